@@ -1,6 +1,6 @@
 // Several S3 stores of this machine under the same loads, in turns: rate, CPU and latency of each, as a table in Markdown.
 //
-//   node dist/scripts/bench/s3-table.js [--turns 3] [--duration 8] [--ca FILE] NAME=ENDPOINT[,PID…] …
+//   node dist/scripts/bench/s3-table.js [--turns 7] [--duration 2] [--rows 'ROW;…'] [--ca FILE] NAME=ENDPOINT[,PID…] …
 //
 // The first store is what the others are compared with. With the numbers of its server processes the table has their CPU time for a request. All
 // stores take the credentials of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and the region of AWS_DEFAULT_REGION.
@@ -8,11 +8,13 @@
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { summarise } from './load/report.ts';
-import { runLoad, type LoadOptions } from './load/workload.ts';
+import { prepareLoad, type LoadOptions } from './load/workload.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
-const WARM_UP_MS = 4_000;
+/** Before the first turn of a row, for code to be compiled; before the others, for connections to be made. */
+const FIRST_WARM_UP_MS = 4_000;
+const WARM_UP_MS = 400;
 /** Linux counts CPU time in hundredths of a second. */
 const TICK_MS = 10;
 
@@ -48,6 +50,7 @@ interface Store {
 interface Sample {
   readonly perSecond: number;
   readonly p50Ms: number;
+  readonly p99Ms: number;
   /** Of the server processes, for a request. */
   readonly cpuMs: number;
 }
@@ -55,8 +58,8 @@ interface Sample {
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    turns: { type: 'string', default: '3' },
-    duration: { type: 'string', default: '8' },
+    turns: { type: 'string', default: '7' },
+    duration: { type: 'string', default: '2' },
     ca: { type: 'string' },
     rows: { type: 'string' },
   },
@@ -80,8 +83,9 @@ function cpuMsOf(pids: readonly string[]): number {
   return TICK_MS * ticks.reduce((sum, count) => sum + count, 0);
 }
 
-async function measure({ endpoint, pids }: Store, work: Work): Promise<Sample> {
-  let cpuBeforeMs = 0;
+/** The function that it answers with measures one turn. */
+async function prepare({ endpoint, pids }: Store, work: Work): Promise<(warmUpMs: number) => Promise<Sample>> {
+  let cpuMs = 0;
   const options: LoadOptions = {
     rangeBytes: 0,
     connections: 16,
@@ -98,18 +102,20 @@ async function measure({ endpoint, pids }: Store, work: Work): Promise<Sample> {
     warmUpMs: WARM_UP_MS,
     readShare: 1,
     signedPayload: false,
-    onBegin: () => (cpuBeforeMs = cpuMsOf(pids)),
+    onBegin: () => (cpuMs = -cpuMsOf(pids)),
+    onEnd: () => (cpuMs += cpuMsOf(pids)),
   };
-  const result = await runLoad(options);
-  const cpuMs = cpuMsOf(pids) - cpuBeforeMs;
-  const { requestsPerSecond, p50Ms, errors } = summarise(options, result);
+  const run = await prepareLoad(options);
+  return async (warmUpMs) => {
+  const result = await run(warmUpMs);
+  const { requestsPerSecond, p50Ms, p99Ms, errors } = summarise(options, result);
   if (errors > 0) throw new Error(`${errors} requests failed at ${endpoint.href}`);
-  return { perSecond: requestsPerSecond, p50Ms, cpuMs: cpuMs / result.requests };
+  return { perSecond: requestsPerSecond, p50Ms, p99Ms, cpuMs: cpuMs / result.requests };
+};
 }
 
-function median(samples: readonly Sample[], field: keyof Sample): number {
-  const sorted = samples.map((sample) => sample[field]).sort((a, b) => a - b);
-  return sorted[Math.floor(sorted.length / 2)] ?? NaN;
+function median(numbers: readonly number[]): number {
+  return numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)] ?? NaN;
 }
 
 /** How much in a second, as people say it. */
@@ -119,11 +125,15 @@ function speedOf({ operation, sizeBytes, rangeBytes = sizeBytes }: Work, perSeco
 }
 
 function cell(work: Work, samples: readonly Sample[], first: readonly Sample[]): string {
-  if (work.connections === 1) return `p50 ${median(samples, 'p50Ms').toFixed(2)} ms`;
-  const rate = median(samples, 'perSecond');
-  const cpuMs = median(samples, 'cpuMs');
-  const times = samples === first ? '' : ` (${(rate / median(first, 'perSecond')).toFixed(2)})`;
-  return `${speedOf(work, rate)}${times}${cpuMs > 0 ? `, ${cpuMs.toFixed(2)} ms CPU` : ''}`;
+  const usual = (field: keyof Sample): number => median(samples.map((sample) => sample[field]));
+  // Of turns that followed each other: the speed of a shared machine changes from minute to minute.
+  const times = (field: keyof Sample): string => {
+    const ratios = samples.map((sample, turn) => sample[field] / (first[turn]?.[field] ?? NaN));
+    return samples === first ? '' : ` (${median(ratios).toFixed(2)})`;
+  };
+  if (work.connections === 1) return `p50 ${usual('p50Ms').toFixed(2)} ms${times('p50Ms')}, p99 ${usual('p99Ms').toFixed(1)}`;
+  const cpu = usual('cpuMs') > 0 ? `, ${usual('cpuMs').toFixed(2)} ms CPU${times('cpuMs')}` : '';
+  return `${speedOf(work, usual('perSecond'))}${times('perSecond')}${cpu}`;
 }
 
 const stores = positionals.map(storeOf);
@@ -132,9 +142,10 @@ console.log(`| 16 connections | ${stores.map(({ name }) => name).join(' | ')} |`
 console.log(`| --- |${' --- |'.repeat(stores.length)}`);
 for (const [name, work] of Object.entries(ROWS)) {
   if (wanted?.includes(name) === false) continue;
-  const samples = new Map<Store, Sample[]>(stores.map((store) => [store, []]));
+  const columns = [];
+  for (const store of stores) columns.push({ measure: await prepare(store, work), samples: [] as Sample[] });
   for (let turn = 0; turn < Number(values.turns); turn += 1)
-    for (const [store, taken] of samples) taken.push(await measure(store, work));
-  const [first = []] = samples.values();
-  console.log(`| ${name} | ${[...samples.values()].map((taken) => cell(work, taken, first)).join(' | ')} |`);
+    for (const { measure, samples } of columns) samples.push(await measure(turn === 0 ? FIRST_WARM_UP_MS : WARM_UP_MS));
+  const first = columns[0]?.samples ?? [];
+  console.log(`| ${name} | ${columns.map(({ samples }) => cell(work, samples, first)).join(' | ')} |`);
 }

@@ -13,6 +13,8 @@ export interface Answer {
 }
 
 const ERROR_TEXT_MAX = 500;
+/** All connections read into this: a fresh buffer for each record of TLS costs more than deciphering it. */
+const RECEIVED = Buffer.allocUnsafeSlow(256 * 1024);
 
 export class LoadConnection {
   readonly #endpoint: URL;
@@ -59,7 +61,12 @@ export class LoadConnection {
     return new Promise((resolve, reject) => {
       const servername = isIP(host) === 0 ? { servername: host } : {};
       const ca = this.#ca === undefined ? {} : { ca: this.#ca };
-      const socket = secure ? connectTls({ host, port, ...servername, ...ca }) : connectTcp({ host, port });
+      const callback = (count: number): boolean => {
+        this.#receive(RECEIVED.subarray(0, count));
+        return true;
+      };
+      const place = { host, port, onread: { buffer: RECEIVED, callback } };
+      const socket = secure ? connectTls({ ...place, ...servername, ...ca }) : connectTcp(place);
       socket.setNoDelay(true);
       socket.once(secure ? 'secureConnect' : 'connect', () => resolve(socket));
       socket.once('error', (error: Error) => {
@@ -67,7 +74,6 @@ export class LoadConnection {
         this.#finish(0);
       });
       socket.once('close', () => this.#finish(0));
-      socket.on('data', (bytes: Buffer) => this.#receive(bytes));
     });
   }
 

@@ -1,6 +1,7 @@
 // What the load generator does on every connection: prepare keys, then one request after another until the time is over.
 
 import { createHash, randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Histogram } from './histogram.ts';
 import { LoadConnection } from './connection.ts';
 import { amzDateOf, encodeRfc3986, signedHead, type SigningIdentity } from './signer.ts';
@@ -24,8 +25,9 @@ export interface LoadOptions {
   /** Share of reads in a mixed run. */
   readonly readShare: number;
   readonly signedPayload: boolean;
-  /** Called when the warm-up is over. */
+  /** Called when the warm-up is over, and when the time is. */
   readonly onBegin?: () => void;
+  readonly onEnd?: () => void;
 }
 
 export interface LoadResult {
@@ -47,17 +49,23 @@ interface Step {
 const HEADS_CACHED_MAX = 100_000;
 
 export async function runLoad(options: LoadOptions): Promise<LoadResult> {
-  const run = new LoadRun(options);
-  await run.createBucket();
-  if (options.operation !== 'put') await run.prepare();
-  return run.measure();
+  return (await prepareLoad(options))(options.warmUpMs);
+}
+
+/** Stores what the load reads. The function that it answers with runs the load, as often as it is called. */
+export async function prepareLoad(options: LoadOptions): Promise<(warmUpMs: number) => Promise<LoadResult>> {
+  const prefix = `load-${randomBytes(3).toString('hex')}/`;
+  const first = new LoadRun(options, prefix);
+  await first.createBucket();
+  if (options.operation !== 'put') await first.prepare();
+  return (warmUpMs) => new LoadRun({ ...options, warmUpMs }, prefix).measure();
 }
 
 class LoadRun {
   readonly #options: LoadOptions;
   readonly #body: Buffer;
   readonly #hash: string;
-  readonly #prefix = `load-${randomBytes(3).toString('hex')}/`;
+  readonly #prefix: string;
   readonly #heads = new Map<string, string>();
   readonly #errors = new Map<string, number>();
   readonly #latency = new Histogram();
@@ -66,7 +74,8 @@ class LoadRun {
   #bytes = 0;
   #next = 0;
 
-  constructor(options: LoadOptions) {
+  constructor(options: LoadOptions, prefix: string) {
+    this.#prefix = prefix;
     this.#options = options;
     this.#body = randomBytes(options.sizeBytes);
     this.#hash = options.signedPayload
@@ -99,6 +108,7 @@ class LoadRun {
     const begin = performance.now() + this.#options.warmUpMs;
     const end = begin + this.#options.durationMs;
     setTimeout(() => this.#options.onBegin?.(), this.#options.warmUpMs);
+    const ended = sleep(end - performance.now()).then(this.#options.onEnd);
     await this.#everyConnection(async (connection) => {
       for (let now = performance.now(); now < end; now = performance.now()) {
         const step = this.#choose();
@@ -106,6 +116,7 @@ class LoadRun {
         this.#record({ answer, step, sentMs: now, begin, end });
       }
     });
+    await ended;
     return {
       requests: this.#requests,
       errors: this.#errors,
