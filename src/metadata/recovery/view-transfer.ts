@@ -6,7 +6,7 @@
 // Invariant: what `fetchView` leaves at `path` is whole and durable; a fetch that breaks off goes on at another node, from the beginning.
 
 import { rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { BusConnection } from '../../bus/connection.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
@@ -31,6 +31,10 @@ const PIECES_AT_ONCE = 2;
 const LOOK_MS = 200;
 const RETRY_MS = 1_000;
 const PIECE_TRIES_MAX = 5;
+/** Enough for half a megabit a second, and less than IDLE_MS. */
+const PIECE_TIMEOUT_MS_MAX = 20_000;
+/** Gigabytes that are synced at once would hold up the NATS server on the same disk. */
+const SYNC_BYTES = 16 * VIEW_PIECE_BYTES;
 const PROGRESS_BYTES = 1024 ** 3;
 
 /**
@@ -229,8 +233,11 @@ export async function fetchView(options: FetchOptions): Promise<void> {
 
 async function fetchOnce(options: FetchOptions): Promise<void> {
   const { connection, clock, logger, stream, upTo, path, signal } = options;
-  const ask = (subject: string, question: ViewQuestion): Promise<Buffer> =>
-    connection.ask(subject, JSON.stringify(question), METADATA_REQUEST_TIMEOUT_MS);
+  const ask = (
+    subject: string,
+    question: ViewQuestion,
+    timeoutMs = METADATA_REQUEST_TIMEOUT_MS,
+  ): Promise<Buffer> => connection.ask(subject, JSON.stringify(question), timeoutMs);
   const found = read(
     await ask(ANY_VIEW, { ask: 'holding', stream, upTo, reads: FETCHED_FORMATS }),
   ) as ViewPosition;
@@ -245,46 +252,57 @@ async function fetchOnce(options: FetchOptions): Promise<void> {
   logger.info('fetching the metadata view of another node', { node: found.node, applied, bytes });
   const file = await systemFiles.open(path, 'create');
   try {
-    await fetchPieces(file, bytes, logger, (offset) => ask(subject, { ask: 'read', offset, applied }));
+    await fetchPieces(file, bytes, options, (offset, timeoutMs) =>
+      ask(subject, { ask: 'read', offset, applied }, timeoutMs),
+    );
     await file.datasync();
   } finally {
     await file.close();
   }
-  await systemFiles.syncDirectory(dirname(path));
 }
 
 async function fetchPieces(
   file: OpenFile,
   bytes: number,
-  logger: Logger,
-  ask: (offset: number) => Promise<Buffer>,
+  { clock, logger, signal }: FetchOptions,
+  ask: (offset: number, timeoutMs: number) => Promise<Buffer>,
 ): Promise<void> {
+  let timeoutMs = METADATA_REQUEST_TIMEOUT_MS;
+  // A lost message is asked for again, with more patience: the link may be slow.
+  const pieceAt = async (offset: number, tries = 1): Promise<Uint8Array> => {
+    signal.throwIfAborted();
+    const askedMs = clock.monotonicMs();
+    try {
+      const answer = await ask(offset, timeoutMs);
+      const piece = answer.subarray(4);
+      if (
+        piece.length !== Math.min(VIEW_PIECE_BYTES, bytes - offset) ||
+        crc32(piece) !== answer.readUInt32BE(0)
+      )
+        throw new PredastoreError('peer-protocol', 'a piece of a view came damaged');
+      return piece;
+    } catch (error) {
+      if (tries === PIECE_TRIES_MAX) throw error;
+    } finally {
+      const tookMs = clock.monotonicMs() - askedMs;
+      timeoutMs = Math.ceil(
+        Math.min(PIECE_TIMEOUT_MS_MAX, Math.max(METADATA_REQUEST_TIMEOUT_MS, 2 * tookMs)),
+      );
+    }
+    return pieceAt(offset, tries + 1);
+  };
   let next = 0;
   const work = async (): Promise<void> => {
     while (next < bytes) {
       const offset = next;
       next += VIEW_PIECE_BYTES;
-      const piece = await wholePiece(() => ask(offset), Math.min(VIEW_PIECE_BYTES, bytes - offset));
-      await file.pwrite(piece, offset);
+      await file.pwrite(await pieceAt(offset), offset);
+      if (offset % SYNC_BYTES === 0) await file.datasync();
       if (offset % PROGRESS_BYTES === 0 && offset > 0)
         logger.info('fetching the metadata view', { bytes: offset, of: bytes });
     }
   };
   await Promise.all(Array.from({ length: PIECES_AT_ONCE }, work));
-}
-
-/** A lost message is asked for again. */
-async function wholePiece(ask: () => Promise<Buffer>, lengthBytes: number): Promise<Uint8Array> {
-  for (let tries = 1; ; tries += 1) {
-    try {
-      const answer = await ask();
-      const piece = answer.subarray(4);
-      if (piece.length === lengthBytes && crc32(piece) === answer.readUInt32BE(0)) return piece;
-      throw new PredastoreError('peer-protocol', 'a piece of a view came damaged');
-    } catch (error) {
-      if (tries === PIECE_TRIES_MAX) throw error;
-    }
-  }
 }
 
 function read(answer: Buffer): unknown {

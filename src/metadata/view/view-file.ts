@@ -19,8 +19,8 @@ import { VIEW_PAGE_BYTES } from './view-tables.ts';
 export const VIEW_FILE = 'records.lmdb';
 /** What earlier versions have; the newest first. */
 const EARLIER_FILES = ['metadata.lmdb', 'view.lmdb'] as const;
-/** A view that was fetched whole, and takes the place of `VIEW_FILE`. */
-const FETCHED = /^(?:metadata|records)\.fetched-[0-9]+\.lmdb$/;
+/** A view on its way from another node, also as earlier versions name it. Nothing says how much of it has come. */
+const FETCHED = /^(?:metadata|records)\.fetch(?:ed|ing)-[0-9]+\.lmdb(?:-lock)?$/;
 
 /** A transaction that took pages at the end of the file, and gave them back, does not write them. One seldom is left over, several never were seen. */
 const UNWRITTEN_BYTES_MAX = 256 * VIEW_PAGE_BYTES;
@@ -45,7 +45,9 @@ export async function canBeOpened(path: string): Promise<boolean> {
   try {
     file = await systemFiles.open(path, 'read');
   } catch (error) {
-    return systemCodeOf(error) === 'ENOENT';
+    // No descriptor left, or no permission, says nothing against the file.
+    if (systemCodeOf(error) === 'ENOENT') return true;
+    throw error;
   }
   try {
     const size = await file.sizeBytes();
@@ -111,13 +113,7 @@ export async function takeEarlier(
   }
 }
 
-/** Has a fetched view be the view. The one that was there must be closed. */
-export async function takeFetched(directory: string): Promise<void> {
-  const newest = (await readdir(directory))
-    .filter((name) => FETCHED.test(name))
-    .sort()
-    .at(-1);
-  if (newest === undefined) return;
-  await rename(join(directory, newest), join(directory, VIEW_FILE));
-  await rm(join(directory, `${newest}-lock`), { force: true });
+/** Removes what fetches have left behind. */
+export async function dropFetched(directory: string): Promise<void> {
+  for (const name of await readdir(directory)) if (FETCHED.test(name)) await rm(join(directory, name));
 }

@@ -8,6 +8,7 @@
 //   1. Rows and position change in one transaction (LMDB syncs it); a message at or below the position changes nothing.
 //   2. Rows of another format version are thrown away and made anew, never interpreted.
 
+import { renameSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Transaction } from 'lmdb';
@@ -25,6 +26,7 @@ import type { Usage } from '../../contracts/usage.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { WriteId } from '../../core/ids.ts';
 import { afterTurn, type Clock } from '../../platform/clock.ts';
+import { systemFiles } from '../../platform/files.ts';
 import { lmdbCommit } from '../../platform/lmdb-commit.ts';
 import type { Logger } from '../../platform/log.ts';
 import { ViewBlobs } from '../blobs/view-blobs.ts';
@@ -49,7 +51,7 @@ import { recordsOf, smallPlace, storedRow, type ViewRecord } from './stored-row.
 import { TombstoneRows } from './tombstone-rows.ts';
 import { addUsage, countRecord, usageIn } from './usage-rows.ts';
 import { rowOf, ViewBatch } from './view-batch.ts';
-import { canBeOpened, setAside, takeEarlier, takeFetched, VIEW_FILE } from './view-file.ts';
+import { canBeOpened, dropFetched, setAside, takeEarlier, VIEW_FILE } from './view-file.ts';
 import { checkedRecord, RING_ROW, storedRecord, storedRevision } from './view-rows.ts';
 
 const FORMAT = 'predastore-view-6';
@@ -176,7 +178,7 @@ export class View {
   static async open(options: ViewOptions): Promise<View> {
     const path = join(options.directory, VIEW_FILE);
     await mkdir(options.directory, { recursive: true });
-    await takeFetched(options.directory);
+    await dropFetched(options.directory);
     await takeEarlier(options.directory, async (earlier) => {
       const [its, ours] = [await View.#stateAt(earlier, options), await View.#stateAt(path, options)];
       return its.stream === ours.stream && its.position.applied > ours.position.applied;
@@ -367,19 +369,19 @@ export class View {
 
   /** Where a view may be written that `replaceWith` takes. */
   get fetchedPath(): string {
-    return join(this.#directory, `records.fetched-${this.#clock.nowMs()}.lmdb`);
+    return join(this.#directory, `records.fetching-${this.#clock.nowMs()}.lmdb`);
   }
 
   /**
    * Has the view of another node (`image`) take the place of this one, with all that is in it. The file lies at a `fetchedPath`, whole and
-   * durable: a process that dies on the way takes it at its next start. `server-unsuitable`: it is of another stream or format.
+   * durable: a process that dies on the way has the one view or the other. `server-unsuitable`: it is of another stream or format.
    */
   async replaceWith(path: string): Promise<void> {
-    const { stream, fence } = this.#state;
     const tables = openTables(path);
     const state = readState(tables.state);
-    if (!FETCHED_FORMATS.includes(state.format) || state.stream !== stream) {
+    if (!FETCHED_FORMATS.includes(state.format) || state.stream !== this.stream) {
       await tables.root.close();
+      await dropFetched(this.#directory);
       throw new PredastoreError(
         'server-unsuitable',
         `a view of ${state.stream} (${state.format}) was fetched`,
@@ -387,12 +389,16 @@ export class View {
     }
     await Promise.all(this.#snapshots);
     const { root } = this.#tables;
+    // In one step: an image takes the file at `path` for that of the tables.
+    renameSync(path, this.path);
     Object.assign(this.#tables, tables);
-    this.#state = { ...state, format: FORMAT, fence };
     this.#forgetAll();
     this.#rememberAll();
     await root.close();
-    await takeFetched(this.#directory);
+    // Before the others hear how far this view goes: they let records leave the stream for it.
+    await systemFiles.syncDirectory(this.#directory);
+    this.#state = { ...state, format: FORMAT, fence: this.fence };
+    await dropFetched(this.#directory);
   }
 
   /** Binds the view to a stream. */

@@ -128,3 +128,34 @@ test('a view that cannot be read is kept beside the one that is made anew', asyn
     'records.lmdb-lock',
   ]);
 });
+
+describe('a fetch', () => {
+  beforeEach(() => openWith({ 'records.lmdb': 'v6' }));
+
+  async function expectOurViewAfterRestart() {
+    await view.close();
+    await openWith({});
+    expect(view.recordAt(CAT)).toBeDefined();
+    expect((await readdir(directory)).sort()).toEqual(['records.lmdb', 'records.lmdb-lock']);
+  }
+
+  test('that was killed halfway leaves the view as it was, also one of an earlier version', async () => {
+    for (const path of [view.fetchedPath, join(directory, 'records.fetched-1.lmdb')]) {
+      await copyFile(sampleOf('v6'), path);
+      await truncate(path, 3 * 4096);
+    }
+    await expectOurViewAfterRestart();
+  });
+
+  test('of the view of another cluster is refused, at the next start too', async () => {
+    const elsewhere = join(directory, 'elsewhere');
+    const other = await View.open({ directory: elsewhere, clock: systemClock, logger: silentLogger });
+    await other.adopt('another stream');
+    await other.close();
+    const path = view.fetchedPath;
+    await rename(other.path, path);
+    await rm(elsewhere, { recursive: true });
+    await expect(view.replaceWith(path)).rejects.toThrow('another stream');
+    await expectOurViewAfterRestart();
+  });
+});

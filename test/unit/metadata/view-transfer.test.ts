@@ -1,0 +1,53 @@
+// Fetching a view over a link on which every piece takes its time.
+
+import { randomBytes } from 'node:crypto';
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { expect, test } from '@jest/globals';
+import { VIEW_PIECE_BYTES } from '../../../src/core/limits.ts';
+import { fetchView } from '../../../src/metadata/recovery/view-transfer.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
+import { inTemporaryDirectory } from '../../support/segment-stores.ts';
+
+const VIEW = randomBytes(10 * VIEW_PIECE_BYTES + 5);
+
+/** The node closes after `questions` for pieces. */
+function fetchInto(path, { pieceMs, questions }) {
+  const closing = new AbortController();
+  let [nowMs, asked] = [0, 0];
+  const ask = async (_subject, text, timeoutMs) => {
+    const { offset } = JSON.parse(text);
+    if (offset === undefined) return Buffer.from(JSON.stringify({ node: 1, applied: 9, bytes: VIEW.length }));
+    asked += 1;
+    if (asked === questions) closing.abort();
+    nowMs += Math.min(pieceMs, timeoutMs);
+    if (timeoutMs < pieceMs) throw new Error('timeout');
+    const answer = Buffer.concat([Buffer.alloc(4), VIEW.subarray(offset, offset + VIEW_PIECE_BYTES)]);
+    answer.writeUInt32BE(crc32(answer.subarray(4)));
+    return answer;
+  };
+  const clock = { monotonicMs: () => nowMs, sleep: async () => undefined };
+  return fetchView({
+    connection: { ask },
+    stream: 's',
+    upTo: 9,
+    path,
+    clock,
+    logger: silentLogger,
+    signal: closing.signal,
+  });
+}
+
+test('a view arrives over a link of one megabit', () =>
+  inTemporaryDirectory(async (directory) => {
+    await fetchInto(join(directory, 'view'), { pieceMs: 8_400, questions: 30 });
+    expect((await readFile(join(directory, 'view'))).equals(VIEW)).toBe(true);
+  }));
+
+test('a node that closes does not wait for the rest, and leaves nothing behind', () =>
+  inTemporaryDirectory(async (directory) => {
+    const fetching = fetchInto(join(directory, 'view'), { pieceMs: 1, questions: 3 });
+    await expect(fetching).rejects.toMatchObject({ code: 'store-closed' });
+    expect(await readdir(directory)).toEqual([]);
+  }));
