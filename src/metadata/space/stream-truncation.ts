@@ -24,7 +24,8 @@ import { viewSubject, type ViewPosition, type ViewQuestion } from '../recovery/v
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subjects.ts';
 import type { MetadataRoom } from './metadata-room.ts';
 
-const INTERVAL_MS = 30_000;
+/** What is written between two looks lies in the memory of the servers, on top of what they keep. */
+const INTERVAL_MS = 10_000;
 /** What is more than a tenth too much is worth the work. */
 const SLACK = 0.1;
 /**
@@ -82,7 +83,7 @@ export class StreamTruncation {
     if (state === undefined) return false;
     const wanted = room.isLow ? Math.min(keep, state.messages / 2) : keep;
     if (state.messages <= wanted * (1 + SLACK)) return false;
-    const positions = await this.#positions();
+    const positions = await this.#positions(state.created);
     if (positions === undefined) return false;
     const last = await log.last(TRUNCATION_SUBJECT);
     if (last === undefined) {
@@ -131,7 +132,7 @@ export class StreamTruncation {
   }
 
   /** How far the views are that count; undefined: it is another node's turn, or one has to be waited for. */
-  async #positions(): Promise<readonly ViewPosition[] | undefined> {
+  async #positions(created: string): Promise<readonly ViewPosition[] | undefined> {
     const { connection, self, nodes, clock } = this.#options;
     const question: ViewQuestion = { ask: 'position' };
     const asked = nodes().map(async ({ id }) => {
@@ -153,7 +154,9 @@ export class StreamTruncation {
     const oldestMs = clock.monotonicMs() - VIEW_GIVEN_UP_MS;
     const isWaitedFor = silent.some((id) => (this.#heardMs.get(id) ?? this.#startedMs) > oldestMs);
     const isFirst = positions.every(({ node }) => node >= self);
-    return isFirst && !isWaitedFor && positions.length * 2 > answers.length ? positions : undefined;
+    // A fenced node says how far it is in another stream.
+    const holders = positions.filter(({ stream }) => stream === created);
+    return isFirst && !isWaitedFor && holders.length * 2 > answers.length ? positions : undefined;
   }
 }
 

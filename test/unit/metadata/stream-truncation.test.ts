@@ -51,3 +51,35 @@ test('which stream this one succeeds stays in it, however much is written later'
   expect(lastOf('$KV.s3.o.b.0')).toBeUndefined();
   expect(lastOf(SUCCESSION_SUBJECT)?.payload.toString()).toBe('succession');
 });
+
+test.each([
+  [['ours', 'ours', 'lost'], true],
+  [['ours', 'lost', 'lost'], false],
+])('views of another stream hold none of our records: with %j, some leave: %s', async (streams, leaves) => {
+  let hasLeft = false;
+  const truncation = new StreamTruncation({
+    log: {
+      last: async () => ({ sequence: 100, payload: Buffer.from('{"v":1,"upTo":0}') }),
+      commit: async () => ({ kind: 'committed' }),
+    },
+    admin: {
+      state: async () => ({ created: 'ours', firstSequence: 1, lastSequence: 100, messages: 100 }),
+      truncate: async () => (hasLeft = true),
+    },
+    connection: {
+      ask: async (subject) => {
+        const node = Number(subject.at(-1));
+        return Buffer.from(JSON.stringify({ node, stream: streams[node - 1], applied: 100 }));
+      },
+    },
+    self: nodeId(1),
+    nodes: () => [1, 2, 3].map((id) => ({ id })),
+    room: { isLow: false },
+    keep: KEEP,
+    clock: new ManualClock(),
+    logger: silentLogger,
+    metrics: noMetrics,
+  });
+  await truncation.look();
+  expect(hasLeft).toBe(leaves);
+});
