@@ -105,6 +105,8 @@ export class Maintenance {
 
   /** Has a task run now. `accept`: what the search for orphans holds back may go, an operator has looked at it. */
   ask(task: MaintenanceTask, accept = false): void {
+    if (task === 'repair') this.#sweep.hurry();
+    if (task === 'orphans') this.#orphans.hurry();
     if (task === 'scrub') this.#scrub.hurry();
     if (task === 'lifecycle') this.#lifecycle.hurry();
     if (task === 'orphans' && accept) this.#orphans.accept();

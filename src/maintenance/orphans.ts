@@ -16,9 +16,10 @@ import { shardKeyText } from '../core/shard-key.ts';
 import { writeTimeMs } from '../core/ids.ts';
 import type { CounterMetric, GaugeMetric } from '../platform/metrics.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
+import { ThreadShare } from './thread-share.ts';
 
-const PAGE_KEYS = 1000;
-const BREATH_MS = 5;
+/** A millisecond or two of the thread. */
+const PAGE_KEYS = 50;
 /** Shards remembered between two looks; more are found by the next passes. */
 const SUSPECTS_MAX = 100_000;
 const DELETE_KEYS = 500;
@@ -50,6 +51,7 @@ export class Orphans {
   readonly #context: MaintenanceContext;
   readonly #graceMs: number;
   readonly #stopping: AbortSignal;
+  readonly #share: ThreadShare;
   readonly #collected: CounterMetric;
   readonly #suspectGauge: GaugeMetric;
   readonly #heldGauge: GaugeMetric;
@@ -66,6 +68,7 @@ export class Orphans {
     this.#context = context;
     this.#graceMs = options.graceMs;
     this.#stopping = options.stopping;
+    this.#share = new ThreadShare(context.clock, options.stopping);
     this.#collected = metrics.counter(
       'predastore_orphans_collected_total',
       'Shards deleted that no record named',
@@ -87,6 +90,11 @@ export class Orphans {
   /** Has the next pass collect what was held for its number or for the identity of the stream. */
   accept(): void {
     this.#accepted = true;
+  }
+
+  /** Somebody waits for the next pass. */
+  hurry(): void {
+    this.#share.hurry();
   }
 
   async pass(): Promise<void> {
@@ -141,6 +149,7 @@ export class Orphans {
     let unnamed = 0;
     let shards = 0;
     let after: ShardKey | undefined;
+    this.#share.begin();
     for (;;) {
       const keys = await store.keys(after, PAGE_KEYS);
       after = keys.at(-1);
@@ -154,7 +163,7 @@ export class Orphans {
       }
       shards += keys.length;
       this.#report = { ...this.#report, shards };
-      await clock.sleep(BREATH_MS, this.#stopping);
+      await this.#share.rest();
     }
     return { suspects, unnamed, shards };
   }

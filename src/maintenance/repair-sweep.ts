@@ -18,9 +18,8 @@ import type { BlobNames } from '../metadata/metadata-store.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import type { ShardMender } from './shard-mender.ts';
 import { rowStateOf } from './shard-state.ts';
+import { ThreadShare } from './thread-share.ts';
 
-/** Between two pages: leaves the thread to requests. */
-const BREATH_MS = 5;
 /** Repairs that may wait in line; the sweep itself waits before it adds more. */
 const LINE_MAX = 64;
 
@@ -56,6 +55,7 @@ export class RepairSweep {
   readonly #stopping: AbortSignal;
   readonly #workers: number;
   readonly #unhealthy: GaugeMetric;
+  readonly #share: ThreadShare;
   #startedMs = 0;
   #report: SweepReport = { ...NOTHING_FOUND, running: false, completedMs: 0 };
 
@@ -67,6 +67,7 @@ export class RepairSweep {
     this.#context = context;
     this.#mender = mender;
     this.#stopping = limits.stopping;
+    this.#share = new ThreadShare(context.clock, limits.stopping);
     this.#workers = limits.workers;
     this.#unhealthy = context.metrics.gauge(
       'predastore_repair_outstanding_shards',
@@ -76,6 +77,11 @@ export class RepairSweep {
 
   get report(): SweepReport {
     return this.#report;
+  }
+
+  /** Somebody waits for the next pass. */
+  hurry(): void {
+    this.#share.hurry();
   }
 
   async pass(): Promise<void> {
@@ -94,18 +100,20 @@ export class RepairSweep {
   }
 
   async #sweep(): Promise<void> {
-    const { metadata, clock } = this.#context;
+    const { metadata } = this.#context;
+    this.#share.begin();
     const line = new Limiter(this.#workers, LINE_MAX);
     const running = new Set<Promise<void>>();
     for (const page of metadata.blobs.pages()) {
-      for (const finding of await this.#findingsOf(page)) {
+      const findings = await this.#findingsOf(page);
+      for (const finding of findings) {
         while (line.waiting >= LINE_MAX - 1) await Promise.race(running);
         if (this.#stopping.aborted) break;
         const work = line.run(() => this.#mend(finding)).finally(() => running.delete(work));
         running.add(work);
       }
       this.#progress(page.length);
-      await clock.sleep(BREATH_MS, this.#stopping);
+      await (findings.length > 0 ? this.#share.found() : this.#share.rest());
       if (this.#stopping.aborted) break;
     }
     await Promise.all(running);

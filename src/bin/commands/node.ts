@@ -12,30 +12,46 @@ type Word = (typeof WORDS)[number];
 
 const MIB = 1024 * 1024;
 const MINUTE_S = 60;
+/** Counting reads every record: a minute for a million. */
+const COUNTED_OBJECTS_MAX = 100_000;
 
 export const node: Command = {
-  parameters: '[list|add ID|drain ID|remove ID [--force]|accept ID] [CLUSTER]',
+  parameters: '[list [--count]|add ID|drain ID|remove ID [--force]|accept ID] [CLUSTER]',
   summary: 'which nodes take shards; have one join, empty it, take it out',
   details: ACCESS_HELP,
   run: async (args) => {
-    const { values, positionals } = parseLine(args, { ...ACCESS_OPTIONS, force: { type: 'boolean' } });
+    const { values, positionals } = parseLine(args, {
+      ...ACCESS_OPTIONS,
+      force: { type: 'boolean' },
+      count: { type: 'boolean' },
+    });
     const { word, request, names } = parse(positionals, values.force === true);
     const calls = await NodeCalls.connect(clusterAccess(values, names));
     try {
       const nodes = await calls.storageNodes();
       if (word !== 'list') await first(calls, nodes, request);
-      const ring = await first(calls, nodes, { count: true });
+      const count = values.count === true || (await isSoonCounted(calls, nodes));
+      const ring = await first(calls, nodes, { count });
       const ids = [...new Set([...nodes, ...ring.nodes.map((member) => nodeId(member.node))])];
       const states = await Promise.all(
         ids.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', {})),
       );
       for (const line of describeRing(ring, states)) say(line);
+      if (!count) say('With so many objects it takes a while to count their shards: --count does.');
       return 0;
     } finally {
       await calls.close();
     }
   },
 };
+
+async function isSoonCounted(calls: NodeCalls, nodes: readonly NodeId[]): Promise<boolean> {
+  for (const id of nodes) {
+    const answer = await calls.ask<ReplyOf<'AdminStatus'>>(id, 'AdminStatus', {});
+    if (answer.kind === 'answer') return (answer.result.objects ?? 0) <= COUNTED_OBJECTS_MAX;
+  }
+  return true;
+}
 
 interface Parsed {
   readonly word: Word;
@@ -85,7 +101,7 @@ export function describeRing(
         `node ${member.node}  ${member.state}`,
         `weight ${member.weight}`,
         ...(member.domain === '' ? [] : [`domain ${member.domain}`]),
-        `${member.shards ?? 0} shards`,
+        ...(member.shards === undefined ? [] : [`${member.shards} shards`]),
         member.address === '' ? 'has not introduced itself' : member.address,
         state?.kind === 'answer' ? describeMoving(state.result) : 'silent',
       ].join('  |  ');

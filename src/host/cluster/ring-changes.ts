@@ -15,7 +15,7 @@ import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { ClusterRing } from './cluster-ring.ts';
 
-const BREATH_MS = 2;
+const BREATH_MS = 1;
 
 export interface RingChangeParts {
   readonly metadata: MetadataPlane;

@@ -13,8 +13,8 @@ import { hasUnreadable, HOLDER_BYTES, readReference } from './blob-references.ts
 import { namingRecord } from '../records/record-codec.ts';
 
 const WRITE_ID_BYTES = 16;
-/** A page is read in one go; between two pages the walker decides how long others have the thread. */
-const PAGE_BLOBS = 500;
+/** A page is read in one go, in a millisecond or two; between two pages the walker decides how long others have the thread. */
+const PAGE_BLOBS = 50;
 
 /** A blob as the records that name it have it. */
 export interface BlobNames {
@@ -26,6 +26,8 @@ export interface BlobNames {
 export class ViewBlobs {
   readonly #view: { readonly tables: ViewTables };
   readonly #logger: Logger;
+  /** The row that was decoded last: pages and shards of one upload follow each other, too. */
+  #decoded: { readonly row: Buffer; readonly blobs: ReturnType<BlobReader> } | undefined;
 
   constructor(view: { readonly tables: ViewTables }, logger: Logger) {
     this.#view = view;
@@ -98,8 +100,12 @@ export class ViewBlobs {
   #blobsAt(subject: string): ReturnType<BlobReader> {
     try {
       const row = storedRow(this.#view.tables, subject);
-      const named = row === undefined ? [] : namingRecord(subject, storedRecord(row)).blobs;
-      return new Map(named.map((blob) => [blob.write, blob]));
+      if (row === undefined) return new Map();
+      if (this.#decoded?.row.equals(row) !== true) {
+        const { blobs } = namingRecord(subject, storedRecord(row));
+        this.#decoded = { row, blobs: new Map(blobs.map((blob) => [blob.write, blob])) };
+      }
+      return this.#decoded.blobs;
     } catch (error) {
       this.#logger.error('an unreadable record in the metadata view', { subject, reason: messageOf(error) });
       return new Map();

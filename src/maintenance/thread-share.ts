@@ -1,0 +1,56 @@
+// How much of the thread a walk over all records takes from requests.
+//
+// A walk over ten thousand objects is over in a moment, one over twenty million takes a quarter of an hour of the thread. So it has a second at
+// half of the thread, and goes on at a share that requests do not feel.
+
+import type { Clock } from '../platform/clock.ts';
+
+const HASTE_MS = 1_000;
+const HASTY_SHARE = 0.5;
+const ROUTINE_SHARE = 0.025;
+/** A step that took longer stood still for reasons of its own: a frozen process, a disk that woke up. */
+const STEP_MS_MAX = 250;
+
+export class ThreadShare {
+  readonly #clock: Clock;
+  readonly #stopping: AbortSignal;
+  #hasteMs = 0;
+  #wokenMs = 0;
+  #isNextWanted = false;
+
+  constructor(clock: Clock, stopping: AbortSignal) {
+    this.#clock = clock;
+    this.#stopping = stopping;
+  }
+
+  /** A walk begins. */
+  begin(): void {
+    this.#hasteMs = this.#isNextWanted ? Infinity : HASTE_MS;
+    this.#isNextWanted = false;
+    this.#wokenMs = this.#clock.monotonicMs();
+  }
+
+  /** Somebody waits for the next walk, and so for the one under way. */
+  hurry(): void {
+    this.#hasteMs = Infinity;
+    this.#isNextWanted = true;
+  }
+
+  /** In place of `rest`, after a step that found work and waited for it: more is likely to be near. */
+  found(): Promise<void> {
+    this.#hasteMs = Math.max(this.#hasteMs, HASTE_MS);
+    return this.#sleep(0);
+  }
+
+  /** After each step. */
+  rest(): Promise<void> {
+    const tookMs = Math.min(STEP_MS_MAX, this.#clock.monotonicMs() - this.#wokenMs);
+    this.#hasteMs -= tookMs;
+    return this.#sleep(tookMs / (this.#hasteMs > 0 ? HASTY_SHARE : ROUTINE_SHARE) - tookMs);
+  }
+
+  async #sleep(restMs: number): Promise<void> {
+    await this.#clock.sleep(Math.max(1, Math.round(restMs)), this.#stopping);
+    this.#wokenMs = this.#clock.monotonicMs();
+  }
+}

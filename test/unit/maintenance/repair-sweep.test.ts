@@ -1,0 +1,50 @@
+// What the sweep takes of the thread, on a clock where reading a page takes 2 ms.
+
+import { expect, test } from '@jest/globals';
+import { RepairSweep } from '../../../src/maintenance/repair-sweep.ts';
+import { noMetrics } from '../../../src/platform/metrics.ts';
+import { someBlob } from '../../support/metadata-planes.ts';
+
+const PAGE_MS = 2;
+
+function sweepOver(pages, { isLost = () => false } = {}) {
+  let nowMs = 0;
+  const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs, sleep: async (ms) => void (nowMs += ms) };
+  const owed = someBlob({ nodes: [1, 2, 3], missing: [0] });
+  const blobs = {
+    count: pages,
+    catchUp: async () => undefined,
+    *pages() {
+      for (let page = 0; page < pages; page += 1) {
+        nowMs += PAGE_MS;
+        yield [{ write: owed.write, blobs: isLost(page) ? [owed] : [] }];
+      }
+    },
+  };
+  const ring = { epoch: 0, members: new Map(owed.nodes.map((id) => [id, { state: 'active' }])) };
+  const context = { self: 1, metadata: { blobs }, ring, clock, metrics: noMetrics };
+  const limits = { stopping: new AbortController().signal, workers: 1 };
+  const sweep = new RepairSweep(context, { mend: async () => undefined }, limits);
+  const share = async () => {
+    nowMs = 0;
+    await sweep.pass();
+    return (pages * PAGE_MS) / nowMs;
+  };
+  return { sweep, share };
+}
+
+test('a small store is swept at once, and a large one so that requests do not feel it', async () => {
+  expect(await sweepOver(200).share()).toBe(0.5);
+  expect(await sweepOver(20_000).share()).toBeLessThan(0.03);
+});
+
+test('it hurries while it finds losses', async () => {
+  expect(await sweepOver(20_000, { isLost: (page) => page % 100 === 0 }).share()).toBeGreaterThanOrEqual(0.5);
+});
+
+test('it hurries through the pass that somebody asked for, and that one only', async () => {
+  const { sweep, share } = sweepOver(20_000);
+  sweep.hurry();
+  expect(await share()).toBe(0.5);
+  expect(await share()).toBeLessThan(0.03);
+});
