@@ -35,7 +35,7 @@ import { silentLogger } from '../../src/platform/log.ts';
 import { noMetrics } from '../../src/platform/metrics.ts';
 import { memoryLimitBytes } from '../../src/platform/process-reading.ts';
 import { systemRandom } from '../../src/platform/random.ts';
-import { measure, record, report } from './metadata-bench.ts';
+import { keyOf, measure, record, report } from './metadata-bench.ts';
 
 const RECORDS = Number(process.argv[2] ?? '20000000');
 const FEW = 10_000;
@@ -69,9 +69,6 @@ id = 1
 host = "127.31.7.1"
 port = 4222
 `;
-
-const keyOf = (at: number): string =>
-  `photos/${2000 + (at % 25)}/${at % 12}/IMG_${String(at).padStart(9, '0')}.jpg`;
 
 class Bench {
   readonly #config: Config;

@@ -57,6 +57,10 @@ export async function startServers(count: number, directory: string, sync = 'alw
   };
 }
 
+/** Keys grow in 300 places at once. */
+export const keyOf = (at: number): string =>
+  `photos/${2000 + (at % 25)}/${at % 12}/IMG_${String(at).padStart(9, '0')}.jpg`;
+
 /** A record as a PUT of 4 KiB makes it. */
 export function record(): ObjectRecord {
   const write = composeWriteId(1_700_000_000_000, nodeId(1), randomBytes(8));

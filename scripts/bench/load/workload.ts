@@ -6,7 +6,7 @@ import { Histogram } from './histogram.ts';
 import { LoadConnection } from './connection.ts';
 import { amzDateOf, encodeRfc3986, signedHead, type SigningIdentity } from './signer.ts';
 
-export type LoadOperation = 'put' | 'get' | 'list' | 'mixed';
+export type LoadOperation = 'put' | 'get' | 'head' | 'list' | 'mixed';
 
 export interface LoadOptions {
   readonly endpoints: readonly URL[];
@@ -22,6 +22,8 @@ export interface LoadOptions {
   readonly warmUpMs: number;
   /** Keys prepared for reading and listing, and rotated through by writing. */
   readonly objects: number;
+  /** Names objects that are there already, all empty. Those with even numbers are read, the others overwritten, by chance. */
+  readonly keyOf?: (number: number) => string;
   /** Share of reads in a mixed run. */
   readonly readShare: number;
   readonly signedPayload: boolean;
@@ -57,7 +59,7 @@ export async function prepareLoad(options: LoadOptions): Promise<(warmUpMs: numb
   const prefix = `load-${randomBytes(3).toString('hex')}/`;
   const first = new LoadRun(options, prefix);
   await first.createBucket();
-  if (options.operation !== 'put') await first.prepare();
+  if (options.operation !== 'put' && options.keyOf === undefined) await first.prepare();
   return (warmUpMs) => new LoadRun({ ...options, warmUpMs }, prefix).measure();
 }
 
@@ -155,11 +157,29 @@ class LoadRun {
   }
 
   #choose(): Step {
-    const { operation, objects, readShare } = this.#options;
+    const { operation, objects, readShare, keyOf } = this.#options;
+    if (keyOf !== undefined) return this.#anywhere(keyOf);
     if (operation === 'list') return this.#list();
     if (operation === 'put') return this.#put(this.#next++ % objects);
     if (operation === 'mixed' && Math.random() >= readShare) return this.#put(this.#next++ % objects);
     return this.#get(Math.floor(Math.random() * objects));
+  }
+
+  #anywhere(keyOf: (number: number) => string): Step {
+    const { operation, objects } = this.#options;
+    const number = 2 * Math.floor((Math.random() * objects) / 2);
+    if (operation === 'put') {
+      const head = `${this.#head('PUT', keyOf(number + 1), [], this.#hash)}Content-Length: ${this.#body.length}\r\n\r\n`;
+      return { head, body: this.#body, bodyBytes: this.#body.length };
+    }
+    const head =
+      operation === 'list'
+        ? this.#head('GET', '', [
+            ['list-type', '2'],
+            ['start-after', keyOf(number)],
+          ])
+        : this.#head(operation.toUpperCase(), keyOf(number), []);
+    return { head: `${head}\r\n`, body: undefined, bodyBytes: 0 };
   }
 
   #put(number: number): Step {

@@ -1,0 +1,253 @@
+// A real cluster of three nodes with many objects, beside one with few: requests over S3, a start after kill -9, a node that has lost its view.
+//
+//   node dist/scripts/bench/large-cluster.js OBJECTS DIRECTORY [fill] [requests] [kill] [join]
+//
+// Without names of steps it takes all of them; what `fill` leaves in DIRECTORY serves later runs. 20 million objects take 35 GB of disk.
+// The objects are empty, and have the record of one of 4 KiB. The newest go through the stream, more than it keeps. The older ones are written
+// into the views, where they would be after leaving it: large-metadata.ts sends all through a single server.
+
+import { copyFile, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { StreamClient } from '../../src/bus/stream-client.ts';
+import { loadConfig } from '../../src/config/load-config.ts';
+import { present } from '../../src/core/assert.ts';
+import { composeWriteId, nodeId, type NodeId } from '../../src/core/ids.ts';
+import { STREAM_MESSAGES_DEFAULT } from '../../src/core/limits.ts';
+import { dataDirectoryOf } from '../../src/host/data/data-directory.ts';
+import { LocalCluster } from '../../src/host/local/local-cluster.ts';
+import { startBus } from '../../src/host/start/start-bus.ts';
+import { encodeObject } from '../../src/metadata/records/record-codec.ts';
+import { METADATA_STREAM, objectSubject } from '../../src/metadata/subjects.ts';
+import { ViewBatch } from '../../src/metadata/view/view-batch.ts';
+import { VIEW_FILE } from '../../src/metadata/view/view-file.ts';
+import { View } from '../../src/metadata/view/view.ts';
+import { systemClock as clock } from '../../src/platform/clock.ts';
+import { silentLogger as logger } from '../../src/platform/log.ts';
+import { loadMasterKey } from '../../src/platform/master-key.ts';
+import { systemRandom as random } from '../../src/platform/random.ts';
+import { BUCKET, compare, prepareTurns, type Store, type Work } from './load/turns.ts';
+import { keyOf, record, report } from './metadata-bench.ts';
+
+const FEW = 10_000;
+const STREAMED = 1.5 * STREAM_MESSAGES_DEFAULT;
+const BURST = 2_000;
+const PATIENCE_MS = 30 * 60_000;
+const TURN_MS = 1_500;
+const [FIRST, SECOND, THIRD] = [nodeId(1), nodeId(2), nodeId(3)];
+const NODES = [FIRST, SECOND, THIRD];
+/** That of config/3node.toml. */
+const IDENTITY = {
+  accessKeyId: 'AKIAIOSFODNN7EXAMPLE',
+  secretAccessKey: 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY',
+  region: 'ap-southeast-2',
+};
+const PUT: Work = { operation: 'put', sizeBytes: 4096, objects: 0 };
+const ROWS: Readonly<Record<string, Work>> = {
+  GET: { ...PUT, operation: 'get' },
+  'GET, alone': { ...PUT, operation: 'get', connections: 1 },
+  HEAD: { ...PUT, operation: 'head' },
+  'list 1000 keys': { ...PUT, operation: 'list' },
+  'PUT 4 KiB': PUT,
+};
+const TEMPLATE = record();
+
+interface Site {
+  readonly objects: number;
+  readonly directory: string;
+  /** First bytes of its addresses. */
+  readonly network: string;
+}
+
+const started: LocalCluster[] = [];
+
+/** `syncs` false: filling would else take an hour. */
+async function start({ directory, network }: Site, syncs = true): Promise<LocalCluster> {
+  const usual = (await readFile('config/3node.toml', 'utf8')).replaceAll('127.11.12', network);
+  const hasty = usual.replace(
+    'sync_interval_always = true',
+    'sync_interval_always = false\nallow_unsafe_sync = true',
+  );
+  const file = join(directory, 'cluster.toml');
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  await writeFile(file, syncs ? usual : hasty, { mode: 0o600 });
+  const cluster = new LocalCluster({
+    config: loadConfig(file),
+    directory,
+    entry: 'dist/src/bin/s3d.js',
+    environment: process.env,
+    clock,
+    random,
+  });
+  started.push(cluster);
+  await cluster.prepare();
+  await secondsToStart(cluster, NODES);
+  return cluster;
+}
+
+async function secondsToStart(cluster: LocalCluster, ids: readonly NodeId[]): Promise<number> {
+  const beganMs = performance.now();
+  await Promise.all(ids.map((id) => cluster.start(id)));
+  await cluster.untilReady(ids, PATIENCE_MS);
+  return Math.round((performance.now() - beganMs) / 100) / 10;
+}
+
+/** Of each node that runs: its process, and that of its NATS server. */
+async function pidsOf(cluster: LocalCluster): Promise<(readonly [string, string])[]> {
+  const pids = await Promise.all(NODES.map((id) => cluster.pidOf(id)));
+  const childOf = async (pid: number): Promise<string> =>
+    (await readFile(`/proc/${pid}/task/${pid}/children`, 'latin1')).trim();
+  return Promise.all(
+    pids.filter((pid) => pid !== undefined).map(async (pid) => [String(pid), await childOf(pid)] as const),
+  );
+}
+
+async function storeOf(cluster: LocalCluster, { objects }: Site): Promise<Store> {
+  return {
+    name: `${objects} objects`,
+    endpoint: new URL(cluster.endpoint(FIRST)),
+    pids: (await pidsOf(cluster)).flat(),
+    ca: await readFile(cluster.certificates.caFile),
+    identity: IDENTITY,
+    stored: { objects, keyOf },
+  };
+}
+
+const viewOf = ({ directory }: Pick<Site, 'directory'>, id: NodeId): string =>
+  dataDirectoryOf(directory, id).view;
+
+async function reportRoom(after: string, cluster: LocalCluster): Promise<void> {
+  const natsPeakMiB = [];
+  for (const [, pid] of await pidsOf(cluster))
+    natsPeakMiB.push(
+      Number(/VmHWM:\s+(\d+)/.exec(await readFile(`/proc/${pid}/status`, 'latin1'))?.[1]) >> 10,
+    );
+  const { size } = await stat(join(viewOf(cluster, FIRST), VIEW_FILE));
+  report({ after, natsPeakMiB, viewMb: Math.round(size / 1e6) });
+}
+
+function* burstOf(
+  bucketId: string,
+  from: number,
+  end: number,
+): Generator<{ subject: string; payload: Buffer; sequence: number }> {
+  const chance = random.bytes(8);
+  for (let at = from; at < Math.min(end, from + BURST); at += 1) {
+    const write = composeWriteId(1_700_000_000_000 + at, FIRST, chance);
+    const blobs = TEMPLATE.blobs.map((blob) => ({ ...blob, write, size: 0 }));
+    yield {
+      subject: objectSubject(bucketId, keyOf(at)),
+      payload: encodeObject({ ...TEMPLATE, size: 0, blobs }),
+      sequence: 1,
+    };
+  }
+}
+
+async function fill(site: Site): Promise<void> {
+  const empty = await start(site);
+  await prepareTurns(await storeOf(empty, site), PUT, TURN_MS);
+  await sleep(TURN_MS);
+  await empty.stopAll();
+  const view = await View.open({ directory: viewOf(site, FIRST), clock, logger });
+  const bucketId = present(view.buckets.get(BUCKET), 'the bucket').record.id;
+  const older = Math.max(0, site.objects - STREAMED);
+  for (let at = 0; at < older; at += BURST) {
+    const batch = new ViewBatch({ tables: view.tables, logger, nowMs: clock.nowMs() });
+    for (const message of burstOf(bucketId, at, older)) batch.gather(message);
+    await view.tables.root.batch(() => batch.write());
+    if (at % 1_000_000 === 0) report({ written: at, atSeconds: Math.round(performance.now() / 1000) });
+  }
+  await view.close();
+  for (const id of [SECOND, THIRD]) await copyFile(view.path, join(viewOf(site, id), VIEW_FILE));
+  await fillStream(site, bucketId, older);
+}
+
+async function fillStream(site: Site, bucketId: string, from: number): Promise<void> {
+  const cluster = await start(site, false);
+  const masterKey = await loadMasterKey(cluster.encryptionKeyFile);
+  const bus = await startBus(
+    { config: cluster.config, masterKey, role: 'node', name: 'bench' },
+    { clock, random, log: logger },
+  );
+  const client = new StreamClient(bus.control, METADATA_STREAM);
+  const revisionAt = async (id: NodeId): Promise<number> =>
+    Number(
+      /^predastore_metadata_view_revision (\d+)/m.exec(
+        (await cluster.probe(id, '/-/metrics'))?.body ?? '',
+      )?.[1] ?? 0,
+    );
+  for (let at = from; at < site.objects;) {
+    const [last, ...others] = burstOf(bucketId, at, site.objects);
+    for (const { subject, payload } of others) bus.control.publish(subject, payload);
+    const outcome = await client.append(present(last, 'a record'), 10_000);
+    if (outcome.kind !== 'stored') continue;
+    at += BURST;
+    if (at % (10 * BURST) === 0)
+      for (const id of NODES) while ((await revisionAt(id)) < outcome.sequence - 5 * BURST) await sleep(200);
+  }
+  await bus.close();
+  await reportRoom('fill', cluster);
+  await cluster.stopAll();
+}
+
+async function killAll(cluster: LocalCluster, site: Site): Promise<void> {
+  await (
+    await prepareTurns(await storeOf(cluster, site), PUT, TURN_MS)
+  )(0);
+  await Promise.all(NODES.map((id) => cluster.signalMachine(id, 'SIGKILL')));
+  await sleep(TURN_MS);
+  report({
+    case: 'all ready after kill -9',
+    objects: site.objects,
+    seconds: await secondsToStart(cluster, NODES),
+  });
+}
+
+/** Writes while a node fetches its view, and before and after that while the node is away: they lack its shards either way. */
+async function joinEmpty(cluster: LocalCluster, site: Site): Promise<void> {
+  await cluster.stop(THIRD);
+  await rm(viewOf(site, THIRD), { recursive: true });
+  const write = await prepareTurns(await storeOf(cluster, site), PUT, 5_000);
+  const rateDuring = async (work: Promise<unknown>): Promise<number> => {
+    const ended = new AbortController();
+    void work.finally(() => ended.abort());
+    const rates = [];
+    while (!ended.signal.aborted) rates.push((await write(0)).perSecond);
+    return Math.round(rates.reduce((sum, rate) => sum + rate, 0) / rates.length);
+  };
+  await write(30_000);
+  const before = await rateDuring(sleep(20_000));
+  const joining = secondsToStart(cluster, [THIRD]);
+  const beside = await rateDuring(joining);
+  await cluster.stop(THIRD);
+  await write(5_000);
+  const after = await rateDuring(sleep(20_000));
+  const seconds = await joining;
+  report({
+    case: 'a node without a view',
+    seconds,
+    recordsPerSecond: Math.round(site.objects / seconds),
+    writes: { before, beside, after },
+  });
+}
+
+const [objects, given, ...steps] = process.argv.slice(2);
+const directory = present(given, 'a directory');
+const wants = (step: string): boolean => steps.length === 0 || steps.includes(step);
+const few = { objects: FEW, directory: join(directory, 'few'), network: '127.31.8' };
+const many = { objects: Number(objects), directory: join(directory, 'many'), network: '127.31.9' };
+try {
+  if (wants('fill')) for (const site of [few, many]) await fill(site);
+  const cluster = await start(many);
+  if (wants('requests')) {
+    const small = await start(few);
+    const stores = [await storeOf(small, few), await storeOf(cluster, many)];
+    await compare(stores, Object.entries(ROWS), { turns: 9, durationMs: TURN_MS });
+    await small.stopAll();
+  }
+  if (wants('kill')) for (let turn = 0; turn < 3; turn += 1) await killAll(cluster, many);
+  if (wants('join')) await joinEmpty(cluster, many);
+  await reportRoom('all that', cluster);
+} finally {
+  for (const cluster of started) await cluster.stopAll();
+}

@@ -1,0 +1,118 @@
+// Stores under the same loads, in turns: rate, CPU and latency of each, as a table in Markdown. The first is what the others are compared with.
+
+import { readFileSync } from 'node:fs';
+import { summarise } from './report.ts';
+import { prepareLoad, type LoadOptions } from './workload.ts';
+
+export const BUCKET = 'bench';
+const MIB = 1024 * 1024;
+/** Before the first turn of a row, for code to be compiled; before the others, for connections to be made. */
+const FIRST_WARM_UP_MS = 4_000;
+const WARM_UP_MS = 400;
+/** Linux counts CPU time in hundredths of a second. */
+const TICK_MS = 10;
+
+export type Work = Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects'> &
+  Partial<Pick<LoadOptions, 'rangeBytes' | 'connections'>>;
+
+export interface Store extends Pick<LoadOptions, 'ca' | 'identity'> {
+  readonly name: string;
+  readonly endpoint: URL;
+  /** Of its server processes. */
+  readonly pids: readonly string[];
+  /** Objects that it has already: the loads use these. */
+  readonly stored?: Required<Pick<LoadOptions, 'objects' | 'keyOf'>>;
+}
+
+interface Sample {
+  readonly perSecond: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  /** Of the server processes, for a request. */
+  readonly cpuMs: number;
+}
+
+function cpuMsOf(pids: readonly string[]): number {
+  const ticks = pids.map((pid) => {
+    const fields = readFileSync(`/proc/${pid}/stat`, 'latin1')
+      .replace(/^.*\) /, '')
+      .split(' ');
+    return Number(fields[11]) + Number(fields[12]);
+  });
+  return TICK_MS * ticks.reduce((sum, count) => sum + count, 0);
+}
+
+/** The function that it answers with measures one turn. */
+export async function prepareTurns(
+  { endpoint, pids, ca, identity, stored }: Store,
+  work: Work,
+  durationMs: number,
+): Promise<(warmUpMs: number) => Promise<Sample>> {
+  let cpuMs = 0;
+  const options: LoadOptions = {
+    rangeBytes: 0,
+    connections: 16,
+    ...work,
+    ...stored,
+    endpoints: [endpoint],
+    ca,
+    identity,
+    bucket: BUCKET,
+    durationMs,
+    warmUpMs: WARM_UP_MS,
+    readShare: 1,
+    signedPayload: false,
+    onBegin: () => (cpuMs = -cpuMsOf(pids)),
+    onEnd: () => (cpuMs += cpuMsOf(pids)),
+  };
+  const run = await prepareLoad(options);
+  return async (warmUpMs) => {
+    const result = await run(warmUpMs);
+    const { requestsPerSecond, p50Ms, p99Ms, errors } = summarise(options, result);
+    if (errors > 0)
+      throw new Error(`${errors} requests failed at ${endpoint.href}: ${[...result.errors.keys()].join()}`);
+    return { perSecond: requestsPerSecond, p50Ms, p99Ms, cpuMs: cpuMs / result.requests };
+  };
+}
+
+function median(numbers: readonly number[]): number {
+  return numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)] ?? NaN;
+}
+
+/** How much in a second, as people say it. */
+function speedOf({ operation, sizeBytes, rangeBytes = sizeBytes }: Work, perSecond: number): string {
+  const isLarge = operation !== 'list' && rangeBytes >= MIB;
+  return isLarge ? `${Math.round((perSecond * rangeBytes) / MIB)} MiB/s` : `${Math.round(perSecond)}/s`;
+}
+
+function cell(work: Work, samples: readonly Sample[], first: readonly Sample[]): string {
+  const usual = (field: keyof Sample): number => median(samples.map((sample) => sample[field]));
+  // Of turns that followed each other: the speed of a shared machine changes from minute to minute.
+  const times = (field: keyof Sample): string => {
+    const ratios = samples.map((sample, turn) => sample[field] / (first[turn]?.[field] ?? NaN));
+    return samples === first ? '' : ` (${median(ratios).toFixed(2)})`;
+  };
+  if (work.connections === 1)
+    return `p50 ${usual('p50Ms').toFixed(2)} ms${times('p50Ms')}, p99 ${usual('p99Ms').toFixed(1)}`;
+  const cpu = usual('cpuMs') > 0 ? `, ${usual('cpuMs').toFixed(2)} ms CPU${times('cpuMs')}` : '';
+  return `${speedOf(work, usual('perSecond'))}${times('perSecond')}${cpu}`;
+}
+
+export async function compare(
+  stores: readonly Store[],
+  rows: readonly (readonly [string, Work])[],
+  { turns, durationMs }: { readonly turns: number; readonly durationMs: number },
+): Promise<void> {
+  console.log(`| 16 connections | ${stores.map(({ name }) => name).join(' | ')} |`);
+  console.log(`| --- |${' --- |'.repeat(stores.length)}`);
+  for (const [name, work] of rows) {
+    const columns = [];
+    for (const store of stores)
+      columns.push({ measure: await prepareTurns(store, work, durationMs), samples: [] as Sample[] });
+    for (let turn = 0; turn < turns; turn += 1)
+      for (const { measure, samples } of columns)
+        samples.push(await measure(turn === 0 ? FIRST_WARM_UP_MS : WARM_UP_MS));
+    const first = columns[0]?.samples ?? [];
+    console.log(`| ${name} | ${columns.map(({ samples }) => cell(work, samples, first)).join(' | ')} |`);
+  }
+}
