@@ -8,12 +8,13 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { OutgoingBody } from '../core/body.ts';
+import { bodyBuffers } from '../core/buffer-pool.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { settled } from '../platform/supervise.ts';
 import type { HttpExchange } from './http-exchange.ts';
-import { SendWindows } from './send-windows.ts';
 
-const windows = new SendWindows();
+/** Each write to a socket costs some 50 µs beside its bytes. */
+const WINDOW_BYTES = 256 * 1024;
 
 export async function sendBody(exchange: HttpExchange, body: OutgoingBody): Promise<void> {
   if (body.fill === undefined) await sendPortions(exchange, body);
@@ -46,12 +47,12 @@ async function sendFilled(
   try {
     let leaving: Promise<void> | undefined;
     while (left > 0) {
-      const window = windows.take(left);
-      const part = window.subarray(0, await fill(window.subarray(0, left)));
+      const window = bodyBuffers.take(Math.min(left, WINDOW_BYTES));
+      const part = window.subarray(0, await fill(window));
       await leaving;
       left -= part.length;
       // A window that never leaves is lost to the others: the socket may still read it.
-      const giveBack = (): void => windows.give(window);
+      const giveBack = (): void => bodyBuffers.give(window);
       if (left === 0) endWith(exchange, part, giveBack);
       else {
         leaving = written(exchange, part).then(giveBack);

@@ -77,6 +77,7 @@ export const QuicEvent = {
   /** The peer opened a stream. */
   ACCEPTED: 3,
   OPENED: 4,
+  /** With a number of bytes, which the listener takes (`quicTake`) before it returns, or never. */
   DATA: 5,
   ENDED: 6,
   /** The peer gave the stream up. */
@@ -84,7 +85,12 @@ export const QuicEvent = {
   WRITTEN: 8,
 } as const;
 
-export type QuicListener = (event: number, connection: number, stream: number, payload?: Buffer) => void;
+export type QuicListener = (
+  event: number,
+  connection: number,
+  stream: number,
+  payload?: Buffer | number,
+) => void;
 
 /** The thread that hashes bodies. */
 export interface Md5Thread {
@@ -104,16 +110,25 @@ export interface Front {
 export const FrontEvent = {
   /** The last one. */
   CLOSED: 0,
-  /** A client has shaken hands: descriptor of a plain socket, version of TLS (12 or 13), address and port. */
+  /** A client has shaken hands: the descriptor of a plain socket; address, port and version of TLS (12 or 13). */
   ARRIVED: 1,
   /** Address and reason. */
   REFUSED: 2,
+  /** What was lent is free again: sent (1), or the connection is gone. */
+  WRITTEN: 3,
 } as const;
 
-export type FrontListener = (event: number, descriptor: number, version: number, payload?: Buffer) => void;
+export const FrontWrite = {
+  SENT: 0,
+  /** The caller writes any byte to the socket, and leaves the body alone until WRITTEN. */
+  LENT: 1,
+  GONE: 2,
+} as const;
+
+export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** Of the entry points below; `core/src/lib.rs` has the same. */
-const EDITION = 3;
+const EDITION = 4;
 
 export interface NativeCore {
   edition(): number;
@@ -146,6 +161,8 @@ export interface NativeCore {
   frontPort(front: Front): number;
   /** What new connections are shown. */
   frontSecure(front: Front, certificates: Uint8Array, key: Uint8Array, version: number): void;
+  /** Sends 320 KiB at most to a client, one write at a time. One of FrontWrite. */
+  frontWrite(front: Front, line: number, head: Uint8Array, body: Uint8Array): number;
   /** Takes no more connections; those that are open end with their sockets, or (1) now. CLOSED follows. */
   frontEnd(front: Front, now: 0 | 1): void;
   /**
@@ -166,13 +183,20 @@ export interface NativeCore {
   quicConnect(endpoint: QuicEndpoint, ip: string, port: number, name: string): number;
   /** What a host shows to who comes from now on. */
   quicSecure(endpoint: QuicEndpoint, certificates: Uint8Array, key: Uint8Array): void;
+  /** Carried out by the next `quicFlush` at the latest. Four buffers at most. */
   quicOrder(
     endpoint: QuicEndpoint,
     order: number,
     connection: number,
     stream: number,
-    bytes?: Uint8Array,
+    ...bytes: readonly Uint8Array[]
   ): void;
+  /** Carries out the orders: on this thread, unless the endpoint has `heavy` work, or had some a moment ago. */
+  quicFlush(endpoint: QuicEndpoint, heavy: 0 | 1): void;
+  /** Fills `into` with the next bytes of the DATA that is being told. */
+  quicTake(endpoint: QuicEndpoint, into: Uint8Array): void;
+  /** Reads from position `high` × 2³² + `low` as far as the file is in memory. -1: its file system does not say. */
+  readCached(descriptor: number, into: Uint8Array, high: number, low: number): number;
 }
 
 /** The name by which binaries for this machine go: `linux-x64-gnu`. */

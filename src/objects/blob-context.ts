@@ -7,7 +7,6 @@ import type { Random } from '../platform/random.ts';
 import type { ErasureCode } from '../shards/erasure-code.ts';
 import type { ShardClient } from '../shards/shard-client.ts';
 import type { DamageReporter } from './repair/damage-reports.ts';
-import type { StripeBuffers } from './write/stripe-buffers.ts';
 
 /** How new blobs are coded. */
 export interface Coding {
@@ -30,7 +29,6 @@ export interface BlobContext {
   readonly ring: () => PlacementRing;
   readonly erasureCode: (k: number, m: number) => ErasureCode;
   readonly shards: ShardClient;
-  readonly buffers: StripeBuffers;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

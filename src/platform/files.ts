@@ -6,6 +6,7 @@
 
 import * as fs from 'node:fs';
 import * as promises from 'node:fs/promises';
+import { nativeCore } from '../native/addon.ts';
 
 export interface SpaceStat {
   readonly totalBytes: number;
@@ -20,6 +21,8 @@ export interface OpenFile {
   pread(into: Uint8Array, position: number): Promise<number>;
   /** Like `pread`, on this thread: for small reads that are expected in the page cache. */
   preadSync(into: Uint8Array, position: number): number;
+  /** Fills `into` if all of it is in the page cache, and never waits for a disk. Undefined: the system does not say. */
+  preadCached?(into: Uint8Array, position: number): boolean | undefined;
   /** Makes written data, and what is needed to find it again, survive power loss. */
   datasync(): Promise<void>;
   sizeBytes(): Promise<number>;
@@ -97,6 +100,17 @@ class NodeFile implements OpenFile {
       done += count;
     }
     return done;
+  }
+
+  preadCached(into: Uint8Array, position: number): boolean | undefined {
+    if (this.#closing !== undefined) throw closedFile();
+    const count = nativeCore?.readCached(
+      this.#descriptor,
+      into,
+      Math.floor(position / 2 ** 32),
+      position >>> 0,
+    );
+    return count === undefined || count < 0 ? undefined : count === into.length;
   }
 
   async datasync(): Promise<void> {

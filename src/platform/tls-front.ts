@@ -3,12 +3,12 @@
 // Where there is no core, or where it does not take a certificate, the caller has Node.js end TLS.
 
 import { lookup } from 'node:dns/promises';
-import { Socket } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { messageOf } from '../core/errors.ts';
 import { FrontEvent, nativeCore, type Front, type NativeCore } from '../native/addon.ts';
 import type { Logger } from './log.ts';
+import { SecuredSocket } from './secured-socket.ts';
 
 export interface FrontCertificate {
   /** PEM. */
@@ -30,35 +30,12 @@ export interface FrontOptions extends FrontCertificate {
 /** One thread encrypts a GiB in a second; JavaScript needs cores as well. */
 const CORES_PER_THREAD = 2;
 const THREADS_MAX = 8;
-/** As those of a server that listens: fewer reads of large bodies. */
-const HIGH_WATER_MARK_BYTES = 256 * 1024;
-
-/** The socket of a client whose TLS has ended before it. */
-export class SecuredSocket extends Socket {
-  /** What Express and others ask a socket for. */
-  readonly encrypted = true;
-  readonly tlsVersion: '1.2' | '1.3';
-  override readonly remoteAddress: string;
-  override readonly remotePort: number;
-
-  constructor(descriptor: number, version: number, peer: string) {
-    super({
-      fd: descriptor,
-      readable: true,
-      writable: true,
-      allowHalfOpen: true,
-      ...{ highWaterMark: HIGH_WATER_MARK_BYTES },
-    });
-    const [address = '', port = ''] = peer.split(' ');
-    this.tlsVersion = version === 12 ? '1.2' : '1.3';
-    this.remoteAddress = address;
-    this.remotePort = Number(port);
-  }
-}
 
 export class TlsFront {
   readonly #core: NativeCore;
   readonly #front: Front;
+  /** By line: who waits for what it has lent. */
+  readonly #lenders = new Map<number, (isSent: boolean) => void>();
   /** Resolves when the last connection has ended. */
   readonly closed: Promise<void>;
   /** Takes each client that has shaken hands. */
@@ -74,13 +51,27 @@ export class TlsFront {
       numbers.writeUInt32BE(number, 4 * at);
     let settle = (): void => {};
     this.closed = new Promise((resolve) => (settle = resolve));
-    const hear = (event: number, descriptor: number, version: number, payload?: Buffer): void => {
+    const hear = (event: number, line: number, value: number, payload?: Buffer): void => {
       const text = payload?.toString() ?? '';
       if (event === FrontEvent.CLOSED) settle();
-      else if (event === FrontEvent.ARRIVED) this.onSocket(new SecuredSocket(descriptor, version, text));
+      else if (event === FrontEvent.ARRIVED) this.onSocket(this.#socketOf(line, value, text));
+      else if (event === FrontEvent.WRITTEN) this.#written(line, value === 1);
       else logger.debug('TLS handshake failed', { peer: text });
     };
     this.#front = core.frontOpen(hear, Buffer.from(cert), Buffer.from(key), ip, port, numbers, refusal);
+  }
+
+  #socketOf(line: number, descriptor: number, peer: string): SecuredSocket {
+    return new SecuredSocket(descriptor, peer, {
+      write: (head, body) => this.#core.frontWrite(this.#front, line, head, body),
+      whenWritten: (lender) => void this.#lenders.set(line, lender),
+    });
+  }
+
+  #written(line: number, isSent: boolean): void {
+    const lender = this.#lenders.get(line);
+    this.#lenders.delete(line);
+    lender?.(isSent);
   }
 
   get port(): number {

@@ -10,11 +10,12 @@ export interface ErasureCode {
   encode(data: readonly Uint8Array[], cellBytes: number, into?: readonly Uint8Array[]): readonly Uint8Array[];
   /**
    * Rebuilds the cells named in `wanted` from any K present ones. `cells` has K+M places, `undefined` for the missing;
-   * present cells are zero-padded as above. Results are fresh buffers of `cellBytes`, in the order of `wanted`.
+   * present cells are zero-padded as above. Results are `into`, or fresh buffers, of `cellBytes`, in the order of `wanted`.
    */
   reconstruct(
     cells: readonly (Uint8Array | undefined)[],
     cellBytes: number,
     wanted: readonly number[],
+    into?: Uint8Array[],
   ): Uint8Array[];
 }

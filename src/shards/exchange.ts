@@ -6,6 +6,7 @@
 //   X2. Memory is one portion of the stream plus what `take` was asked for.
 //   X3. After `close` the stream is settled: both directions have ended, or it was aborted.
 
+import { bodyBuffers } from '../core/buffer-pool.ts';
 import { PredastoreError, wrapError } from '../core/errors.ts';
 import type { TransportStream } from '../transport/transport.ts';
 import type { IdleWatch } from './idle-watch.ts';
@@ -17,6 +18,8 @@ export class Exchange {
   readonly #watch: IdleWatch;
   readonly #watchReads: boolean;
   #rest: Uint8Array = NOTHING;
+  /** What the last portion was cut from. */
+  #lent: Uint8Array | undefined;
   #spoken = false;
   #sendingEnded = false;
   #receivingEnded = false;
@@ -51,24 +54,34 @@ export class Exchange {
     await this.#waitFor(this.#stream.end(last), last?.length ?? 0);
   }
 
-  /** Exactly `count` bytes: a view where they arrived together, a copy otherwise. */
+  /** Exactly `count` bytes: a copy, which the caller keeps. */
   async take(count: number): Promise<Uint8Array> {
     if (count === 0) return NOTHING;
-    const first = await this.portion(count);
-    if (first.length === count) return first;
     const whole = Buffer.allocUnsafe(count);
-    whole.set(first);
-    for (let filled = first.length; filled < count;) {
-      const part = await this.portion(count - filled);
+    for (let filled = 0; filled < count;) {
+      if (this.#rest.length === 0) await this.#receive();
+      const part = this.#cut(count - filled);
       whole.set(part, filled);
       filled += part.length;
     }
+    this.giveBack();
     return whole;
   }
 
-  /** The next bytes, at least one and at most `limitBytes`. */
+  /** The next bytes, at least one and at most `limitBytes`. They are the caller's until it takes more, or calls `giveBack`. */
   async portion(limitBytes: number): Promise<Uint8Array> {
     while (this.#rest.length === 0) await this.#receive();
+    return this.#cut(limitBytes);
+  }
+
+  /** The caller is done with the last portion. */
+  giveBack(): void {
+    if (this.#lent === undefined || this.#rest.length > 0) return;
+    bodyBuffers.give(this.#lent);
+    this.#lent = undefined;
+  }
+
+  #cut(limitBytes: number): Uint8Array {
     const rest = this.#rest;
     if (rest.length <= limitBytes) {
       this.#rest = NOTHING;
@@ -118,9 +131,11 @@ export class Exchange {
   }
 
   async #receive(): Promise<void> {
+    this.giveBack();
     const chunk = this.#receivingEnded ? null : await this.#read();
     if (chunk !== null) {
       this.#rest = chunk;
+      this.#lent = chunk;
       return;
     }
     this.#receivingEnded = true;

@@ -61,6 +61,7 @@ class ReedSolomon implements ErasureCode {
     cells: readonly (Uint8Array | undefined)[],
     cellBytes: number,
     wanted: readonly number[],
+    into = fresh(wanted.length, cellBytes),
   ): Uint8Array[] {
     assert(cells.length === this.k + this.m, 'rebuilding takes K + M places');
     if (wanted.length === 0) return [];
@@ -70,9 +71,8 @@ class ReedSolomon implements ErasureCode {
       assert(cell.length <= cellBytes, 'a cell is longer than its stripe says');
       return cell;
     });
-    const rebuilt = fresh(wanted.length, cellBytes);
-    this.#kernel.multiply(matrix, held, rebuilt);
-    return rebuilt;
+    this.#kernel.multiply(matrix, held, into);
+    return into;
   }
 
   #rebuildFor(cells: readonly (Uint8Array | undefined)[], wanted: readonly number[]): Rebuild {

@@ -38,6 +38,7 @@ export class RemoteDownload implements ShardDownload {
 
   async #next(): Promise<IteratorResult<Uint8Array, undefined>> {
     if (this.#failure !== undefined) throw this.#failure;
+    this.#exchange.giveBack();
     if (this.#remaining === 0) return NO_MORE_BYTES;
     try {
       const value = await this.#exchange.portion(this.#remaining);

@@ -84,8 +84,7 @@ export class RemotePeer implements ShardPeer {
         return undefined;
       }
       const head = decodeDescriptionHead(await exchange.take(DESCRIPTION_HEAD_BYTES));
-      // Copied: what was taken is a view of a network buffer.
-      const record = Buffer.from(await exchange.take(head.recordBytes));
+      const record = await exchange.take(head.recordBytes);
       await exchange.expectEnd();
       operation.succeed('ok');
       return { lengthBytes: head.lengthBytes, objectHash: head.objectHash, record };

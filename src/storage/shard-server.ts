@@ -7,6 +7,7 @@
 //   V2. A peer that hangs, drips, lies or dies costs one stream for a bounded time; nothing it began becomes visible.
 //   V3. A commit happens only after exactly the announced bytes, the record and the end of the request.
 
+import { bodyBuffers } from '../core/buffer-pool.ts';
 import { errorCodeOf, errorOf, messageOf, PredastoreError } from '../core/errors.ts';
 import {
   SHARD_COALESCE_BYTES,
@@ -222,7 +223,7 @@ async function deliver(key: ShardKey, range: ByteRange, { exchange, shards }: De
 /** Head, bytes and end in one write; an error of the disk still finds nothing sent and becomes a reply. */
 async function deliverSmall(download: ShardDownload, rangeBytes: number, exchange: Exchange): Promise<void> {
   const head = encodeGetReply(download.lengthBytes);
-  const reply = Buffer.allocUnsafe(head.length + rangeBytes);
+  const reply = bodyBuffers.take(head.length + rangeBytes);
   reply.set(head);
   let filled = head.length;
   for await (const chunk of download.bytes) {
@@ -231,6 +232,7 @@ async function deliverSmall(download: ShardDownload, rangeBytes: number, exchang
   }
   if (filled !== reply.length) throw WRONG_LENGTH();
   await exchange.finish(reply);
+  bodyBuffers.give(reply);
 }
 
 async function deliverLarge(download: ShardDownload, rangeBytes: number, exchange: Exchange): Promise<void> {

@@ -2,11 +2,13 @@
 //
 // A raw write costs 20–50 µs whatever its size, a copy of 64 KiB costs 8: so frames are copied into one buffer, and what
 // arrives while a raw write is under way is gathered and goes out as one. Because of the copy, a caller's chunk is free at once.
+// A pipe that copies and gathers by itself gets the data as it is.
 // Invariants:
 //   W1. At most one raw write is under way.
 //   W2. At most BATCH_DATA_BYTES of data and CONTROL_RESERVE_BYTES of control frames wait behind it.
 
 import { assert } from '../core/assert.ts';
+import { TRANSPORT_FRAME_BYTES_MAX } from '../core/limits.ts';
 import type { BatchBuffers } from './batch-buffers.ts';
 import { BATCH_DATA_BYTES, BATCH_PAYLOAD_BYTES } from './batch-buffers.ts';
 import * as frame from './frame.ts';
@@ -14,6 +16,7 @@ import type { RawPipe } from './raw-pipe.ts';
 
 /** Frames up to this size get a buffer of their own size; larger ones borrow a batch buffer. */
 const SMALL_BYTES = 16 * 1024;
+const FIN = frame.controlFrame(frame.FIN, 0);
 
 export interface FrameWriterEvents {
   /** A raw write ended and there is room again. */
@@ -42,6 +45,7 @@ export class FrameWriter {
   /** Payload bytes that `data` takes right now. */
   get roomBytes(): number {
     if (this.#stopped) return 0;
+    if (this.#pipe.copy !== undefined) return this.#busy ? 0 : TRANSPORT_FRAME_BYTES_MAX;
     const payload = BATCH_PAYLOAD_BYTES - this.#batchPayloadBytes;
     const whole = BATCH_DATA_BYTES - this.#batchBytes - frame.FRAME_HEADER_BYTES;
     return Math.max(0, Math.min(payload, whole));
@@ -51,6 +55,12 @@ export class FrameWriter {
   data(payload: Uint8Array, fin: boolean): void {
     if (this.#stopped) return;
     assert(payload.length <= this.roomBytes, 'data only where there is room');
+    if (this.#pipe.copy !== undefined && payload.length > 0) {
+      const header = Buffer.allocUnsafe(frame.FRAME_HEADER_BYTES);
+      frame.putHeader(header, 0, frame.DATA, payload.length);
+      this.#busy = !this.#pipe.copy(fin ? [header, payload, FIN] : [header, payload], fin, this.#written);
+      return;
+    }
     const dataBytes = payload.length === 0 ? 0 : frame.FRAME_HEADER_BYTES + payload.length;
     const totalBytes = dataBytes + (fin ? frame.FRAME_HEADER_BYTES : 0);
     const buffer = this.#reserve(totalBytes);

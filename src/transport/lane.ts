@@ -11,6 +11,7 @@
 //   L3. A peer that breaks the protocol loses the lane: ABORT, then the end of the pipe.
 
 import { assert } from '../core/assert.ts';
+import { bodyBuffers } from '../core/buffer-pool.ts';
 import { isPredastoreError, PredastoreError, wrapError } from '../core/errors.ts';
 import {
   TRANSPORT_ABORT_LINGER_MS,
@@ -167,6 +168,7 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
 
   data(bytes: Uint8Array): void {
     assert(this.#stream !== undefined, 'payload belongs to a stream');
+    bodyBuffers.share(bytes);
     this.#stream.deliver(bytes);
   }
 
@@ -207,6 +209,7 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
     if (this.#state !== 'open') return;
     try {
       this.#parser.push(bytes);
+      bodyBuffers.give(bytes);
     } catch (error) {
       this.#violated(wrapError('internal', 'a frame could not be handled', error));
     }

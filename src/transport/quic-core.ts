@@ -1,11 +1,13 @@
-// QUIC by the native core: one thread for each socket, which tells in batches what happened.
+// QUIC by the native core: it takes orders, and tells what happened, in batches.
 //
-// Owns: which event belongs to whom. Invariants:
+// Owns: which event belongs to whom, and when orders leave. Invariants:
 //   Q1. After the end of a connection its pipes hear `failed` once, and nothing more.
 
 import { isIPv6 } from 'node:net';
+import { bodyBuffers } from '../core/buffer-pool.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { QuicEvent, QuicOrder, QuicRole, type NativeCore, type QuicEndpoint } from '../native/addon.ts';
+import { afterTurn } from '../platform/clock.ts';
 import type { NodeKey } from './node-key.ts';
 import { certifyForQuic, peerIdFromCertificate, type QuicCertificate } from './quic-identity.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';
@@ -14,7 +16,13 @@ import type { RawPipe, RawSink } from './raw-pipe.ts';
 import type { PeerId } from './transport.ts';
 
 /** Bytes that may be on their way to the core before a writer waits to hear of them. */
-const UNHEARD_BYTES_MAX = 128 * 1024;
+const UNHEARD_BYTES_MAX = 512 * 1024;
+/** So much in one direction of a stream is a body: the thread of the endpoint takes over. */
+const HEAVY_BYTES = 160 * 1024;
+/** So much leaves without waiting for the end of the turn. */
+const FLUSH_BYTES = 256 * 1024;
+/** Of what has arrived, in one buffer. */
+const PORTION_BYTES_MAX = 272 * 1024;
 
 export class CoreQuic implements QuicLibrary {
   readonly #core: NativeCore;
@@ -83,6 +91,13 @@ export class CoreEndpoint implements QuicServer {
   readonly #inbound = new Queue<CoreConnection>();
   readonly #closed: Promise<void>;
   #settleClosed: () => void = () => {};
+  /** Of this turn of the event loop. */
+  #isEndAwaited = false;
+  #hasHurried = false;
+  /** Since the last flush. */
+  #hasOrders = false;
+  #isHeavy = false;
+  #orderedBytes = 0;
 
   constructor(
     core: NativeCore,
@@ -117,12 +132,57 @@ export class CoreEndpoint implements QuicServer {
   }
 
   async abort(): Promise<void> {
+    // What was ordered before leaves before.
+    this.#flush();
     this.order(QuicOrder.CLOSE, 0, 0);
     await this.#closed;
   }
 
-  order(order: number, connection: number, stream: number, bytes?: Uint8Array): void {
-    this.#core.quicOrder(this.#handle, order, connection, stream, bytes);
+  /** Orders of one turn of the event loop leave together: they share packets, and one call of the system. */
+  order(order: number, connection: number, stream: number, ...bytes: readonly Uint8Array[]): void {
+    this.#core.quicOrder(this.#handle, order, connection, stream, ...bytes);
+    for (const part of bytes) this.#orderedBytes += part.length;
+    this.#flushSoon();
+    if (this.#orderedBytes >= FLUSH_BYTES) this.#flush();
+  }
+
+  /** A message is whole. The first one of a turn leaves at once, so that the other end works meanwhile. */
+  hurry(): void {
+    if (!this.#hasHurried) this.#flush();
+    this.#hasHurried = true;
+  }
+
+  /** A stream carries a body. */
+  burden(): void {
+    this.#isHeavy = true;
+    this.#flushSoon();
+  }
+
+  #flushSoon(): void {
+    this.#hasOrders = true;
+    if (!this.#isEndAwaited) afterTurn(this.#endTurn);
+    this.#isEndAwaited = true;
+  }
+
+  readonly #endTurn = (): void => {
+    this.#isEndAwaited = false;
+    this.#hasHurried = false;
+    this.#flush();
+  };
+
+  #flush(): void {
+    if (this.#hasOrders) this.#core.quicFlush(this.#handle, this.#isHeavy ? 1 : 0);
+    this.#hasOrders = false;
+    this.#isHeavy = false;
+    this.#orderedBytes = 0;
+  }
+
+  #receive(id: number, stream: number, lengthBytes: number): void {
+    for (let left = lengthBytes; left > 0; left -= PORTION_BYTES_MAX) {
+      const portion = bodyBuffers.take(Math.min(left, PORTION_BYTES_MAX));
+      this.#core.quicTake(this.#handle, portion);
+      this.#connections.get(id)?.hear(QuicEvent.DATA, stream, portion);
+    }
   }
 
   #adopt(id: number): CoreConnection {
@@ -131,7 +191,11 @@ export class CoreEndpoint implements QuicServer {
     return connection;
   }
 
-  readonly #hear = (event: number, id: number, stream: number, payload?: Buffer): void => {
+  readonly #hear = (event: number, id: number, stream: number, payload?: Buffer | number): void => {
+    if (typeof payload === 'number') {
+      this.#receive(id, stream, payload);
+      return;
+    }
     switch (event) {
       case QuicEvent.CLOSED:
         this.#inbound.fail(new PredastoreError('peer-unreachable', 'the socket was closed'));
@@ -149,7 +213,7 @@ export class CoreEndpoint implements QuicServer {
         this.#connections.delete(id);
         return;
       default:
-        this.#connections.get(id)?.hear(event, stream, payload);
+        this.#connections.get(id)?.hear(event, stream);
     }
   };
 }
@@ -218,7 +282,7 @@ export class CoreConnection implements QuicConnection {
     this.#settleClosed();
   }
 
-  hear(event: number, stream: number, payload: Buffer | undefined): void {
+  hear(event: number, stream: number, payload?: Buffer): void {
     switch (event) {
       case QuicEvent.ACCEPTED:
         this.#inbound.push(this.#newPipe(stream));
@@ -241,25 +305,30 @@ export class CoreConnection implements QuicConnection {
   }
 
   #newPipe(stream: number): CorePipe {
-    const order = (what: number, bytes?: Uint8Array): void =>
-      this.#endpoint.order(what, this.#id, stream, bytes);
-    const pipe = new CorePipe(order, () => this.#pipes.delete(stream));
+    const order: PipeOrder = (what, ...bytes) => this.#endpoint.order(what, this.#id, stream, ...bytes);
+    const pipe = new CorePipe(this.#endpoint, order, () => this.#pipes.delete(stream));
     this.#pipes.set(stream, pipe);
     return pipe;
   }
 }
 
+type PipeOrder = (order: number, ...bytes: readonly Uint8Array[]) => void;
+
 export class CorePipe implements RawPipe {
-  readonly #order: (order: number, bytes?: Uint8Array) => void;
+  readonly #endpoint: CoreEndpoint;
+  readonly #order: PipeOrder;
   /** Called when nothing more will be heard. */
   readonly #release: () => void;
   #sink: RawSink | undefined;
   #unheardBytes = 0;
+  /** Bytes since the other direction had some: sent ones count up, received ones down. */
+  #runBytes = 0;
   #waiting: ((error?: unknown) => void) | undefined;
   #isFinished = false;
   #hasEnded = false;
 
-  constructor(order: (order: number, bytes?: Uint8Array) => void, release: () => void) {
+  constructor(endpoint: CoreEndpoint, order: PipeOrder, release: () => void) {
+    this.#endpoint = endpoint;
     this.#order = order;
     this.#release = release;
   }
@@ -279,14 +348,23 @@ export class CorePipe implements RawPipe {
   }
 
   write(bytes: Uint8Array, done: (error?: unknown) => void): void {
-    this.#unheardBytes += bytes.length;
-    if (this.#unheardBytes < UNHEARD_BYTES_MAX) {
-      this.#order(QuicOrder.WRITE, bytes);
-      queueMicrotask(done);
-    } else {
-      this.#order(QuicOrder.WRITE_AND_TELL, bytes);
-      this.#waiting = done;
-    }
+    if (this.copy([bytes], false, done)) queueMicrotask(done);
+  }
+
+  copy(parts: readonly Uint8Array[], isWhole: boolean, done: (error?: unknown) => void): boolean {
+    const bytes = parts.reduce((sum, part) => sum + part.length, 0);
+    this.#unheardBytes += bytes;
+    this.#weigh(bytes);
+    const hasRoom = this.#unheardBytes < UNHEARD_BYTES_MAX;
+    this.#order(hasRoom ? QuicOrder.WRITE : QuicOrder.WRITE_AND_TELL, ...parts);
+    if (!hasRoom) this.#waiting = done;
+    if (isWhole) this.#endpoint.hurry();
+    return hasRoom;
+  }
+
+  #weigh(bytes: number): void {
+    this.#runBytes = bytes * this.#runBytes > 0 ? this.#runBytes + bytes : bytes;
+    if (Math.abs(this.#runBytes) >= HEAVY_BYTES) this.#endpoint.burden();
   }
 
   end(): void {
@@ -304,6 +382,7 @@ export class CorePipe implements RawPipe {
   // --- What the connection reports -------------------------------------------------------------------------------
 
   receive(bytes: Buffer): void {
+    this.#weigh(-bytes.length);
     this.#sink?.receive(bytes);
   }
 

@@ -2,7 +2,7 @@
 
 /** Receives what a pipe delivers. None of these throws. */
 export interface RawSink {
-  /** The bytes belong to the receiver from now on. */
+  /** The bytes belong to the receiver from now on; it may give them to `bodyBuffers`. */
   receive(bytes: Uint8Array): void;
   /** The other end finished its direction in good order. */
   ended(): void;
@@ -15,6 +15,11 @@ export interface RawPipe {
   start(sink: RawSink): void;
   /** Takes bytes; `done` is called later, never from within. At most one write is under way at a time. */
   write(bytes: Uint8Array, done: (error?: unknown) => void): void;
+  /**
+   * In place of `write`, where a pipe copies anyway: the parts are free at once. True: there is room for more, and `done` is not called.
+   * `isWhole`: the other end can answer now.
+   */
+  copy?(parts: readonly Uint8Array[], isWhole: boolean, done: (error?: unknown) => void): boolean;
   /** Finishes our direction after everything written. */
   end(): void;
   /** Lets go of both directions at once; harmless when repeated. */

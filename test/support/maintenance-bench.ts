@@ -1,6 +1,5 @@
 // A maintenance context over a real metadata plane and a real store of shards, for node 1 alone.
 
-import { StripeBuffers } from '../../src/objects/write/stripe-buffers.ts';
 import { join } from 'node:path';
 import { composeWriteId, nodeId, type WriteId } from '../../src/core/ids.ts';
 import type { ShardKey } from '../../src/core/shard-key.ts';
@@ -40,7 +39,6 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
       coding: { k: 2, m: 1, floor: 2 },
       ring: () => ring,
       erasureCode: createErasureCode,
-      buffers: new StripeBuffers(),
       shards: new MemoryShards(3),
       clock,
       random: systemRandom,

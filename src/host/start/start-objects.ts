@@ -9,7 +9,6 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { PlacementRing } from '../../objects/blob-context.ts';
 import type { KmsSecrets } from '../../objects/customer-key.ts';
 import { DamageReports } from '../../objects/repair/damage-reports.ts';
-import { StripeBuffers } from '../../objects/write/stripe-buffers.ts';
 import type { MultipartStore } from '../../objects/multipart/multipart-store.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
@@ -51,7 +50,6 @@ export function createObjectContext(
     kmsSecrets,
     erasureCode: createErasureCode,
     shards,
-    buffers: new StripeBuffers(),
     metadata,
     clock,
     random,

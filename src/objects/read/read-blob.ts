@@ -6,6 +6,7 @@
 //   R2. Bytes leave in order and once; after a change of shards reading goes on at the next byte that has not left.
 //   R3. Every download is cancelled when the reader stops, for whatever reason.
 
+import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError, errorCodeOf, messageOf } from '../../core/errors.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../core/limits.ts';
 import { present } from '../../core/assert.ts';
@@ -136,7 +137,10 @@ class BlobReading {
           position += part.bytes.length;
           yield part.bytes;
         }
-        if (position >= range.end) return;
+        if (position >= range.end) {
+          session.sources.forEach((source) => source.finish());
+          return;
+        }
         session.sources.forEach((source) => source.cancel());
         const next = await this.open({ start: position, end: range.end });
         if (next === 'gone')
@@ -221,13 +225,15 @@ class BlobReading {
       if (part.start < part.end && cells[index] === undefined) wanted.push(index);
     }
     const code = this.#context.erasureCode(this.#shape.k, this.#shape.m);
-    const rebuilt = wanted.length === 0 ? [] : code.reconstruct(cells, columns.end - columns.start, wanted);
+    const rebuilt = wanted.map(() => bodyBuffers.take(columns.end - columns.start));
+    if (wanted.length > 0) code.reconstruct(cells, columns.end - columns.start, wanted, rebuilt);
     for (let index = 0; index < this.#shape.k; index += 1) {
       const part = cellColumns(stripe, index, range);
       if (part.start >= part.end) continue;
       const cell = cells[index] ?? present(rebuilt[wanted.indexOf(index)], 'rebuilt cell');
       yield cell.subarray(part.start - columns.start, part.end - columns.start);
     }
+    for (const cell of rebuilt) bodyBuffers.give(cell);
   }
 
   async #openSource(plan: SourcePlan, pace: PeerPace, stallMs: number): Promise<ShardSource | undefined> {

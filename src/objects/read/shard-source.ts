@@ -1,8 +1,12 @@
 // One shard of a read: bytes in portions of exactly the size that the stripe arithmetic asks for.
 
+import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError, wrapError } from '../../core/errors.ts';
 import { within, type Clock } from '../../platform/clock.ts';
+import { settled } from '../../platform/supervise.ts';
 import type { ShardDownload } from '../../shards/shard-client.ts';
+
+const NOTHING = new Uint8Array(0);
 
 export class ShardSource {
   readonly index: number;
@@ -11,7 +15,9 @@ export class ShardSource {
   readonly #clock: Clock;
   /** How long the next bytes may take before another shard is read instead. */
   readonly #stallMs: number;
-  #rest: Uint8Array = new Uint8Array(0);
+  #rest: Uint8Array = NOTHING;
+  /** What `exactly` has put together last. */
+  #joined: Uint8Array = NOTHING;
 
   constructor(index: number, download: ShardDownload, timing: { clock: Clock; stallMs: number }) {
     this.index = index;
@@ -25,16 +31,18 @@ export class ShardSource {
   async some(limitBytes: number): Promise<Uint8Array> {
     if (this.#rest.length === 0) this.#rest = await this.#next();
     const part = this.#rest.length <= limitBytes ? this.#rest : this.#rest.subarray(0, limitBytes);
-    this.#rest = this.#rest.subarray(part.length);
+    this.#rest = part === this.#rest ? NOTHING : this.#rest.subarray(part.length);
     return part;
   }
 
-  /** Exactly `lengthBytes` bytes; not copied when they arrived in one portion. */
+  /** Exactly `lengthBytes` bytes, until the next call; not copied when they arrived in one portion. */
   async exactly(lengthBytes: number): Promise<Uint8Array> {
-    if (lengthBytes === 0) return new Uint8Array(0);
+    if (lengthBytes === 0) return NOTHING;
     const first = await this.some(lengthBytes);
     if (first.length === lengthBytes) return first;
-    const whole = Buffer.allocUnsafeSlow(lengthBytes);
+    bodyBuffers.give(this.#joined);
+    const whole = bodyBuffers.take(lengthBytes);
+    this.#joined = whole;
     whole.set(first);
     for (let filled = first.length; filled < lengthBytes;) {
       const part = await this.some(lengthBytes - filled);
@@ -42,6 +50,13 @@ export class ShardSource {
       filled += part.length;
     }
     return whole;
+  }
+
+  /** All was read, and nobody looks at it any more: its memory serves others. */
+  finish(): void {
+    bodyBuffers.give(this.#joined);
+    this.#joined = NOTHING;
+    settled(this.#chunks.next(), 'asking for more gives the last portion back');
   }
 
   cancel(): void {

@@ -3,11 +3,11 @@
 // The body's exact length is known from the start; a body that ends early or goes on is an error, and a digest that does
 // not match is found here, after the last byte and before anybody commits.
 
+import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { stripeAt, stripeCount, type BlobShape, type Stripe } from '../layout.ts';
 import type { IncomingBody } from '../../core/body.ts';
 import type { DigestCheck } from '../write/digest-check.ts';
-import type { StripeBuffers } from '../write/stripe-buffers.ts';
 
 /** What sees every byte on its way. */
 export type ByteWitness = Pick<DigestCheck, 'update'>;
@@ -18,7 +18,7 @@ export interface FilledStripe {
   readonly cells: readonly Uint8Array[];
   /** Room for the M parity cells, `cellBytes` each, behind the data in the same buffer. */
   readonly parity: readonly Uint8Array[];
-  /** Whoever takes the stripe owns it, and may give it back when nobody reads a cell any more. */
+  /** Whoever takes the stripe owns it, and may give it to `bodyBuffers` when nobody reads a cell any more. */
   readonly buffer: Buffer;
 }
 
@@ -27,12 +27,11 @@ export async function* readStripes(
   shape: BlobShape,
   body: Pick<IncomingBody, 'bytes'>,
   digests: ByteWitness,
-  buffers: StripeBuffers,
 ): AsyncGenerator<FilledStripe> {
   const count = stripeCount(shape);
   let number = 0;
   let stripe = count > 0 ? stripeAt(shape, 0) : undefined;
-  let buffer = takeBuffer(buffers, shape, stripe);
+  let buffer = takeBuffer(shape, stripe);
   let filled = 0;
   for await (const chunk of body.bytes) {
     digests.update(chunk);
@@ -48,7 +47,7 @@ export async function* readStripes(
       yield cut(shape, stripe, buffer);
       number += 1;
       stripe = number < count ? stripeAt(shape, number) : undefined;
-      buffer = takeBuffer(buffers, shape, stripe);
+      buffer = takeBuffer(shape, stripe);
       filled = 0;
     }
   }
@@ -56,8 +55,8 @@ export async function* readStripes(
     throw new PredastoreError('body-incomplete', 'the body ended before its declared length');
 }
 
-function takeBuffer(buffers: StripeBuffers, shape: BlobShape, stripe: Stripe | undefined): Buffer {
-  return buffers.take(stripe === undefined ? 0 : stripe.dataBytes + shape.m * stripe.cellBytes);
+function takeBuffer(shape: BlobShape, stripe: Stripe | undefined): Buffer {
+  return bodyBuffers.take(stripe === undefined ? 0 : stripe.dataBytes + shape.m * stripe.cellBytes);
 }
 
 function cut(shape: BlobShape, stripe: Stripe, buffer: Buffer): FilledStripe {

@@ -7,6 +7,7 @@
 //   D1. Nothing is changed unless every byte of K other shards could be read; a failure leaves no shard behind.
 //   D2. Memory is a few stripes, whatever the size of the blob.
 
+import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { errorOf, PredastoreError } from '../../core/errors.ts';
 import { openBlob } from '../read/read-blob.ts';
 import { shapeOf } from '../read/read-plan.ts';
@@ -46,13 +47,13 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
   let upload: ShardUpload | undefined;
   try {
     upload = await context.shards.put(target, { key, objectHash, lengthBytes, replaces: true });
-    for await (const filled of readStripes(shape, { bytes: opened.bytes }, NO_WITNESS, context.buffers)) {
+    for await (const filled of readStripes(shape, { bytes: opened.bytes }, NO_WITNESS)) {
       signal.throwIfAborted();
       const cell = cellOf(context, blob, index, filled);
       if (cell.length === 0) continue;
       await work.pace(cell.length);
       await upload.write(cell);
-      context.buffers.give(filled.buffer);
+      bodyBuffers.give(filled.buffer);
     }
     await upload.commit(record);
   } catch (error) {

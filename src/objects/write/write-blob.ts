@@ -6,8 +6,9 @@
 //   W2. A node that fails, stalls or is full costs its shard, not the write, as long as the floor holds.
 //   W3. When a write throws, every shard that might be durable has been told to go away.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { present } from '../../core/assert.ts';
+import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { errorOf, isPredastoreError, PredastoreError } from '../../core/errors.ts';
 import { composeWriteId, type NodeId, type WriteId } from '../../core/ids.ts';
 import { CELL_BYTES, SHARD_WRITE_STALL_MS } from '../../core/limits.ts';
@@ -61,7 +62,7 @@ export async function writeBlob(
 
 /** SHA-256 of `bucket/key`: binds fragments to their object and places it on the ring. */
 export function objectHashOf(bucket: string, key: string): Buffer {
-  return createHash('sha256').update(`${bucket}/${key}`, 'utf8').digest();
+  return Buffer.from(hash('sha256', `${bucket}/${key}`), 'hex');
 }
 
 class BlobWriting {
@@ -123,7 +124,7 @@ class BlobWriting {
     this.#requireFloor();
     const digests = await DigestCheck.start(write.body, write.checksum);
     const encipher = write.cipher?.stream(this.#writeId, 0);
-    for await (const filled of readStripes(this.#shape, write.body, digests, this.#context.buffers)) {
+    for await (const filled of readStripes(this.#shape, write.body, digests)) {
       write.signal.throwIfAborted();
       const hashed = digests.hashBeside(filled.buffer.subarray(0, filled.stripe.dataBytes));
       if (encipher !== undefined) {
@@ -158,7 +159,7 @@ class BlobWriting {
     // A lane that fails never says so, and the buffer is left to the collector: its upload may still read the cell.
     const taken = (): void => {
       reading -= 1;
-      if (reading === 0) this.#context.buffers.give(buffer);
+      if (reading === 0) bodyBuffers.give(buffer);
     };
     void hashed.then(taken);
     for (const lane of readers) {

@@ -1,6 +1,6 @@
 // Reads a range of one shard: only the fragments it touches, each authenticated before a byte of it is handed out.
 //
-// Owns: windows, reading one window ahead. Holds its segment from birth to end, so that nothing deleted meanwhile disturbs it.
+// Owns: windows, reading one window ahead of a disk. Holds its segment from birth to end, so that nothing deleted meanwhile disturbs it.
 // Windows are used again: fresh ones lie outside the JavaScript heap and drive the collector.
 
 import { assert } from '../../core/assert.ts';
@@ -17,6 +17,9 @@ import type { ReadPace } from './read-pace.ts';
 import type { FragmentRuns } from '../sealing/fragment-runs.ts';
 import type { WindowPool } from '../sealing/window-pool.ts';
 import type { ShardReader, ShardStat } from '../shard-store.ts';
+
+/** Then one goes through the pool, and others get the thread. */
+const WINDOWS_AT_ONCE_MAX = 8;
 
 export interface ReaderParts {
   readonly stat: ShardStat;
@@ -45,6 +48,8 @@ interface ReadWindow {
 export class SegmentShardReader implements ShardReader {
   readonly #parts: ReaderParts;
   #state: 'fresh' | 'reading' | 'released' = 'fresh';
+  /** Read on this thread since the last one that had to be waited for. */
+  #windowsAtOnce = 0;
 
   constructor(parts: ReaderParts) {
     this.#parts = parts;
@@ -68,7 +73,7 @@ export class SegmentShardReader implements ShardReader {
         const window = await (ahead ?? this.#readWindow(file, fragment, end));
         fragment += window.count;
         ahead = undefined;
-        if (fragment < end) {
+        if (fragment < end && (this.#windowsAtOnce === 0 || this.#parts.opensBeside)) {
           ahead = this.#readWindow(file, fragment, end);
           settled(ahead, 'the next turn of the loop awaits it');
         }
@@ -128,9 +133,9 @@ export class SegmentShardReader implements ShardReader {
     const { pace } = this.#parts;
     let got;
     try {
-      got = pace.mayBlock(target.length)
-        ? pace.run(() => file.preadSync(target, position))
-        : await file.pread(target, position);
+      const isRead = this.#windowsAtOnce < WINDOWS_AT_ONCE_MAX && pace.readAtOnce(file, target, position);
+      this.#windowsAtOnce = isRead ? this.#windowsAtOnce + 1 : 0;
+      got = isRead ? target.length : await file.pread(target, position);
     } catch (error) {
       throw diskError('reading a segment', error);
     }

@@ -3,6 +3,7 @@
 // Owns: who does it. The native core where there is one; else FragmentCodec, one fragment after the other, with the same result.
 
 import { assert } from '../../core/assert.ts';
+import { zeros } from '../../core/buffer-pool.ts';
 import { writeIdBytes } from '../../core/ids.ts';
 import { FRAGMENT_BODY_BYTES } from '../../core/limits.ts';
 import { FRAGMENT_TASKS, nativeCore, type NativeCore, type SealKey } from '../../native/addon.ts';
@@ -95,7 +96,7 @@ function keyInCore(core: NativeCore, dataKey: DataKey): SealKey {
 }
 
 function shardBytes(key: DataKey, identity: ShardIdentity, extent: Extent): Buffer {
-  const bytes = Buffer.alloc(SHARD_BYTES);
+  const bytes = zeros(SHARD_BYTES);
   writeIdBytes(identity.key.writeId).copy(bytes, 0);
   bytes.set(identity.objectHash, 16);
   bytes.writeUInt32BE(identity.key.index, 48);

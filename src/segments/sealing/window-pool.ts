@@ -2,8 +2,8 @@
 
 import { FRAGMENT_BYTES, WINDOW_BYTES, WINDOW_FRAGMENTS } from '../format/extent.ts';
 
-/** Idle whole windows kept: 8 MiB. */
-const IDLE_WINDOWS_MAX = 32;
+/** Idle whole windows kept: 16 MiB. */
+const IDLE_WINDOWS_MAX = 64;
 /** Up to this many fragments a buffer is made to measure; of each length this many are kept idle, 9 MiB together. */
 const SMALL_FRAGMENTS = 8;
 const IDLE_SMALL_MAX = 32;

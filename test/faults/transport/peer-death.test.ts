@@ -91,3 +91,20 @@ test('a QUIC listener survives garbage and handshakes that are never finished', 
   await client.close();
   await server.close();
 });
+
+test('a QUIC connection that carries little outlives a JavaScript that stands still', async () => {
+  const child = await spawnEcho('quic');
+  const client = newTransport('quic', () => true, new PipeNetwork());
+  try {
+    const stream = await (await client.connect({ host: HERE, port: child.port }, child.peer)).openStream();
+    // The last one is longer than a peer may be silent.
+    for (const stillMs of [100, 100, 4_500, 0]) {
+      await stream.write(Buffer.from('x'));
+      expect(Buffer.from((await stream.read()) ?? [])).toEqual(Buffer.from('x'));
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, stillMs);
+    }
+  } finally {
+    child.process.kill('SIGKILL');
+    await client.close();
+  }
+});

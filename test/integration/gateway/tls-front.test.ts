@@ -190,3 +190,45 @@ test('a server that closes sends what it has begun, and a port in use is named',
   expect((await reply).equals(body)).toBe(true);
   await expect(ask(listener.port)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
 });
+
+test('writes of any size arrive in order, and their memory is free once they are reported done', async () => {
+  const sizes = [1, 9_000, 70_000, 3, 262_144, 16_000, 700_001];
+  const body = randomBytes(12 * sizes.reduce((sum, size) => sum + size));
+  const serve = async (_request, response) => {
+    const memory = Buffer.alloc(MIB);
+    for (let [at, turn] = [0, 0]; at < body.length; turn += 1) {
+      const count = body.copy(memory, 0, at, at + sizes[turn % sizes.length]);
+      await new Promise((resolve) => response.write(memory.subarray(0, count), resolve));
+      memory.fill(0, 0, count);
+      at += count;
+    }
+    response.end();
+  };
+  await withServer(serve, {}, async ({ port }) => {
+    const replies = await Promise.all([false, true].map((slowly) => ask(port, { slowly })));
+    expect(replies.map((reply) => reply.equals(body))).toEqual([true, true]);
+  });
+});
+
+test.each([1_000, MIB])(
+  'who writes %i bytes at a time to a client that does not read hears when it is gone',
+  async (size) => {
+    let writes = 0;
+    let writing;
+    const serve = ({ socket }) => {
+      const write = () => new Promise((resolve) => socket.write(Buffer.alloc(size), resolve));
+      writing = (async () => {
+        while (!(await write())) writes += 1;
+      })();
+    };
+    await withServer(serve, {}, async ({ port }) => {
+      const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false });
+      socket.write('GET / HTTP/1.1\r\nHost: x\r\n\r\n');
+      for (let before = -1; writing === undefined || writes > before; await systemClock.sleep(200))
+        before = writes;
+      expect(writes * size).toBeLessThan(64 * MIB);
+      socket.destroy();
+      await writing;
+    });
+  },
+);

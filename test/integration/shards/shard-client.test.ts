@@ -38,6 +38,21 @@ describe.each(places)('over %s', (kind, node) => {
     },
   );
 
+  test('a portion stays as it is while its reader dawdles and others come and go', async () => {
+    const { client } = await start();
+    const move = async (_, number) => {
+      const [key, end] = [keyOf(number), 5_000 + 47_001 * number];
+      await putShard(client, node, key, end);
+      const parts = [];
+      for await (const part of (await client.get(node, key, { start: 0, end })).download.bytes) {
+        await new Promise((resolve) => setTimeout(resolve, number % 4));
+        parts.push(Buffer.from(part));
+      }
+      expectSame(Buffer.concat(parts), bytesOf(key, end));
+    };
+    await Promise.all(Array.from({ length: 32 }, move));
+  });
+
   test('ranges are exact, also empty ones', async () => {
     const { client } = await start();
     const key = keyOf(1);

@@ -1,4 +1,3 @@
-import { StripeBuffers } from '../../../src/objects/write/stripe-buffers.ts';
 import { createHash, randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
@@ -23,7 +22,6 @@ function contextOf(shards: MemoryShards, k: number, m: number, floor = k): BlobC
     coding: { k, m, floor },
     ring: () => ring,
     erasureCode: createErasureCode,
-    buffers: new StripeBuffers(),
     shards,
     clock: fastClock(100),
     random: systemRandom,

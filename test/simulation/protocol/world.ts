@@ -9,7 +9,6 @@
 //   I7  every operation ends within a bound of simulated time.
 //   and every key is a linearizable register.
 
-import { StripeBuffers } from '../../../src/objects/write/stripe-buffers.ts';
 import { CommitTurns } from '../../../src/objects/commit/commit-turns.ts';
 import { createHash } from 'node:crypto';
 import { bodyOf, collect } from '../../../src/core/body.ts';
@@ -341,7 +340,6 @@ export class World implements PlantedWorld, TroubledWorld {
       ring: () => ring,
       turns: new CommitTurns(),
       erasureCode: createErasureCode,
-      buffers: new StripeBuffers(),
       shards: plant.shards?.(client, this) ?? client,
       metadata,
       random,

@@ -6,7 +6,6 @@ use std::ptr::null_mut;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use bytes::Bytes;
 use napi_sys as sys;
 
 use crate::node::{Call, Refusal};
@@ -144,6 +143,14 @@ impl Bridge {
     }
 }
 
+/// What comes with an event.
+pub enum Payload<'a> {
+    None,
+    Number(usize),
+    /// Copied into a new Buffer.
+    Bytes(&'a [u8]),
+}
+
 /// The listener, while events are handed over.
 pub struct Teller {
     env: sys::napi_env,
@@ -151,8 +158,8 @@ pub struct Teller {
 }
 
 impl Teller {
-    /// Calls `listener(event, first, second, payload)`; without chunks there is no payload.
-    pub fn tell(&self, event: u32, first: u32, second: f64, chunks: Option<&[Bytes]>) {
+    /// Calls `listener(event, first, second, payload)`.
+    pub fn tell(&self, event: u32, first: u32, second: f64, payload: Payload) {
         let env = self.env;
         // SAFETY: the values live in a scope of their own; an exception is the listener's bug and reported as one.
         unsafe {
@@ -162,9 +169,14 @@ impl Teller {
             sys::napi_create_uint32(env, event, &mut values[0]);
             sys::napi_create_uint32(env, first, &mut values[1]);
             sys::napi_create_double(env, second, &mut values[2]);
-            match chunks {
-                Some(chunks) => self.put(chunks, &mut values[3]),
-                None => drop(sys::napi_get_undefined(env, &mut values[3])),
+            sys::napi_get_undefined(env, &mut values[3]);
+            match payload {
+                Payload::None => {}
+                Payload::Number(number) => drop(sys::napi_create_double(env, number as f64, &mut values[3])),
+                Payload::Bytes(bytes) => {
+                    let start = bytes.as_ptr().cast();
+                    sys::napi_create_buffer_copy(env, bytes.len(), start, null_mut(), &mut values[3]);
+                }
             }
             let mut receiver = null_mut();
             sys::napi_get_undefined(env, &mut receiver);
@@ -183,22 +195,5 @@ impl Teller {
     pub fn release(&self, reference: sys::napi_ref) {
         // SAFETY: made by `napi_create_reference` in this environment, and released once.
         unsafe { sys::napi_delete_reference(self.env, reference) };
-    }
-
-    /// Puts the bytes into one new Buffer.
-    unsafe fn put(&self, chunks: &[Bytes], value: &mut sys::napi_value) {
-        let length = chunks.iter().map(Bytes::len).sum::<usize>();
-        let mut start: *mut c_void = null_mut();
-        // SAFETY: the buffer has room for all chunks together.
-        unsafe {
-            if sys::napi_create_buffer(self.env, length, &mut start, value) != sys::Status::napi_ok {
-                return;
-            }
-            let mut at = start.cast::<u8>();
-            for chunk in chunks {
-                at.copy_from_nonoverlapping(chunk.as_ptr(), chunk.len());
-                at = at.add(chunk.len());
-            }
-        }
     }
 }

@@ -6,14 +6,17 @@ mod bridge;
 mod checksum;
 mod fragments;
 mod front;
+mod home;
 mod md5;
 mod node;
+mod page_cache;
+mod poll;
 mod quic;
 
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 3.0;
+const EDITION: f64 = 4.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)
@@ -37,6 +40,7 @@ pub unsafe extern "C" fn napi_register_module_v1(
     node::export(env, exports, "frontOpen", node::entry!(front::open));
     node::export(env, exports, "frontPort", node::entry!(front::port));
     node::export(env, exports, "frontSecure", node::entry!(front::secure));
+    node::export(env, exports, "frontWrite", node::entry!(front::write));
     node::export(env, exports, "frontEnd", node::entry!(front::end));
     node::export(env, exports, "md5Start", node::entry!(md5::start));
     node::export(env, exports, "md5New", node::entry!(md5::new));
@@ -47,5 +51,8 @@ pub unsafe extern "C" fn napi_register_module_v1(
     node::export(env, exports, "quicConnect", node::entry!(quic::connect));
     node::export(env, exports, "quicSecure", node::entry!(quic::secure));
     node::export(env, exports, "quicOrder", node::entry!(quic::order));
+    node::export(env, exports, "quicFlush", node::entry!(quic::flush));
+    node::export(env, exports, "quicTake", node::entry!(quic::take));
+    node::export(env, exports, "readCached", node::entry!(page_cache::read));
     exports
 }

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use napi_sys as sys;
 
+use crate::bridge::Teller;
 use crate::fragments::SealKey;
 use crate::front::Front;
 use crate::md5::{Hasher, Md5};
@@ -63,7 +64,7 @@ pub unsafe fn run(
     unsafe {
         sys::napi_get_cb_info(env, info, &mut count, values.as_mut_ptr(), null_mut(), null_mut());
     }
-    let mut call = Call { env, values };
+    let mut call = Call { env, values, count: count.min(ARGUMENTS_MAX) };
     let answer = catch_unwind(AssertUnwindSafe(|| function(&mut call)));
     match answer {
         Ok(Ok(value)) => value,
@@ -88,6 +89,7 @@ fn throw(env: sys::napi_env, message: &str) -> sys::napi_value {
 pub struct Call {
     pub env: sys::napi_env,
     values: [sys::napi_value; ARGUMENTS_MAX],
+    count: usize,
 }
 
 impl Call {
@@ -150,6 +152,22 @@ impl Call {
             }
         }
         Ok((start.cast(), length))
+    }
+
+    /// The bytes of a Buffer, for another thread to read. JavaScript leaves them alone until it is told, as the entry point says.
+    pub fn lend(&self, at: usize) -> Result<Lent, Refusal> {
+        let (start, length) = self.place(at)?;
+        let mut buffer = null_mut();
+        // SAFETY: the value is a Buffer, as `place` has found.
+        match unsafe { sys::napi_create_reference(self.env, self.values[at], 1, &mut buffer) } {
+            sys::Status::napi_ok => Ok(Lent { start, length, buffer }),
+            _ => Err("the bytes cannot be kept".into()),
+        }
+    }
+
+    /// How many arguments there are.
+    pub fn count(&self) -> usize {
+        self.count
     }
 
     pub fn answer(&self, number: f64) -> Answer {
@@ -227,6 +245,29 @@ impl Call {
             sys::napi_queue_async_work(self.env, (*job).handle);
         }
         Ok(promise)
+    }
+}
+
+/// Memory of JavaScript that stays alive until `release`.
+pub struct Lent {
+    start: *const u8,
+    length: usize,
+    buffer: sys::napi_ref,
+}
+// SAFETY: the memory is alive and nobody writes to it until `release`, on the thread of JavaScript.
+unsafe impl Send for Lent {}
+
+impl Lent {
+    pub fn bytes(&self) -> &[u8] {
+        if self.length == 0 {
+            return &[];
+        }
+        // SAFETY: as above; Node.js named start and length.
+        unsafe { std::slice::from_raw_parts(self.start, self.length) }
+    }
+
+    pub fn release(self, teller: &Teller) {
+        teller.release(self.buffer);
     }
 }
 

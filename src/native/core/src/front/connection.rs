@@ -1,4 +1,4 @@
-//! One client: what it sends is decrypted and passed to its socket at JavaScript, what comes from there is encrypted and sent.
+//! One client: what it sends is decrypted and passed to its socket at JavaScript, what JavaScript replies (line.rs) is encrypted and sent.
 //!
 //! Invariants:
 //!   1. Neither side is read while something of it waits for the other side: a slow reader slows its sender, and memory is bounded.
@@ -13,12 +13,18 @@ use std::time::{Duration, Instant};
 use rustls::server::UnbufferedServerConnection;
 use rustls::unbuffered::{ConnectionState, UnbufferedStatus, WriteTraffic};
 
-use super::Gate;
+use super::line::Line;
 
 /// What is read at once.
 const WINDOW: usize = 256 * 1024;
 /// The longest handshake message with its records is shorter.
 const PARTIAL_MAX: usize = 80 * 1024;
+/// Of one write of JavaScript: a window, and headers.
+pub const REPLY_MAX: usize = WINDOW + 64 * 1024;
+/// Records of 16 KiB have 29 bytes more at most.
+pub const SEALED_MAX: usize = REPLY_MAX + REPLY_MAX / 256 + PARTIAL_MAX;
+/// So little is sent by JavaScript itself, whatever else the connection carries.
+const SHORT_REPLY: usize = 16 * 1024;
 const HANDSHAKE_RECORD: u8 = 22;
 const HANDSHAKE_TIME: Duration = Duration::from_secs(10);
 /// How long a client may take none of the last bytes, after JavaScript has closed its socket.
@@ -38,8 +44,6 @@ pub struct Memory {
     wire: Vec<u8>,
     /// From the client, decrypted.
     request: Vec<u8>,
-    /// From JavaScript.
-    reply: Vec<u8>,
     /// For the client, encrypted.
     sealed: Vec<u8>,
 }
@@ -49,9 +53,7 @@ impl Default for Memory {
         Memory {
             wire: vec![0; PARTIAL_MAX + WINDOW],
             request: Vec::with_capacity(WINDOW),
-            reply: vec![0; WINDOW],
-            // Records of 16 KiB have 22 bytes more.
-            sealed: vec![0; WINDOW + WINDOW / 256 + PARTIAL_MAX],
+            sealed: vec![0; SEALED_MAX],
         }
     }
 }
@@ -272,17 +274,15 @@ impl Connection {
     }
 
     /// Moves what can be moved, for a while. Err: the client is gone, or speaks no TLS that we know.
-    pub fn pump(&mut self, memory: &mut Memory, gate: &Gate, now: Instant) -> Result<Turn, String> {
+    pub fn pump(&mut self, memory: &mut Memory, line: &Line, now: Instant) -> Result<Turn, String> {
         for _ in 0..ROUNDS_AT_ONCE {
-            let mut has_moved = self.flush()?;
-            if self.client.can_read && !self.client.has_ended && self.to_node.is_empty() {
-                has_moved |= self.receive(memory, gate)?;
-            }
-            if self.node.can_read && !self.node.has_ended && self.to_client.is_empty() {
-                has_moved |= self.reply(memory)?;
-            }
+            // In this order: who has heard of the end of JavaScript finds what it lent before.
+            let mut has_moved = self.flush()? | self.hear_node() | self.reply(memory, line)?;
             if has_moved && self.node.has_ended && !self.has_parted {
                 self.deadline = Some(now + FLUSH_TIME);
+            }
+            if self.client.can_read && !self.client.has_ended && self.to_node.is_empty() {
+                has_moved |= self.receive(memory, line)?;
             }
             self.pass_ends(memory, now)?;
             if self.is_over() {
@@ -311,7 +311,7 @@ impl Connection {
     }
 
     /// From the client towards JavaScript.
-    fn receive(&mut self, memory: &mut Memory, gate: &Gate) -> Result<bool, String> {
+    fn receive(&mut self, memory: &mut Memory, line: &Line) -> Result<bool, String> {
         let kept = self.partial.len();
         memory.wire[..kept].copy_from_slice(&self.partial);
         let room = &mut memory.wire[kept..kept + WINDOW];
@@ -323,7 +323,7 @@ impl Connection {
         }
         self.weigh(count, false);
         if !std::mem::replace(&mut self.has_begun, true) && memory.wire[0] != HANDSHAKE_RECORD {
-            self.to_client.push(&gate.shared.refusal);
+            self.to_client.push(&line.gate.shared.refusal);
             self.node.has_ended = true;
             return Ok(true);
         }
@@ -335,7 +335,8 @@ impl Connection {
             return Err("a record is too long".into());
         }
         if was_shaking && !self.tls.is_handshaking() {
-            self.socket = Some(gate.admit(self.peer, self.tls.protocol_version()).map_err(text)?);
+            self.socket =
+                Some(line.gate.admit(line.number, self.peer, self.tls.protocol_version()).map_err(text)?);
             self.deadline = None;
         }
         if let Some(socket) = &mut self.socket {
@@ -377,26 +378,44 @@ impl Connection {
         }
     }
 
+    /// What JavaScript writes to its socket only rings; the end of it is the end of its replies.
+    fn hear_node(&mut self) -> bool {
+        let (true, false, Some(socket)) = (self.node.can_read, self.node.has_ended, &mut self.socket) else {
+            return false;
+        };
+        // An error: JavaScript has destroyed it.
+        self.node.has_ended |= self.node.read(socket, &mut [0; 64]).is_err();
+        self.node.has_ended || self.node.can_read
+    }
+
     /// From JavaScript towards the client.
-    fn reply(&mut self, memory: &mut Memory) -> Result<bool, String> {
-        let Some(socket) = &mut self.socket else {
+    fn reply(&mut self, memory: &mut Memory, line: &Line) -> Result<bool, String> {
+        let Some(reply) = self.has_sent_all().then(|| line.take_reply()).flatten() else {
             return Ok(false);
         };
-        let count = match self.node.read(socket, &mut memory.reply) {
-            Ok(Some(count)) => count,
-            Ok(None) => return Ok(false),
-            // JavaScript has destroyed it.
-            Err(_) => {
-                self.node.has_ended = true;
-                0
-            }
-        };
-        if count > 0 {
-            self.weigh(count, true);
-            let Memory { reply, sealed, .. } = memory;
-            self.write(sealed, |mut traffic, sealed| traffic.encrypt(&reply[..count], sealed).map_err(text))?;
-        }
-        Ok(true)
+        let body = reply.body.as_ref().map_or(&[][..], |body| body.bytes());
+        let sent = self.send(&[&reply.head, body], &mut memory.sealed);
+        line.give_back(reply, sent.is_ok());
+        sent.map(|()| true)
+    }
+
+    pub fn has_sent_all(&self) -> bool {
+        self.to_client.is_empty()
+    }
+
+    /// Whether sending costs JavaScript less than handing over does.
+    pub fn sends_at_once(&self, parts: &[&[u8]]) -> bool {
+        let bytes: usize = parts.iter().map(|part| part.len()).sum();
+        self.has_sent_all() && (bytes <= SHORT_REPLY || (!self.is_heavy() && self.exchange + bytes < HEAVY))
+    }
+
+    /// Encrypts at most `REPLY_MAX` bytes, and sends what the client has room for.
+    pub fn send(&mut self, parts: &[&[u8]], sealed: &mut [u8]) -> Result<(), String> {
+        self.weigh(parts.iter().map(|part| part.len()).sum(), true);
+        self.write(sealed, |mut traffic, sealed| {
+            let mut parts = parts.iter().filter(|part| !part.is_empty());
+            parts.try_fold(0, |at, part| Ok(at + traffic.encrypt(part, &mut sealed[at..]).map_err(text)?))
+        })
     }
 
     /// Sends what `encrypt` puts into `sealed`.

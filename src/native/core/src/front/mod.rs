@@ -1,17 +1,18 @@
 //! TLS in front of the gateway: takes connections of clients, ends TLS on threads of its own, and hands JavaScript a plain socket for each.
 //!
-//! JavaScript reads and writes that socket as any other; what it writes is encrypted and sent beside it.
+//! JavaScript reads that socket as any other. What it writes comes by `frontWrite`, which spares two copies through the kernel.
 
 mod connection;
-mod home;
+mod line;
 mod worker;
 
+use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::os::fd::{AsRawFd, IntoRawFd, OwnedFd};
 use std::os::unix::net::UnixStream;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, RwLock};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, RwLock, Weak};
 
 use rustls::crypto::ring::{self, cipher_suite};
 use rustls::crypto::CryptoProvider;
@@ -19,9 +20,10 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ProtocolVersion, ServerConfig, SupportedProtocolVersion};
 
-use crate::bridge::{Bridge, Notifier, Source, Teller};
-use crate::node::{Answer, Call, Handle, Refusal};
-use home::Home;
+use crate::bridge::{Bridge, Notifier, Payload, Source, Teller};
+use crate::home::Home;
+use crate::node::{Answer, Call, Handle, Lent, Refusal};
+use line::{Line, Written};
 use worker::{Mailbox, Worker, FIRST_THREAD, HOME};
 
 /// As Node.js has it.
@@ -64,6 +66,8 @@ pub fn open(call: &mut Call) -> Answer {
         is_stopping: AtomicBool::new(false),
         mailboxes: mailboxes.map_err(|error| error.to_string())?,
         events: Mutex::default(),
+        lines: Mutex::default(),
+        numbered: AtomicU32::new(0),
     });
     let source = shared.clone();
     let mut home = None;
@@ -79,7 +83,7 @@ pub fn open(call: &mut Call) -> Answer {
         };
         (FIRST_THREAD..source.mailboxes.len()).map(start).collect()
     })?;
-    Home::settle(call, home.ok_or("no worker")?)?;
+    Home::settle(call, Box::new(home.ok_or("no worker")?))?;
     call.wrap(Handle::Front(Front { shared, port }))
 }
 
@@ -93,6 +97,18 @@ pub fn secure(call: &mut Call) -> Answer {
     let config = config(call.memory(1)?.to_vec(), call.memory(2)?.to_vec(), call.number(3)?)?;
     *Front::of(call, 0)?.shared.config.write().expect("no thread panics with it") = config;
     call.answer(0.0)
+}
+
+/// `frontWrite(front, line, head, body)`: see `addon.ts`.
+pub fn write(call: &mut Call) -> Answer {
+    let (shared, number) = (&Front::of(call, 0)?.shared, call.number(1)?);
+    if call.memory(2)?.len() + call.memory(3)?.len() > connection::REPLY_MAX {
+        return Err("a write is too long".into());
+    }
+    let head = call.memory(2)?.to_vec();
+    let line = shared.lines.lock().expect("no thread panics with it").get(&number).and_then(Weak::upgrade);
+    let written = line.map_or(Ok(Written::Gone), |line| line.write(call, head, 3))?;
+    call.answer(f64::from(written as u8))
 }
 
 /// `frontEnd(front, now)`: takes no more connections; those that are open end with their sockets, or now.
@@ -146,6 +162,7 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
 enum Event {
     /// A client has shaken hands.
     Arrived {
+        line: u32,
         socket: OwnedFd,
         peer: SocketAddr,
         version: u32,
@@ -153,6 +170,12 @@ enum Event {
     Refused {
         peer: SocketAddr,
         reason: String,
+    },
+    /// What JavaScript lent is its own again.
+    Written {
+        line: u32,
+        body: Option<Lent>,
+        is_sent: bool,
     },
     /// The last one: the threads have ended.
     Closed,
@@ -170,6 +193,9 @@ pub struct Shared {
     is_stopping: AtomicBool,
     mailboxes: Vec<Mailbox>,
     events: Mutex<Vec<Event>>,
+    /// By the number that JavaScript knows them by.
+    lines: Mutex<HashMap<u32, Weak<Line>>>,
+    numbered: AtomicU32,
 }
 
 impl Shared {
@@ -187,23 +213,30 @@ impl Source for Shared {
 
     fn deliver(&self, teller: &Teller) -> bool {
         let events = std::mem::take(&mut *self.events.lock().expect("no thread panics with it"));
+        let mut is_closed = false;
         for event in events {
             match event {
-                Event::Arrived { socket, peer, version } => {
-                    let peer = format!("{} {}", peer.ip(), peer.port());
+                Event::Arrived { line, socket, peer, version } => {
+                    let peer = format!("{} {} {version}", peer.ip(), peer.port());
                     // From here on it is JavaScript that closes it.
-                    teller.tell(1, socket.into_raw_fd() as u32, version.into(), Some(&[peer.into()]));
+                    teller.tell(1, line, socket.into_raw_fd().into(), Payload::Bytes(peer.as_bytes()));
                 }
                 Event::Refused { peer, reason } => {
-                    teller.tell(2, 0, 0.0, Some(&[format!("{} {reason}", peer.ip()).into()]));
+                    teller.tell(2, 0, 0.0, Payload::Bytes(format!("{} {reason}", peer.ip()).as_bytes()));
                 }
-                Event::Closed => {
-                    teller.tell(0, 0, 0.0, None);
-                    return true;
+                Event::Written { line, body, is_sent } => {
+                    if let Some(body) = body {
+                        body.release(teller);
+                    }
+                    teller.tell(3, line, is_sent.into(), Payload::None);
                 }
+                Event::Closed => is_closed = true,
             }
         }
-        false
+        if is_closed {
+            teller.tell(0, 0, 0.0, Payload::None);
+        }
+        is_closed
     }
 }
 
@@ -216,14 +249,12 @@ pub struct Gate {
 
 impl Gate {
     /// A socket to JavaScript for a client that has shaken hands.
-    fn admit(&self, peer: SocketAddr, version: Option<ProtocolVersion>) -> io::Result<UnixStream> {
+    fn admit(&self, line: u32, peer: SocketAddr, version: Option<ProtocolVersion>) -> io::Result<UnixStream> {
         let (ours, theirs) = UnixStream::pair()?;
         ours.set_nonblocking(true)?;
-        for socket in [&ours, &theirs] {
-            enlarge(socket);
-        }
+        enlarge(&ours);
         let version = if version == Some(ProtocolVersion::TLSv1_2) { 12 } else { 13 };
-        self.tell(Event::Arrived { socket: theirs.into(), peer, version });
+        self.tell(Event::Arrived { line, socket: theirs.into(), peer, version });
         Ok(ours)
     }
 

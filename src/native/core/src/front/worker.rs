@@ -6,15 +6,18 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::{TcpListener, TcpStream};
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::os::fd::{AsRawFd, RawFd};
 use std::sync::atomic::Ordering;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use rustls::server::UnbufferedServerConnection;
 
 use super::connection::{Connection, Memory, Turn};
+use super::line::Line;
 use super::Gate;
+use crate::home::Resident;
+use crate::poll::{Bell, Poll};
 
 const BELL: u64 = 0;
 const LISTENER: u64 = 1;
@@ -31,7 +34,7 @@ pub const FIRST_THREAD: usize = 1;
 /// Connections on their way to a thread.
 pub struct Mailbox {
     post: Mutex<Post>,
-    bell: OwnedFd,
+    bell: Bell,
 }
 
 #[derive(Default)]
@@ -43,20 +46,16 @@ struct Post {
 
 enum Arrival {
     Client(TcpStream),
-    Moved(Box<Connection>),
+    Moved(Arc<Line>),
 }
 
 impl Mailbox {
     pub fn new() -> io::Result<Mailbox> {
-        // SAFETY: a new descriptor, owned by nobody else.
-        let bell = unsafe { owned(libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK))? };
-        Ok(Mailbox { post: Mutex::default(), bell })
+        Ok(Mailbox { post: Mutex::default(), bell: Bell::new()? })
     }
 
     pub fn ring(&self) {
-        let one = 1u64;
-        // SAFETY: eight bytes of our own.
-        unsafe { libc::write(self.bell.as_raw_fd(), (&raw const one).cast(), 8) };
+        self.bell.ring();
     }
 
     /// Hands something over; it comes back where nobody is left to take it.
@@ -77,30 +76,14 @@ impl Mailbox {
         post.is_closed |= post.arrived.is_empty();
         post.is_closed
     }
-
-    fn hush(&self) {
-        let mut count = 0u64;
-        // SAFETY: eight bytes of our own.
-        unsafe { libc::read(self.bell.as_raw_fd(), (&raw mut count).cast(), 8) };
-    }
-}
-
-/// # Safety
-/// Nobody else owns the descriptor.
-unsafe fn owned(descriptor: RawFd) -> io::Result<OwnedFd> {
-    if descriptor < 0 {
-        return Err(io::Error::last_os_error());
-    }
-    // SAFETY: as the caller says.
-    Ok(unsafe { OwnedFd::from_raw_fd(descriptor) })
 }
 
 pub struct Worker {
     gate: Gate,
     at: usize,
     listener: Option<TcpListener>,
-    poll: OwnedFd,
-    connections: HashMap<u64, Box<Connection>>,
+    poll: Poll,
+    connections: HashMap<u64, Arc<Line>>,
     accepted: usize,
     adopted: u64,
     /// Connections with something to do.
@@ -111,11 +94,10 @@ pub struct Worker {
 
 impl Worker {
     pub fn new(gate: Gate, at: usize, listener: Option<TcpListener>) -> io::Result<Worker> {
-        // SAFETY: a new descriptor, owned by nobody else.
-        let poll = unsafe { owned(libc::epoll_create1(libc::EPOLL_CLOEXEC))? };
-        watch(&poll, gate.shared.mailboxes[at].bell.as_raw_fd(), BELL, libc::EPOLLIN)?;
+        let poll = Poll::new()?;
+        poll.watch(gate.shared.mailboxes[at].bell.descriptor(), BELL, libc::EPOLLIN)?;
         if let Some(listener) = &listener {
-            watch(&poll, listener.as_raw_fd(), LISTENER, libc::EPOLLIN)?;
+            poll.watch(listener.as_raw_fd(), LISTENER, libc::EPOLLIN)?;
         }
         Ok(Worker {
             gate,
@@ -150,28 +132,6 @@ impl Worker {
         self.leave();
     }
 
-    /// Does what there is to do, on the thread of JavaScript; true when there never will be more.
-    pub fn turn(&mut self) -> bool {
-        self.wait(0);
-        let now = Instant::now();
-        while let Some(id) = self.busy.pop() {
-            self.attend(id, now);
-        }
-        self.sweep(now);
-        self.is_done()
-    }
-
-    pub fn poll(&self) -> RawFd {
-        self.poll.as_raw_fd()
-    }
-
-    pub fn leave(&mut self) {
-        let left = self.connections.len();
-        self.connections.clear();
-        self.gate.shared.open.fetch_sub(left, Ordering::SeqCst);
-        self.gate.leave();
-    }
-
     fn is_done(&mut self) -> bool {
         let shared = &self.gate.shared;
         if !shared.is_closing.load(Ordering::SeqCst) {
@@ -179,7 +139,7 @@ impl Worker {
         }
         self.listener = None;
         // Nobody waits for clients that have everything and do not hang up.
-        let done = self.connections.iter().filter(|(_, connection)| connection.has_parted());
+        let done = self.connections.iter().filter(|(_, line)| line.connection().has_parted());
         for id in done.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.forget(id);
         }
@@ -194,15 +154,15 @@ impl Worker {
         let mut events = [libc::epoll_event { events: 0, u64: 0 }; EVENTS_AT_ONCE];
         let room = EVENTS_AT_ONCE as libc::c_int;
         // SAFETY: room for as many events as said.
-        let count = unsafe { libc::epoll_wait(self.poll.as_raw_fd(), events.as_mut_ptr(), room, patience) };
+        let count = unsafe { libc::epoll_wait(self.poll.descriptor(), events.as_mut_ptr(), room, patience) };
         for event in &events[..count.max(0) as usize] {
             match event.u64 {
                 BELL => self.collect(),
                 LISTENER => self.accept(),
                 token => {
                     let (id, is_node) = (token >> 1, token & 1 == 1);
-                    if let Some(connection) = self.connections.get_mut(&id) {
-                        connection.hear(is_node, event.events);
+                    if let Some(line) = self.connections.get(&id) {
+                        line.connection().hear(is_node, event.events);
                         if self.busy.last() != Some(&id) {
                             self.busy.push(id);
                         }
@@ -214,12 +174,12 @@ impl Worker {
 
     fn collect(&mut self) {
         let mailbox = &self.gate.shared.mailboxes[self.at];
-        mailbox.hush();
+        mailbox.bell.hush();
         let arrived = std::mem::take(&mut mailbox.post.lock().expect("no thread panics with it").arrived);
         for arrival in arrived {
             match arrival {
                 Arrival::Client(socket) => self.greet(socket),
-                Arrival::Moved(connection) => self.adopt(connection),
+                Arrival::Moved(line) => self.adopt(line),
             }
         }
     }
@@ -259,58 +219,59 @@ impl Worker {
             .map_err(io::Error::other)
             .and_then(|tls| Connection::new(socket, tls, Instant::now()));
         match connection {
-            Ok(connection) => self.adopt(Box::new(connection)),
+            Ok(connection) => self.adopt(Line::new(connection, self.gate.clone())),
             // It has gone, or there is nothing left to serve it with.
             Err(_) => drop(self.gate.shared.open.fetch_sub(1, Ordering::SeqCst)),
         }
     }
 
-    fn adopt(&mut self, mut connection: Box<Connection>) {
+    fn adopt(&mut self, line: Arc<Line>) {
+        let mut connection = line.connection();
         connection.forget_poll();
         // Twice an id is above the tokens that have a meaning of their own.
         self.adopted += 1;
         let id = self.adopted;
-        let node = connection.node().map_or(Ok(()), |node| watch(&self.poll, node, id << 1 | 1, BYTES));
-        if node.and_then(|()| watch(&self.poll, connection.client(), id << 1, BYTES)).is_err() {
+        let node = connection.node().map_or(Ok(()), |node| self.poll.watch(node, id << 1 | 1, BYTES));
+        if node.and_then(|()| self.poll.watch(connection.client(), id << 1, BYTES)).is_err() {
             self.gate.shared.open.fetch_sub(1, Ordering::SeqCst);
             return;
         }
-        self.connections.insert(id, connection);
+        drop(connection);
+        self.connections.insert(id, line);
         self.busy.push(id);
     }
 
     /// Large bodies leave the thread of JavaScript, and what carries little comes to it.
     fn settle(&mut self, id: u64) {
-        let Some(connection) = self.connections.get(&id) else {
+        let Some(line) = self.connections.get(&id).cloned() else {
             return;
         };
+        let connection = line.connection();
         let is_home = self.at == HOME;
         if connection.node().is_none() || connection.is_heavy() != is_home {
             return;
         }
-        let Some(connection) = self.connections.remove(&id) else {
-            return;
-        };
+        self.connections.remove(&id);
         for socket in [Some(connection.client()), connection.node()].into_iter().flatten() {
             // It is gone when the client has hung up meanwhile.
-            let _ = control(&self.poll, libc::EPOLL_CTL_DEL, socket, (0, 0));
+            let _ = self.poll.forget(socket);
         }
+        drop(connection);
         let whose = if is_home { self.thread_for(id as usize) } else { HOME };
-        if let Some(Arrival::Moved(connection)) =
-            self.gate.shared.mailboxes[whose].post(Arrival::Moved(connection))
-        {
-            self.adopt(connection);
+        if let Some(Arrival::Moved(line)) = self.gate.shared.mailboxes[whose].post(Arrival::Moved(line)) {
+            self.adopt(line);
         }
     }
 
     fn attend(&mut self, id: u64, now: Instant) {
-        let Some(connection) = self.connections.get_mut(&id) else {
+        let Some(line) = self.connections.get(&id).cloned() else {
             return;
         };
+        let mut connection = line.connection();
         let had_node = connection.node().is_some();
-        let turn = connection.pump(&mut self.memory, &self.gate, now);
+        let turn = connection.pump(&mut self.memory, &line, now);
         if let (false, Some(socket)) = (had_node, connection.node()) {
-            if watch(&self.poll, socket, id << 1 | 1, BYTES).is_err() {
+            if self.poll.watch(socket, id << 1 | 1, BYTES).is_err() {
                 return self.forget(id);
             }
         }
@@ -318,8 +279,9 @@ impl Worker {
             let events = if awaits_room { BYTES | libc::EPOLLOUT } else { BYTES };
             let token = id << 1 | u64::from(is_node);
             // A socket that is gone tells so itself.
-            let _ = control(&self.poll, libc::EPOLL_CTL_MOD, socket, (token, events));
+            let _ = self.poll.change(socket, token, events);
         }
+        drop(connection);
         match turn {
             Ok(turn) if !matches!(turn, Turn::Over) => {
                 if let Turn::Busy = turn {
@@ -332,7 +294,7 @@ impl Worker {
             Ok(_) => self.forget(id),
             Err(reason) => {
                 if !had_node {
-                    self.gate.refuse(connection.peer, reason);
+                    self.gate.refuse(line.connection().peer, reason);
                 }
                 self.forget(id);
             }
@@ -355,29 +317,34 @@ impl Worker {
             // That of JavaScript has no clock of its own.
             self.gate.shared.mailboxes[HOME].ring();
         }
-        let late = self.connections.iter().filter(|(_, connection)| connection.is_late(now));
+        let late = self.connections.iter().filter(|(_, line)| line.connection().is_late(now));
         for id in late.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.forget(id);
         }
     }
 }
 
-const BYTES: libc::c_int = libc::EPOLLIN | libc::EPOLLRDHUP | libc::EPOLLET;
+impl Resident for Worker {
+    fn turn(&mut self) -> bool {
+        self.wait(0);
+        let now = Instant::now();
+        while let Some(id) = self.busy.pop() {
+            self.attend(id, now);
+        }
+        self.sweep(now);
+        self.is_done()
+    }
 
-fn watch(poll: &OwnedFd, descriptor: RawFd, token: u64, events: libc::c_int) -> io::Result<()> {
-    control(poll, libc::EPOLL_CTL_ADD, descriptor, (token, events))
-}
+    fn poll(&self) -> RawFd {
+        self.poll.descriptor()
+    }
 
-fn control(
-    poll: &OwnedFd,
-    how: libc::c_int,
-    descriptor: RawFd,
-    (token, events): (u64, libc::c_int),
-) -> io::Result<()> {
-    let mut event = libc::epoll_event { events: events as u32, u64: token };
-    // SAFETY: one event, which is copied.
-    match unsafe { libc::epoll_ctl(poll.as_raw_fd(), how, descriptor, &mut event) } {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
+    fn leave(&mut self) {
+        let left = self.connections.len();
+        self.connections.clear();
+        self.gate.shared.open.fetch_sub(left, Ordering::SeqCst);
+        self.gate.leave();
     }
 }
+
+const BYTES: libc::c_int = libc::EPOLLIN | libc::EPOLLRDHUP | libc::EPOLLET;

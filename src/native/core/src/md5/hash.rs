@@ -139,6 +139,15 @@ fn round<const N: usize, const ROUND: usize>(lanes: &mut [[u32; N]; 4], words: &
     *lanes = [a, b, c, d];
 }
 
+/// Fewer bodies are hashed sooner one after the other.
+pub fn together_min() -> usize {
+    #[cfg(target_arch = "x86_64")]
+    if std::is_x86_feature_detected!("avx2") {
+        return 2;
+    }
+    3
+}
+
 pub fn compress_together(mut states: [&mut [u32; 4]; LANES], bytes: [&[u8]; LANES]) {
     #[cfg(target_arch = "x86_64")]
     if std::is_x86_feature_detected!("avx2") {

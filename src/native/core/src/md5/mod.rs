@@ -1,23 +1,18 @@
 //! MD5 of bodies on a thread of its own, several at once.
 //!
-//! One body cannot be hashed faster than a core does it, but eight take hardly longer than two. Which bodies are hashed together is decided
+//! One body cannot be hashed faster than a core does it, but eight take only a quarter longer. Which bodies are hashed together is decided
 //! anew whenever one of them has run out of bytes.
 
 mod hash;
 
 use std::collections::VecDeque;
-use std::ptr::null_mut;
 use std::sync::{Arc, Condvar, Mutex};
 
-use napi_sys as sys;
-
-use crate::bridge::{Bridge, Notifier, Source, Teller};
-use crate::node::{Answer, Call, Handle, Refusal};
+use crate::bridge::{Bridge, Notifier, Payload, Source, Teller};
+use crate::node::{Answer, Call, Handle, Lent, Refusal};
 pub use hash::Md5;
-use hash::{compress_together, BLOCK, LANES};
+use hash::{compress_together, together_min, BLOCK, LANES};
 
-/// Fewer bodies are hashed one after the other: as fast, and it is simple.
-const TOGETHER_MIN: usize = 3;
 /// Then it is looked whether others have come.
 const BYTES_AT_ONCE: usize = 64 * 1024;
 
@@ -25,19 +20,7 @@ const BYTES_AT_ONCE: usize = 64 * 1024;
 struct Job {
     hash: Arc<Mutex<Md5>>,
     ticket: u32,
-    start: *const u8,
-    length: usize,
-    /// Keeps the memory alive.
-    buffer: sys::napi_ref,
-}
-// SAFETY: the memory is alive and nobody writes to it until `deliver` lets go of `buffer`, on the thread of JavaScript.
-unsafe impl Send for Job {}
-
-impl Job {
-    fn bytes(&self) -> &[u8] {
-        // SAFETY: as above; the length was checked when the job was made.
-        unsafe { std::slice::from_raw_parts(self.start, self.length) }
-    }
+    body: Lent,
 }
 
 #[derive(Default)]
@@ -73,14 +56,7 @@ pub fn new(call: &mut Call) -> Answer {
 pub fn update(call: &mut Call) -> Answer {
     let (hasher, hash) = (hasher_of(call)?, hash_of(call, 1)?);
     let ticket = call.number(2)?;
-    let (start, length) = call.place(3)?;
-    let mut buffer = null_mut();
-    // SAFETY: the value is a Buffer, as `place` has found.
-    if unsafe { sys::napi_create_reference(call.env, call.value(3), 1, &mut buffer) } != sys::Status::napi_ok
-    {
-        return Err("the bytes cannot be kept".into());
-    }
-    let job = Job { hash: hash.clone(), ticket, start, length, buffer };
+    let job = Job { hash: hash.clone(), ticket, body: call.lend(3)? };
     hasher.work.lock().expect("no thread panics with it").waiting.push_back(job);
     hasher.arrived.notify_one();
     call.answer(0.0)
@@ -123,7 +99,7 @@ impl Hasher {
             advance(&mut jobs);
             let mut done = Vec::new();
             for at in (0..jobs.len()).rev() {
-                if jobs[at].1 == jobs[at].0.length {
+                if jobs[at].1 == jobs[at].0.body.bytes().len() {
                     done.push(jobs.swap_remove(at).0);
                 }
             }
@@ -154,21 +130,21 @@ fn take_others(jobs: &mut Vec<(Job, usize)>, waiting: &mut VecDeque<Job>) {
 
 /// Hashes some of every job: together, as far as they have whole blocks.
 fn advance(jobs: &mut [(Job, usize)]) {
-    let blocks = jobs.iter().map(|(job, at)| (job.length - at) / BLOCK).min().unwrap_or(0);
+    let blocks = jobs.iter().map(|(job, at)| (job.body.bytes().len() - at) / BLOCK).min().unwrap_or(0);
     let bytes = (blocks * BLOCK).min(BYTES_AT_ONCE);
     let owned: Vec<_> = jobs.iter().map(|(job, _)| job.hash.clone()).collect();
     let mut hashes: Vec<_> =
         owned.iter().map(|hash| hash.lock().expect("no thread panics with it")).collect();
     let are_aligned = hashes.iter().all(|hash| hash.is_aligned());
-    if jobs.len() < TOGETHER_MIN || bytes == 0 || !are_aligned {
+    if jobs.len() < together_min() || bytes == 0 || !are_aligned {
         for ((job, at), hash) in jobs.iter_mut().zip(&mut hashes) {
-            let end = (*at + BYTES_AT_ONCE).min(job.length);
-            hash.update(&job.bytes()[*at..end]);
+            let end = (*at + BYTES_AT_ONCE).min(job.body.bytes().len());
+            hash.update(&job.body.bytes()[*at..end]);
             *at = end;
         }
         return;
     }
-    let parts: Vec<&[u8]> = jobs.iter().map(|(job, at)| &job.bytes()[*at..*at + bytes]).collect();
+    let parts: Vec<&[u8]> = jobs.iter().map(|(job, at)| &job.body.bytes()[*at..*at + bytes]).collect();
     // Lanes without a body hash the first one once more, for nobody.
     let mut spare = [[0; 4]; LANES];
     let mut states = hashes.iter_mut().map(|hash| hash.take_blocks(bytes)).chain(spare.iter_mut());
@@ -189,8 +165,8 @@ impl Source for Hasher {
     fn deliver(&self, teller: &Teller) -> bool {
         let done = std::mem::take(&mut self.work.lock().expect("no thread panics with it").done);
         for job in done {
-            teller.release(job.buffer);
-            teller.tell(job.ticket, 0, 0.0, None);
+            job.body.release(teller);
+            teller.tell(job.ticket, 0, 0.0, Payload::None);
         }
         false
     }

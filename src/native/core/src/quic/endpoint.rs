@@ -1,12 +1,12 @@
-//! One UDP socket with its QUIC connections, driven by a thread of its own.
+//! One UDP socket with its QUIC connections.
 //!
-//! The thread takes orders from JavaScript and packets from the socket, lets quinn-proto think, and hands on what came of it: packets
-//! in bursts of up to 64 KiB, events all at once. It never waits for JavaScript, and JavaScript never waits for it.
+//! A turn takes orders from JavaScript and packets from the socket, lets quinn-proto think, and hands on what came of it: packets in bursts
+//! of up to 64 KiB, events all at once. It never waits; turns.rs says which thread takes it.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsRawFd, RawFd};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -20,10 +20,13 @@ use quinn_proto::{
 use quinn_udp::{RecvMeta, UdpSocketState};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
+use crate::bridge::Notifier;
+use crate::poll::Bell;
+
 /// The largest datagram there is, and the largest burst.
 const BURST_BYTES: usize = 65_507;
-/// Larger packets cost no less CPU for each byte, and fill small socket buffers too soon.
-const PACKET_BYTES_MAX: u16 = 16 * 1024;
+/// Larger packets cost no less CPU for each byte, and fill small socket buffers too soon. Four of these are a burst.
+const PACKET_BYTES_MAX: u16 = (BURST_BYTES / 4) as u16;
 const RECEIVES_AT_ONCE: usize = 32;
 const BURSTS_AT_ONCE: usize = 32;
 /// Received bytes that wait for JavaScript; above that, nothing more is read from any stream.
@@ -83,38 +86,66 @@ pub struct Shared {
     backlog: AtomicUsize,
     /// The thread waits, or is about to.
     sleeps: AtomicBool,
-    bell: OwnedFd,
+    bell: Bell,
+    /// There is work that JavaScript should not do.
+    pub is_heavy: AtomicBool,
+    /// The bytes of the event that JavaScript is being told.
+    pub arrived: Mutex<VecDeque<Bytes>>,
 }
 
 impl Shared {
     pub fn new() -> io::Result<Shared> {
-        // SAFETY: a new descriptor, owned by nobody else.
-        let bell = unsafe {
-            let descriptor = libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK);
-            if descriptor < 0 {
-                return Err(io::Error::last_os_error());
-            }
-            OwnedFd::from_raw_fd(descriptor)
-        };
         Ok(Shared {
             orders: Mutex::default(),
             events: Mutex::default(),
             backlog: AtomicUsize::new(0),
             sleeps: AtomicBool::new(false),
-            bell,
+            bell: Bell::new()?,
+            is_heavy: AtomicBool::new(false),
+            arrived: Mutex::default(),
         })
     }
 
+    /// For the next turn.
     pub fn order(&self, order: Order) {
         self.orders.lock().expect("no thread panics with it").push(order);
-        self.wake();
     }
 
-    fn wake(&self) {
+    pub fn wake(&self) {
         if self.sleeps.swap(false, Ordering::SeqCst) {
-            let one = 1u64;
-            // SAFETY: eight bytes of our own.
-            unsafe { libc::write(self.bell.as_raw_fd(), (&raw const one).cast(), 8) };
+            self.bell.ring();
+        }
+    }
+
+    /// After `Driver::falls_asleep`: waits for the socket, the alarm, or to be woken.
+    pub fn sleep(&self, socket: RawFd, events: libc::c_short, alarm: Option<Instant>) {
+        let patience = alarm.map(|at| at.saturating_duration_since(Instant::now()));
+        let spec = patience
+            .map(|time| libc::timespec { tv_sec: time.as_secs() as _, tv_nsec: time.subsec_nanos() as _ });
+        let mut sources = [
+            libc::pollfd { fd: socket, events, revents: 0 },
+            libc::pollfd { fd: self.bell.descriptor(), events: libc::POLLIN, revents: 0 },
+        ];
+        let spec = spec.as_ref().map_or(std::ptr::null(), |spec| spec as *const _);
+        // SAFETY: two entries and a time that live through the call.
+        unsafe { libc::ppoll(sources.as_mut_ptr(), 2, spec, std::ptr::null()) };
+        if sources[1].revents != 0 {
+            self.bell.hush();
+        }
+        self.sleeps.store(false, Ordering::SeqCst);
+    }
+
+    /// JavaScript is called unless it knows already that there are events.
+    fn publish(&self, new: &mut Vec<Event>, notifier: &Notifier) {
+        if new.is_empty() {
+            return;
+        }
+        let mut events = self.events.lock().expect("no thread panics with it");
+        let was_empty = events.is_empty();
+        events.append(new);
+        drop(events);
+        if was_empty {
+            notifier.notify();
         }
     }
 
@@ -183,6 +214,7 @@ pub struct Driver {
     held: Vec<(ConnectionHandle, StreamId)>,
     events: Vec<Event>,
     packet: Vec<u8>,
+    received: Vec<u8>,
     /// A burst that the socket had no room for, and the connections that wait behind it.
     unsent: Option<(Transmit, Vec<u8>)>,
     stalled: HashSet<ConnectionHandle>,
@@ -211,76 +243,62 @@ impl Driver {
             held: Vec::new(),
             events: Vec::new(),
             packet: Vec::with_capacity(BURST_BYTES),
+            received: vec![0; BURST_BYTES + 29],
             unsent: None,
             stalled: HashSet::default(),
             closing: false,
         }
     }
 
-    /// Works until it is told to close; `notify` is called when there are events and JavaScript does not know.
-    pub fn run(mut self, notify: impl Fn()) {
-        let mut memory = vec![0; BURST_BYTES + 29];
-        while !self.closing {
-            let now = Instant::now();
-            self.obey(now);
-            let more = self.receive(now, &mut memory);
+    /// True when there is more to do at once. Timers run out only in a turn that `receives`: what they wait for may have come.
+    pub fn turn(&mut self, now: Instant, receives: bool, notifier: &Notifier) -> bool {
+        self.obey(now);
+        let mut has_more = false;
+        if receives {
+            let mut memory = std::mem::take(&mut self.received);
+            has_more = self.receive(now, &mut memory);
+            self.received = memory;
             self.expire(now);
-            self.release_held();
-            for handle in std::mem::take(&mut self.busy) {
-                self.guard(handle, |driver| driver.attend(now, handle));
-            }
-            self.publish(&notify);
-            if !more && self.busy.is_empty() && !self.closing {
-                self.wait();
-            }
         }
-        self.say_goodbye();
-        self.events.push(Event::Closed);
-        self.publish(&notify);
+        self.release_held();
+        self.send_unsent();
+        for handle in std::mem::take(&mut self.busy) {
+            self.guard(handle, |driver| driver.attend(now, handle));
+        }
+        self.shared.publish(&mut self.events, notifier);
+        self.shared.is_heavy.fetch_or(has_more, Ordering::SeqCst);
+        has_more || !self.busy.is_empty()
     }
 
-    fn publish(&mut self, notify: &impl Fn()) {
-        if self.events.is_empty() {
-            return;
-        }
-        let mut events = self.shared.events.lock().expect("no thread panics with it");
-        let was_empty = events.is_empty();
-        events.append(&mut self.events);
-        drop(events);
-        if was_empty {
-            notify();
-        }
-    }
-
-    fn wait(&mut self) {
+    /// From here on whoever has something for the thread wakes it. False when something came before that.
+    pub fn falls_asleep(&self) -> bool {
         self.shared.sleeps.store(true, Ordering::SeqCst);
-        let is_idle = self.shared.orders.lock().expect("no thread panics with it").is_empty()
-            && (self.held.is_empty() || self.shared.backlog.load(Ordering::SeqCst) > BACKLOG_BYTES_MAX);
-        if is_idle {
-            let next = self.peers.values().filter_map(|peer| peer.timeout).min();
-            let patience = next.map(|at| at.saturating_duration_since(Instant::now()));
-            let spec = patience.map(|time| libc::timespec {
-                tv_sec: time.as_secs() as _,
-                tv_nsec: time.subsec_nanos() as _,
-            });
-            let write = if self.unsent.is_some() { libc::POLLOUT } else { 0 };
-            let mut sources = [
-                libc::pollfd { fd: self.socket.as_raw_fd(), events: libc::POLLIN | write, revents: 0 },
-                libc::pollfd { fd: self.shared.bell.as_raw_fd(), events: libc::POLLIN, revents: 0 },
-            ];
-            let spec = spec.as_ref().map_or(std::ptr::null(), |spec| spec as *const _);
-            // SAFETY: two entries and a time that live through the call.
-            unsafe { libc::ppoll(sources.as_mut_ptr(), 2, spec, std::ptr::null()) };
-            if sources[0].revents & libc::POLLOUT != 0 {
-                self.busy.extend(self.stalled.drain());
-            }
-            if sources[1].revents != 0 {
-                let mut count = 0u64;
-                // SAFETY: eight bytes of our own.
-                unsafe { libc::read(self.shared.bell.as_raw_fd(), (&raw mut count).cast(), 8) };
-            }
-        }
-        self.shared.sleeps.store(false, Ordering::SeqCst);
+        self.shared.orders.lock().expect("no thread panics with it").is_empty()
+            && (self.held.is_empty() || self.shared.backlog.load(Ordering::SeqCst) > BACKLOG_BYTES_MAX)
+    }
+
+    pub fn socket(&self) -> RawFd {
+        self.socket.as_raw_fd()
+    }
+
+    pub fn awaits_room(&self) -> bool {
+        self.unsent.is_some()
+    }
+
+    pub fn next_timeout(&self) -> Option<Instant> {
+        self.peers.values().filter_map(|peer| peer.timeout).min()
+    }
+
+    pub fn is_closing(&self) -> bool {
+        self.closing
+    }
+
+    pub fn close(mut self, notifier: &Notifier) {
+        self.say_goodbye();
+        // Who hears of the end may bind the port again.
+        drop(self.socket);
+        self.events.push(Event::Closed);
+        self.shared.publish(&mut self.events, notifier);
     }
 
     // --- Orders ------------------------------------------------------------------------------------------------------
@@ -441,6 +459,7 @@ impl Driver {
                 }
             }
             Some(DatagramEvent::NewConnection(incoming)) => {
+                self.shared.is_heavy.store(true, Ordering::SeqCst);
                 let mut config = self.settings.server.clone().expect("only a listener is dialled");
                 config.transport_config(self.transport_to(meta.addr));
                 match self.endpoint.accept(incoming, now, &mut answer, Some(Arc::new(config))) {
@@ -548,12 +567,14 @@ impl Driver {
         peer.timeout = peer.quic.poll_timeout();
     }
 
-    fn transmit(&mut self, now: Instant, handle: ConnectionHandle) {
-        if let Some((transmit, contents)) = self.unsent.take() {
-            if !self.send(&transmit, &contents) {
-                self.unsent = Some((transmit, contents));
-            }
+    fn send_unsent(&mut self) {
+        if self.unsent.as_ref().is_some_and(|(transmit, contents)| self.send(transmit, contents)) {
+            self.unsent = None;
+            self.busy.extend(self.stalled.drain());
         }
+    }
+
+    fn transmit(&mut self, now: Instant, handle: ConnectionHandle) {
         for _ in 0..BURSTS_AT_ONCE {
             if self.unsent.is_some() {
                 self.stalled.insert(handle);

@@ -1,8 +1,9 @@
-//! QUIC endpoints for JavaScript: orders go to the endpoint's thread, events come back in batches (`addon.ts` has the protocol).
+//! QUIC endpoints for JavaScript: orders are carried out, and events come back, in batches (`addon.ts` has the protocol).
 
 mod congestion;
 mod endpoint;
 mod tls;
+mod turns;
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::fd::AsRawFd;
@@ -10,19 +11,22 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use quinn_proto::{
     ClientConfig, Endpoint, EndpointConfig, HashedConnectionIdGenerator, ServerConfig, StreamId,
     TransportConfig, VarInt,
 };
 use quinn_udp::UdpSocketState;
 
-use crate::bridge::{Bridge, Source, Teller};
+use crate::bridge::{Bridge, Payload, Source, Teller};
+use crate::home::Home;
 use crate::node::{Answer, Call, Handle, Refusal};
 use endpoint::{ConnectionId, Driver, Event, Order, Settings, Shared};
+use turns::Turns;
 
 pub struct QuicEndpoint {
     shared: Arc<Shared>,
+    turns: Arc<Turns>,
     port: u16,
     dialled: AtomicU32,
 }
@@ -76,11 +80,16 @@ pub fn open(call: &mut Call) -> Answer {
     };
     let shared = Arc::new(Shared::new().map_err(|error| error.to_string())?);
     let driver = Driver::new(shared.clone(), socket, state, endpoint, settings);
-    Bridge::build(call, shared.clone(), move |notifier| {
-        let work = move || driver.run(move || notifier.notify());
-        Ok(vec![std::thread::Builder::new().name("quic".into()).spawn(work)?])
+    // Anybody may dial a host, and what visitors bring are bodies.
+    let is_member = call.number(6)? < 2;
+    let mut made = None;
+    Bridge::build(call, shared.clone(), |notifier| {
+        let turns = made.insert(Arc::new(Turns::new(shared.clone(), driver, notifier, is_member)?)).clone();
+        Ok(vec![std::thread::Builder::new().name("quic".into()).spawn(move || turns.run())?])
     })?;
-    call.wrap(Handle::Endpoint(QuicEndpoint { shared, port, dialled: AtomicU32::new(0) }))
+    let turns = made.ok_or("no thread")?;
+    Home::settle(call, Box::new(turns.clone())).inspect_err(|_| shared.stop())?;
+    call.wrap(Handle::Endpoint(QuicEndpoint { shared, turns, port, dialled: AtomicU32::new(0) }))
 }
 
 struct Role {
@@ -117,6 +126,7 @@ pub fn secure(call: &mut Call) -> Answer {
     let server = tls::host(call.memory(1)?.to_vec(), call.memory(2)?.to_vec())?;
     let server = ServerConfig::with_crypto(Arc::new(server));
     QuicEndpoint::of(call, 0)?.shared.order(Order::Secure(Box::new(server)));
+    QuicEndpoint::of(call, 0)?.turns.flush(true);
     call.answer(0.0)
 }
 
@@ -133,10 +143,11 @@ pub fn connect(call: &mut Call) -> Answer {
     // Accepted connections have odd numbers.
     let id = endpoint.dialled.fetch_add(2, Ordering::Relaxed);
     endpoint.shared.order(Order::Connect(id, address, name));
+    endpoint.turns.flush(true);
     call.answer(id.into())
 }
 
-/// `quicOrder(endpoint, order, connection, stream, bytes)`
+/// `quicOrder(endpoint, order, connection, stream, ...bytes)`
 pub fn order(call: &mut Call) -> Answer {
     let (order, connection) = (call.number(1)?, call.number(2)?);
     let stream = StreamId::from(VarInt::from_u32(call.number(3)?));
@@ -145,7 +156,7 @@ pub fn order(call: &mut Call) -> Answer {
         1 => Order::Disconnect(connection),
         2 => Order::Open(connection),
         3 => Order::Read(connection, stream),
-        4 | 5 => Order::Write(connection, stream, Bytes::copy_from_slice(call.memory(4)?), order == 5),
+        4 | 5 => Order::Write(connection, stream, gathered(call, 4)?, order == 5),
         6 => Order::Finish(connection, stream),
         7 => Order::Reset(connection, stream),
         8 => Order::Stop(connection, stream),
@@ -153,6 +164,39 @@ pub fn order(call: &mut Call) -> Answer {
         _ => return Err("there is no such order".into()),
     };
     QuicEndpoint::of(call, 0)?.shared.order(order);
+    call.answer(0.0)
+}
+
+/// A copy of the buffers from argument `first` on, one behind the other.
+fn gathered(call: &mut Call, first: usize) -> Result<Bytes, Refusal> {
+    let places = first..call.count().max(first + 1);
+    let length = places.clone().map(|at| Ok(call.memory(at)?.len())).sum::<Result<usize, Refusal>>()?;
+    let mut bytes = Vec::with_capacity(length);
+    for at in places {
+        bytes.extend_from_slice(call.memory(at)?);
+    }
+    Ok(bytes.into())
+}
+
+/// `quicFlush(endpoint, heavy)`
+pub fn flush(call: &mut Call) -> Answer {
+    QuicEndpoint::of(call, 0)?.turns.flush(call.number(1)? == 1);
+    call.answer(0.0)
+}
+
+/// `quicTake(endpoint, into)`
+pub fn take(call: &mut Call) -> Answer {
+    let mut arrived = QuicEndpoint::of(call, 0)?.shared.arrived.lock().expect("no thread panics with it");
+    let mut into = call.memory(1)?;
+    while !into.is_empty() {
+        let chunk = arrived.front_mut().ok_or("fewer bytes have arrived")?;
+        let (part, rest) = into.split_at_mut(chunk.len().min(into.len()));
+        chunk.copy_to_slice(part);
+        into = rest;
+        if chunk.is_empty() {
+            arrived.pop_front();
+        }
+    }
     call.answer(0.0)
 }
 
@@ -187,31 +231,35 @@ fn enlarge_buffers(socket: &UdpSocket, bytes: u32) {
 impl Source for Shared {
     fn stop(&self) {
         self.order(Order::Close);
+        self.wake();
     }
 
     /// Tells `listener(event, connection, stream, payload)`.
     fn deliver(&self, teller: &Teller) -> bool {
-        let tell = |event: u32, connection: ConnectionId, stream: StreamId, chunks: Option<&[Bytes]>| {
-            teller.tell(event, connection, u64::from(stream) as f64, chunks);
+        let tell = |event: u32, connection: ConnectionId, stream: StreamId, payload: Payload| {
+            teller.tell(event, connection, u64::from(stream) as f64, payload);
         };
         let none = VarInt::from_u32(0).into();
         for event in self.take_events() {
             match event {
                 Event::Closed => {
-                    tell(0, 0, none, None);
+                    tell(0, 0, none, Payload::None);
                     return true;
                 }
-                Event::Connected(id, certificate) => tell(1, id, none, Some(&[certificate.into()])),
-                Event::Lost(id, reason) => tell(2, id, none, Some(&[reason.into()])),
-                Event::Accepted(id, stream) => tell(3, id, stream, None),
-                Event::Opened(id, stream) => tell(4, id, stream, None),
+                Event::Connected(id, certificate) => tell(1, id, none, Payload::Bytes(&certificate)),
+                Event::Lost(id, reason) => tell(2, id, none, Payload::Bytes(reason.as_bytes())),
+                Event::Accepted(id, stream) => tell(3, id, stream, Payload::None),
+                Event::Opened(id, stream) => tell(4, id, stream, Payload::None),
                 Event::Data(id, stream, chunks) => {
-                    self.taken(chunks.iter().map(Bytes::len).sum());
-                    tell(5, id, stream, Some(&chunks));
+                    let bytes = chunks.iter().map(Bytes::len).sum();
+                    self.taken(bytes);
+                    *self.arrived.lock().expect("no thread panics with it") = chunks.into();
+                    tell(5, id, stream, Payload::Number(bytes));
+                    self.arrived.lock().expect("no thread panics with it").clear();
                 }
-                Event::Ended(id, stream) => tell(6, id, stream, None),
-                Event::Failed(id, stream) => tell(7, id, stream, None),
-                Event::Written(id, stream) => tell(8, id, stream, None),
+                Event::Ended(id, stream) => tell(6, id, stream, Payload::None),
+                Event::Failed(id, stream) => tell(7, id, stream, Payload::None),
+                Event::Written(id, stream) => tell(8, id, stream, Payload::None),
             }
         }
         false

@@ -1,11 +1,11 @@
-//! The worker on the thread of JavaScript: Node's own event loop tells when one of its sockets has something.
+//! Work of the core on the thread of JavaScript: Node's own event loop tells when one of its sockets has something.
 
 use std::ffi::{c_int, c_void};
+use std::os::fd::RawFd;
 use std::ptr::null_mut;
 
 use napi_sys as sys;
 
-use super::worker::Worker;
 use crate::node::{Call, Refusal};
 
 const UV_POLL: c_int = 8;
@@ -25,15 +25,25 @@ extern "C" {
     fn uv_close(handle: *mut c_void, callback: CloseCallback);
 }
 
+/// Who works there. It never calls JavaScript.
+pub trait Resident {
+    /// Readable when there is something to do.
+    fn poll(&self) -> RawFd;
+    /// Does what there is to do; true when there never will be more.
+    fn turn(&mut self) -> bool;
+    /// After the last turn.
+    fn leave(&mut self) {}
+}
+
 pub struct Home {
-    worker: Worker,
+    worker: Box<dyn Resident>,
     env: sys::napi_env,
     handle: Vec<u128>,
 }
 
 impl Home {
     /// From now on the worker works whenever there is something to do, until it has ended.
-    pub fn settle(call: &Call, worker: Worker) -> Result<(), Refusal> {
+    pub fn settle(call: &Call, worker: Box<dyn Resident>) -> Result<(), Refusal> {
         // SAFETY: the handle has room for what libuv keeps there, and lives until `free`, as the home does.
         unsafe {
             let mut event_loop = null_mut();

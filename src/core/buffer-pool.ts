@@ -1,0 +1,71 @@
+// Memory that bodies pass through, used again.
+//
+// A fresh buffer is not in the processor's cache, and V8 collects its whole heap for every 64 MiB of them that outlive a young collection.
+//
+// Invariant: a buffer is handed out again only when it was given back as often as it was taken and shared. One that is never given back goes to
+// the collector, so whoever fails or is in doubt does nothing.
+
+import { assert } from './assert.ts';
+
+/** Sizes go in these steps, so that few of them serve all. */
+const STEP_BYTES = 16 * 1024;
+/** Node.js cuts shorter ones out of a pool of its own. */
+const POOLED_BYTES_MIN = 4 * 1024;
+/** What sixteen large bodies have under way. */
+const IDLE_BYTES_MAX = 64 * 1024 * 1024;
+
+interface Block {
+  readonly bytes: Buffer;
+  holders: number;
+}
+
+export class BufferPool {
+  /** By size in steps; the one used last comes first. */
+  readonly #idle = new Map<number, Block[]>();
+  readonly #blocks = new WeakMap<ArrayBufferLike, Block>();
+  #idleBytes = 0;
+
+  /** Exactly `lengthBytes`, with anything in them. */
+  take(lengthBytes: number): Buffer {
+    if (lengthBytes < POOLED_BYTES_MIN) return Buffer.allocUnsafe(lengthBytes);
+    const steps = Math.ceil(lengthBytes / STEP_BYTES);
+    let block = this.#idle.get(steps)?.pop();
+    if (block === undefined) {
+      block = { bytes: Buffer.allocUnsafeSlow(steps * STEP_BYTES), holders: 0 };
+      this.#blocks.set(block.bytes.buffer, block);
+    } else this.#idleBytes -= block.bytes.length;
+    block.holders = 1;
+    return block.bytes.length === lengthBytes ? block.bytes : block.bytes.subarray(0, lengthBytes);
+  }
+
+  /** One more holds the buffer that `part` lies in. Other memory is passed over, as by `give`. */
+  share(part: Uint8Array): void {
+    const block = this.#blocks.get(part.buffer);
+    if (block !== undefined) block.holders += 1;
+  }
+
+  /** One holder is done with the buffer that `part` lies in. */
+  give(part: Uint8Array): void {
+    const block = this.#blocks.get(part.buffer);
+    if (block === undefined) return;
+    assert(block.holders > 0, 'a buffer is given back once');
+    block.holders -= 1;
+    if (block.holders > 0) return;
+    const steps = block.bytes.length / STEP_BYTES;
+    const idle = this.#idle.get(steps) ?? [];
+    idle.push(block);
+    this.#idle.set(steps, idle);
+    this.#idleBytes += block.bytes.length;
+    // Of every size, so that those which nobody asks for any more make room.
+    if (this.#idleBytes > IDLE_BYTES_MAX)
+      for (const blocks of this.#idle.values()) this.#idleBytes -= blocks.shift()?.bytes.length ?? 0;
+  }
+}
+
+/** That of the process: what one room took, another may give back. */
+export const bodyBuffers = new BufferPool();
+
+/** A few zeros for a short while. `Buffer.alloc` would ask the system for memory of their own, which costs ten times as much. */
+export function zeros(lengthBytes: number): Buffer {
+  return Buffer.allocUnsafe(lengthBytes).fill(0);
+}

@@ -1,0 +1,100 @@
+// The socket of a client whose TLS ends in the native core. It is read as any other; what is written goes to the core in memory.
+//
+// Invariant: a write is reported done only when the core reads its bytes no more, also when the socket was destroyed meanwhile.
+
+import { Socket } from 'node:net';
+import { FrontWrite } from '../native/addon.ts';
+
+/** The connection inside the core. */
+export interface FrontLine {
+  /** One of FrontWrite. */
+  write(head: Uint8Array, body: Uint8Array): number;
+  /** After a write that was lent. */
+  whenWritten(lender: (isSent: boolean) => void): void;
+}
+
+interface Chunk {
+  readonly chunk: Uint8Array | string;
+  readonly encoding: BufferEncoding;
+}
+
+type Done = (error?: Error | null) => void;
+
+/** As those of a server that listens: fewer reads of large bodies. */
+const HIGH_WATER_MARK_BYTES = 256 * 1024;
+/** Of one write to the core. */
+const HEAD_BYTES_MAX = 64 * 1024;
+const BODY_BYTES_MAX = 256 * 1024;
+const NOTHING = Buffer.alloc(0);
+const BELL = '.';
+
+export class SecuredSocket extends Socket {
+  /** What Express and others ask a socket for. */
+  readonly encrypted = true;
+  readonly tlsVersion: '1.2' | '1.3';
+  override readonly remoteAddress: string;
+  override readonly remotePort: number;
+  readonly #line: FrontLine;
+
+  /** `peer` as FrontEvent.ARRIVED has it. */
+  constructor(descriptor: number, peer: string, line: FrontLine) {
+    super({
+      fd: descriptor,
+      readable: true,
+      writable: true,
+      allowHalfOpen: true,
+      ...{ highWaterMark: HIGH_WATER_MARK_BYTES },
+    });
+    const [address = '', port = '', version] = peer.split(' ');
+    this.tlsVersion = version === '12' ? '1.2' : '1.3';
+    this.remoteAddress = address;
+    this.remotePort = Number(port);
+    this.#line = line;
+  }
+
+  override _write(chunk: Chunk['chunk'], encoding: BufferEncoding, done: Done): void {
+    this._writev([{ chunk, encoding }], done);
+  }
+
+  override _writev(chunks: readonly Chunk[], done: Done): void {
+    const parts: Uint8Array[] = [];
+    for (const { chunk, encoding } of chunks)
+      if (chunk.length > 0) parts.push(typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk);
+    this.#send(parts.reverse(), done);
+  }
+
+  /** `parts` has the next one last. */
+  #send(parts: Uint8Array[], done: Done): void {
+    // What is written counts as a sign of life.
+    if (this.timeout) this.setTimeout(this.timeout);
+    let outcome: number = FrontWrite.SENT;
+    while (parts.length > 0 && outcome === FrontWrite.SENT)
+      outcome = this.destroyed ? FrontWrite.GONE : this.#line.write(takeHead(parts), takeBody(parts));
+    if (outcome !== FrontWrite.LENT) {
+      done(outcome === FrontWrite.SENT ? null : brokenPipe());
+      return;
+    }
+    this.#line.whenWritten((isSent) => (isSent ? this.#send(parts, done) : done(brokenPipe())));
+    super._write(BELL, 'latin1', (error) => {
+      if (error) this.destroy(error);
+    });
+  }
+}
+
+/** A short part that goes out in one packet with the next. */
+function takeHead(parts: Uint8Array[]): Uint8Array {
+  const isShort = parts.length > 1 && (parts.at(-1) ?? NOTHING).length <= HEAD_BYTES_MAX;
+  return (isShort ? parts.pop() : undefined) ?? NOTHING;
+}
+
+function takeBody(parts: Uint8Array[]): Uint8Array {
+  const part = parts.pop() ?? NOTHING;
+  if (part.length <= BODY_BYTES_MAX) return part;
+  parts.push(part.subarray(BODY_BYTES_MAX));
+  return part.subarray(0, BODY_BYTES_MAX);
+}
+
+/** As a socket of the system says it. */
+function brokenPipe(): Error {
+  return Object.assign(new Error('the client is gone'), { code: 'EPIPE' });
+}
