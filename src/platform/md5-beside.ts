@@ -2,6 +2,9 @@
 
 import { present } from '../core/assert.ts';
 import { nativeCore, type Md5, type Md5Thread, type NativeCore } from '../native/addon.ts';
+import { afterTurn, systemClock } from './clock.ts';
+import { Company } from './company.ts';
+import { busyShare } from './process-reading.ts';
 
 const DIGEST_BYTES = 16;
 
@@ -11,6 +14,9 @@ class Thread {
   readonly #handle: Md5Thread;
   readonly #waiting = new Map<number, () => void>();
   #tickets = 0;
+  readonly #company = new Company(systemClock, busyShare);
+  /** Handed over together: the thread would else have hashed each body alone before the next one comes. */
+  readonly #gathered: (readonly [Md5, number, Uint8Array])[] = [];
 
   constructor(core: NativeCore) {
     this.#core = core;
@@ -26,8 +32,19 @@ class Thread {
     const ticket = this.#tickets;
     return new Promise((resolve) => {
       this.#waiting.set(ticket, resolve);
-      this.#core.md5Update(this.#handle, hash, ticket, bytes);
+      if (this.#gathered.push([hash, ticket, bytes]) === 1) this.#handOverSoon();
     });
+  }
+
+  #handOverSoon(): void {
+    const waitMs = this.#company.waitMs();
+    if (waitMs === 0) afterTurn(() => this.#handOver());
+    else systemClock.after(waitMs, () => this.#handOver());
+  }
+
+  #handOver(): void {
+    this.#company.begin(new Set(this.#gathered.map(([hash]) => hash)).size);
+    for (const job of this.#gathered.splice(0)) this.#core.md5Update(this.#handle, ...job);
   }
 }
 

@@ -1,5 +1,5 @@
-// What this process uses of what it may: memory, heap, descriptors. Linux says it in /proc; elsewhere
-// descriptors are not known.
+// What this process uses of what it may: memory, heap, descriptors, processors. Linux says it in /proc;
+// elsewhere descriptors and processors are not known.
 
 import { readFileSync, readdirSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -47,4 +47,29 @@ export function descriptorsLimit(): number {
     if (systemCodeOf(error) !== 'EMFILE') return 0;
   }
   return lastLimit;
+}
+
+/** Linux counts in hundredths of a second: less would be noise. */
+const BUSY_SAMPLE_MS = 250;
+let busy = { atMs: -Infinity, ticks: 0, idleTicks: 0, share: 0 };
+
+/** How much of their time the processors of the machine have worked lately, from 0 to 1; zero where it is not known. */
+export function busyShare(): number {
+  const atMs = performance.now();
+  if (atMs - busy.atMs < BUSY_SAMPLE_MS) return busy.share;
+  const counts = processorTicks();
+  const ticks = counts.reduce((sum, count) => sum + count, 0);
+  // With nothing to do, and waiting for a disk.
+  const idleTicks = (counts[3] ?? 0) + (counts[4] ?? 0);
+  const share = ticks > busy.ticks ? 1 - (idleTicks - busy.idleTicks) / (ticks - busy.ticks) : 0;
+  busy = { atMs, ticks, idleTicks, share };
+  return share;
+}
+
+function processorTicks(): readonly number[] {
+  try {
+    return readFileSync('/proc/stat', 'latin1').split(/\s+/, 9).slice(1).map(Number);
+  } catch {
+    return []; // another system, or a unit that hides the file
+  }
 }

@@ -10,6 +10,7 @@ import { PredastoreError, messageOf } from '../core/errors.ts';
 import { LIST_SHARDS_MAX, SHARDS_MAX } from '../core/limits.ts';
 import { shardKeyText, type ShardKey } from '../core/shard-key.ts';
 import type { Logger } from '../platform/log.ts';
+import { Company } from '../platform/company.ts';
 import { Committer, type CommitRequest, type Expectation } from './write/committer.ts';
 import { Compactor } from './compaction/compactor.ts';
 import {
@@ -235,7 +236,7 @@ class SegmentStore implements ShardStore {
 
   constructor(parts: StoreParts) {
     const { options, state, index, segments, keys } = parts;
-    const { logger, metrics } = options;
+    const { clock, logger, metrics } = options;
     this.#parts = parts;
     this.#numbers = new Numbers(state);
     this.#space = new FreeSpace(options);
@@ -250,7 +251,17 @@ class SegmentStore implements ShardStore {
       metrics: this.#metrics,
     });
     const onBatch = (operations: number): void => this.#metrics.batch.observe(operations);
-    this.#committer = new Committer({ index, segments, keys, windows: this.#windows, logger, onBatch });
+    const company = new Company(clock, options.busyShare);
+    this.#committer = new Committer({
+      index,
+      segments,
+      keys,
+      windows: this.#windows,
+      logger,
+      clock,
+      company,
+      onBatch,
+    });
     this.#compactor = this.#createCompactor();
     this.#compactor.start();
   }

@@ -39,6 +39,8 @@ export interface SegmentStoreOptions {
   readonly blockingReadBytesMax?: number;
   /** Threads that seal and open large shards; zero: this thread does it (decision 0008). */
   readonly sealWorkers?: number;
+  /** How busy the processors are: commits wait for company then (platform/company.ts). Absent: they never wait. */
+  readonly busyShare?: () => number;
   /** Reclaiming by itself; absent: only when `compact` is called. */
   readonly compaction?: CompactionSettings;
   /** Remembers outside the machine how far the counters went; absent: copies of the directory are not noticed. */
@@ -75,6 +77,7 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
     openFilesMax: OPEN_FILES_MAX,
     blockingReadBytesMax: BLOCKING_READ_BYTES_MAX,
     sealWorkers: 0,
+    busyShare: () => 0,
     ...options,
   };
   for (const { length } of masterKeysOf(checked)) {

@@ -5,6 +5,7 @@ import { isPredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { CommitOutcome, WitnessTable } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../platform/files.ts';
+import { busyShare } from '../../platform/process-reading.ts';
 import { withStartPatience } from '../../platform/start-patience.ts';
 import { openLmdbTables } from '../../segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../../segments/index/rebuild-index.ts';
@@ -81,6 +82,7 @@ function storeOptionsOf(plan: StorePlan, runtime: Runtime, witness: StoreWitness
     logger: runtime.log.child({ part: 'segments' }),
     metrics: runtime.metrics,
     witness,
+    busyShare,
     compaction: plan.config.compaction,
     sealWorkers: plan.config.segments.sealWorkers,
     watermarks: { nearFull: nearFullFraction, full: fullFraction },

@@ -12,7 +12,8 @@
 import { PredastoreError, messageOf } from '../../core/errors.ts';
 import type { ShardKey } from '../../core/shard-key.ts';
 import type { Logger } from '../../platform/log.ts';
-import { afterTurn } from '../../platform/clock.ts';
+import { afterTurn, type Clock } from '../../platform/clock.ts';
+import type { Company } from '../../platform/company.ts';
 import type { KeyRing } from '../format/data-key.ts';
 import { diskError } from '../disk-errors.ts';
 import type { Extent, ShardIdentity } from '../format/extent.ts';
@@ -26,6 +27,8 @@ import type { WindowPool } from '../sealing/window-pool.ts';
 
 /** Operations in one batch; bounds the time the first of them waits for the last. */
 const BATCH_MAX = 1024;
+/** So many wait for nobody else: what their batch costs is little for each of them. */
+const CROWD = 8;
 
 /** What the index has to say of a key for its new row to be put: nothing, whatever it says, or exactly this extent. */
 export type Expectation =
@@ -66,6 +69,8 @@ export interface CommitterParts {
   readonly keys: KeyRing;
   readonly windows: WindowPool;
   readonly logger: Logger;
+  readonly clock: Clock;
+  readonly company: Company;
   /** Told about every batch: how many operations shared it. */
   readonly onBatch: (operations: number) => void;
 }
@@ -133,6 +138,8 @@ export class Committer {
     while (this.#commits.length + this.#deletes.length > 0) {
       // A batch that would wait after its first step waits before it, and grows meanwhile.
       await this.#rowsFree;
+      const waitMs = this.#commits.length < CROWD ? this.#parts.company.waitMs() : 0;
+      if (waitMs > 0) await this.#parts.clock.sleep(waitMs);
       await this.#batch(this.#commits.splice(0, BATCH_MAX), this.#deletes.splice(0, BATCH_MAX));
       await endOfTurn();
     }
@@ -143,6 +150,7 @@ export class Committer {
   /** Takes a batch through its first step and hands it on: three batches may be under way, each in another step. */
   async #batch(commits: readonly CommitTask[], deletes: readonly DeleteTask[]): Promise<void> {
     this.#parts.onBatch(commits.length + deletes.length);
+    this.#parts.company.begin(commits.length + deletes.length);
     const written = await this.#inSegments(this.#refuseKnown(commits), (segment, tasks) =>
       this.#syncData(segment, tasks),
     );
