@@ -294,11 +294,11 @@ export class StreamClient {
   ): Promise<Buffer | Unanswered> {
     try {
       await this.#connection.outbox.turn();
-      const options = { timeout: Math.max(1, Math.ceil(timeoutMs)) };
+      const timeout = Math.max(1, Math.ceil(timeoutMs));
       const reply = await this.#connection.nats.request(
         subject,
         payload,
-        withHeaders === undefined ? options : { ...options, headers: withHeaders },
+        withHeaders === undefined ? { timeout } : { timeout, headers: withHeaders },
       );
       const { buffer, byteOffset, byteLength } = reply.data;
       return Buffer.from(buffer, byteOffset, byteLength);

@@ -62,12 +62,16 @@ export function fields<Needed extends Checks, Others extends Checks>(
   needed: Needed,
   others: Others,
 ): Check<FieldsOf<Needed, Others>> {
-  const checks = Object.entries({ ...needed, ...others });
+  const checks = Object.entries({ ...needed, ...others }).map(([name, check]) => ({
+    name,
+    check,
+    isNeeded: !(name in others),
+  }));
   return (value) => {
     if (anyFields(value) !== undefined) return '';
-    for (const [name, check] of checks) {
+    for (const { name, check, isNeeded } of checks) {
       const found = (value as Fields)[name];
-      if (found === undefined && name in others) continue;
+      if (found === undefined && !isNeeded) continue;
       const where = check(found);
       if (where !== undefined) return `.${name}${where}`;
     }

@@ -56,14 +56,14 @@ export function describeUpload(
     if (checksum?.trailer !== undefined) {
       throw new S3Error('InvalidRequest', 'x-amz-trailer needs a streaming x-amz-content-sha256.');
     }
-    return { ...common, bytes, claims: () => claims };
+    return { bytes, claims: () => claims, ...common };
   }
   const decoder = new AwsChunkedDecoder(decoderFraming(framing, authentication, lengthBytes, checksum));
   return {
-    ...common,
     bytes: decodeChunked(bytes, decoder),
     claims: () =>
       checksum?.trailer === undefined ? claims : [...claims, ...claimOfTrailer(checksum, decoder)],
+    ...common,
   };
 }
 

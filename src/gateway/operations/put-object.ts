@@ -8,17 +8,17 @@ import { bodyFields } from '../upload.ts';
 export async function putObject(request: GatewayRequest): Promise<GatewayReply> {
   const fields = readFields(request, 'PutObject');
   const upload = request.upload();
-  const parameters = { ...fields, ...bodyFields(request.headers, upload) };
+  const parameters = Object.assign(fields, bodyFields(request.headers, upload));
   const { result } = await request.call('PutObject', parameters, upload);
   const { status, headers } = declaredReply('PutObject', result);
   // AWS says the size of appended objects; clients that look for it find it for every one.
-  return { status, headers: { ...headers, 'x-amz-object-size': String(upload.lengthBytes) } };
+  return { status, headers: { 'x-amz-object-size': String(upload.lengthBytes), ...headers } };
 }
 
 export async function uploadPart(request: GatewayRequest): Promise<GatewayReply> {
   const fields = readFields(request, 'UploadPart');
   const upload = request.upload();
-  const parameters = { ...fields, ...bodyFields(request.headers, upload) };
+  const parameters = Object.assign(fields, bodyFields(request.headers, upload));
   const { result } = await request.call('UploadPart', parameters, upload);
   return declaredReply('UploadPart', result);
 }

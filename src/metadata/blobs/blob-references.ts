@@ -14,7 +14,7 @@
 //   2. A blob that is named again leaves the queue.
 //   3. A record that cannot be read may name anything: while there is one, nothing is reclaimed.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { checked, fields } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
@@ -96,8 +96,8 @@ export class ReferenceChanges {
 
   /** The record at `subject` was `before` and is `after` now, with the message of this revision. */
   replace(subject: string, before: Naming, after: Naming, revision: number): void {
-    const digest = createHash('sha256').update(subject).digest().subarray(0, DIGEST_BYTES);
-    const holderKey = (write: WriteId): Buffer => Buffer.concat([writeIdBytes(write), digest]);
+    const digest = hash('sha256', subject).slice(0, 2 * DIGEST_BYTES);
+    const holderKey = (write: WriteId): Buffer => Buffer.from(write + digest, 'hex');
     for (const { write } of blobsOf(before)) this.#tables.holders.set(holderKey(write), undefined);
     for (const { write } of blobsOf(after))
       this.#tables.holders.set(holderKey(write), Buffer.from(subject, 'latin1'));

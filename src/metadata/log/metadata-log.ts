@@ -148,7 +148,7 @@ export class MetadataLog {
     const appliedBefore = trust.applied;
     const outcome =
       messages.length === 1
-        ? await client.append({ ...first, messageId }, attempt.timeoutMs())
+        ? await client.append({ messageId, ...first }, attempt.timeoutMs())
         : await client.appendBatch({ messages, messageId, batchId }, attempt.timeoutMs());
     if (outcome.kind === 'stored' && !outcome.duplicate) await trust.check(outcome.sequence, appliedBefore);
     return outcome;
@@ -228,7 +228,8 @@ export class MetadataLog {
 
   #firstPlace(commit: Commit): Place {
     const { expected } = commit;
-    if (expected === 'any') return { unless: this.#newMark(), ...commit };
+    if (expected === 'any')
+      return commit.unless === undefined ? { unless: this.#newMark(), ...commit } : commit;
     const hasLeft = expected !== 'absent' && expected.revision <= (this.#options.feed?.truncatedTo ?? 0);
     return { ...commit, over: expected === 'absent' || hasLeft ? 0 : expected.revision };
   }

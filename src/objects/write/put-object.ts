@@ -34,7 +34,7 @@ export async function putObject(
   if (before.kind === 'refused') return { kind: before.verdict };
   const { record, nearFull } = await store(context, request, body, signal);
   const isReplica = record.replication === 'REPLICA';
-  const target = { ...request, written: momentOf(context.clock), ...(isReplica && { isReplica }) };
+  const target = { written: momentOf(context.clock), ...request, ...(isReplica && { isReplica }) };
   const outcome = await commit(context, target, record, before);
   if (outcome.kind !== 'committed') {
     // Where the bucket went the record was there for a moment, and a copy may have taken the blobs over: they are left to

@@ -44,10 +44,16 @@ export async function storeBody<R extends Described>(
   }
   const seal = (blob: BlobRecord, digests: VerifiedDigests): Uint8Array => {
     const record = describe([blob], digests);
-    const place = { bucket: object.bucket.id, key: object.key, in: sealedBucketOf(object.bucket) };
+    const { bucket, key } = object;
     const part = upload && { upload: upload.id, of: upload };
     // A record of a part comes with its upload, one of an object without.
-    return encodeSealedRecord({ ...place, record, ...part } as SealedRecord);
+    return encodeSealedRecord({
+      bucket: bucket.id,
+      key,
+      in: sealedBucketOf(bucket),
+      record,
+      ...part,
+    } as SealedRecord);
   };
   const write = { bucket: object.bucket.name, key: object.key, body, signal, ...keep };
   const { blob, digests, nearFull } = await writeBlob(context, write, seal);

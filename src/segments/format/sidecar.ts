@@ -7,6 +7,7 @@
 
 import { crc32 } from 'node:zlib';
 import { assert } from '../../core/assert.ts';
+import { zeros } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { parseWriteId, writeIdBytes } from '../../core/ids.ts';
 import { SHARD_RECORD_BYTES_MAX } from '../../core/limits.ts';
@@ -44,7 +45,7 @@ export interface RowSeal {
 
 export function encodeRow(row: SidecarRow, seal: RowSeal): Buffer {
   const plain = encodePlain(row);
-  const bytes = Buffer.alloc(paddedRow(plain.length));
+  const bytes = zeros(paddedRow(plain.length));
   bytes.writeUInt16BE(ROW_MAGIC, 0);
   bytes.writeUInt16BE(ROW_VERSION, 2);
   bytes.writeUInt32BE(plain.length, 4);
@@ -149,7 +150,7 @@ function rowPlainBytes(bytes: Buffer): number | undefined {
 }
 
 function encodePlain({ identity, extent, record }: SidecarRow): Buffer {
-  const plain = Buffer.alloc(ROW_FIXED_BYTES + record.length);
+  const plain = zeros(ROW_FIXED_BYTES + record.length);
   writeIdBytes(identity.key.writeId).copy(plain, 0);
   plain.writeUInt16BE(identity.key.index, 16);
   plain.set(identity.objectHash, 18);
@@ -183,7 +184,7 @@ function decodePlain(plain: Buffer, segment: number): SidecarRow {
 
 /** Header (bytes 0–31), store id, segment number. */
 function rowContext(row: Buffer, storeId: Buffer, segment: number): Buffer {
-  const context = Buffer.alloc(ROW_HEADER_BYTES + STORE_ID_BYTES + 8);
+  const context = zeros(ROW_HEADER_BYTES + STORE_ID_BYTES + 8);
   row.copy(context, 0, 0, ROW_HEADER_BYTES);
   storeId.copy(context, ROW_HEADER_BYTES);
   writeUint64(context, segment, ROW_HEADER_BYTES + STORE_ID_BYTES);

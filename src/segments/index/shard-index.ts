@@ -7,6 +7,7 @@
 //   X2. The totals of a segment change in the same transaction as its rows.
 
 import { crc32 } from 'node:zlib';
+import { zeros } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { parseWriteId, writeIdBytes } from '../../core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../core/shard-key.ts';
@@ -178,7 +179,7 @@ export class ShardIndex {
   }
 
   async setStateSequence(sequence: number): Promise<void> {
-    const row = Buffer.alloc(8);
+    const row = zeros(8);
     writeUint64(row, sequence, 0);
     await committed(this.#tables.write(() => this.#tables.about.put(SEQUENCE_KEY, row)));
   }
@@ -217,13 +218,13 @@ async function committed(transaction: Promise<void>): Promise<void> {
 }
 
 function segmentKey(segment: number): Buffer {
-  const key = Buffer.alloc(8);
+  const key = zeros(8);
   writeUint64(key, segment, 0);
   return key;
 }
 
 function encodeKey(key: ShardKey): Buffer {
-  const bytes = Buffer.alloc(KEY_BYTES);
+  const bytes = zeros(KEY_BYTES);
   writeIdBytes(key.writeId).copy(bytes, 0);
   bytes.writeUInt16BE(key.index, 16);
   return bytes;
@@ -238,7 +239,7 @@ function decodeKey(bytes: Buffer): ShardKey {
 }
 
 function encodeEntry(key: Buffer, entry: IndexEntry): Buffer {
-  const row = Buffer.alloc(ROW_BYTES);
+  const row = zeros(ROW_BYTES);
   const { extent } = entry;
   row.writeUInt16BE(ROW_VERSION, 0);
   row.writeUInt16BE(extent.keyEpoch, 2);
@@ -286,7 +287,7 @@ function rowChecksum(key: Buffer, row: Buffer): number {
 }
 
 function encodeTotals(totals: SegmentTotals): Buffer {
-  const row = Buffer.alloc(TOTALS_BYTES);
+  const row = zeros(TOTALS_BYTES);
   row.writeUInt32BE(TOTALS_VERSION, 0);
   writeUint64(row, totals.liveShards, 4);
   writeUint64(row, totals.liveBytes, 12);
