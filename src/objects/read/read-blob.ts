@@ -57,6 +57,9 @@ export async function openBlob(
   };
 }
 
+/** The bytes of a range in order, and between them the shards that have to be waited for: most cells need no promise. */
+type Run = Generator<Uint8Array | ShardSource, void>;
+
 class BlobReading {
   readonly #context: BlobContext;
   readonly #blob: BlobRecord;
@@ -132,10 +135,11 @@ class BlobReading {
         const rest = { start: position, end: range.end };
         const run =
           session.plan.kind === 'direct' ? this.#direct(session, rest) : this.#rebuild(session, rest);
-        const step = await this.#advance(run);
-        for (let part = step; part.kind === 'bytes'; part = await this.#advance(run)) {
-          position += part.bytes.length;
-          yield part.bytes;
+        for (const step of run) {
+          if (!(step instanceof ShardSource)) {
+            position += step.length;
+            yield step;
+          } else if (!(await this.#refill(step))) break;
         }
         if (position >= range.end) {
           session.sources.forEach((source) => source.finish());
@@ -152,21 +156,18 @@ class BlobReading {
     }
   }
 
-  /** The next bytes of a run, or `failed` when its shards had to be given up (they are excluded by then). */
-  async #advance(
-    run: AsyncGenerator<Uint8Array>,
-  ): Promise<{ readonly kind: 'bytes'; readonly bytes: Uint8Array } | { readonly kind: 'failed' | 'done' }> {
-    try {
-      const step = await run.next();
-      return step.done === true ? { kind: 'done' } : { kind: 'bytes', bytes: step.value };
-    } catch (error) {
-      if (!(error instanceof SourceFailure)) throw error;
-      this.#exclude(error.index, error.cause);
-      return { kind: 'failed' };
-    }
+  /** False when the shard had to be given up; it is excluded then. */
+  #refill(source: ShardSource): Promise<boolean> {
+    return source.refill().then(
+      () => true,
+      (error: unknown) => {
+        this.#exclude(source.index, error);
+        return false;
+      },
+    );
   }
 
-  async *#direct(session: Session, range: ByteRange): AsyncGenerator<Uint8Array> {
+  *#direct(session: Session, range: ByteRange): Run {
     const { first, last } = stripesOf(this.#shape, range);
     const byIndex = new Map(session.sources.map((source) => [source.index, source]));
     for (let number = first; number <= last; number += 1) {
@@ -175,7 +176,8 @@ class BlobReading {
         const columns = cellColumns(stripe, index, range);
         for (let left = columns.end - columns.start; left > 0;) {
           const source = present(byIndex.get(index), 'source of a planned shard');
-          const part = await fromSource(source, () => source.some(left));
+          if (source.isDry) yield source;
+          const part = source.some(left);
           left -= part.length;
           yield part;
         }
@@ -183,7 +185,7 @@ class BlobReading {
     }
   }
 
-  async *#rebuild(session: Session, range: ByteRange): AsyncGenerator<Uint8Array> {
+  *#rebuild(session: Session, range: ByteRange): Run {
     const { first, last } = stripesOf(this.#shape, range);
     const { start, end } = rebuildShardRange(this.#shape, range);
     for (let number = first; number <= last; number += 1) {
@@ -192,23 +194,24 @@ class BlobReading {
         start: Math.max(0, start - stripe.shardStart),
         end: Math.min(stripe.cellBytes, end - stripe.shardStart),
       };
-      const cells = await this.#gather(session, stripe, columns);
-      for (const part of this.#cellsOf(stripe, columns, cells, range)) yield part;
+      const cells = yield* this.#gather(session, stripe, columns);
+      yield* this.#cellsOf(stripe, columns, cells, range);
     }
   }
 
   /** The same columns of every source; cells that hold nothing there are known zeros. */
-  async #gather(session: Session, stripe: Stripe, columns: ByteRange): Promise<(Uint8Array | undefined)[]> {
+  *#gather(
+    session: Session,
+    stripe: Stripe,
+    columns: ByteRange,
+  ): Generator<ShardSource, (Uint8Array | undefined)[]> {
     const cells: (Uint8Array | undefined)[] = [];
     const lengthOf = (index: number): number =>
       Math.max(0, Math.min(columns.end, storedCellBytes(this.#shape, stripe, index)) - columns.start);
     for (let index = 0; index < this.#shape.k + this.#shape.m; index += 1) {
       cells.push(index < this.#shape.k && lengthOf(index) === 0 ? new Uint8Array(0) : undefined);
     }
-    const take = async (source: ShardSource): Promise<void> => {
-      cells[source.index] = await fromSource(source, () => source.exactly(lengthOf(source.index)));
-    };
-    await Promise.all(session.sources.map(take));
+    for (const source of session.sources) cells[source.index] = yield* source.exactly(lengthOf(source.index));
     return cells;
   }
 
@@ -307,23 +310,5 @@ class BlobReading {
       if (!out.has(index) && this.#outlook(index).condition !== 'down') return true;
     }
     return false;
-  }
-}
-
-/** Names the shard whose failure ended a run. */
-class SourceFailure extends Error {
-  readonly index: number;
-
-  constructor(index: number, cause: unknown) {
-    super(`shard ${index} failed`, { cause });
-    this.index = index;
-  }
-}
-
-async function fromSource<T>(source: ShardSource, read: () => Promise<T>): Promise<T> {
-  try {
-    return await read();
-  } catch (error) {
-    throw new SourceFailure(source.index, error);
   }
 }

@@ -27,29 +27,31 @@ export class ShardSource {
     this.#stallMs = timing.stallMs;
   }
 
-  /** The next bytes, at least one and at most `limitBytes`, in the portions they arrive in. */
-  async some(limitBytes: number): Promise<Uint8Array> {
-    if (this.#rest.length === 0) this.#rest = await this.#next();
+  /** Nothing is at hand before `refill`. */
+  get isDry(): boolean {
+    return this.#rest.length === 0;
+  }
+
+  /** The next bytes of those at hand, at most `limitBytes`. */
+  some(limitBytes: number): Uint8Array {
     const part = this.#rest.length <= limitBytes ? this.#rest : this.#rest.subarray(0, limitBytes);
     this.#rest = part === this.#rest ? NOTHING : this.#rest.subarray(part.length);
     return part;
   }
 
-  /** Exactly `lengthBytes` bytes, until the next call; not copied when they arrived in one portion. */
-  async exactly(lengthBytes: number): Promise<Uint8Array> {
-    if (lengthBytes === 0) return NOTHING;
-    const first = await this.some(lengthBytes);
-    if (first.length === lengthBytes) return first;
+  /** Returns exactly `lengthBytes` bytes, good until the next call; not copied when they arrived in one portion. Yields itself when it is dry. */
+  *exactly(lengthBytes: number): Generator<ShardSource, Uint8Array> {
+    if (this.isDry && lengthBytes > 0) yield this;
+    if (this.#rest.length >= lengthBytes) return this.some(lengthBytes);
     bodyBuffers.give(this.#joined);
-    const whole = bodyBuffers.take(lengthBytes);
-    this.#joined = whole;
-    whole.set(first);
-    for (let filled = first.length; filled < lengthBytes;) {
-      const part = await this.some(lengthBytes - filled);
-      whole.set(part, filled);
+    this.#joined = bodyBuffers.take(lengthBytes);
+    for (let filled = 0; filled < lengthBytes;) {
+      if (this.isDry) yield this;
+      const part = this.some(lengthBytes - filled);
+      this.#joined.set(part, filled);
       filled += part.length;
     }
-    return whole;
+    return this.#joined;
   }
 
   /** All was read, and nobody looks at it any more: its memory serves others. */
@@ -63,14 +65,15 @@ export class ShardSource {
     this.#download.cancel();
   }
 
-  async #next(): Promise<Uint8Array> {
+  /** Waits for the next portion; what was cut from the last one is not the reader's any more. */
+  async refill(): Promise<void> {
     const stalled = (): Error => new PredastoreError('peer-stalled', `shard ${this.index} stalls`);
     try {
-      for (;;) {
+      while (this.isDry) {
         const step = await within(this.#clock, this.#stallMs, this.#chunks.next(), stalled);
         if (step.done === true)
           throw new PredastoreError('peer-protocol', `shard ${this.index} is shorter than promised`);
-        if (step.value.length > 0) return step.value;
+        this.#rest = step.value;
       }
     } catch (error) {
       throw wrapError('peer-unreachable', `shard ${this.index}`, error);

@@ -73,7 +73,7 @@ export class SegmentShardReader implements ShardReader {
         const window = await (ahead ?? this.#readWindow(file, fragment, end));
         fragment += window.count;
         ahead = undefined;
-        if (fragment < end && (this.#windowsAtOnce === 0 || this.#parts.opensBeside)) {
+        if (fragment < end && this.#readsAhead) {
           ahead = this.#readWindow(file, fragment, end);
           settled(ahead, 'the next turn of the loop awaits it');
         }
@@ -102,6 +102,11 @@ export class SegmentShardReader implements ShardReader {
   close(): void {
     // Once reading has begun, ending the iteration releases the segment.
     if (this.#state === 'fresh') this.#release();
+  }
+
+  /** Pays only where another thread does some of the work. */
+  get #readsAhead(): boolean {
+    return this.#windowsAtOnce === 0 || this.#parts.opensBeside;
   }
 
   #release(): void {

@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { bodyOf, collect, type ByteRange, type IncomingBody } from '../../../src/core/body.ts';
+import { bodyOf, collect, LentBody, type ByteRange, type IncomingBody } from '../../../src/core/body.ts';
 import { errorCodeOf } from '../../../src/core/errors.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import type { BlobContext } from '../../../src/objects/blob-context.ts';
@@ -37,7 +37,7 @@ function write(context: BlobContext, body: IncomingBody): Promise<WrittenBlob> {
 async function read(context: BlobContext, written: WrittenBlob, range: ByteRange): Promise<Buffer> {
   const opened = await openBlob(context, written.blob, range);
   if (opened.kind === 'gone') throw new Error('gone');
-  return collect(opened.bytes, 100_000_000);
+  return collect(new LentBody(range.end - range.start, opened.bytes).bytes, 100_000_000);
 }
 
 const codings = fc.constantFrom([1, 0], [1, 1], [2, 1], [3, 2], [4, 2], [5, 3]);

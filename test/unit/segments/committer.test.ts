@@ -13,7 +13,8 @@ test('an index that cannot be read fails the commits it is asked about, and the 
     },
   };
   const poison = new PredastoreError('shards-unavailable', 'the segment is given up');
-  const parts = { index, segments: {}, logger: silentLogger, onBatch: () => undefined };
+  const company = { waitMs: () => 0, begin: () => undefined };
+  const parts = { company, index, segments: {}, logger: silentLogger, onBatch: () => undefined };
   const committer = new Committer(parts as unknown as CommitterParts);
   const request = {
     segment: { poison },
