@@ -5,7 +5,7 @@ CLUSTER ?= 3node
 SECONDS ?= 300
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test test-faults test-kills test-simulation check preflight audit certs bench clean \
+.PHONY: help build dev test test-faults test-kills test-simulation test-sanitized check preflight audit certs bench clean \
 	docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -38,6 +38,9 @@ test-kills: build ## kill -9 a storage engine under load, KILLS (250) times
 
 test-simulation: build ## power cuts in RUNS (2000) random histories of the engine; SEED=... begins elsewhere
 	SIMULATION_RUNS=$(or $(RUNS),2000) $(if $(SEED),SIMULATION_SEED=$(SEED)) npm test -- test/simulation/segments/canaries -t 'without a bug' -w 1
+
+test-sanitized: build ## the tests of the native core under AddressSanitizer, RUNS (500) fuzzed connections; wants Rust nightly
+	FUZZ_RUNS=$(or $(RUNS),500) FUZZ_SEED=$(SEED) ./scripts/test-sanitized.sh
 
 check: $(NODE_MODULES) ## format, contracts, types, lint, layers, dead code
 	npm run check

@@ -100,7 +100,7 @@ impl Run {
         context[IDENTITY + 28..IDENTITY + 30].copy_from_slice(&VERSION.to_be_bytes());
         context[IDENTITY + 30..].copy_from_slice(&shard[IDENTITY + 24..]);
         let length = number(IDENTITY + 16);
-        if u64::from(first) + u64::from(count) > length.div_ceil(BODY as u64) {
+        if first.checked_add(count).is_none_or(|end| u64::from(end) > length.div_ceil(BODY as u64)) {
             return Err("the run goes past the end of the shard".into());
         }
         Ok(Run { context, first_number: number(IDENTITY), length, first, count })

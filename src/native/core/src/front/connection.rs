@@ -8,6 +8,7 @@ use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::os::fd::{AsRawFd, RawFd};
 use std::os::unix::net::UnixStream;
+use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::{Duration, Instant};
 
 use rustls::server::UnbufferedServerConnection;
@@ -369,10 +370,13 @@ impl Connection {
                 }
                 Ok(ConnectionState::TransmitTlsData(data)) => data.done(),
                 Ok(ConnectionState::PeerClosed) => self.client.has_ended = true,
-                Ok(_) => return Ok(at + used),
-                // It has an alert for the client, which comes next.
-                Err(error) if failure.is_none() => failure = Some(error.to_string()),
-                Err(_) => return Err(failure.unwrap_or_default()),
+                Ok(_) => return failure.map_or(Ok(at + used), Err),
+                Err(error) if failure.is_some() => return Err(text(error)),
+                Err(error) => failure = Some(text(error)),
+            }
+            // Only an alert for the client may follow: rustls must not read on.
+            if let Some(failure) = failure.take_if(|_| !self.tls.wants_write()) {
+                return Err(failure);
             }
             at += used;
         }
@@ -394,7 +398,7 @@ impl Connection {
             return Ok(false);
         };
         let body = reply.body.as_ref().map_or(&[][..], |body| body.bytes());
-        let sent = self.send(&[&reply.head, body], &mut memory.sealed);
+        let sent = guarded(|| self.send(&[&reply.head, body], &mut memory.sealed));
         line.give_back(reply, sent.is_ok());
         sent.map(|()| true)
     }
@@ -480,6 +484,11 @@ impl Connection {
     fn is_over(&self) -> bool {
         self.client.has_ended && (self.has_parted || self.socket.is_none())
     }
+}
+
+/// Bytes that rustls stumbles over cost their connection, not the thread with all others.
+pub fn guarded<T>(work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| Err("the TLS library failed".into()))
 }
 
 fn text(error: impl ToString) -> String {

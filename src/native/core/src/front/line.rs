@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use super::connection::{Connection, SEALED_MAX};
+use super::connection::{guarded, Connection, SEALED_MAX};
 use super::{Event, Gate};
 use crate::node::{Call, Lent, Refusal};
 
@@ -64,12 +64,14 @@ impl Line {
         let at_hand = self.connection.try_lock().ok();
         *reply = Some(match at_hand.filter(|connection| connection.sends_at_once(&parts)) {
             None => Reply { head, body: Some(call.lend(body)?) },
-            Some(mut connection) => match SEALED.with_borrow_mut(|sealed| connection.send(&parts, sealed)) {
-                Err(_) => return Ok(Written::Gone),
-                Ok(()) if connection.has_sent_all() => return Ok(Written::Sent),
-                // The client had no room for all of it: the worker sees to the rest.
-                Ok(()) => Reply { head: Vec::new(), body: None },
-            },
+            Some(mut connection) => {
+                match SEALED.with_borrow_mut(|sealed| guarded(|| connection.send(&parts, sealed))) {
+                    Err(_) => return Ok(Written::Gone),
+                    Ok(()) if connection.has_sent_all() => return Ok(Written::Sent),
+                    // The client had no room for all of it: the worker sees to the rest.
+                    Ok(()) => Reply { head: Vec::new(), body: None },
+                }
+            }
         });
         Ok(Written::Lent)
     }

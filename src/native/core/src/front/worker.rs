@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use rustls::server::UnbufferedServerConnection;
 
-use super::connection::{Connection, Memory, Turn};
+use super::connection::{guarded, Connection, Memory, Turn};
 use super::line::Line;
 use super::Gate;
 use crate::home::Resident;
@@ -269,7 +269,7 @@ impl Worker {
         };
         let mut connection = line.connection();
         let had_node = connection.node().is_some();
-        let turn = connection.pump(&mut self.memory, &line, now);
+        let turn = guarded(|| connection.pump(&mut self.memory, &line, now));
         if let (false, Some(socket)) = (had_node, connection.node()) {
             if self.poll.watch(socket, id << 1 | 1, BYTES).is_err() {
                 return self.forget(id);
