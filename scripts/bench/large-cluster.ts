@@ -1,6 +1,6 @@
 // A real cluster of three nodes with many objects, beside one with few: requests over S3, a start after kill -9, a node that has lost its view.
 //
-//   node dist/scripts/bench/large-cluster.js OBJECTS DIRECTORY [fill] [requests] [kill] [join]
+//   node dist/scripts/bench/large-cluster.js OBJECTS DIRECTORY [fill] [requests [copies]] [kill] [join]
 //
 // Without names of steps it takes all of them; what `fill` leaves in DIRECTORY serves later runs. 20 million objects take 35 GB of disk.
 // The objects are empty, and have the record of one of 4 KiB. The newest go through the stream, more than it keeps. The older ones are written
@@ -33,6 +33,7 @@ const FEW = 10_000;
 const STREAMED = 1.5 * STREAM_MESSAGES_DEFAULT;
 const BURST = 2_000;
 const PATIENCE_MS = 30 * 60_000;
+const WARM_UP_MS = 15_000;
 const TURN_MS = 1_500;
 const [FIRST, SECOND, THIRD] = [nodeId(1), nodeId(2), nodeId(3)];
 const NODES = [FIRST, SECOND, THIRD];
@@ -43,9 +44,10 @@ const IDENTITY = {
   region: 'ap-southeast-2',
 };
 const PUT: Work = { operation: 'put', sizeBytes: 4096, objects: 0 };
+const GET: Work = { ...PUT, operation: 'get' };
 const ROWS: Readonly<Record<string, Work>> = {
-  GET: { ...PUT, operation: 'get' },
-  'GET, alone': { ...PUT, operation: 'get', connections: 1 },
+  GET,
+  'GET, alone': { ...GET, connections: 1 },
   HEAD: { ...PUT, operation: 'head' },
   'list 1000 keys': { ...PUT, operation: 'list' },
   'PUT 4 KiB': PUT,
@@ -59,6 +61,7 @@ interface Site {
   readonly network: string;
 }
 
+const [objects, given, ...steps] = process.argv.slice(2);
 const started: LocalCluster[] = [];
 
 /** `syncs` false: filling would else take an hour. */
@@ -70,7 +73,9 @@ async function start({ directory, network }: Site, syncs = true): Promise<LocalC
   );
   const file = join(directory, 'cluster.toml');
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  await writeFile(file, syncs ? usual : hasty, { mode: 0o600 });
+  // All three nodes would make their first copy during the turns, and the next one in six hours.
+  const copies = `[metadata_copies]\nenabled = ${steps.includes('copies')}\n`;
+  await writeFile(file, (syncs ? usual : hasty) + copies, { mode: 0o600 });
   const cluster = new LocalCluster({
     config: loadConfig(file),
     directory,
@@ -231,7 +236,6 @@ async function joinEmpty(cluster: LocalCluster, site: Site): Promise<void> {
   });
 }
 
-const [objects, given, ...steps] = process.argv.slice(2);
 const directory = present(given, 'a directory');
 const wants = (step: string): boolean => steps.length === 0 || steps.includes(step);
 const few = { objects: FEW, directory: join(directory, 'few'), network: '127.31.8' };
@@ -242,6 +246,9 @@ try {
   if (wants('requests')) {
     const small = await start(few);
     const stores = [await storeOf(small, few), await storeOf(cluster, many)];
+    // The views are read once after a start, and code is compiled meanwhile.
+    for (const work of [PUT, GET])
+      for (const store of stores) await (await prepareTurns(store, work, TURN_MS))(WARM_UP_MS);
     await compare(stores, Object.entries(ROWS), { turns: 9, durationMs: TURN_MS });
     await small.stopAll();
   }
