@@ -7,8 +7,8 @@
 
 import { assert } from './assert.ts';
 
-/** Sizes go in these steps, so that few of them serve all. */
-const STEP_BYTES = 16 * 1024;
+/** Sizes are powers of two, so that few of them serve all, and this much for the headers of frames. */
+const HEADERS_BYTES = 1024;
 /** Node.js cuts shorter ones out of a pool of its own. */
 const POOLED_BYTES_MIN = 4 * 1024;
 /** What sixteen large bodies have under way. */
@@ -20,7 +20,7 @@ interface Block {
 }
 
 export class BufferPool {
-  /** By size in steps; the one used last comes first. */
+  /** By size; the one used last comes first. */
   readonly #idle = new Map<number, Block[]>();
   readonly #blocks = new WeakMap<ArrayBufferLike, Block>();
   #idleBytes = 0;
@@ -28,14 +28,14 @@ export class BufferPool {
   /** Exactly `lengthBytes`, with anything in them. */
   take(lengthBytes: number): Buffer {
     if (lengthBytes < POOLED_BYTES_MIN) return Buffer.allocUnsafe(lengthBytes);
-    const steps = Math.ceil(lengthBytes / STEP_BYTES);
-    let block = this.#idle.get(steps)?.pop();
+    const sizeBytes = 2 ** Math.ceil(Math.log2(lengthBytes - HEADERS_BYTES)) + HEADERS_BYTES;
+    let block = this.#idle.get(sizeBytes)?.pop();
     if (block === undefined) {
-      block = { bytes: Buffer.allocUnsafeSlow(steps * STEP_BYTES), holders: 0 };
+      block = { bytes: Buffer.allocUnsafeSlow(sizeBytes), holders: 0 };
       this.#blocks.set(block.bytes.buffer, block);
     } else this.#idleBytes -= block.bytes.length;
     block.holders = 1;
-    return block.bytes.length === lengthBytes ? block.bytes : block.bytes.subarray(0, lengthBytes);
+    return block.bytes.subarray(0, lengthBytes);
   }
 
   /** One more holds the buffer that `part` lies in. Other memory is passed over, as by `give`. */
@@ -51,10 +51,9 @@ export class BufferPool {
     assert(block.holders > 0, 'a buffer is given back once');
     block.holders -= 1;
     if (block.holders > 0) return;
-    const steps = block.bytes.length / STEP_BYTES;
-    const idle = this.#idle.get(steps) ?? [];
+    const idle = this.#idle.get(block.bytes.length) ?? [];
     idle.push(block);
-    this.#idle.set(steps, idle);
+    this.#idle.set(block.bytes.length, idle);
     this.#idleBytes += block.bytes.length;
     // Of every size, so that those which nobody asks for any more make room.
     if (this.#idleBytes > IDLE_BYTES_MAX)

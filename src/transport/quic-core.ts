@@ -21,8 +21,8 @@ const UNHEARD_BYTES_MAX = 512 * 1024;
 const HEAVY_BYTES = 160 * 1024;
 /** So much leaves without waiting for the end of the turn. */
 const FLUSH_BYTES = 256 * 1024;
-/** Of what has arrived, in one buffer. */
-const PORTION_BYTES_MAX = 272 * 1024;
+/** Of what has arrived, in one buffer: the largest frame, with headers. */
+const PORTION_BYTES_MAX = 257 * 1024;
 
 export class CoreQuic implements QuicLibrary {
   readonly #core: NativeCore;

@@ -34,9 +34,9 @@ test('a burst does not stay in memory, nor in the way of another size', () => {
     for (const buffer of burst) pool.give(buffer);
     const next = burst.map(() => pool.take(bytes));
     for (const buffer of next) pool.give(buffer);
-    return next.filter((buffer) => burst.includes(buffer)).length;
+    return next.filter((buffer) => burst.some((old) => isSame(old, buffer))).length;
   };
-  expect(reused(200, MIB)).toBe(64);
+  expect(reused(200, MIB)).toBe(63);
   reused(8, MIB / 16);
   expect(reused(8, MIB / 16)).toBe(8);
 });
