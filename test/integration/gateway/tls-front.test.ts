@@ -232,3 +232,14 @@ test.each([1_000, MIB])(
     });
   },
 );
+
+test('a small reply is one record: who has its headers has its body', async () => {
+  const serve = (_request, response) => response.end(Buffer.from('served'));
+  await withServer(serve, {}, async ({ port }) => {
+    const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false });
+    socket.write('GET / HTTP/1.1\r\nHost: x\r\n\r\n');
+    const first = await new Promise((resolve) => socket.once('data', resolve));
+    socket.destroy();
+    expect(first.toString()).toMatch(/served$/);
+  });
+});

@@ -415,8 +415,13 @@ impl Connection {
 
     /// Encrypts at most `REPLY_MAX` bytes, and sends what the client has room for.
     pub fn send(&mut self, parts: &[&[u8]], sealed: &mut [u8]) -> Result<(), String> {
-        self.weigh(parts.iter().map(|part| part.len()).sum(), true);
+        let bytes = parts.iter().map(|part| part.len()).sum();
+        self.weigh(bytes, true);
         self.write(sealed, |mut traffic, sealed| {
+            // One record: clients that leave a small body unread count on having got it with the headers.
+            if (1..=SHORT_REPLY).contains(&bytes) {
+                return traffic.encrypt(&parts.concat(), sealed).map_err(text);
+            }
             let mut parts = parts.iter().filter(|part| !part.is_empty());
             parts.try_fold(0, |at, part| Ok(at + traffic.encrypt(part, &mut sealed[at..]).map_err(text)?))
         })

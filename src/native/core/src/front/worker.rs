@@ -1,6 +1,6 @@
 //! One thread with its share of the connections: waits for sockets and lets connections move what they can.
 //!
-//! The first worker is the thread of JavaScript (home.rs). Connections live there while they carry little: waking another thread takes longer than
+//! The first worker is the thread of JavaScript (../home.rs). Connections live there while they carry little: waking another thread takes longer than
 //! what there is to do. Handshakes and large bodies are the work of the others.
 
 use std::collections::HashMap;
