@@ -30,7 +30,8 @@ export const node: Command = {
     try {
       const nodes = await calls.storageNodes();
       if (word !== 'list') await first(calls, nodes, request);
-      const count = values.count === true || (await isSoonCounted(calls, nodes));
+      // Programs read the counts, however long they take.
+      const count = values.count === true || !process.stdout.isTTY || (await isSoonCounted(calls, nodes));
       const ring = await first(calls, nodes, { count });
       const ids = [...new Set([...nodes, ...ring.nodes.map((member) => nodeId(member.node))])];
       const states = await Promise.all(
