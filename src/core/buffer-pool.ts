@@ -64,7 +64,7 @@ export class BufferPool {
 /** That of the process: what one room took, another may give back. */
 export const bodyBuffers = new BufferPool();
 
-/** A few zeros for a short while. `Buffer.alloc` would ask the system for memory of their own, which costs ten times as much. */
+/** A few zeros for a short while. `Buffer.alloc` would ask the system for memory of their own. */
 export function zeros(lengthBytes: number): Buffer {
   return Buffer.allocUnsafe(lengthBytes).fill(0);
 }

@@ -56,8 +56,7 @@ export class FrameWriter {
     if (this.#stopped) return;
     assert(payload.length <= this.roomBytes, 'data only where there is room');
     if (this.#pipe.copy !== undefined && payload.length > 0) {
-      const header = Buffer.allocUnsafe(frame.FRAME_HEADER_BYTES);
-      frame.putHeader(header, 0, frame.DATA, payload.length);
+      const header = frame.controlFrame(frame.DATA, payload.length);
       this.#busy = !this.#pipe.copy(fin ? [header, payload, FIN] : [header, payload], fin, this.#written);
       return;
     }

@@ -39,8 +39,8 @@ export function putHeader(target: Buffer, offset: number, type: number, value: n
   return target.writeUInt32BE(value, offset + 1);
 }
 
-/** A whole frame without payload. */
-export function controlFrame(type: typeof WINDOW | typeof FIN, value: number): Buffer {
+/** A whole frame without payload, or the header of DATA. */
+export function controlFrame(type: typeof DATA | typeof WINDOW | typeof FIN, value: number): Buffer {
   const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
   putHeader(frame, 0, type, value);
   return frame;

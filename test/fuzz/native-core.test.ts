@@ -73,6 +73,7 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
   return new Promise((resolve) => socket.once('close', () => resolve(Buffer.concat(parts))));
 }
 
+// Without cargo, or with PREDASTORE_NATIVE=off, there is no core to fuzz.
 (nativeCore === null ? describe.skip : describe)('the native core', () => {
   test('answers any arguments, or says what is wrong with them', () => {
     const key = nativeCore.sealKey(randomBytes(32), randomBytes(4));

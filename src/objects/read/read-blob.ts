@@ -229,7 +229,7 @@ class BlobReading {
     }
     const code = this.#context.erasureCode(this.#shape.k, this.#shape.m);
     const rebuilt = wanted.map(() => bodyBuffers.take(columns.end - columns.start));
-    if (wanted.length > 0) code.reconstruct(cells, columns.end - columns.start, wanted, rebuilt);
+    code.reconstruct(cells, columns.end - columns.start, wanted, rebuilt);
     for (let index = 0; index < this.#shape.k; index += 1) {
       const part = cellColumns(stripe, index, range);
       if (part.start >= part.end) continue;
