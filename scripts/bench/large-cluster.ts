@@ -32,6 +32,7 @@ import { keyOf, record, report } from './metadata-bench.ts';
 const FEW = 10_000;
 const STREAMED = 1.5 * STREAM_MESSAGES_DEFAULT;
 const BURST = 2_000;
+const BURSTS_AT_ONCE = 5;
 const PATIENCE_MS = 30 * 60_000;
 const WARM_UP_MS = 15_000;
 const TURN_MS = 1_500;
@@ -156,10 +157,11 @@ async function fill(site: Site): Promise<void> {
   const view = await View.open({ directory: viewOf(site, FIRST), clock, logger });
   const bucketId = present(view.buckets.get(BUCKET), 'the bucket').record.id;
   const older = Math.max(0, site.objects - STREAMED);
-  for (let at = 0; at < older; at += BURST) {
+  for (let at = 0; at < older; at += BURSTS_AT_ONCE * BURST) {
     const batch = new ViewBatch({ tables: view.tables, logger, nowMs: clock.nowMs() });
-    for (const message of burstOf(bucketId, at, older)) batch.gather(message);
-    await view.tables.root.batch(() => batch.write());
+    for (let burst = 0; burst < BURSTS_AT_ONCE; burst += 1)
+      for (const message of burstOf(bucketId, at + burst * BURST, older)) batch.gather(message);
+    await batch.write();
     if (at % 1_000_000 === 0) report({ written: at, atSeconds: Math.round(performance.now() / 1000) });
   }
   await view.close();

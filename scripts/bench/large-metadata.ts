@@ -244,7 +244,7 @@ async function withFew(): Promise<void> {
 
 async function withMany(bench: Bench): Promise<void> {
   const opened = await open(bench);
-  const path = join(bench.viewOf(1), 'records.lmdb');
+  const path = join(bench.viewOf(1), 'rows.lmdb');
   await warmView({ path, logger: silentLogger, signal: new AbortController().signal });
   await use(`${RECORDS} records`, opened.plane, RECORDS);
   await close(opened);
@@ -263,7 +263,7 @@ async function fillAll(bench: Bench): Promise<void> {
   } as const;
   await plane.members.register(node);
   const { seconds } = await timed(() => fill(bus, plane, RECORDS));
-  const { size } = await stat(join(bench.viewOf(1), 'records.lmdb'));
+  const { size } = await stat(join(bench.viewOf(1), 'rows.lmdb'));
   report({ case: 'fill', seconds, viewMb: Math.round(size / 1e6), nats: await memoryOf(server) });
   await close(opened);
 }

@@ -3,14 +3,13 @@
 // Blobs are shared: a copy names the blobs of its source, a completed object those of its parts until the upload is removed. So
 // each is counted, over object records and part records, and queued for reclaim when nothing names it any more.
 //
-//   holders     write id (16 bytes) ‖ first 16 bytes of SHA-256(subject) → subject of the record. In write id order, that is in the
-//               order in which blobs were written.
-//   references  write id (16 bytes) → count (4), or the key of its row in the reclaim queue (20). So a blob that the view has seen
-//               and that is not reclaimed yet is either counted or queued, never both.
+//   references  write id (16 bytes) → subject of the one record that names it; or a count (4); or the key of its row in the reclaim queue
+//               (20, beginning with 0). So a blob that the view has seen and that is not reclaimed yet is either named or queued, never both.
+//   holders     write id ‖ first 16 bytes of SHA-256(subject) → subject, for each record that names a blob with a count
 //   reclaim     queued at (ms, 8 bytes) ‖ revision that let go of the blob (8) ‖ place in the batch (4) → blob, JSON
 //
 // Invariants:
-//   1. All this and the records change in one transaction: a blob has a holder, and a count, for each record of the view that names it.
+//   1. All this and the records change in one transaction: a blob has a holder for each record of the view that names it.
 //   2. A blob that is named again leaves the queue.
 //   3. A record that cannot be read may name anything: while there is one, nothing is reclaimed.
 
@@ -20,13 +19,13 @@ import { checked, fields } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { writeIdBytes, type WriteId } from '../../core/ids.ts';
 import { blob } from '../records/blob-pack.ts';
-import type { ChangedTables, Rows } from '../view/view-tables.ts';
+import type { ChangedTables, Rows, ViewTables } from '../view/view-tables.ts';
 import { blobsOf, type Naming } from '../records/record-codec.ts';
 
 const COUNT_BYTES = 4;
 const DIGEST_BYTES = 16;
 /** More than what follows the write id in the row key of a holder. */
-export const HOLDER_BYTES = DIGEST_BYTES + 1;
+const HOLDER_BYTES = DIGEST_BYTES + 1;
 const QUEUE_KEY_BYTES = 20;
 /** Counts the records that cannot be read: no write has this id. */
 const UNREADABLE = 'f'.repeat(32) as WriteId;
@@ -34,7 +33,9 @@ const UNREADABLE = 'f'.repeat(32) as WriteId;
 interface Reference {
   readonly count: number;
   /** Key of the row in the reclaim queue. */
-  readonly queued: Buffer | undefined;
+  readonly queued?: Buffer;
+  /** Subject of the only record that names it; absent: the table of holders says. */
+  readonly holder?: string;
 }
 
 export function readReference(rows: Pick<Rows, 'getBinary'>, write: WriteId): Reference {
@@ -42,11 +43,22 @@ export function readReference(rows: Pick<Rows, 'getBinary'>, write: WriteId): Re
 }
 
 function referenceIn(row: Buffer | undefined): Reference {
-  if (row === undefined) return { count: 0, queued: undefined };
-  if (row.length > COUNT_BYTES) return { count: 0, queued: row };
+  if (row === undefined) return { count: 0 };
+  if (row.length === QUEUE_KEY_BYTES && row[0] === 0) return { count: 0, queued: row };
+  if (row.length > COUNT_BYTES) return { count: 1, holder: row.toString('latin1') };
   if (row.length < COUNT_BYTES)
     throw new PredastoreError('metadata-corrupt', 'a count of references is cut short');
-  return { count: row.readUInt32BE(), queued: undefined };
+  return { count: row.readUInt32BE() };
+}
+
+/** Subjects of the records that name a blob. */
+export function holdersOf({ references, holders }: ViewTables, write: WriteId): readonly string[] {
+  if (write === UNREADABLE) return [];
+  const { holder } = readReference(references, write);
+  if (holder !== undefined) return [holder];
+  const start = writeIdBytes(write);
+  const end = Buffer.concat([start, Buffer.alloc(HOLDER_BYTES, 0xff)]);
+  return Array.from(holders.getRange({ start, end }), ({ value }) => value.toString('latin1'));
 }
 
 /** Whether some record of the view cannot be read. */
@@ -96,31 +108,27 @@ export class ReferenceChanges {
 
   /** The record at `subject` was `before` and is `after` now, with the message of this revision. */
   replace(subject: string, before: Naming, after: Naming, revision: number): void {
-    const digest = hash('sha256', subject).slice(0, 2 * DIGEST_BYTES);
-    const holderKey = (write: WriteId): Buffer => Buffer.from(write + digest, 'hex');
-    for (const { write } of blobsOf(before)) this.#tables.holders.set(holderKey(write), undefined);
-    for (const { write } of blobsOf(after))
-      this.#tables.holders.set(holderKey(write), Buffer.from(subject, 'latin1'));
-    // What both name never looks unused.
-    this.#add(after);
-    this.#drop(before, revision);
+    if (nameTheSame(before, after)) return;
+    // What both name leaves the queue again before anybody sees it there.
+    this.#drop(subject, before, revision);
+    this.#add(subject, after);
   }
 
   /** Queues what a record names that nobody keeps. */
-  discard(naming: Naming, revision: number): void {
-    this.#add(naming);
-    this.#drop(naming, revision);
+  discard(subject: string, naming: Naming, revision: number): void {
+    this.#add(subject, naming);
+    this.#drop(subject, naming, revision);
   }
 
-  #add(naming: Naming): void {
-    if (naming === 'unreadable') this.#count(UNREADABLE);
-    for (const { write } of blobsOf(naming)) this.#count(write);
+  #add(subject: string, naming: Naming): void {
+    if (naming === 'unreadable') this.#count(UNREADABLE, subject);
+    for (const { write } of blobsOf(naming)) this.#count(write, subject);
   }
 
-  #drop(naming: Naming, revision: number): void {
-    if (naming === 'unreadable') this.#uncount(UNREADABLE);
+  #drop(subject: string, naming: Naming, revision: number): void {
+    if (naming === 'unreadable') this.#uncount(UNREADABLE, subject);
     for (const blob of blobsOf(naming)) {
-      if (!this.#uncount(blob.write)) continue;
+      if (!this.#uncount(blob.write, subject)) continue;
       const queued = queueKey(this.#nowMs, revision, this.#place);
       this.#place += 1;
       this.#tables.reclaim.set(queued, queueRow(blob));
@@ -128,22 +136,40 @@ export class ReferenceChanges {
     }
   }
 
-  #count(write: WriteId): void {
+  #count(write: WriteId, subject: string): void {
+    const { references, holders, reclaim } = this.#tables;
     const key = writeIdBytes(write);
-    const { count, queued } = referenceIn(this.#tables.references.get(key));
-    if (queued !== undefined) this.#tables.reclaim.set(queued, undefined);
-    this.#tables.references.set(key, countRow(count + 1));
+    const { count, queued, holder } = referenceIn(references.get(key));
+    if (queued !== undefined) reclaim.set(queued, undefined);
+    references.set(key, count === 0 ? Buffer.from(subject, 'latin1') : countRow(count + 1));
+    if (count === 0) return;
+    for (const one of holder === undefined ? [subject] : [holder, subject])
+      holders.set(holderKey(write, one), Buffer.from(one, 'latin1'));
   }
 
   /** True when that was the last one. */
-  #uncount(write: WriteId): boolean {
+  #uncount(write: WriteId, subject: string): boolean {
+    const { references, holders } = this.#tables;
     const key = writeIdBytes(write);
-    const { count } = referenceIn(this.#tables.references.get(key));
+    const { count, holder } = referenceIn(references.get(key));
     // Never counted: leaving it alone costs space, queueing it could cost data.
-    if (count === 0) return false;
-    this.#tables.references.set(key, count === 1 ? undefined : countRow(count - 1));
+    if (count === 0 || (holder !== undefined && holder !== subject)) return false;
+    if (holder === undefined) holders.set(holderKey(write, subject), undefined);
+    references.set(key, count === 1 ? undefined : countRow(count - 1));
     return count === 1;
   }
+}
+
+/** So it is after a change of tags or a repair, of an object that may have 10 000 blobs. */
+function nameTheSame(before: Naming, after: Naming): boolean {
+  const [were, are] = [blobsOf(before), blobsOf(after)];
+  return (
+    were.length > 0 && were.length === are.length && were.every(({ write }, at) => write === are[at]?.write)
+  );
+}
+
+function holderKey(write: WriteId, subject: string): Buffer {
+  return Buffer.from(write + hash('sha256', subject).slice(0, 2 * DIGEST_BYTES), 'hex');
 }
 
 function countRow(count: number): Buffer {

@@ -9,10 +9,9 @@ import type { Logger } from '../../platform/log.ts';
 import { storedRow } from '../view/stored-row.ts';
 import { storedRecord } from '../view/view-rows.ts';
 import { entryCount, type ViewTables } from '../view/view-tables.ts';
-import { hasUnreadable, HOLDER_BYTES, readReference } from './blob-references.ts';
+import { hasUnreadable, holdersOf, readReference } from './blob-references.ts';
 import { namingRecord } from '../records/record-codec.ts';
 
-const WRITE_ID_BYTES = 16;
 /** A page is read in one go, in a millisecond or two; between two pages the walker decides how long others have the thread. */
 const PAGE_BLOBS = 50;
 
@@ -56,34 +55,26 @@ export class ViewBlobs {
     return differentOf(write, this.holders(write), this.#reader());
   }
 
-  /** Every blob that a record names, in pages, in the order of writes. What is written behind the walk is not seen by it. */
+  /** Every blob that a record names, in pages (some may be empty), in the order of writes. What is written behind the walk is not seen by it. */
   *pages(): Generator<readonly BlobNames[], void> {
-    let after: WriteId | undefined;
+    let range = {};
     for (;;) {
-      const page = this.#pageAfter(after);
-      after = page.at(-1)?.write;
-      if (after === undefined) return;
-      yield page;
+      const { tables } = this.#view;
+      const keys = tables.references.getKeys({ ...range, limit: PAGE_BLOBS });
+      const writes = Array.from(keys, (key) => parseWriteId(key.toString('hex')));
+      const last = writes.at(-1);
+      if (last === undefined) return;
+      range = { start: writeIdBytes(last), exclusiveStart: true };
+      const read = this.#reader();
+      yield writes.flatMap((write) => {
+        const subjects = holdersOf(tables, write);
+        return subjects.length === 0 ? [] : { write, blobs: differentOf(write, subjects, read) };
+      });
     }
   }
 
-  /** Subjects of the records that name a blob. */
   protected holders(write: WriteId): readonly string[] {
-    const range = { start: writeIdBytes(write), end: endOf(write) };
-    return Array.from(this.#view.tables.holders.getRange(range), ({ value }) => value.toString('latin1'));
-  }
-
-  #pageAfter(after: WriteId | undefined): readonly BlobNames[] {
-    const subjects = new Map<WriteId, string[]>();
-    for (const { key, value } of this.#view.tables.holders.getRange(after && { start: endOf(after) })) {
-      const write = parseWriteId(key.toString('hex', 0, WRITE_ID_BYTES));
-      const known = subjects.get(write);
-      if (known === undefined && subjects.size === PAGE_BLOBS) break;
-      if (known === undefined) subjects.set(write, [value.toString('latin1')]);
-      else known.push(value.toString('latin1'));
-    }
-    const read = this.#reader();
-    return Array.from(subjects, ([write, named]) => ({ write, blobs: differentOf(write, named, read) }));
+    return holdersOf(this.#view.tables, write);
   }
 
   /** Blobs of one upload follow each other and share a record, which may have 10 000 of them: it is decoded once. */
@@ -122,9 +113,4 @@ function differentOf(write: WriteId, subjects: readonly string[], read: BlobRead
     if (blob !== undefined) different.set(JSON.stringify(blob), blob);
   }
   return [...different.values()];
-}
-
-/** Behind the rows of a write. */
-function endOf(write: WriteId): Buffer {
-  return Buffer.concat([writeIdBytes(write), Buffer.alloc(HOLDER_BYTES, 0xff)]);
 }

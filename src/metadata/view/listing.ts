@@ -18,7 +18,8 @@ import {
   unescapeZeros,
   viewKey,
 } from './view-rows.ts';
-import type { Rows, ViewTables } from './view-tables.ts';
+import type { ReadableRows } from './row-groups.ts';
+import type { ViewTables } from './view-tables.ts';
 
 export interface ListedObject extends Versioned<ObjectSummary> {
   readonly key: string;
@@ -59,7 +60,7 @@ export const NUL = Buffer.from([0]);
 
 /** A table whose rows lie in the order of S3 keys. */
 export interface Source {
-  readonly rows: Rows;
+  readonly rows: ReadableRows;
   /** Where the rows of a key begin; of a prefix likewise. */
   readonly startOf: (key: Buffer) => Buffer;
   readonly keyOf: (rowKey: Buffer) => Buffer;
@@ -102,7 +103,7 @@ export function scanObjects(tables: ViewTables, query: ListQuery): ListPage {
 }
 
 /** A table with a row for each key. */
-export function plainSource(rows: Rows, bucketId: string): Source {
+export function plainSource(rows: ReadableRows, bucketId: string): Source {
   const headBytes = viewKey(bucketId, Buffer.alloc(0)).length;
   return {
     rows,
@@ -112,7 +113,7 @@ export function plainSource(rows: Rows, bucketId: string): Source {
 }
 
 /** One with several rows for each key, whose `tailBytes` after it tell them apart. */
-export function manifoldSource(rows: Rows, bucketId: string, tailBytes: number): Source {
+export function manifoldSource(rows: ReadableRows, bucketId: string, tailBytes: number): Source {
   const headBytes = viewKey(bucketId, Buffer.alloc(0)).length;
   return {
     rows,

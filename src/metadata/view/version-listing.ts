@@ -86,7 +86,7 @@ export function newestVersion(
 }
 
 function isNewest(tables: ViewTables, bucketId: string, key: Buffer, rowKey: Buffer): boolean {
-  for (const first of tables.versions.getKeys({ ...versionBounds(bucketId, key), limit: 1 }))
+  for (const { key: first } of tables.versions.getRange({ ...versionBounds(bucketId, key), limit: 1 }))
     return rowKey.equals(first);
   return true;
 }

@@ -2,7 +2,7 @@
 //
 // Invariants:
 //   1. Messages are taken in the order of the stream, each once: what is at or below the view's position is left out.
-//   2. A record that replaces another one is counted before that one is dropped: what both name never looks unused.
+//   2. What a record names, and the one that replaces it as well, never looks unused.
 //   3. A part is kept only while its upload is open (U1); the end of an upload drops its parts (U2).
 
 import type { TailMessage } from '../../bus/stream-session.ts';
@@ -54,12 +54,14 @@ export interface BatchOptions {
 }
 
 export class ViewBatch {
+  readonly #root: ViewTables['root'];
   readonly #logger: Logger;
   readonly #nowMs: number;
   readonly tables: ChangedTables;
   readonly #references: ReferenceChanges;
 
   constructor({ tables, logger, nowMs }: BatchOptions) {
+    this.#root = tables.root;
     this.#logger = logger;
     this.#nowMs = nowMs;
     this.tables = changesOf(tables);
@@ -82,9 +84,8 @@ export class ViewBatch {
     }
   }
 
-  /** Adds everything to the write batch that is being composed. */
-  write(): void {
-    writeChanges(this.tables);
+  write(): Promise<void> {
+    return writeChanges(this.#root, Object.values(this.tables));
   }
 
   #trace(tombstone: TailMessage): void {
@@ -103,8 +104,8 @@ export class ViewBatch {
 
   /** The record at `subject` was `before` (a row) and becomes what the message says. */
   #rename(at: Counted, before: Buffer | undefined, { subject, payload, sequence }: TailMessage): void {
-    const after = payload.length === 0 ? undefined : this.#naming(subject, payload);
-    const replaced = before && this.#naming(subject, storedRecord(before));
+    const after = payload.length === 0 ? undefined : this.#naming(subject, () => payload);
+    const replaced = before && this.#naming(subject, () => storedRecord(before));
     this.#references.replace(subject, replaced, after, sequence);
     countRecord(this.tables.usage, at, replaced, after);
   }
@@ -167,16 +168,17 @@ export class ViewBatch {
       return;
     }
     const { payload, sequence, subject } = message;
-    const naming = payload.length === 0 ? undefined : this.#naming(subject, payload);
+    const naming = payload.length === 0 ? undefined : this.#naming(subject, () => payload);
     // The upload has ended: what the part brought is garbage, its message too.
     if (naming === 'unreadable') return;
-    this.#references.discard(naming, sequence);
+    this.#references.discard(subject, naming, sequence);
     this.#trace(message);
   }
 
-  #naming(subject: string, payload: Uint8Array): Naming {
+  /** Unpacking a row may fail as well as reading a record: neither must hold up the view. */
+  #naming(subject: string, record: () => Uint8Array): Naming {
     try {
-      return namingRecord(subject, payload);
+      return namingRecord(subject, record());
     } catch (error) {
       this.#logger.error('an unreadable record in the metadata stream', {
         subject,

@@ -16,9 +16,9 @@ import { VIEW_PAGE_BYTES } from './view-tables.ts';
  * Earlier versions throw away a view that they do not understand, which may be the only place of its records. So a format that they cannot read has
  * a name that they do not look for.
  */
-export const VIEW_FILE = 'records.lmdb';
+export const VIEW_FILE = 'rows.lmdb';
 /** What earlier versions have; the newest first. */
-const EARLIER_FILES = ['metadata.lmdb', 'view.lmdb'] as const;
+const EARLIER_FILES = ['records.lmdb', 'metadata.lmdb', 'view.lmdb'] as const;
 /** A view on its way from another node, also as earlier versions name it. Nothing says how much of it has come. */
 const FETCHED = /^(?:metadata|records)\.fetch(?:ed|ing)-[0-9]+\.lmdb(?:-lock)?$/;
 

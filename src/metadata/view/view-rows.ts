@@ -8,6 +8,7 @@
 //   openUploads  bucket id ‖ 00 ‖ upload id                              → row key in `uploads`
 //   parts        bucket id ‖ 00 ‖ upload id ‖ number (2 bytes)           → as objects
 //
+// Rows of `objects` and `versions` lie in groups (row-groups.ts).
 // Numbers are big-endian. The check is of what follows the revision: a row may be all that is left of a record. 0: an earlier version wrote the
 // row without one.
 // FF occurs in no UTF-8 text, so the order of uploads and versions is by key bytes and then by id, also where a key holds a 00.

@@ -1,7 +1,9 @@
 // The LMDB environment of the view, its tables, and what a batch does to them.
 
 import { open, type Database, type RootDatabase } from 'lmdb';
+import { lmdbCommit } from '../../platform/lmdb-commit.ts';
 import { settled } from '../../platform/supervise.ts';
+import { RowGroups, type ChangedRows } from './row-groups.ts';
 
 const DATABASES_MAX = 32;
 /** Given to LMDB explicitly, so that the checks of view-file.ts hold on machines with larger pages too. */
@@ -30,12 +32,19 @@ export const TABLES = [
 ] as const;
 
 export type TableName = (typeof TABLES)[number];
-export type ViewTables = Readonly<Record<TableName, Rows>> & {
+type Grouped = 'objects' | 'versions';
+export type ViewTables = Readonly<Record<Exclude<TableName, Grouped>, Rows> & Record<Grouped, RowGroups>> & {
   readonly root: RootDatabase<Buffer, Buffer>;
 };
 
 export function openTables(path: string): ViewTables {
-  return openRows(path, TABLES);
+  const tables = openRows(path, TABLES);
+  return { ...tables, objects: new RowGroups(tables.objects), versions: new RowGroups(tables.versions) };
+}
+
+/** A table as LMDB has it. */
+export function databaseOf(rows: Rows | RowGroups): Rows {
+  return rows instanceof RowGroups ? rows.groups : rows;
 }
 
 /** `noSync`: for tables that nobody needs after a crash. */
@@ -74,24 +83,31 @@ export function changesOf(tables: ViewTables): ChangedTables {
   return Object.fromEntries(TABLES.map((name) => [name, new RowChanges(tables[name])])) as ChangedTables;
 }
 
-/** Adds everything to the write batch that is being composed. */
-export function writeChanges(tables: ChangedTables): void {
-  for (const changes of Object.values(tables)) changes.write();
+/** In one transaction. */
+export async function writeChanges(root: ViewTables['root'], tables: readonly RowChanges[]): Promise<void> {
+  // Before the batch: it would commit what was written up to an error.
+  const writes = tables.map((changes) => [databaseOf(changes.rows), changes.writes()] as const);
+  const batch = root.batch(() => {
+    for (const [rows, changed] of writes)
+      for (const [key, row] of changed) writeRow(rows, Buffer.from(key, 'latin1'), row);
+  });
+  await lmdbCommit(batch);
+  root.resetReadTxn();
 }
 
 /** The last row of every key that a batch touches, over what the table holds. */
 export class RowChanges {
-  readonly #rows: Rows;
+  readonly rows: Rows | RowGroups;
   /** By row key as latin1 text; `undefined`: removed. */
   readonly #changed = new Map<string, Buffer | undefined>();
 
-  constructor(rows: Rows) {
-    this.#rows = rows;
+  constructor(rows: Rows | RowGroups) {
+    this.rows = rows;
   }
 
   get(key: Buffer): Buffer | undefined {
     const text = key.toString('latin1');
-    return this.#changed.has(text) ? this.#changed.get(text) : this.#rows.getBinary(key);
+    return this.#changed.has(text) ? this.#changed.get(text) : this.rows.getBinary(key);
   }
 
   set(key: Buffer, row: Buffer | undefined): void {
@@ -100,7 +116,7 @@ export class RowChanges {
 
   /** The keys from `start` to before `end` that have a row. */
   keys(start: Buffer, end: Buffer): readonly Buffer[] {
-    const found = [...this.#rows.getKeys({ start, end })].filter(
+    const found = Array.from(this.rows.getRange({ start, end }), ({ key }) => key).filter(
       (key) => !this.#changed.has(key.toString('latin1')),
     );
     const [from, to] = [start.toString('latin1'), end.toString('latin1')];
@@ -110,8 +126,8 @@ export class RowChanges {
     return found;
   }
 
-  write(): void {
-    for (const [text, row] of this.#changed) writeRow(this.#rows, Buffer.from(text, 'latin1'), row);
+  writes(): ChangedRows {
+    return this.rows instanceof RowGroups ? this.rows.regroup(this.#changed) : this.#changed;
   }
 }
 

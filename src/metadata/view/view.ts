@@ -46,7 +46,14 @@ import type { Versioned } from '../log/commits.ts';
 import { kmsKeyOf, parseSubject, quotaAccount, TRUNCATION_SUBJECT, type RecordName } from '../subjects.ts';
 import { DecodedRows } from './decoded-rows.ts';
 import { ViewImage } from './view-image.ts';
-import { entryCount, openTables, RowChanges, type Rows, type ViewTables } from './view-tables.ts';
+import {
+  databaseOf,
+  openTables,
+  RowChanges,
+  writeChanges,
+  type Rows,
+  type ViewTables,
+} from './view-tables.ts';
 import { recordsOf, smallPlace, storedRow, type ViewRecord } from './stored-row.ts';
 import { TombstoneRows } from './tombstone-rows.ts';
 import { addUsage, countRecord, usageIn } from './usage-rows.ts';
@@ -54,13 +61,15 @@ import { rowOf, ViewBatch } from './view-batch.ts';
 import { canBeOpened, dropFetched, setAside, takeEarlier, VIEW_FILE } from './view-file.ts';
 import { checkedRecord, RING_ROW, storedRecord, storedRevision } from './view-rows.ts';
 
-const FORMAT = 'predastore-view-6';
-/** Its records are not packed. */
+const FORMAT = 'predastore-view-7';
+/** Its rows lie alone, and every blob has a count. */
+const UNGROUPED = 'predastore-view-6';
+/** Its records are not packed either. */
 export const PLAIN_FORMAT = 'predastore-view-5';
 /** Its rows have no checks either, and nobody counted what is in each bucket. */
 const UNCHECKED = 'predastore-view-4';
 /** Formats of views that another node may hand over. */
-export const FETCHED_FORMATS: readonly string[] = [FORMAT, PLAIN_FORMAT];
+export const FETCHED_FORMATS: readonly string[] = [FORMAT, UNGROUPED, PLAIN_FORMAT];
 /** Views whose state and reclaim queue can be read: emptied and filled again. The last is one that was being emptied. */
 const REFILLABLE: ReadonlySet<string> = new Set([
   'predastore-view-1',
@@ -242,7 +251,9 @@ export class View {
   }
 
   get objectCount(): number {
-    return entryCount(this.#tables.objects);
+    let count = 0;
+    for (const { value } of this.#tables.usage.getRange()) count += usageIn(value).objects;
+    return count;
   }
 
   /** How much is in a bucket. */
@@ -292,9 +303,7 @@ export class View {
     const position = { applied: batch.applied, safe: batch.safe };
     const state = { ...this.#state, position, ...(this.knowsNotes && { notesTo: batch.applied }) };
     changes.tables.state.set(STATE_KEY, Buffer.from(JSON.stringify(state)));
-    const { root } = this.#tables;
-    await lmdbCommit(root.batch(() => changes.write()));
-    root.resetReadTxn();
+    await changes.write();
     // What else was saved meanwhile stays.
     this.#state = {
       ...this.#state,
@@ -309,7 +318,7 @@ export class View {
     const { stream, fence } = this.#state;
     await this.#saveState({ ...this.#state, format: '' });
     const { root, reclaim: _reclaim, state: _state, ...records } = this.#tables;
-    for (const rows of Object.values(records)) await lmdbCommit(rows.clearAsync());
+    for (const rows of Object.values(records)) await lmdbCommit(databaseOf(rows).clearAsync());
     await this.reclaim.recount();
     this.#forgetAll();
     await this.#saveState({ ...BLANK, stream, fence });
@@ -460,7 +469,7 @@ export class View {
       this.#logger.info('counting what is in each bucket', { records });
       await new Promise<void>((resolve) => afterTurn(resolve));
     }
-    await lmdbCommit(root.batch(() => changes.write()));
+    await writeChanges(root, [changes]);
   }
 
   async #saveState(state: ViewState): Promise<void> {

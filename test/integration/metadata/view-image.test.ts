@@ -15,7 +15,7 @@ const PIECE_BYTES = 100_000;
 async function write(tables, generation) {
   await tables.root.transaction(() => {
     for (let row = 0; row < ROWS; row += 1)
-      tables.objects.put(
+      tables.markers.put(
         Buffer.from(`key-${row}`),
         Buffer.alloc(300 + ((row * generation) % 200), generation),
       );
@@ -33,8 +33,8 @@ async function copied(image, path, between) {
   await writeFile(path, Buffer.concat(pieces));
   expect(await canBeOpened(path)).toBe(true);
   const tables = openTables(path);
-  const generations = [...tables.objects.getRange({})].map(({ value }) => value[0]);
-  const isUniform = [...tables.objects.getRange({})].every(({ value }) =>
+  const generations = [...tables.markers.getRange({})].map(({ value }) => value[0]);
+  const isUniform = [...tables.markers.getRange({})].every(({ value }) =>
     value.every((byte) => byte === value[0]),
   );
   await tables.root.close();

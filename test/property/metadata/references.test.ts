@@ -146,6 +146,8 @@ function expectExact(view: View, model: Model): void {
   expect(queued(view).sort()).toEqual(unused.sort());
   expect(view.reclaim.length).toBe(unused.length);
   expect(view.blobs.count).toBe(model.seen.size);
+  const walked = [...view.blobs.pages()].flat().flatMap(({ blobs }) => blobs.map(({ write }) => write));
+  expect(walked).toEqual([...named].sort());
 }
 
 describe('a blob', () => {

@@ -20,7 +20,7 @@ import {
   versionRowKey,
   viewKey,
 } from '../../../src/metadata/view/view-rows.ts';
-import { openTables, type ViewTables } from '../../../src/metadata/view/view-tables.ts';
+import { databaseOf, openTables, type ViewTables } from '../../../src/metadata/view/view-tables.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { isRefusal, type FuzzTarget } from './target.ts';
 import { blob, bucket, member, object, part, ring, upload } from './record-samples.ts';
@@ -101,7 +101,7 @@ function readWith(input: Buffer): void {
   const rowKey = Buffer.concat([input.subarray(3, 3 + keyBytes), Buffer.alloc(input.length > 3 ? 0 : 1)]);
   const row = input.subarray(3 + keyBytes);
   const all = openOnce();
-  all[table].putSync(rowKey, row);
+  databaseOf(all[table]).putSync(rowKey, row);
   all.root.resetReadTxn();
   let refusal: Error | undefined;
   try {
@@ -114,7 +114,7 @@ function readWith(input: Buffer): void {
       }
     }
   } finally {
-    all[table].removeSync(rowKey);
+    databaseOf(all[table]).removeSync(rowKey);
   }
   if (refusal !== undefined) throw refusal;
 }
@@ -123,11 +123,19 @@ const text = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 const key = Buffer.from('a/k');
 const writeKey = Buffer.from(parseWriteId(blob.write), 'hex');
 
+/** Of `key` and the one behind it. */
+function groupOf(row: Buffer): Buffer {
+  const head = (rest: number): Buffer => Buffer.from([6, 0, rest, 0, row.length >> 8, row.length & 0xff]);
+  return Buffer.concat([Buffer.from([0, 0, 0xff]), head(0), row, head(1), Buffer.from('2'), row]);
+}
+
 export const VIEW_TARGETS: readonly FuzzTarget[] = [
   {
     name: 'view-rows',
     seeds: [
       rowInput('objects', viewKey(BUCKET, key), stored(7, text(object))),
+      rowInput('objects', viewKey(BUCKET, key), groupOf(stored(7, text(object)))),
+      rowInput('references', writeKey, Buffer.from('$KV.s3.o.b1.a.k')),
       rowInput(
         'markers',
         viewKey(BUCKET, key),

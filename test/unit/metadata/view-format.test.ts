@@ -25,6 +25,11 @@ async function openWith(files) {
   view = await View.open({ directory, clock: systemClock, logger: silentLogger });
 }
 
+function apply(subject, payload) {
+  const sequence = view.position.applied + 1;
+  return view.apply({ messages: [{ subject, payload, sequence }], applied: sequence, safe: sequence });
+}
+
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'predastore-test-view-'));
 });
@@ -36,6 +41,7 @@ afterEach(async () => {
 describe.each([
   ['v5', 'metadata.lmdb', (record) => record],
   ['v6', 'records.lmdb', packRecord],
+  ['v7', 'rows.lmdb', packRecord],
 ])('of %s', (version, file, written) => {
   beforeEach(() => openWith({ [file]: version }));
 
@@ -69,10 +75,22 @@ describe.each([
     ]);
   });
 
+  test('a blob of the sample goes with the last record that names it, old or new', async () => {
+    const { record } = view.recordAt(CAT);
+    const [{ write }] = JSON.parse(record).blobs;
+    const holders = [...view.records()].filter(({ payload }) => payload.includes(write));
+    const copy = subjects.objectSubject('b1', 'a/copy.jpg');
+    await apply(copy, record);
+    for (const { subject } of holders) await apply(subject, Buffer.alloc(0));
+    expect([view.blobs.fateOf(write), view.blobs.naming(write).length]).toEqual(['named', 1]);
+    await apply(copy, Buffer.alloc(0));
+    expect(view.blobs.fateOf(write)).toBe('queued');
+  });
+
   test('a row that rotted is an error', async () => {
     const row = written(view.recordAt(CAT).record);
     await view.close();
-    const path = join(directory, 'records.lmdb');
+    const path = join(directory, 'rows.lmdb');
     const bytes = await readFile(path);
     // Another size, in every page that has the record.
     for (let at = bytes.indexOf(row); at >= 0; at = bytes.indexOf(row, at + 1))
@@ -81,6 +99,16 @@ describe.each([
     await openWith({});
     expect(() => view.recordAt(CAT)).toThrow(expect.objectContaining({ code: 'metadata-corrupt' }));
   });
+});
+
+test('a row that cannot be unpacked is written over, and holds up nothing', async () => {
+  await openWith({ 'records.lmdb': 'v6' });
+  const { record } = view.recordAt(CAT);
+  const { groups } = view.tables.objects;
+  const [{ key, value }] = groups.getRange();
+  await groups.put(key, value.subarray(0, 30));
+  await apply(CAT, record);
+  expect(view.recordAt(CAT)).toEqual({ record, revision: 9 });
 });
 
 test('where an earlier version was used again, the view that has more of the stream is gone on with', async () => {
@@ -95,17 +123,17 @@ test('where an earlier version was used again, the view that has more of the str
   await openWith({ 'metadata.lmdb': 'v5' });
   expect(JSON.parse(view.recordAt(CAT).record).size).toBe(9);
   await view.close();
-  await rename(join(directory, 'records.lmdb'), join(directory, 'metadata.lmdb'));
+  await rename(join(directory, 'rows.lmdb'), join(directory, 'metadata.lmdb'));
   await openWith({ 'records.lmdb': 'v6' });
   expect(JSON.parse(view.recordAt(CAT).record).size).toBe(9);
-  expect((await readdir(directory)).sort()).toEqual(['records.lmdb', 'records.lmdb-lock']);
+  expect((await readdir(directory)).sort()).toEqual(['rows.lmdb', 'rows.lmdb-lock']);
 });
 
 test('a view whose last transaction gave back pages at the end is whole', async () => {
   await openWith({ 'records.lmdb': 'v6' });
   await view.close();
   // LMDB counts them, and does not write them: one in two hundred transactions leaves such a file.
-  const path = join(directory, 'records.lmdb');
+  const path = join(directory, 'rows.lmdb');
   const bytes = await readFile(path);
   for (const lastPageAt of [144, 4096 + 144])
     bytes.writeBigUInt64LE(bytes.readBigUInt64LE(lastPageAt) + 1n, lastPageAt);
@@ -118,15 +146,11 @@ test('a view whose last transaction gave back pages at the end is whole', async 
 test('a view that cannot be read is kept beside the one that is made anew', async () => {
   await openWith({ 'records.lmdb': 'v6' });
   await view.close();
-  const path = join(directory, 'records.lmdb');
+  const path = join(directory, 'rows.lmdb');
   await truncate(path, 8192);
   await openWith({});
   expect(view.position.applied).toBe(0);
-  expect((await readdir(directory)).sort()).toEqual([
-    'records.damaged.lmdb',
-    'records.lmdb',
-    'records.lmdb-lock',
-  ]);
+  expect((await readdir(directory)).sort()).toEqual(['records.damaged.lmdb', 'rows.lmdb', 'rows.lmdb-lock']);
 });
 
 describe('a fetch', () => {
@@ -136,7 +160,7 @@ describe('a fetch', () => {
     await view.close();
     await openWith({});
     expect(view.recordAt(CAT)).toBeDefined();
-    expect((await readdir(directory)).sort()).toEqual(['records.lmdb', 'records.lmdb-lock']);
+    expect((await readdir(directory)).sort()).toEqual(['rows.lmdb', 'rows.lmdb-lock']);
   }
 
   test('that was killed halfway leaves the view as it was, also one of an earlier version', async () => {

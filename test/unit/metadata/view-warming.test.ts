@@ -13,7 +13,7 @@ let options;
 
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'warming-'));
-  const path = join(folder, 'records.lmdb');
+  const path = join(folder, 'rows.lmdb');
   writeFileSync(path, Buffer.alloc(BYTES));
   options = { path, logger: silentLogger, signal: new AbortController().signal };
 });
