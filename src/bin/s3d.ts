@@ -21,7 +21,6 @@ import { memoryLimitBytes } from '../platform/process-reading.ts';
 import { createMetrics } from '../platform/prometheus.ts';
 import { systemRandom } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
-import { maintenanceCommand, maintenanceUsage, runMaintenance } from './maintenance/maintenance.ts';
 import { S3D_USAGE, parseS3dCommand } from './s3d-settings.ts';
 
 /** A collector that does not answer must not keep the process. */
@@ -30,10 +29,16 @@ const FAILED = 1;
 const MISUSED = 2;
 const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
 
+/** It brings most of the program, which a node loads when its NATS server runs. */
+const loadMaintenance = () => import('./maintenance/maintenance.ts');
+
 async function main(): Promise<number> {
   const [first, ...rest] = process.argv.slice(2);
-  const maintenance = maintenanceCommand(first);
-  if (maintenance !== undefined) return runMaintenance(maintenance, rest, process.env);
+  if (first?.startsWith('-') === false) {
+    const { maintenanceCommand, runMaintenance } = await loadMaintenance();
+    const maintenance = maintenanceCommand(first);
+    if (maintenance !== undefined) return runMaintenance(maintenance, rest, process.env);
+  }
   await runNode();
   return 0;
 }
@@ -41,7 +46,7 @@ async function main(): Promise<number> {
 async function runNode(): Promise<void> {
   const command = parseS3dCommand(process.argv.slice(2), process.env);
   if (command.kind === 'help') {
-    process.stdout.write(S3D_USAGE + maintenanceUsage());
+    process.stdout.write(S3D_USAGE + (await loadMaintenance()).maintenanceUsage());
     return;
   }
   if (command.kind === 'version') {

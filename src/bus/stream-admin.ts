@@ -16,7 +16,7 @@ import {
   type PeerInfo,
   type StreamInfo,
 } from '@nats-io/jetstream';
-import { PredastoreError } from '../core/errors.ts';
+import { PredastoreError, wrapError } from '../core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../core/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { BusConnection } from './connection.ts';
@@ -32,7 +32,7 @@ const NO_STORAGE = /insufficient storage/i;
 const TRUNCATION_MS = 60_000;
 /** So that the others find room, too. */
 const SMALLER_BY = 16;
-const ASK_AGAIN_MS = 500;
+const ASK_AGAIN_MS = 200;
 const QUESTIONS_MAX = METADATA_REQUEST_TIMEOUT_MS / ASK_AGAIN_MS;
 
 export interface StreamSettings {
@@ -211,12 +211,21 @@ export class StreamAdmin {
     return Object.keys(state.subjects ?? {});
   }
 
+  /** Throws while JetStream has no leader of its own. It drops requests for consumers then, and their senders wait in vain. */
+  async requireLeader(): Promise<void> {
+    try {
+      await this.#askAgain(() => this.#manager.getAccountInfo());
+    } catch (error) {
+      throw wrapError('metadata-unavailable', 'JetStream has no leader', error);
+    }
+  }
+
   get manager(): JetStreamManager {
     return this.#manager;
   }
 
   async #info(stream: string): Promise<StreamInfo | undefined> {
-    const outcome = await this.#askAgain(stream);
+    const outcome = await this.#askAgain(() => this.#ask(stream));
     if (outcome.kind === 'info') return outcome.info;
     if (outcome.withoutStream === true) return undefined;
     throw new PredastoreError('metadata-unavailable', `cannot look at stream ${stream}: ${outcome.reason}`);
@@ -226,11 +235,11 @@ export class StreamAdmin {
    * JetStream drops questions while its cluster elects a leader, which takes seconds where servers start: the
    * next one is asked before the last has timed out.
    */
-  async #askAgain(stream: string): Promise<InfoOutcome> {
-    if (this.#clock === undefined) return this.#ask(stream);
-    const outcomes: Promise<InfoOutcome>[] = [];
+  async #askAgain<T extends object>(ask: () => Promise<T>): Promise<T> {
+    if (this.#clock === undefined) return ask();
+    const outcomes: Promise<T>[] = [];
     while (outcomes.length < QUESTIONS_MAX) {
-      outcomes.push(this.#ask(stream));
+      outcomes.push(ask());
       const first = await Promise.race([...outcomes, this.#clock.sleep(ASK_AGAIN_MS)]);
       if (first !== undefined) return first;
     }

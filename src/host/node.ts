@@ -1,30 +1,15 @@
-// One process of the cluster: its parts, built and started in order, drained in the reverse one.
+// One process of the cluster: what it stands on (keys, data directory, certificate, NATS server), then its parts (node-parts.ts). All is
+// drained in the reverse order.
 //
 // Owns: the order, and nothing of what the parts do. Refuses: flags, environment and signals (src/bin).
 
-import type { Bus } from '../bus/connection.ts';
-import { directObjects } from '../bus/direct-call.ts';
-import { LocalBodies } from '../bus/local-bodies.ts';
-import { createClient, type Client } from '../client/client.ts';
-import { natsNodes, type StorageNode } from '../config/config.ts';
-import type { ReplyOf } from '../contracts/operations.ts';
-import { present } from '../core/assert.ts';
-import type { Readiness } from '../gateway/probes.ts';
-import type { Maintenance } from '../maintenance/maintenance.ts';
-import { startReclaimer } from '../maintenance/reclaimer.ts';
-import type { MetadataPlane } from '../metadata/metadata-store.ts';
+import { natsNodes } from '../config/config.ts';
 import { loadMasterKey } from '../platform/master-key.ts';
 import { systemFiles } from '../platform/files.ts';
 import { requireKeysOf } from '../segments/rotate-state.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { PressureWatch } from '../platform/pressure.ts';
 import { readProcess } from '../platform/process-reading.ts';
-import { withStartPatience } from '../platform/start-patience.ts';
-import { createShardClient } from '../shards/node-shard-client.ts';
-import type { ShardClient } from '../shards/shard-client.ts';
-import { createShardServer, type ShardServer } from '../storage/shard-server.ts';
-import { loadOrCreateNodeKey } from '../transport/node-key.ts';
-import type { Transport } from '../transport/transport.ts';
 import {
   claimDataDirectory,
   dataDirectoryOf,
@@ -32,42 +17,13 @@ import {
   type DataDirectory,
 } from './data/data-directory.ts';
 import { requireFreeAddresses } from './local/free-addresses.ts';
-import { withOneClusterKey } from './data/cluster-key-check.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
-import { ClusterRing } from './cluster/cluster-ring.ts';
-import { ClusterMembership, requirePinnedKey } from './cluster/membership.ts';
-import { adminStatusOf, readinessOf } from './cluster/node-status.ts';
 import { forgetKeys, keepKeyChoice, loadNodeKeys, type NodeKeys } from './data/node-keys.ts';
 import type { NodeSettings, Runtime } from './node-settings.ts';
 import { startServedCertificate, type ServedCertificate } from './certificates/served-certificate.ts';
 import { SpaceReserve } from './data/space-reserve.ts';
 import { requireStartRoom } from './start-room.ts';
-import { startBus } from './start/start-bus.ts';
-import { startEvents } from './start/start-events.ts';
-import { startGateway } from './start/start-gateway.ts';
-import { startIdentities, type Identities, type IdentityPlan } from './start/start-identities.ts';
-import { startKeys, type ClusterKeys } from './start/start-keys.ts';
-import { startMetadata } from './start/start-metadata.ts';
-import { natsServers } from './nats/stream-replicas.ts';
 import { startNatsServer } from './nats/start-nats-server.ts';
-import { maintenanceAnswers, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
-import { RingChanges } from './cluster/ring-changes.ts';
-import { createObjectContext, createStores, declareBuckets } from './start/start-objects.ts';
-import { startStorageConfig } from './start/start-storage-config.ts';
-import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
-import { startStore, startTransport } from './start/start-storage.ts';
-import { startTickets } from './start/start-tickets.ts';
-import { startAccessLog, type AccessLogPlan } from './access-log/start-access-log.ts';
-import { TrafficShare } from './traffic/share-traffic.ts';
-import { tracedShards } from './tracing/traced-parts.ts';
-import { startReplication } from './replication/start-replication.ts';
-import { startStoreGauges } from './store-gauges.ts';
-import { startUsageGauges } from './usage-gauges.ts';
-
-/** Operations under way may take this long to end. */
-const SERVICE_DRAIN_MS = 10_000;
-/** Pause between two looks at the queue of replaced blobs. */
-const RECLAIM_INTERVAL_MS = 5_000;
 
 export interface RunningNode {
   /** Drains and stops everything within DRAIN_LIMIT_MS, then the NATS server, which may have much to write. Calling it twice is harmless. */
@@ -96,23 +52,6 @@ export async function startNode(settings: NodeSettings, runtime: Runtime): Promi
   }
 }
 
-/** What later parts need of earlier ones. */
-interface Planes {
-  readonly bus: Bus;
-  readonly metadata: MetadataPlane;
-  readonly membership: ClusterMembership;
-  readonly shards: ShardClient;
-  readonly store: ShardStore;
-}
-
-interface GatewayParts {
-  readonly client: Client;
-  readonly identities: Identities;
-  readonly readiness: () => Promise<Readiness>;
-  /** What logs of buckets need; absent: this process has no view of them. */
-  readonly logged?: AccessLogPlan['stores'];
-}
-
 class NodeBuilder {
   readonly #parts: Lifecycle;
   readonly #settings: NodeSettings;
@@ -121,7 +60,6 @@ class NodeBuilder {
   readonly #pressure: PressureWatch;
   #store: ShardStore | undefined;
   #certificate: ServedCertificate | undefined;
-  #traffic: TrafficShare | undefined;
 
   constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime) {
     this.#parts = parts;
@@ -166,96 +104,10 @@ class NodeBuilder {
     await requireKeysOf({ ...keys, files: systemFiles, directory: this.#directory.segments });
     await this.#watchPressure();
     await this.#startNatsServer(keys.clusterKey);
-    const { storage, gateway } = this.#settings.node;
-    if (storage === undefined && gateway === undefined) return;
-    const bus = await this.#withOneClusterKey(keys, () => this.#connectBus(keys.clusterKey));
-    this.#traffic = await this.#parts.start(
-      'traffic',
-      () => new TrafficShare(bus, this.#settings.node.id, this.#runtime),
-      (traffic) => traffic.stop(),
-    );
-    if (storage === undefined) {
-      const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey });
-      // A gateway without shards of its own asks whichever node is free.
-      const readiness = (): Promise<Readiness> => Promise.resolve({ ready: bus.control.connected });
-      await this.#startGateway({
-        client: createClient({ bus, originSigner: identities.originSigner }),
-        identities,
-        readiness,
-      });
-      return;
-    }
-    const metadata = await this.#withOneClusterKey(keys, () => this.#startMetadata(bus, keys.clusterKey));
-    const { accessKeys } = metadata;
-    const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey, accessKeys });
-    if ((await metadata.status()).fenced) {
-      await this.#startFenced(bus, metadata, identities);
-      return;
-    }
-    await this.#parts.start(
-      'usage gauges',
-      () => startUsageGauges(metadata.usage, this.#runtime),
-      (gauges) => gauges.stop(),
-    );
-    const planes = await this.#startPlanes({ bus, metadata, keys, own: { ...this.#settings.node, storage } });
-    const made = await this.#parts.start(
-      'keys',
-      () =>
-        startKeys(metadata, { config: this.#settings.config, clusterKey: keys.clusterKey }, this.#runtime),
-      (started) => started.stop(),
-    );
-    await this.#startEdges(planes, identities, made);
-  }
-
-  /** Nothing may be written or read, so nothing is opened; what asks is told why. It lasts until the node is started again. */
-  async #startFenced(bus: Bus, metadata: MetadataPlane, identities: Identities): Promise<void> {
-    const { config, node } = this.#settings;
-    const self = node.id;
-    const { clock, random, log } = this.#runtime;
-    log.error('metadata is fenced: this node serves nothing until the stream is restored (docs/operate.md)');
-    const membership = new ClusterMembership(config, metadata.members);
-    const sources = { config, self, metadata, membership, certificate: this.#certificate };
-    const adminStatus = (): Promise<ReplyOf<'AdminStatus'>> => adminStatusOf(sources);
-    const localBodies = new LocalBodies(clock, random);
-    const pressure = this.#pressure.reason;
-    const plan = { config, self, bus, localBodies, identities, pressure, adminStatus, metadata };
-    await this.#parts.start(
-      'service',
-      () => startFencedService(plan, this.#runtime),
-      (started) => started.stop(SERVICE_DRAIN_MS),
-    );
-    if (node.gateway === undefined) return;
-    const client = createClient({ bus, localBodies, node: self, originSigner: identities.originSigner });
-    await this.#startGateway({ client, identities, readiness: () => readinessOf(sources) });
-  }
-
-  #withOneClusterKey<T>(keys: NodeKeys, work: () => Promise<T>): Promise<T> {
-    const { config, node } = this.#settings;
-    return withOneClusterKey({ ...keys, config, self: node.id }, this.#runtime, work);
-  }
-
-  async #startMetadata(bus: Bus, clusterKey: Uint8Array): Promise<MetadataPlane> {
-    const { config, node } = this.#settings;
-    const hasSystem = config.nats.urls.length === 0 || config.nats.system !== undefined;
-    const isReplicated = natsServers(config) > 1;
-    const system = hasSystem && isReplicated ? await this.#connectBus(clusterKey, 'system') : undefined;
-    const { view, segments, nats, restoreMarker } = this.#directory;
-    const natsServer = natsNodes(config).some(({ id }) => id === node.id) ? nats : undefined;
-    const plan = { config, self: node.id, bus, system, directory: view, segments, natsServer, restoreMarker };
-    return this.#parts.start(
-      'metadata',
-      () => startMetadata(plan, this.#runtime),
-      (plane) => plane.close(),
-    );
-  }
-
-  #startIdentities(parts: Pick<IdentityPlan, 'bus' | 'clusterKey' | 'accessKeys'>): Promise<Identities> {
-    const { config, node } = this.#settings;
-    return this.#parts.start(
-      'identities',
-      () => startIdentities({ config, name: `predastore-${node.id}`, ...parts }, this.#runtime),
-      (started) => started.stop(),
-    );
+    // Loading the rest of the program takes a second, and the NATS servers need longer to elect their leaders.
+    const { NodeParts } = await import('./node-parts.ts');
+    const ground = { directory: this.#directory, pressure: this.#pressure, certificate: this.#certificate };
+    this.#store = await new NodeParts(this.#parts, this.#settings, this.#runtime, ground).start(keys);
   }
 
   async #watchPressure(): Promise<void> {
@@ -307,231 +159,6 @@ class NodeBuilder {
       () => startNatsServer(this.#settings, plan, this.#runtime),
       (server) => server.stop(),
       { patient: true },
-    );
-  }
-
-  #connectBus(masterKey: Uint8Array, role: 'node' | 'system' = 'node'): Promise<Bus> {
-    const { config, node } = this.#settings;
-    const own = natsNodes(config).find(({ id }) => id === node.id)?.natsServer;
-    const nearest = own === undefined ? {} : { nearest: `nats://${own.host}:${own.port}` };
-    const plan = { config, masterKey, role, name: `predastore-${node.id}`, ...nearest };
-    // The servers of other nodes may be reading their streams for a long time.
-    const connectPatienceMs = Infinity;
-    return this.#parts.start(
-      role === 'node' ? 'bus' : 'system bus',
-      () => startBus({ ...plan, connectPatienceMs }, this.#runtime),
-      (bus) => bus.close(),
-    );
-  }
-
-  /** Shards, ours and those of others: from here on the node is a member. */
-  async #startPlanes(base: {
-    readonly bus: Bus;
-    readonly metadata: MetadataPlane;
-    readonly keys: NodeKeys;
-    readonly own: StorageNode;
-  }): Promise<Planes> {
-    const { bus, metadata, keys, own } = base;
-    const { config, node } = this.#settings;
-    const self = node.id;
-    const membership = new ClusterMembership(config, metadata.members);
-    const nodeKey = await loadOrCreateNodeKey(this.#directory.nodeKeyFile);
-    requirePinnedKey(own, nodeKey.peerId, this.#directory.nodeKeyFile);
-    const transport = await this.#parts.start(
-      'transport',
-      () => startTransport({ config, nodeKey, membership: membership.isMember }, this.#runtime),
-      (started) => started.close(),
-    );
-    const store = await this.#startStore(keys, metadata);
-    const server = await this.#startShardServer(store);
-    const shards = await this.#startShardClient(transport, server, membership);
-    const { host, port } = own.storage;
-    await this.#parts.start(
-      'shard listener',
-      () => transport.listen({ host, port }, server.onStream),
-      (listener) => listener.close(),
-    );
-    const startedAt = new Date(this.#runtime.clock.nowMs()).toISOString();
-    const record = { v: 1, id: self, host, port, peerId: nodeKey.peerId, startedAt } as const;
-    await withStartPatience(this.#runtime, 'joining', () => metadata.members.register(record));
-    return { bus, metadata, membership, shards, store };
-  }
-
-  #startShardClient(
-    transport: Transport,
-    server: ShardServer,
-    membership: ClusterMembership,
-  ): Promise<ShardClient> {
-    const { clock, random, log, metrics, tracer } = this.#runtime;
-    const options = {
-      transport,
-      self: this.#settings.node.id,
-      local: server.local,
-      resolve: membership.locate,
-      onReturn: membership.onReturn,
-      clock,
-      random,
-      logger: log.child({ part: 'shards' }),
-      metrics,
-    };
-    return this.#parts.start(
-      'shard client',
-      () => {
-        const client = createShardClient(options);
-        return tracer === undefined ? client : tracedShards(tracer, client);
-      },
-      (client) => client.close(),
-    );
-  }
-
-  async #startStore(keys: NodeKeys, { witnesses }: MetadataPlane): Promise<ShardStore> {
-    const { config, node } = this.#settings;
-    const plan = { config, directory: this.#directory.segments, keys, self: node.id, witnesses };
-    const store = await this.#parts.start(
-      'segments',
-      () => startStore(plan, this.#runtime),
-      (opened) => opened.close(),
-    );
-    this.#store = store;
-    await this.#parts.start(
-      'store gauges',
-      () => startStoreGauges(store, this.#runtime),
-      (gauges) => gauges.stop(),
-    );
-    return store;
-  }
-
-  #startShardServer(store: ShardStore): Promise<ShardServer> {
-    const { clock, log, metrics } = this.#runtime;
-    return this.#parts.start(
-      'shard server',
-      () => createShardServer({ store, clock, logger: log.child({ part: 'storage' }), metrics }),
-      (server) => server.close(),
-    );
-  }
-
-  /** Where the configuration asks for it, bodies of NATS clients may go past NATS. */
-  async #startTickets(): Promise<Pick<ServicePlan, 'tickets'>> {
-    const { config, node } = this.#settings;
-    if (config.quicTickets === undefined) return {};
-    const place = { host: node.host, port: config.quicTickets.port };
-    const { desk } = await this.#parts.start(
-      'tickets',
-      () => startTickets(place, this.#runtime),
-      (door) => door.close(),
-    );
-    return { tickets: desk };
-  }
-
-  /** What users reach: operations on NATS, S3 over HTTP; and the work that nobody asks for. */
-  async #startEdges(
-    { bus, metadata, membership, shards, store }: Planes,
-    identities: Identities,
-    { adminKeys, keyService }: ClusterKeys,
-  ): Promise<void> {
-    const { config, node } = this.#settings;
-    const { clock, random, log, metrics } = this.#runtime;
-    const self = node.id;
-    const ring = new ClusterRing(config, metadata.members);
-    const objects = createObjectContext(
-      { config, self, metadata, shards, ring, kmsSecrets: keyService },
-      this.#runtime,
-    );
-    const stores = createStores(objects);
-    await withStartPatience(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
-    const maintenance = await this.#startMaintenance({ metadata, store, objects, ring, stores });
-    // What belongs elsewhere under a new ring begins to move at once.
-    ring.onEpoch(() => maintenance.ask('repair'));
-    const localBodies = new LocalBodies(clock, random);
-    const sources = { config, self, metadata, membership, store, certificate: this.#certificate };
-    const adminStatus = (): Promise<ReplyOf<'AdminStatus'>> => adminStatusOf(sources);
-    const adminMaintenance = maintenanceAnswers(self, maintenance);
-    const { dataShards, parityShards } = config.erasure;
-    const width = dataShards + parityShards;
-    const changes = new RingChanges({ metadata, ring, width, clock, logger: log.child({ part: 'ring' }) });
-    const adminMembership: ServicePlan['adminMembership'] = (request) => changes.answer(request);
-    const traffic = present(this.#traffic, 'samples of the last hour');
-    traffic.repairs = () => maintenance.report.repair;
-    const adminTraffic = (): ReplyOf<'AdminTraffic'> => traffic.answer();
-    const admin = { adminStatus, adminMaintenance, adminMembership, adminTraffic, usage: metadata.usage };
-    const pressure = this.#pressure.reason;
-    const tickets = await this.#startTickets();
-    const edges = { config, self, bus, localBodies, stores, identities, pressure, room: metadata.room };
-    const replication = await this.#parts.start(
-      'replication',
-      () => startReplication({ config, self, bus, metadata, objects: stores.objects }, this.#runtime),
-      (started) => started.stop(),
-    );
-    const made = { adminKeys, keyService, adminReplication: replication.answer };
-    const plan = { ...edges, ...tickets, ...admin, ...made };
-    const service = await this.#parts.start(
-      'service',
-      () => startService(plan, this.#runtime),
-      (started) => started.stop(SERVICE_DRAIN_MS),
-    );
-    if (node.gateway !== undefined) {
-      const direct = config.s3.directCalls ? { direct: directObjects(service) } : {};
-      const { originSigner } = identities;
-      const client = createClient({ bus, localBodies, node: self, originSigner, ...direct });
-      const logged = { metadata, objects: stores.objects };
-      await this.#startGateway({ client, identities, readiness: () => readinessOf(sources), logged });
-    }
-    await this.#parts.start(
-      'storage config',
-      () => startStorageConfig(config, bus, this.#runtime),
-      (answer) => answer.stop(),
-    );
-    await this.#parts.start(
-      'events',
-      () => startEvents({ config, self, bus, metadata }, this.#runtime),
-      (events) => events.stop(),
-    );
-    const logger = log.child({ part: 'reclaimer' });
-    const { graceMs } = config.reclaim;
-    const intervalMs = RECLAIM_INTERVAL_MS;
-    await this.#parts.start(
-      'reclaimer',
-      () => startReclaimer({ self, metadata, shards, graceMs, intervalMs, clock, logger, metrics }),
-      (reclaimer) => reclaimer.stop(),
-    );
-  }
-
-  #startMaintenance(
-    planes: Omit<MaintenanceParts, 'config' | 'stateFile' | 'copiesDirectory'>,
-  ): Promise<Maintenance> {
-    const { config } = this.#settings;
-    const { maintenanceFile: stateFile, metadataCopies: copiesDirectory } = this.#directory;
-    return this.#parts.start(
-      'maintenance',
-      () => startMaintenance({ config, stateFile, copiesDirectory, ...planes }, this.#runtime),
-      (maintenance) => maintenance.stop(),
-    );
-  }
-
-  async #startGateway({ client: ours, identities, readiness, logged }: GatewayParts): Promise<void> {
-    const { config, node } = this.#settings;
-    const at = present(node.gateway, 'the address of the gateway');
-    const client = await this.#parts.start(
-      'client',
-      () => ours,
-      (started) => {
-        started.close();
-        return Promise.resolve();
-      },
-    );
-    const pressure = this.#pressure.reason;
-    const certificate = this.#certificate;
-    const access = await this.#parts.start(
-      'access log',
-      () => startAccessLog({ file: config.accessLog.file, ...(logged && { stores: logged }) }, this.#runtime),
-      (started) => started.stop(),
-    );
-    const heard = { onAccess: access.add, traffic: this.#traffic?.meter };
-    const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...heard };
-    await this.#parts.start(
-      'gateway',
-      () => startGateway(plan, this.#runtime),
-      (gateway) => gateway.stop(),
     );
   }
 }

@@ -98,6 +98,7 @@ async function prepareStreams(options: StreamsOptions, admin: StreamAdmin, view:
     if (view.stream === '') await admin.ensure(streamSettings(replicas));
     else if ((await admin.verify(streamSettings(replicas))) === undefined) throw missingStream();
     await admin.ensure(repairStreamSettings(replicas));
+    await admin.requireLeader();
   });
 }
 

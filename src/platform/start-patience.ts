@@ -13,7 +13,7 @@ import { backoffMs, type Random } from './random.ts';
 
 const DOUBT_MS = 60_000;
 const RETRY_BASE_MS = 100;
-const RETRY_MAX_MS = 1_000;
+const RETRY_MAX_MS = 250;
 const NOTICE_INTERVAL_MS = 10_000;
 const UNANSWERED: readonly ErrorCode[] = ['metadata-unavailable', 'peer-unreachable', 'peer-stalled'];
 
