@@ -214,8 +214,8 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
       inbox_prefix: ['', 'Where nodes wait for replies on your servers (`predastore nats-users`).'],
       max_file_store_bytes: ['10737418240', 'Disk for metadata on each server.'],
       stream_messages: [
-        '1000000',
-        'Messages that the KV bucket `s3` keeps. Older records are on the disks of the nodes only.',
+        '200000',
+        'Messages that the KV bucket `s3` keeps; five times as many while a node is away or events wait. Older records are on the disks of the nodes only.',
       ],
     },
   },

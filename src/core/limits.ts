@@ -398,10 +398,10 @@ export const METADATA_HISTORY = 7;
  */
 export const METADATA_HISTORY_WHOLE = 8;
 /**
- * Messages that the stream keeps when it is truncated: some 300 MB of memory in each NATS server, and seconds
- * of a start after a crash.
+ * Messages that the stream keeps when it is truncated. A NATS server reads them all after a crash, before
+ * its elections begin: a million cost it 600 MB of memory and seconds of every start.
  */
-export const STREAM_MESSAGES_DEFAULT = 1_000_000;
+export const STREAM_MESSAGES_DEFAULT = 200_000;
 /** Piece of a view on its way to a node that lacks it: half of what a NATS server takes by default. */
 export const VIEW_PIECE_BYTES = 512 * KIB;
 /**

@@ -7,7 +7,8 @@
 //   4. Without a notified bucket nothing is followed: a look at the buckets every few seconds is all.
 //
 // Between two looks of a publisher a key may be overwritten more often than the stream has history
-// (METADATA_HISTORY): then the events of the oldest writes are gone.
+// (METADATA_HISTORY): then the events of the oldest writes are gone. So are those of commits that left the
+// stream, which waits for the publisher only so long (metadata/space/stream-truncation.ts).
 
 import { createHash } from 'node:crypto';
 import { decodeNote } from '../metadata/log/event-note.ts';
@@ -171,7 +172,12 @@ class Following {
       name: 'events',
       start,
       follower: {
-        accept: (_state, position) => Promise.resolve(this.#lostLease ? undefined : position),
+        accept: (state, position) => {
+          const gone = (state?.firstSequence ?? 0) - position.applied - 1;
+          if (gone > 0 && this.#notified.size > 0)
+            log.error('commits left the metadata stream before their events were published', { gone });
+          return Promise.resolve(this.#lostLease ? undefined : position);
+        },
         apply: (batch) => this.#apply(batch),
       },
     });

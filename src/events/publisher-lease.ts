@@ -93,6 +93,12 @@ export class PublisherLease {
   }
 }
 
+/** Up to where the publisher needs the metadata stream no more. */
+export async function publishedTo(values: KvBucket): Promise<number> {
+  const { active, sequence } = recordIn((await values.read(PUBLISHER))?.payload);
+  return active ? sequence : Infinity;
+}
+
 function nodeOf(holder: string): string {
   return holder.split('.', 1)[0] ?? '';
 }

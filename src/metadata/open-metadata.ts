@@ -19,12 +19,13 @@ import { ViewSender } from './recovery/view-transfer.ts';
 import { MetadataRoom } from './space/metadata-room.ts';
 import { readRoom, type ServerStorage } from './space/room-readings.ts';
 import { ServerDisks } from './space/server-disks.ts';
-import { StreamTruncation } from './space/stream-truncation.ts';
+import { StreamTruncation, type TruncationOptions } from './space/stream-truncation.ts';
 import { StreamMetadata, type Durability } from './stream-metadata.ts';
 import { METADATA_STREAM, REPAIR_STREAM, repairSubject } from './subjects.ts';
 import { View } from './view/view.ts';
 
-export interface MetadataOptions extends StreamsOptions {
+export interface MetadataOptions
+  extends StreamsOptions, Pick<TruncationOptions, 'keepForStragglers' | 'publishedTo'> {
   /** To the same servers, for their system account; absent: there is none for us. */
   readonly system?: BusConnection;
   /** Answers reads by the word of a leader that may have been cut off. Default false. */

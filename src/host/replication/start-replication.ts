@@ -1,6 +1,6 @@
 // Copying to other sites, on a node that may have to do it: one of them has the lease.
 
-import { KvBucket } from '../../bus/kv-bucket.ts';
+import type { KvBucket } from '../../bus/kv-bucket.ts';
 import type { Bus } from '../../bus/connection.ts';
 import { StreamAdmin } from '../../bus/stream-admin.ts';
 import type { Config } from '../../config/config.ts';
@@ -8,12 +8,12 @@ import { destinationOf } from '../../contracts/replica.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { LEASE_PREFIX, leaseSettings, PublisherLease } from '../../events/publisher-lease.ts';
+import { PublisherLease } from '../../events/publisher-lease.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Runtime } from '../node-settings.ts';
-import { streamReplicas } from '../nats/stream-replicas.ts';
+import { leaseBucket } from '../start/start-events.ts';
 import { OpenUploads } from './open-uploads.ts';
 import { RemoteSite } from './remote-site.ts';
 import { ReplicationReport } from './replication-report.ts';
@@ -48,8 +48,7 @@ export function startReplication(plan: ReplicationPlan, runtime: Runtime): Repli
   const { config, self, bus, metadata, objects } = plan;
   const { clock, random, metrics } = runtime;
   const connection = bus.control;
-  const settings = leaseSettings(streamReplicas(config));
-  const values = new KvBucket({ connection, settings, prefix: LEASE_PREFIX, clock, random });
+  const values = leaseBucket({ config, bus }, runtime);
   const holder = `${self}.${random.bytes(6).toString('hex')}`;
   const isPaused = async (): Promise<boolean> => {
     const kept = await values.read(PAUSED_KEY);

@@ -19,12 +19,19 @@ export interface EventsPlan {
   readonly metadata: Pick<MetadataStore, 'buckets'>;
 }
 
+export function leaseBucket(
+  { config, bus }: Pick<EventsPlan, 'config' | 'bus'>,
+  { clock, random }: Runtime,
+): KvBucket {
+  const settings = leaseSettings(streamReplicas(config));
+  return new KvBucket({ connection: bus.control, settings, prefix: LEASE_PREFIX, clock, random });
+}
+
 export function startEvents(plan: EventsPlan, runtime: Runtime): Promise<EventPublisher> {
   const { clock, random, metrics } = runtime;
   const connection = plan.bus.control;
   const replicas = streamReplicas(plan.config);
-  const settings = leaseSettings(replicas);
-  const values = new KvBucket({ connection, settings, prefix: LEASE_PREFIX, clock, random });
+  const values = leaseBucket(plan, runtime);
   const holder = `${plan.self}.${random.bytes(6).toString('hex')}`;
   const publisher = new EventPublisher({
     connection,

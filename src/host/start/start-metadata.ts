@@ -5,6 +5,7 @@ import { rm } from 'node:fs/promises';
 import type { Bus } from '../../bus/connection.ts';
 import type { Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { publishedTo } from '../../events/publisher-lease.ts';
 import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
 import { openMetadata } from '../../metadata/open-metadata.ts';
 import { systemFiles } from '../../platform/files.ts';
@@ -13,6 +14,10 @@ import { holdsSegments } from '../../segments/holds-segments.ts';
 import { storageOfServers, syncsEveryWrite } from '../nats/nats-monitor.ts';
 import type { Runtime } from '../node-settings.ts';
 import { natsServers } from '../nats/stream-replicas.ts';
+import { leaseBucket } from './start-events.ts';
+
+/** The stream keeps so many times as much for who is behind: a whole view is long on its way over a bad link, and events would be lost. */
+const FOR_STRAGGLERS = 5;
 
 export interface MetadataPlan {
   readonly config: Config;
@@ -32,6 +37,7 @@ export interface MetadataPlan {
 export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promise<MetadataPlane> {
   const { config, self, bus, system, directory, segments, natsServer, restoreMarker } = plan;
   const restores = existsSync(restoreMarker);
+  const leases = leaseBucket(plan, runtime);
   const plane = await openMetadata({
     restores,
     holdsShards: await holdsSegments(systemFiles, segments),
@@ -42,6 +48,12 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     servers: natsServers(config),
     directory,
     streamMessages: config.nats.streamMessages,
+    keepForStragglers: FOR_STRAGGLERS * config.nats.streamMessages,
+    publishedTo: () =>
+      publishedTo(leases).catch((error: unknown) => {
+        runtime.log.warn('nobody says how far events are published: records wait for them', { error });
+        return 0;
+      }),
     durability: await durabilityOf(config, runtime.log),
     ...(config.nats.urls.length === 0
       ? { fileStoreBytes: config.nats.maxFileStoreBytes }

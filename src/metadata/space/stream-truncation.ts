@@ -8,6 +8,7 @@
 //   T1. A record leaves only when it is on the disks of most nodes, and of every node that was heard within VIEW_GIVEN_UP_MS.
 //   T2. Before the first one leaves, the stream has a setting that earlier versions refuse.
 //   T3. The note how far records may have left comes first. The oldest leave first: commits rely on it (`Guard` in log/metadata-log.ts).
+//   T4. For a node that was given up, and for events that are not published yet, the stream keeps more, but not without end.
 // One node does it, the first of those that answer; two at once do no harm.
 
 import type { BusConnection } from '../../bus/connection.ts';
@@ -43,6 +44,10 @@ export interface TruncationOptions {
   readonly room: Pick<MetadataRoom, 'isLow'>;
   /** Messages that stay. */
   readonly keep: number;
+  /** Messages that stay for those who are behind. Default: `keep`. */
+  readonly keepForStragglers?: number;
+  /** Up to where the events of commits are published. Absent: nobody publishes any. */
+  readonly publishedTo?: () => Promise<number>;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -100,7 +105,7 @@ export class StreamTruncation {
     }
     const before = decodeTruncation(last.payload);
     this.#gauge.set(before);
-    const upTo = Math.min(boundaryOf(state, wanted), ...positions.map(({ applied }) => applied));
+    const upTo = await this.#lastToLeave(state, wanted, positions);
     if (upTo <= before) return false;
     await this.#keepSuccession(upTo);
     const record = encodeRecord({ v: 1, upTo });
@@ -111,6 +116,19 @@ export class StreamTruncation {
     await this.#truncate(state.firstSequence, upTo, signal);
     logger.info('records left the metadata stream', { upTo, kept: state.lastSequence - upTo });
     return false;
+  }
+
+  async #lastToLeave(
+    state: StreamState,
+    wanted: number,
+    positions: readonly ViewPosition[],
+  ): Promise<number> {
+    const { nodes, room, publishedTo, keepForStragglers: most = wanted } = this.#options;
+    const upTo = Math.min(boundaryOf(state, wanted), ...positions.map(({ applied }) => applied));
+    if (room.isLow) return upTo;
+    const unneededTo = positions.length < nodes().length ? 0 : ((await publishedTo?.()) ?? Infinity);
+    const surplusTo = state.messages > most * (1 + SLACK) ? boundaryOf(state, most) : 0;
+    return Math.min(upTo, Math.max(unneededTo, surplusTo));
   }
 
   /** Nodes that were away when the stream was restored ask for it, however much later they come: it goes to the end. */

@@ -52,34 +52,54 @@ test('which stream this one succeeds stays in it, however much is written later'
   expect(lastOf(SUCCESSION_SUBJECT)?.payload.toString()).toBe('succession');
 });
 
-test.each([
-  [['ours', 'ours', 'lost'], true],
-  [['ours', 'lost', 'lost'], false],
-])('views of another stream hold none of our records: with %j, some leave: %s', async (streams, leaves) => {
-  let hasLeft = false;
+/** How far a stream of `messages` is truncated, an hour after the start. A node without a stream does not answer. */
+async function leftOf({
+  messages = 100,
+  streams = ['ours', 'ours', 'ours'],
+  publishedTo = Infinity,
+  isLow = false,
+}) {
+  let left = 0;
+  const clock = new ManualClock();
   const truncation = new StreamTruncation({
     log: {
-      last: async () => ({ sequence: 100, payload: Buffer.from('{"v":1,"upTo":0}') }),
+      last: async () => ({ sequence: messages, payload: Buffer.from('{"v":1,"upTo":0}') }),
       commit: async () => ({ kind: 'committed' }),
     },
     admin: {
-      state: async () => ({ created: 'ours', firstSequence: 1, lastSequence: 100, messages: 100 }),
-      truncate: async () => (hasLeft = true),
+      state: async () => ({ created: 'ours', firstSequence: 1, lastSequence: messages, messages }),
+      truncate: async (_stream, upTo) => (left = upTo),
     },
     connection: {
       ask: async (subject) => {
         const node = Number(subject.at(-1));
-        return Buffer.from(JSON.stringify({ node, stream: streams[node - 1], applied: 100 }));
+        if (node > streams.length) throw new Error('no responders');
+        return Buffer.from(JSON.stringify({ node, stream: streams[node - 1], applied: messages }));
       },
     },
     self: nodeId(1),
     nodes: () => [1, 2, 3].map((id) => ({ id })),
-    room: { isLow: false },
-    keep: KEEP,
-    clock: new ManualClock(),
+    room: { isLow },
+    keep: 25,
+    keepForStragglers: 125,
+    publishedTo: async () => publishedTo,
+    clock,
     logger: silentLogger,
     metrics: noMetrics,
   });
+  await clock.advance(3_600_000);
   await truncation.look();
-  expect(hasLeft).toBe(leaves);
+  return left;
+}
+
+test.each([
+  ['most views are of this stream', { streams: ['ours', 'ours', 'lost'] }, 75],
+  ['most views are of another stream', { streams: ['ours', 'lost', 'lost'] }, 0],
+  ['events are not published yet', { publishedTo: 30 }, 30],
+  ['the publisher is too far behind', { publishedTo: 30, messages: 250 }, 125],
+  ['a node was given up', { streams: ['ours', 'ours'] }, 0],
+  ['it has missed too much', { streams: ['ours', 'ours'], messages: 250 }, 125],
+  ['there is no room for stragglers', { streams: ['ours', 'ours'], publishedTo: 30, isLow: true }, 75],
+])('where %s (%j), records leave up to %d', async (_name, given, upTo) => {
+  expect(await leftOf(given)).toBe(upTo);
 });
