@@ -7,12 +7,12 @@
 
 import { assert } from './assert.ts';
 
-/** Sizes are powers of two, so that few of them serve all, and this much for the headers of frames. */
-const HEADERS_BYTES = 1024;
+/** Sizes are powers of two, so that few of them serve all, and a sixteenth more for headers of frames and fragments. */
+const WITH_HEADERS = 17 / 16;
 /** Node.js cuts shorter ones out of a pool of its own. */
 const POOLED_BYTES_MIN = 4 * 1024;
 /** What sixteen large bodies have under way. */
-const IDLE_BYTES_MAX = 64 * 1024 * 1024;
+const IDLE_BYTES_MAX = 96 * 1024 * 1024;
 
 interface Block {
   readonly bytes: Buffer;
@@ -28,7 +28,7 @@ export class BufferPool {
   /** Exactly `lengthBytes`, with anything in them. */
   take(lengthBytes: number): Buffer {
     if (lengthBytes < POOLED_BYTES_MIN) return Buffer.allocUnsafe(lengthBytes);
-    const sizeBytes = 2 ** Math.ceil(Math.log2(lengthBytes - HEADERS_BYTES)) + HEADERS_BYTES;
+    const sizeBytes = 2 ** Math.ceil(Math.log2(lengthBytes / WITH_HEADERS)) * WITH_HEADERS;
     let block = this.#idle.get(sizeBytes)?.pop();
     if (block === undefined) {
       block = { bytes: Buffer.allocUnsafeSlow(sizeBytes), holders: 0 };

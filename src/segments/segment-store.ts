@@ -58,7 +58,6 @@ import {
   type CheckedOptions,
   type SegmentStoreOptions,
 } from './store-options.ts';
-import { WindowPool } from './sealing/window-pool.ts';
 
 const FIRST_KEY_EPOCH = 1;
 /** Keys that one index transaction removes at most, so that a long list does not hold up commits. */
@@ -223,7 +222,6 @@ class SegmentStore implements ShardStore {
   readonly #numbers: Numbers;
   readonly #space: FreeSpace;
   readonly #committer: Committer;
-  readonly #windows = new WindowPool();
   /** Large windows are sealed and opened on the thread pool. */
   readonly #sealsBeside: boolean;
   readonly #metrics: StoreMetrics;
@@ -246,7 +244,6 @@ class SegmentStore implements ShardStore {
     this.#access = new ShardAccess({
       ...parts,
       ...options,
-      windows: this.#windows,
       sealsBeside,
       metrics: this.#metrics,
     });
@@ -256,7 +253,6 @@ class SegmentStore implements ShardStore {
       index,
       segments,
       keys,
-      windows: this.#windows,
       logger,
       clock,
       company,
@@ -272,7 +268,6 @@ class SegmentStore implements ShardStore {
       ...this.#parts,
       files: options.files,
       logger: options.logger,
-      windows: this.#windows,
       sealsBeside: this.#sealsBeside,
       numbers: this.#numbers,
       committer: this.#committer,
@@ -329,7 +324,6 @@ class SegmentStore implements ShardStore {
       extent,
       segment,
       runs: new FragmentRuns(keys.current, identity, extent),
-      windows: this.#windows,
       sealsBeside: this.#sealsBeside,
       commit: (last) =>
         this.#commit({ segment, identity, extent, rowNumber, expects, isSynced: false, ...last }),

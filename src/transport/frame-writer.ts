@@ -8,12 +8,18 @@
 //   W2. At most BATCH_DATA_BYTES of data and CONTROL_RESERVE_BYTES of control frames wait behind it.
 
 import { assert } from '../core/assert.ts';
+import { bodyBuffers } from '../core/buffer-pool.ts';
 import { TRANSPORT_FRAME_BYTES_MAX } from '../core/limits.ts';
-import type { BatchBuffers } from './batch-buffers.ts';
-import { BATCH_DATA_BYTES, BATCH_PAYLOAD_BYTES } from './batch-buffers.ts';
 import * as frame from './frame.ts';
 import type { RawPipe } from './raw-pipe.ts';
 
+/** Payload gathered into one raw write at most: two cells. Between 64 and 256 KiB no difference was measured. */
+const BATCH_PAYLOAD_BYTES = 128 * 1024;
+/** Payload and its frame headers. With room for headers beside it, whole cells fit and are not cut into odd frames. */
+const BATCH_DATA_BYTES = BATCH_PAYLOAD_BYTES + 1024;
+/** Room behind the data for control frames, so that an ABORT never waits for data. */
+const CONTROL_RESERVE_BYTES = 4 * 1024;
+const BATCH_BYTES = BATCH_DATA_BYTES + CONTROL_RESERVE_BYTES;
 /** Frames up to this size get a buffer of their own size; larger ones borrow a batch buffer. */
 const SMALL_BYTES = 16 * 1024;
 const FIN = frame.controlFrame(frame.FIN, 0);
@@ -26,7 +32,6 @@ export interface FrameWriterEvents {
 
 export class FrameWriter {
   readonly #pipe: RawPipe;
-  readonly #buffers: BatchBuffers;
   readonly #events: FrameWriterEvents;
   #busy = false;
   #ending = false;
@@ -36,9 +41,8 @@ export class FrameWriter {
   #batchBytes = 0;
   #batchPayloadBytes = 0;
 
-  constructor(pipe: RawPipe, buffers: BatchBuffers, events: FrameWriterEvents) {
+  constructor(pipe: RawPipe, events: FrameWriterEvents) {
     this.#pipe = pipe;
-    this.#buffers = buffers;
     this.#events = events;
   }
 
@@ -78,7 +82,7 @@ export class FrameWriter {
   /** Sends a whole frame (or preface) made elsewhere. False when too many wait: the peer has stopped reading. */
   control(bytes: Uint8Array): boolean {
     if (this.#stopped) return true;
-    if (this.#busy && this.#batchBytes + bytes.length > this.#buffers.capacityBytes) return false;
+    if (this.#busy && this.#batchBytes + bytes.length > BATCH_BYTES) return false;
     this.#reserve(bytes.length).set(bytes, this.#batchBytes);
     this.#batchBytes += bytes.length;
     if (!this.#busy) this.#launch();
@@ -95,7 +99,7 @@ export class FrameWriter {
   /** Drops what waits; nothing is written from now on. */
   stop(): void {
     this.#stopped = true;
-    if (this.#batch !== undefined) this.#buffers.give(this.#batch);
+    if (this.#batch !== undefined) bodyBuffers.give(this.#batch);
     this.#batch = undefined;
     this.#batchBytes = 0;
     this.#batchPayloadBytes = 0;
@@ -103,7 +107,8 @@ export class FrameWriter {
 
   /** The buffer being gathered, with space for `bytes` more. */
   #reserve(bytes: number): Buffer {
-    this.#batch ??= !this.#busy && bytes <= SMALL_BYTES ? Buffer.allocUnsafe(bytes) : this.#buffers.take();
+    this.#batch ??=
+      !this.#busy && bytes <= SMALL_BYTES ? Buffer.allocUnsafe(bytes) : bodyBuffers.take(BATCH_BYTES);
     return this.#batch;
   }
 
@@ -121,7 +126,7 @@ export class FrameWriter {
 
   readonly #written = (error?: unknown): void => {
     this.#busy = false;
-    if (this.#inFlight !== undefined) this.#buffers.give(this.#inFlight);
+    if (this.#inFlight !== undefined) bodyBuffers.give(this.#inFlight);
     this.#inFlight = undefined;
     if (error !== undefined && error !== null) {
       this.stop();

@@ -4,7 +4,6 @@ import { PredastoreError, wrapError } from '../core/errors.ts';
 import { TRANSPORT_STREAMS_MAX } from '../core/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
-import type { BatchBuffers } from './batch-buffers.ts';
 import type { FramedStream } from './framed-stream.ts';
 import { Lane } from './lane.ts';
 import type { RawPipe } from './raw-pipe.ts';
@@ -13,7 +12,6 @@ import type { PeerId, StreamHandler } from './transport.ts';
 export interface LaneAcceptorOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly buffers: BatchBuffers;
   readonly onStream: StreamHandler;
 }
 
@@ -36,7 +34,6 @@ export class LaneAcceptor {
     const lane = new Lane(pipe, {
       role: 'acceptor',
       clock: this.#options.clock,
-      buffers: this.#options.buffers,
       events: {
         stream: (stream) => this.#handle(stream, peer),
         welcomed: () => {},

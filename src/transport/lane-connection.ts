@@ -9,7 +9,6 @@ import { PredastoreError, wrapError } from '../core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_IDLE_LANES_MAX, TRANSPORT_LANE_LINE_MAX } from '../core/limits.ts';
 import { within, type Clock, type Timer } from '../platform/clock.ts';
 import { settled } from '../platform/supervise.ts';
-import type { BatchBuffers } from './batch-buffers.ts';
 import { Lane, type LaneEnding } from './lane.ts';
 import type { RawPipe } from './raw-pipe.ts';
 import type { PeerId, TransportConnection, TransportStream } from './transport.ts';
@@ -17,7 +16,6 @@ import type { PeerId, TransportConnection, TransportStream } from './transport.t
 export interface LaneConnectionOptions {
   readonly peer: PeerId;
   readonly clock: Clock;
-  readonly buffers: BatchBuffers;
   readonly lanesMax: number;
   /** Opens one more pipe to the proven peer; settles within a bound of its own or when the peer is gone. */
   readonly openPipe: () => Promise<RawPipe>;
@@ -151,7 +149,6 @@ export class LaneConnection implements TransportConnection {
     const lane = new Lane(pipe, {
       role: 'dialer',
       clock: this.#options.clock,
-      buffers: this.#options.buffers,
       events: {
         stream: (stream) =>
           stream.abort(new PredastoreError('peer-protocol', 'a dialler accepts no streams')),

@@ -19,7 +19,6 @@ import {
   TRANSPORT_FRAME_BYTES_MAX,
 } from '../core/limits.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
-import type { BatchBuffers } from './batch-buffers.ts';
 import { FrameParser, type FrameHandler } from './frame-parser.ts';
 import { FrameWriter } from './frame-writer.ts';
 import * as frame from './frame.ts';
@@ -46,7 +45,6 @@ export interface LaneEvents {
 export interface LaneOptions {
   readonly role: 'dialer' | 'acceptor';
   readonly clock: Clock;
-  readonly buffers: BatchBuffers;
   readonly events: LaneEvents;
 }
 
@@ -77,7 +75,7 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
     this.#role = options.role;
     this.#clock = options.clock;
     this.#events = options.events;
-    this.#writer = new FrameWriter(pipe, options.buffers, {
+    this.#writer = new FrameWriter(pipe, {
       room: () => this.#stream?.resume(),
       failed: (error) => this.failed(error),
     });

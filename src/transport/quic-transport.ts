@@ -16,7 +16,6 @@ import {
 } from '../core/limits.ts';
 import { within } from '../platform/clock.ts';
 import { settled, supervise } from '../platform/supervise.ts';
-import { BatchBuffers } from './batch-buffers.ts';
 import { REFUSAL } from './frame.ts';
 import { LaneAcceptor, listenerClosed } from './lane-acceptor.ts';
 import { LaneConnection } from './lane-connection.ts';
@@ -75,7 +74,6 @@ class QuicTransport implements Transport {
   readonly self: PeerId;
   readonly #library: QuicLibrary;
   readonly #options: AdapterOptions;
-  readonly #buffers = new BatchBuffers();
   readonly #open = new OpenEnds();
 
   constructor(library: QuicLibrary, options: AdapterOptions) {
@@ -97,7 +95,7 @@ class QuicTransport implements Transport {
         error,
       );
     }
-    const acceptor = new LaneAcceptor({ ...this.#options, buffers: this.#buffers, onStream });
+    const acceptor = new LaneAcceptor({ ...this.#options, onStream });
     const listener = new QuicListener(server, acceptor, this.#options);
     this.#open.listeners.add(listener);
     return listener;
@@ -140,7 +138,6 @@ class QuicTransport implements Transport {
     const connection = new LaneConnection({
       peer: expected,
       clock: this.#options.clock,
-      buffers: this.#buffers,
       lanesMax: TRANSPORT_STREAMS_MAX,
       openPipe,
       pipeDeathIsFatal: false,

@@ -15,7 +15,6 @@ import {
 import { assert } from '../core/assert.ts';
 import { messageOf, PredastoreError, wrapError } from '../core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_SOCKETS_MAX } from '../core/limits.ts';
-import { BatchBuffers } from './batch-buffers.ts';
 import { REFUSAL } from './frame.ts';
 import { LaneAcceptor, listenerClosed } from './lane-acceptor.ts';
 import { LaneConnection } from './lane-connection.ts';
@@ -48,7 +47,6 @@ class TlsTransport implements Transport {
   readonly kind = 'tls';
   readonly self: PeerId;
   readonly #options: AdapterOptions;
-  readonly #buffers = new BatchBuffers();
   readonly #open = new OpenEnds();
   #material: Promise<TlsMaterial> | undefined;
 
@@ -61,7 +59,7 @@ class TlsTransport implements Transport {
     const server = createServer({ ...(await this.#tlsOptions()), handshakeTimeout: PEER_OPEN_TIMEOUT_MS });
     server.maxConnections = INCOMING_SOCKETS_MAX;
     await listening(server, address);
-    const acceptor = new LaneAcceptor({ ...this.#options, buffers: this.#buffers, onStream });
+    const acceptor = new LaneAcceptor({ ...this.#options, onStream });
     const listener = new TlsListener(server, acceptor, this.#options);
     this.#open.listeners.add(listener);
     return listener;
@@ -73,7 +71,6 @@ class TlsTransport implements Transport {
     const connection = new LaneConnection({
       peer: expected,
       clock: this.#options.clock,
-      buffers: this.#buffers,
       lanesMax: TRANSPORT_SOCKETS_MAX,
       openPipe,
       pipeDeathIsFatal: true,

@@ -7,6 +7,7 @@
 //   M2. A shard is in one place at every moment: the copy becomes the shard in the transaction that compares the old row.
 //       Until then, and for ever if the comparison fails, the copy is dead space.
 
+import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError, isPredastoreError, messageOf } from '../../core/errors.ts';
 import { shardKeyText } from '../../core/shard-key.ts';
 import type { Files } from '../../platform/files.ts';
@@ -22,7 +23,6 @@ import type { Reservation, SegmentSet } from '../write/segment-set.ts';
 import { FragmentRuns } from '../sealing/fragment-runs.ts';
 import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
 import { scanSidecar, type SidecarRow } from '../format/sidecar.ts';
-import type { WindowPool } from '../sealing/window-pool.ts';
 
 export interface ShardMoverParts {
   readonly files: Files;
@@ -30,7 +30,6 @@ export interface ShardMoverParts {
   readonly segments: SegmentSet;
   readonly keys: KeyRing;
   readonly cache: FileCache;
-  readonly windows: WindowPool;
   readonly sealsBeside: boolean;
   readonly numbers: Numbers;
   readonly committer: Committer;
@@ -181,11 +180,11 @@ export class ShardMover {
   }
 
   async #copyFragments(source: Segment, { entry }: Live, place: Reservation): Promise<void> {
-    const { windows, sealsBeside, keys } = this.#parts;
+    const { sealsBeside, keys } = this.#parts;
     const { extent } = entry;
     const runs = new FragmentRuns(keys.get(extent.keyEpoch), entry, extent);
     const fragments = fragmentsOf(extent.lengthBytes);
-    const window = windows.take(Math.min(fragments, WINDOW_FRAGMENTS) * FRAGMENT_BYTES);
+    const window = bodyBuffers.take(Math.min(fragments, WINDOW_FRAGMENTS) * FRAGMENT_BYTES);
     try {
       for (let first = 0; first < fragments; first += WINDOW_FRAGMENTS) {
         const count = Math.min(WINDOW_FRAGMENTS, fragments - first);
@@ -199,7 +198,7 @@ export class ShardMover {
         await onDisk('writing a segment', handles.data.pwrite(bytes, position));
       }
     } finally {
-      windows.give(window);
+      bodyBuffers.give(window);
     }
   }
 

@@ -14,7 +14,6 @@ import { diskError } from '../disk-errors.ts';
 import type { FileCache } from './file-cache.ts';
 import { ReadPace } from './read-pace.ts';
 import { FragmentRuns } from '../sealing/fragment-runs.ts';
-import type { WindowPool } from '../sealing/window-pool.ts';
 import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
 import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
@@ -28,7 +27,6 @@ export interface ShardAccessParts {
   readonly segments: SegmentSet;
   readonly keys: KeyRing;
   readonly cache: FileCache;
-  readonly windows: WindowPool;
   readonly sealsBeside: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -77,7 +75,7 @@ export class ShardAccess {
   }
 
   #reader(entry: IndexEntry, range: ByteRange | undefined, pace: ReadPace): SegmentShardReader {
-    const { keys, segments, cache, windows, sealsBeside } = this.#parts;
+    const { keys, segments, cache, sealsBeside } = this.#parts;
     const { extent } = entry;
     const segment = segments.get(extent.segment);
     const runs = new FragmentRuns(keys.get(extent.keyEpoch), entry, extent);
@@ -92,7 +90,6 @@ export class ShardAccess {
       path: segment.path,
       runs,
       cache,
-      windows,
       opensBeside: sealsBeside,
       pace,
       onCorrupt: (error) => this.#tell(error, segment),

@@ -5,6 +5,7 @@
 
 import { assert } from '../../core/assert.ts';
 import type { ByteRange } from '../../core/body.ts';
+import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError, isPredastoreError, systemCodeOf } from '../../core/errors.ts';
 import { FRAGMENT_BODY_BYTES } from '../../core/limits.ts';
 import { shardKeyText } from '../../core/shard-key.ts';
@@ -15,7 +16,6 @@ import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, type Extent } from '../format/extent.
 import type { FileCache } from './file-cache.ts';
 import type { ReadPace } from './read-pace.ts';
 import type { FragmentRuns } from '../sealing/fragment-runs.ts';
-import type { WindowPool } from '../sealing/window-pool.ts';
 import type { ShardReader, ShardStat } from '../shard-store.ts';
 
 /** Then one goes through the pool, and others get the thread. */
@@ -28,7 +28,6 @@ export interface ReaderParts {
   readonly path: string;
   readonly runs: FragmentRuns;
   readonly cache: FileCache;
-  readonly windows: WindowPool;
   /** Large runs are opened on the thread pool. */
   readonly opensBeside: boolean;
   readonly pace: ReadPace;
@@ -62,7 +61,7 @@ export class SegmentShardReader implements ShardReader {
   async *bytes(): AsyncGenerator<Uint8Array> {
     assert(this.#state === 'fresh', 'a shard reader is read once');
     this.#state = 'reading';
-    const { range, cache, path, windows } = this.#parts;
+    const { range, cache, path } = this.#parts;
     const end = range.end > range.start ? Math.ceil(range.end / FRAGMENT_BODY_BYTES) : 0;
     let fragment = Math.floor(range.start / FRAGMENT_BODY_BYTES);
     let file: OpenFile | undefined;
@@ -78,7 +77,7 @@ export class SegmentShardReader implements ShardReader {
           settled(ahead, 'the next turn of the loop awaits it');
         }
         yield this.#cut(window, range);
-        windows.give(window.bytes);
+        bodyBuffers.give(window.bytes);
       }
     } catch (error) {
       if (isPredastoreError(error) && error.code === 'shard-corrupt') this.#parts.onCorrupt(error);
@@ -125,10 +124,10 @@ export class SegmentShardReader implements ShardReader {
 
   /** A window whose reading failed is left to the collector. */
   async #readWindow(file: OpenFile, first: number, end: number): Promise<ReadWindow> {
-    const { runs, opensBeside, extent, windows } = this.#parts;
+    const { runs, opensBeside, extent } = this.#parts;
     const count = Math.min(WINDOW_FRAGMENTS, end - first);
-    const bytes = windows.take(count * FRAGMENT_BYTES);
-    await this.#fill(bytes.subarray(0, count * FRAGMENT_BYTES), file, extent.offset + first * FRAGMENT_BYTES);
+    const bytes = bodyBuffers.take(count * FRAGMENT_BYTES);
+    await this.#fill(bytes, file, extent.offset + first * FRAGMENT_BYTES);
     if (opensBeside) await runs.runBeside('open', first, count, bytes);
     else runs.run('open', first, count, bytes);
     return { first, count, bytes };

@@ -23,7 +23,6 @@ import type { SegmentSet } from './segment-set.ts';
 import { totalsIn, type IndexEntry, type SegmentTotals, type ShardIndex } from '../index/shard-index.ts';
 import { encodeRow } from '../format/sidecar.ts';
 import { writeTails, type Tail } from './tail-writer.ts';
-import type { WindowPool } from '../sealing/window-pool.ts';
 
 /** Operations in one batch; bounds the time the first of them waits for the last. */
 const BATCH_MAX = 1024;
@@ -67,7 +66,6 @@ export interface CommitterParts {
   readonly index: ShardIndex;
   readonly segments: SegmentSet;
   readonly keys: KeyRing;
-  readonly windows: WindowPool;
   readonly logger: Logger;
   readonly clock: Clock;
   readonly company: Company;
@@ -220,7 +218,7 @@ export class Committer {
   async #finishData({ data }: SegmentHandles, tasks: readonly CommitTask[]): Promise<readonly CommitTask[]> {
     const tails = tasks.flatMap(({ request }) => request.tail ?? []);
     const [failures, earlier] = await Promise.all([
-      writeTails(data, tails, this.#parts.windows),
+      writeTails(data, tails),
       Promise.allSettled(tasks.map(({ request }) => request.written)),
     ]);
     return tasks.filter((task, at) => {

@@ -4,6 +4,7 @@
 // Refuses: durability and visibility (the committer). A writer is used by one caller, one call at a time.
 
 import { assert } from '../../core/assert.ts';
+import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { FRAGMENT_BODY_BYTES, SHARD_RECORD_BYTES_MAX } from '../../core/limits.ts';
 import { shardKeyText } from '../../core/shard-key.ts';
@@ -24,7 +25,6 @@ import type { Segment } from './segment.ts';
 import type { WatchedWriter } from './open-writers.ts';
 import type { CommitReceipt, ShardWriter } from '../shard-store.ts';
 import type { Tail } from './tail-writer.ts';
-import type { WindowPool } from '../sealing/window-pool.ts';
 
 /** Up to this many fragments of the end of a shard are left to the committer. */
 const TAIL_FRAGMENTS_MAX = 8;
@@ -34,7 +34,6 @@ export interface WriterParts {
   readonly extent: Extent;
   readonly segment: Segment;
   readonly runs: FragmentRuns;
-  readonly windows: WindowPool;
   /** Large runs are sealed on the thread pool. */
   readonly sealsBeside: boolean;
   /** Hands the sealed shard to the committer, with what is still on its way to the disk. */
@@ -157,7 +156,7 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
 
   #takeWindow(): Buffer {
     const rest = fragmentsOf(this.#parts.extent.lengthBytes) - this.#first;
-    return this.#parts.windows.take(Math.min(rest, WINDOW_FRAGMENTS) * FRAGMENT_BYTES);
+    return bodyBuffers.take(Math.min(rest, WINDOW_FRAGMENTS) * FRAGMENT_BYTES);
   }
 
   /** Fills the last fragment up with zeros; says how many there are in the window. */
@@ -193,7 +192,7 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
     try {
       await this.#writing;
     } catch (error) {
-      this.#parts.windows.give(window);
+      bodyBuffers.give(window);
       throw error;
     }
     this.#writing = this.#writeWindow({ window, first, count });
@@ -201,7 +200,7 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
   }
 
   async #writeWindow({ window, first, count }: FullWindow): Promise<void> {
-    const { segment, windows, runs, sealsBeside, extent } = this.#parts;
+    const { segment, runs, sealsBeside, extent } = this.#parts;
     try {
       if (sealsBeside) await runs.runBeside('seal', first, count, window);
       else runs.run('seal', first, count, window);
@@ -212,14 +211,14 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
       this.#failure ??= error;
       throw diskError('writing a segment', error);
     } finally {
-      windows.give(window);
+      bodyBuffers.give(window);
     }
   }
 
   /** The extent is let go only when no write is on its way into it. */
   async #end(unused: boolean): Promise<void> {
     await this.#writing.catch(() => undefined);
-    if (this.#window !== undefined) this.#parts.windows.give(this.#window);
+    if (this.#window !== undefined) bodyBuffers.give(this.#window);
     this.#window = undefined;
     this.#parts.release(unused);
   }

@@ -3,9 +3,9 @@
 // Extents lie in the order of their reservation, so the tails of a batch of small shards are mostly one run on the disk: one write
 // in place of one per shard, which costs a third of the CPU of a small commit.
 
+import { bodyBuffers } from '../../core/buffer-pool.ts';
 import type { OpenFile } from '../../platform/files.ts';
 import { WINDOW_BYTES } from '../format/extent.ts';
-import type { WindowPool } from '../sealing/window-pool.ts';
 
 export interface Tail {
   /** Not changed before the commit has ended. */
@@ -17,13 +17,12 @@ export interface Tail {
 export async function writeTails(
   file: OpenFile,
   tails: readonly Tail[],
-  windows: WindowPool,
 ): Promise<ReadonlyMap<Tail, unknown>> {
   const failures = new Map<Tail, unknown>();
   await Promise.all(
     runsOf(tails).map(async (run) => {
       try {
-        await writeRun(file, run, windows);
+        await writeRun(file, run);
       } catch (error) {
         for (const tail of run) failures.set(tail, error);
       }
@@ -50,19 +49,19 @@ function runsOf(tails: readonly Tail[]): Tail[][] {
   return runs;
 }
 
-async function writeRun(file: OpenFile, run: readonly Tail[], windows: WindowPool): Promise<void> {
+async function writeRun(file: OpenFile, run: readonly Tail[]): Promise<void> {
   const [first, second] = run;
   if (first === undefined) return;
   if (second === undefined) {
     await file.pwrite(first.bytes, first.position);
     return;
   }
-  const window = windows.take(WINDOW_BYTES);
+  const window = bodyBuffers.take(WINDOW_BYTES);
   try {
     let length = 0;
     for (const { bytes } of run) length += bytes.copy(window, length);
     await file.pwrite(window.subarray(0, length), first.position);
   } finally {
-    windows.give(window);
+    bodyBuffers.give(window);
   }
 }

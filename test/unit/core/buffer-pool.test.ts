@@ -36,7 +36,7 @@ test('a burst does not stay in memory, nor in the way of another size', () => {
     for (const buffer of next) pool.give(buffer);
     return next.filter((buffer) => burst.some((old) => isSame(old, buffer))).length;
   };
-  expect(reused(200, MIB)).toBe(63);
+  expect(reused(200, MIB)).toBe(90);
   reused(8, MIB / 16);
   expect(reused(8, MIB / 16)).toBe(8);
 });

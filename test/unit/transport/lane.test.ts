@@ -8,7 +8,6 @@ import {
   TRANSPORT_FRAME_BYTES_MAX,
 } from '../../../src/core/limits.ts';
 import { systemClock, type Clock } from '../../../src/platform/clock.ts';
-import { BatchBuffers } from '../../../src/transport/batch-buffers.ts';
 import * as frame from '../../../src/transport/frame.ts';
 import type { FramedStream } from '../../../src/transport/framed-stream.ts';
 import { Lane } from '../../../src/transport/lane.ts';
@@ -45,7 +44,6 @@ function rig(role: 'dialer' | 'acceptor', clock: Clock = systemClock): Rig {
   const lane = new Lane(pipe, {
     role,
     clock,
-    buffers: new BatchBuffers(),
     events: {
       stream: (stream) => streams.push(stream),
       welcomed: () => log.push('welcomed'),
