@@ -7,19 +7,31 @@ import { getHeapStatistics } from 'node:v8';
 import { systemCodeOf } from '../core/errors.ts';
 import type { ProcessReading } from './pressure.ts';
 
+const ANONYMOUS_KIB = /^RssAnon:\s+(\d+)/m;
 const OPEN_FILES_LIMIT = /^Max open files\s+(\d+)/m;
 
 /** Costs a millisecond or two per ten thousand open descriptors. */
 export function readProcess(): ProcessReading {
   const heap = getHeapStatistics();
   return {
-    memoryBytes: process.memoryUsage.rss(),
+    memoryBytes: ownMemoryBytes(),
     memoryLimitBytes: memoryLimitBytes(),
     heapBytes: heap.used_heap_size,
     heapLimitBytes: heap.heap_size_limit,
     descriptorsLimit: descriptorsLimit(),
     descriptors: openDescriptors(),
   };
+}
+
+/** Without mapped files. Pages of view and index fill whatever memory there is, and the kernel takes them back when it needs them. */
+function ownMemoryBytes(): number {
+  try {
+    return 1024 * Number(ANONYMOUS_KIB.exec(readFileSync('/proc/self/status', 'latin1'))?.[1] ?? 0);
+  } catch {
+    // Another system, or no descriptor to spare.
+    const heap = getHeapStatistics();
+    return heap.total_physical_size + heap.external_memory;
+  }
 }
 
 /** Of the control group where it sets one, else the memory of the machine. */

@@ -1,11 +1,14 @@
 // When a process says that it has no room for more work, and when it takes that back.
 
+import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { Limiter } from '../../../src/platform/limiter.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
 import { PressureWatch, type ProcessReading } from '../../../src/platform/pressure.ts';
 import { readProcess } from '../../../src/platform/process-reading.ts';
+import { openRows } from '../../../src/metadata/view/view-tables.ts';
+import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const EASE: ProcessReading = {
@@ -104,3 +107,15 @@ test('what a process really uses is below what it may', () => {
   expect(reading.descriptors).toBeGreaterThan(2);
   expect(reading.descriptors).toBeLessThan(reading.descriptorsLimit);
 });
+
+test('pages of a table that was read are no memory of the process: a large view would else stop a node', () =>
+  inTemporaryDirectory(async (directory) => {
+    const { root, rows } = openRows(join(directory, 'rows'), ['rows'], { noSync: true });
+    const keys = Array.from({ length: 200 }, (_, at) => Buffer.from([1, at]));
+    const row = Buffer.alloc(1_000_000, 1);
+    for (const key of keys) await rows.put(key, row);
+    const before = readProcess().memoryBytes;
+    for (const key of keys) expect(rows.getBinaryFast(key).subarray(0, row.length).equals(row)).toBe(true);
+    expect(readProcess().memoryBytes - before).toBeLessThan(100_000_000);
+    await root.close();
+  }));
