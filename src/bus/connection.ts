@@ -53,6 +53,8 @@ export interface BusTls {
 
 export interface BusOptions {
   readonly servers: readonly string[];
+  /** Tries them as they stand; otherwise by chance. */
+  readonly inOrder?: boolean;
   /** Shown by `nats server report connections`. */
   readonly name: string;
   readonly auth?: BusAuth;
@@ -325,6 +327,7 @@ export function connectionOptions(options: BusOptions): NodeConnectionOptions {
   const { auth, tls, inboxPrefix } = options;
   return {
     servers: [...options.servers],
+    noRandomize: options.inOrder === true,
     name: options.name,
     timeout: DIAL_TIMEOUT_MS,
     maxReconnectAttempts: -1,

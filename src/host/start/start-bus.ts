@@ -32,6 +32,7 @@ export async function startBus(plan: BusPlan, runtime: Omit<Runtime, 'metrics'>)
   const inboxPrefix = embedded ? ownPrefix : config.nats.inboxPrefix;
   return connectBus({
     servers: nearest === undefined ? urls : [nearest, ...urls.filter((url) => url !== nearest)],
+    inOrder: nearest !== undefined,
     name: plan.name,
     ...(auth === undefined ? {} : { auth }),
     ...(tls === undefined ? {} : { tls }),
