@@ -1,6 +1,10 @@
-//! Congestion control for lines that lose packets for other reasons than that they are full.
+//! Congestion control: CUBIC, with a ceiling.
 //!
-//! CUBIC, which hears of losses only where they are many: a full queue drops packets in crowds. So at most a tenth of what is sent goes
+//! Between near nodes the narrowest place is the receiver's socket. CUBIC alone fills it until it runs over, and small requests wait behind
+//! all that. So no more is under way than the fastest link of that length could carry.
+//!
+//! On lines that lose packets for other reasons than that they are full, CUBIC
+//! hears of losses only where they are many: a full queue drops packets in crowds. So at most a tenth of what is sent goes
 //! out twice, and not the half of it, as behind small queues with quinn's BBR, which fills lines twice over.
 
 use std::any::Any;
@@ -10,24 +14,40 @@ use std::time::{Duration, Instant};
 use quinn_proto::congestion::{Controller, ControllerFactory, ControllerMetrics, Cubic, CubicConfig};
 use quinn_proto::RttEstimator;
 
+/// For the time that the receiver waits for a processor.
+const CEILING_MIN: u64 = 2 * 1024 * 1024;
+/// 25 Gbit/s.
+const FASTEST_BYTES_PER_US: u64 = 3_125;
 /// One in so many lost bytes is the line's way.
 const TOLERATED: u64 = 10;
 /// Fewer bytes say little of a line.
 const SAMPLE_BYTES: u64 = 150_000;
 
 #[derive(Debug, Default)]
-pub struct LossyLine;
+pub struct Congestion {
+    pub is_lossy: bool,
+}
 
-impl ControllerFactory for LossyLine {
+impl ControllerFactory for Congestion {
     fn build(self: Arc<Self>, now: Instant, mtu: u16) -> Box<dyn Controller> {
         let cubic = Cubic::new(Arc::new(CubicConfig::default()), now, mtu);
-        Box::new(Tolerant { cubic, since: now, round_trip: Duration::ZERO, arrived: 0, lost: 0 })
+        Box::new(Window {
+            cubic,
+            is_lossy: self.is_lossy,
+            ceiling: CEILING_MIN,
+            since: now,
+            round_trip: Duration::ZERO,
+            arrived: 0,
+            lost: 0,
+        })
     }
 }
 
 #[derive(Debug, Clone)]
-struct Tolerant {
+struct Window {
     cubic: Cubic,
+    is_lossy: bool,
+    ceiling: u64,
     /// When the sample began: it has a round trip, and enough bytes.
     since: Instant,
     round_trip: Duration,
@@ -35,19 +55,22 @@ struct Tolerant {
     lost: u64,
 }
 
-impl Tolerant {
+impl Window {
     fn begin_sample(&mut self, now: Instant) {
         (self.since, self.arrived, self.lost) = (now, 0, 0);
     }
 }
 
-impl Controller for Tolerant {
+impl Controller for Window {
     fn on_sent(&mut self, now: Instant, bytes: u64, last_packet: u64) {
         self.cubic.on_sent(now, bytes, last_packet);
     }
 
     fn on_ack(&mut self, now: Instant, sent: Instant, bytes: u64, app_limited: bool, rtt: &RttEstimator) {
-        self.cubic.on_ack(now, sent, bytes, app_limited, rtt);
+        self.ceiling = CEILING_MIN.max(rtt.min().as_micros() as u64 * FASTEST_BYTES_PER_US);
+        // A window that is not used must not grow: a loss would take nothing from it.
+        let is_unused = app_limited || self.cubic.window() >= self.ceiling;
+        self.cubic.on_ack(now, sent, bytes, is_unused, rtt);
         self.round_trip = rtt.get();
         self.arrived += bytes;
         if self.arrived + self.lost >= SAMPLE_BYTES && now.duration_since(self.since) >= self.round_trip {
@@ -61,7 +84,8 @@ impl Controller for Tolerant {
 
     fn on_congestion_event(&mut self, now: Instant, sent: Instant, is_persistent: bool, lost_bytes: u64) {
         self.lost += lost_bytes;
-        if is_persistent || self.lost * TOLERATED > (self.arrived + self.lost).max(SAMPLE_BYTES) {
+        let are_many = self.lost * TOLERATED > (self.arrived + self.lost).max(SAMPLE_BYTES);
+        if !self.is_lossy || is_persistent || are_many {
             self.cubic.on_congestion_event(now, sent, is_persistent, lost_bytes);
             self.begin_sample(now);
         }
@@ -72,7 +96,7 @@ impl Controller for Tolerant {
     }
 
     fn window(&self) -> u64 {
-        self.cubic.window()
+        self.cubic.window().min(self.ceiling)
     }
 
     fn metrics(&self) -> ControllerMetrics {

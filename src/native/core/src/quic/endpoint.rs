@@ -10,7 +10,7 @@ use std::os::fd::{AsRawFd, RawFd};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use quinn_proto::{
@@ -27,8 +27,14 @@ use crate::poll::Bell;
 const BURST_BYTES: usize = 65_507;
 /// Larger packets cost no less CPU for each byte, and fill small socket buffers too soon. Four of these are a burst.
 const PACKET_BYTES_MAX: u16 = (BURST_BYTES / 4) as u16;
+/// A full queue drops large packets, as a path does that has become narrow: quinn falls back to 1200 bytes for either, at three times the
+/// CPU, and would stay there for a minute. A probe that is too large costs nothing but itself.
+const PROBE_AFTER_LOSS: Duration = Duration::from_millis(100);
+/// Probes are lost in full queues, too. None is sent where packets are as large as the link.
+const PROBE_AGAIN: Duration = Duration::from_secs(10);
 const RECEIVES_AT_ONCE: usize = 32;
 const BURSTS_AT_ONCE: usize = 32;
+const JOINED_AMONG: usize = 64;
 /// Received bytes that wait for JavaScript; above that, nothing more is read from any stream.
 const BACKLOG_BYTES_MAX: usize = 64 * 1024 * 1024;
 
@@ -142,7 +148,7 @@ impl Shared {
         }
         let mut events = self.events.lock().expect("no thread panics with it");
         let was_empty = events.is_empty();
-        events.append(new);
+        new.drain(..).for_each(|event| join(&mut events, event));
         drop(events);
         if was_empty {
             notifier.notify();
@@ -160,6 +166,22 @@ impl Shared {
             self.wake();
         }
     }
+}
+
+/// Streams take turns packet by packet, and JavaScript pays for each event: bytes join those of their stream that wait.
+fn join(events: &mut Vec<Event>, mut new: Event) {
+    if let Event::Data(connection, stream, chunks) = &mut new {
+        // Nothing but more bytes can have been said of that direction since.
+        for event in events.iter_mut().rev().take(JOINED_AMONG) {
+            match event {
+                Event::Data(its, id, earlier) if its == connection && id == stream => {
+                    return earlier.append(chunks)
+                }
+                _ => {}
+            }
+        }
+    }
+    events.push(new);
 }
 
 pub struct Settings {
@@ -408,7 +430,7 @@ impl Driver {
         let largest = link_mtu(address)
             .map_or(1452, |mtu| mtu.saturating_sub(headers).clamp(1200, PACKET_BYTES_MAX.into()));
         let mut discovery = MtuDiscoveryConfig::default();
-        discovery.upper_bound(largest as u16);
+        discovery.upper_bound(largest as u16).black_hole_cooldown(PROBE_AFTER_LOSS).interval(PROBE_AGAIN);
         config.mtu_discovery_config(Some(discovery));
         Arc::new(config)
     }

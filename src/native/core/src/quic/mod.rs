@@ -49,7 +49,7 @@ pub fn open(call: &mut Call) -> Answer {
     let number = |at: usize| u32::from_be_bytes(numbers[4 * at..4 * at + 4].try_into().expect("4 bytes"));
     let (idle, keep_alive) = (number(0), number(1));
     let (streams, stream_window, window) = (number(2), number(3), number(4));
-    let (first_window, is_thin) = (number(6), number(7) == 1);
+    let (first_window, is_lossy) = (number(6), number(7) == 1);
     let Role { client, server, mut config } = role(call.number(6)?, certificate, key)?;
     let socket = UdpSocket::bind(address).map_err(|error| error.to_string())?;
     let state = UdpSocketState::new((&socket).into()).map_err(|error| error.to_string())?;
@@ -71,10 +71,8 @@ pub fn open(call: &mut Call) -> Answer {
                 .keep_alive_interval((keep_alive > 0).then(|| Duration::from_millis(keep_alive.into())))
                 .stream_receive_window(VarInt::from_u32(stream_window))
                 .receive_window(VarInt::from_u32(first_window))
-                .datagram_receive_buffer_size(None);
-            if is_thin {
-                config.congestion_controller_factory(Arc::new(congestion::LossyLine));
-            }
+                .datagram_receive_buffer_size(None)
+                .congestion_controller_factory(Arc::new(congestion::Congestion { is_lossy }));
             config
         }),
     };
