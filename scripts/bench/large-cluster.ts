@@ -1,8 +1,8 @@
 // A real cluster of three nodes with many objects, beside one with few: requests over S3, a start after kill -9, a node that has lost its view.
 //
-//   node dist/scripts/bench/large-cluster.js OBJECTS DIRECTORY [fill] [requests [copies]] [kill] [join]
+//   node dist/scripts/bench/large-cluster.js OBJECTS DIRECTORY [fill] [requests [copies] [warm]] [kill] [join]
 //
-// Without names of steps it takes all of them; what `fill` leaves in DIRECTORY serves later runs. 20 million objects take 35 GB of disk.
+// Without names of steps it takes all of them; what `fill` leaves in DIRECTORY serves later runs. 20 million objects take 15 GB of disk.
 // The objects are empty, and have the record of one of 4 KiB. The newest go through the stream, more than it keeps. The older ones are written
 // into the views, where they would be after leaving it: large-metadata.ts sends all through a single server.
 
@@ -21,6 +21,7 @@ import { encodeObject } from '../../src/metadata/records/record-codec.ts';
 import { METADATA_STREAM, objectSubject } from '../../src/metadata/subjects.ts';
 import { ViewBatch } from '../../src/metadata/view/view-batch.ts';
 import { VIEW_FILE } from '../../src/metadata/view/view-file.ts';
+import { warmView } from '../../src/metadata/view/view-warming.ts';
 import { View } from '../../src/metadata/view/view.ts';
 import { systemClock as clock } from '../../src/platform/clock.ts';
 import { silentLogger as logger } from '../../src/platform/log.ts';
@@ -51,7 +52,7 @@ const ROWS: Readonly<Record<string, Work>> = {
   'GET, alone': { ...GET, connections: 1 },
   HEAD: { ...PUT, operation: 'head' },
   'list 1000 keys': { ...PUT, operation: 'list' },
-  'PUT 4 KiB': PUT,
+  'PUT 4 KiB over another object': PUT,
 };
 const TEMPLATE = record();
 
@@ -197,6 +198,12 @@ async function fillStream(site: Site, bucketId: string, from: number): Promise<v
   await cluster.stopAll();
 }
 
+/** As a node does after its start. Some kernels take back what was not used for a minute or two, however much memory is free. */
+async function warmViews(site: Site, ids: readonly NodeId[]): Promise<void> {
+  const { signal } = new AbortController();
+  await Promise.all(ids.map((id) => warmView({ path: join(viewOf(site, id), VIEW_FILE), logger, signal })));
+}
+
 async function killAll(cluster: LocalCluster, site: Site): Promise<void> {
   await (
     await prepareTurns(await storeOf(cluster, site), PUT, TURN_MS)
@@ -210,11 +217,9 @@ async function killAll(cluster: LocalCluster, site: Site): Promise<void> {
   });
 }
 
-/** Writes while a node fetches its view, and before and after that while the node is away: they lack its shards either way. */
+/** Writes of the whole cluster; while a node fetches its view; and before and after that, while it is away with its NATS server. */
 async function joinEmpty(cluster: LocalCluster, site: Site): Promise<void> {
-  await cluster.stop(THIRD);
-  await rm(viewOf(site, THIRD), { recursive: true });
-  const write = await prepareTurns(await storeOf(cluster, site), PUT, 5_000);
+  const write = await prepareTurns({ ...(await storeOf(cluster, site)), pids: [] }, PUT, 5_000);
   const rateDuring = async (work: Promise<unknown>): Promise<number> => {
     const ended = new AbortController();
     void work.finally(() => ended.abort());
@@ -223,6 +228,10 @@ async function joinEmpty(cluster: LocalCluster, site: Site): Promise<void> {
     return Math.round(rates.reduce((sum, rate) => sum + rate, 0) / rates.length);
   };
   await write(30_000);
+  const whole = await rateDuring(sleep(20_000));
+  await cluster.stop(THIRD);
+  await rm(viewOf(site, THIRD), { recursive: true });
+  await write(5_000);
   const before = await rateDuring(sleep(20_000));
   const joining = secondsToStart(cluster, [THIRD]);
   const beside = await rateDuring(joining);
@@ -234,7 +243,7 @@ async function joinEmpty(cluster: LocalCluster, site: Site): Promise<void> {
     case: 'a node without a view',
     seconds,
     recordsPerSecond: Math.round(site.objects / seconds),
-    writes: { before, beside, after },
+    writes: { whole, before, beside, after },
   });
 }
 
@@ -251,10 +260,16 @@ try {
     // The views are read once after a start, and code is compiled meanwhile.
     for (const work of [PUT, GET])
       for (const store of stores) await (await prepareTurns(store, work, TURN_MS))(WARM_UP_MS);
-    await compare(stores, Object.entries(ROWS), { turns: 9, durationMs: TURN_MS });
+    const turns = { turns: 13, durationMs: TURN_MS };
+    for (const row of Object.entries(ROWS)) {
+      if (steps.includes('warm')) await warmViews(many, row[1] === PUT ? NODES : [FIRST]);
+      await compare(stores, [row], turns);
+    }
+    const anew = stores.map(({ stored: _stored, ...store }) => store);
+    await compare(anew, [['PUT 4 KiB, new keys', { ...PUT, objects: many.objects }]], turns);
     await small.stopAll();
   }
-  if (wants('kill')) for (let turn = 0; turn < 3; turn += 1) await killAll(cluster, many);
+  if (wants('kill')) for (let turn = 0; turn < 7; turn += 1) await killAll(cluster, many);
   if (wants('join')) await joinEmpty(cluster, many);
   await reportRoom('all that', cluster);
 } finally {

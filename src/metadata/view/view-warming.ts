@@ -1,6 +1,6 @@
 // Reads the view once after a start, so that the first reads of each object meet memory and not the disk.
 //
-// A cold read waits for several pages, one after the other; reading them all in order takes seconds. Where the view would take more than
+// A cold read waits for several pages, one after the other; reading them all takes seconds. Where the view would take more than
 // three quarters of the free memory it stays where it is.
 
 import { freemem } from 'node:os';
@@ -35,7 +35,9 @@ export async function warmView(options: WarmingOptions): Promise<number> {
         return 0;
       }
       const piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
-      for (let count = 1; count > 0 && !signal.aborted; read += count) count = await file.pread(piece, read);
+      // From the end: what Linux reads ahead it keeps in pages of up to 2 MiB, and each later write of 4 KiB pays for all of one.
+      for (let at = size - (size % PIECE_BYTES); at >= 0 && !signal.aborted; at -= PIECE_BYTES)
+        read += await file.pread(piece, at);
     } finally {
       await file.close();
     }

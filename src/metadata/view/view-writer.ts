@@ -17,7 +17,7 @@ import type { Logger } from '../../platform/log.ts';
 import type { View } from './view.ts';
 
 /** How long a message may wait for company. A crash repeats at most this much of the stream. */
-const COMPANY_MS = 100;
+const COMPANY_MS = 250;
 const RETRY_MS = 500;
 const GATHERED_MESSAGES_MAX = 4 * TAIL_BATCH_MESSAGES;
 

@@ -77,6 +77,8 @@ const REFILLABLE: ReadonlySet<string> = new Set([
   'predastore-view-3',
   '',
 ]);
+/** Each may have to wait for the disk, on the one thread that requests and heartbeats have. */
+const GATHERED_AT_ONCE = 128;
 const COUNTED_AT_ONCE = 100_000;
 /** Ends of uploads that are kept in memory: more than the tail can deliver before LMDB has it (view-writer.ts). */
 const ENDED_UPLOADS_MAX = 16_384;
@@ -299,7 +301,10 @@ export class View {
     const nowMs = this.#clock.nowMs();
     const changes = new ViewBatch({ tables: this.#tables, logger: this.#logger, nowMs });
     const { applied } = this.#state.position;
-    for (const message of batch.messages) if (message.sequence > applied) changes.gather(message);
+    for (const [at, message] of batch.messages.entries()) {
+      if (message.sequence > applied) changes.gather(message);
+      if ((at + 1) % GATHERED_AT_ONCE === 0) await new Promise<void>((resolve) => afterTurn(resolve));
+    }
     const position = { applied: batch.applied, safe: batch.safe };
     const state = { ...this.#state, position, ...(this.knowsNotes && { notesTo: batch.applied }) };
     changes.tables.state.set(STATE_KEY, Buffer.from(JSON.stringify(state)));
