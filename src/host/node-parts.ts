@@ -20,10 +20,11 @@ import { createShardClient } from '../shards/node-shard-client.ts';
 import type { ShardClient } from '../shards/shard-client.ts';
 import { createShardServer, type ShardServer } from '../storage/shard-server.ts';
 import { loadOrCreateNodeKey } from '../transport/node-key.ts';
-import type { Transport } from '../transport/transport.ts';
+import type { Membership, Transport } from '../transport/transport.ts';
 import type { DataDirectory } from './data/data-directory.ts';
 import { withOneClusterKey } from './data/cluster-key-check.ts';
 import type { Lifecycle } from './lifecycle.ts';
+import { ShardViewLines } from './cluster/view-lines.ts';
 import { ClusterRing } from './cluster/cluster-ring.ts';
 import { ClusterMembership, requirePinnedKey } from './cluster/membership.ts';
 import { adminStatusOf, readinessOf } from './cluster/node-status.ts';
@@ -87,6 +88,7 @@ export class NodeParts {
   readonly #directory: DataDirectory;
   readonly #pressure: PressureWatch;
   readonly #certificate: ServedCertificate | undefined;
+  readonly #lines: ShardViewLines;
   #traffic: TrafficShare | undefined;
 
   constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime, ground: Ground) {
@@ -96,6 +98,7 @@ export class NodeParts {
     this.#directory = ground.directory;
     this.#pressure = ground.pressure;
     this.#certificate = ground.certificate;
+    this.#lines = new ShardViewLines(settings.config, runtime);
   }
 
   /** Resolves when the node answers requests: with its store, if it has opened one. */
@@ -179,7 +182,7 @@ export class NodeParts {
     const plan = { config, self: node.id, bus, system, directory: view, segments, natsServer, restoreMarker };
     return this.#parts.start(
       'metadata',
-      () => startMetadata(plan, this.#runtime),
+      () => startMetadata({ ...plan, lines: this.#lines }, this.#runtime),
       (plane) => plane.close(),
     );
   }
@@ -220,9 +223,10 @@ export class NodeParts {
     const membership = new ClusterMembership(config, metadata.members);
     const nodeKey = await loadOrCreateNodeKey(this.#directory.nodeKeyFile);
     requirePinnedKey(own, nodeKey.peerId, this.#directory.nodeKeyFile);
+    const mayConnect: Membership = (peer) => this.#lines.admits(peer, membership.isMember(peer));
     const transport = await this.#parts.start(
       'transport',
-      () => startTransport({ config, nodeKey, membership: membership.isMember }, this.#runtime),
+      () => startTransport({ config, nodeKey, membership: mayConnect }, this.#runtime),
       (started) => started.close(),
     );
     const store = await this.#startStore(keys, metadata);
@@ -231,11 +235,12 @@ export class NodeParts {
     const { host, port } = own.storage;
     await this.#parts.start(
       'shard listener',
-      () => transport.listen({ host, port }, server.onStream),
+      () => transport.listen({ host, port }, this.#lines.before(server.onStream)),
       (listener) => listener.close(),
     );
     const startedAt = new Date(this.#runtime.clock.nowMs()).toISOString();
     const record = { v: 1, id: self, host, port, peerId: nodeKey.peerId, startedAt } as const;
+    this.#lines.door = record;
     await withStartPatience(this.#runtime, 'joining', () => metadata.members.register(record));
     return { bus, metadata, membership, shards, store };
   }

@@ -15,7 +15,7 @@ import { MetadataLog } from './log/metadata-log.ts';
 import { StreamTrust } from './log/stream-trust.ts';
 import { ViewFeed } from './log/view-feed.ts';
 import { openStreams, replicasOf, type StreamsOptions } from './open-streams.ts';
-import { ViewSender } from './recovery/view-transfer.ts';
+import { ViewSender, type ViewLines } from './recovery/view-transfer.ts';
 import { MetadataRoom } from './space/metadata-room.ts';
 import { readRoom, type ServerStorage } from './space/room-readings.ts';
 import { ServerDisks } from './space/server-disks.ts';
@@ -34,6 +34,7 @@ export interface MetadataOptions
   readonly directory: string;
   /** How it is known that the server syncs every write. */
   readonly durability: Durability;
+  readonly lines?: ViewLines;
   readonly metrics: Metrics;
   /** What streams may take on each NATS server before new objects are refused; the servers take `reserveOf` it more. Default: not known. */
   readonly fileStoreBytes?: number;

@@ -22,7 +22,7 @@ import type { MetadataLog } from './log/metadata-log.ts';
 import type { StreamTrust } from './log/stream-trust.ts';
 import type { ViewFeed } from './log/view-feed.ts';
 import { ViewFollower } from './log/view-follower.ts';
-import type { ViewSender } from './recovery/view-transfer.ts';
+import type { ViewLines, ViewSender } from './recovery/view-transfer.ts';
 import type { MetadataRoom, RoomReport } from './space/metadata-room.ts';
 import type { ServerDisks } from './space/server-disks.ts';
 import type { StreamTruncation } from './space/stream-truncation.ts';
@@ -49,6 +49,8 @@ import type { View, ViewSnapshot } from './view/view.ts';
 const SNAPSHOT_ATTEMPTS = 5;
 /** An election takes less. A stream that is without a leader for longer is one that does not answer. */
 const ELECTION_MS = 15_000;
+/** The rest of the start has the disk first. */
+const WARMING_AFTER_MS = 3_000;
 
 /** How it is known that NATS syncs every write before it acknowledges (`sync_interval: always` is invisible to clients). */
 export type Durability =
@@ -94,6 +96,7 @@ export interface PlaneParts {
   readonly disks: Pick<ServerDisks, 'close'>;
   readonly connection: BusConnection;
   readonly sender: Pick<ViewSender, 'close'>;
+  readonly lines?: ViewLines;
   readonly truncation: Pick<StreamTruncation, 'run' | 'look'>;
   readonly clock: Clock;
   readonly random: Random;
@@ -179,12 +182,12 @@ export class StreamMetadata {
 
   /** Feeds the view, and keeps the stream small. */
   #run(): Promise<unknown> {
-    const { logger, room, truncation, view, feed } = this.#parts;
+    const { logger, room, truncation, view, feed, clock } = this.#parts;
     const { signal } = this.#closing;
     const running = Promise.all([
       // When the feed ends, nobody need wait for it any longer.
       this.#tail.run().finally(() => feed.dismiss()),
-      warmView({ path: view.path, logger, signal }),
+      clock.sleep(WARMING_AFTER_MS, signal).then(() => warmView({ path: view.path, logger, signal })),
       this.#collector.run(signal),
       room.run(signal),
       truncation.run(signal),

@@ -8,6 +8,7 @@ import type { NodeId } from '../../core/ids.ts';
 import { publishedTo } from '../../events/publisher-lease.ts';
 import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
 import { openMetadata } from '../../metadata/open-metadata.ts';
+import type { ViewLines } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import { holdsSegments } from '../../segments/holds-segments.ts';
@@ -25,6 +26,7 @@ export interface MetadataPlan {
   readonly bus: Bus;
   /** For the system account of the NATS servers. */
   readonly system: Bus | undefined;
+  readonly lines: ViewLines;
   readonly directory: string;
   /** Where the shards of this node lie. */
   readonly segments: string;
@@ -45,6 +47,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     ...(system !== undefined && { system: system.control }),
     believesLeader: config.nats.believesLeader,
     self,
+    lines: plan.lines,
     servers: natsServers(config),
     directory,
     streamMessages: config.nats.streamMessages,

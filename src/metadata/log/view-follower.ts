@@ -10,7 +10,7 @@ import { PredastoreError } from '../../core/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { decodeTruncation } from '../records/record-codec.ts';
-import { fetchView } from '../recovery/view-transfer.ts';
+import { fetchView, type ViewLines } from '../recovery/view-transfer.ts';
 import type { MetadataRoom } from '../space/metadata-room.ts';
 import { readFloor } from '../space/tombstone-collector.ts';
 import { ALL_NOTES, ANY_ACCESS_KEY, METADATA_STREAM, TRUNCATION_SUBJECT } from '../subjects.ts';
@@ -27,6 +27,7 @@ export interface FollowerParts {
   readonly admin: StreamAdmin;
   readonly room: Pick<MetadataRoom, 'grown'>;
   readonly connection: BusConnection;
+  readonly lines?: ViewLines;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called after every change of the members and of the ring. */

@@ -1,7 +1,7 @@
 // Hands the view of one node to another that lacks records which have left the stream: an empty disk, or too long an absence.
 //
 // Asked on `s3.view.<node id>` and, to find a node, on `s3.view.any`. The view is handed over piece by piece as it was at one moment, until nobody
-// has asked for it for a while. Who asks is a node: nobody else may publish there.
+// has asked for it for a while. Who asks is a node: nobody else may publish there. The pieces go past NATS where both nodes have a line for them.
 //
 // Invariant: what `fetchView` leaves at `path` is whole and durable; a fetch that breaks off goes on at another node, from the beginning.
 
@@ -9,6 +9,9 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { BusConnection } from '../../bus/connection.ts';
+import type { NodeRecord } from '../../contracts/records.ts';
+import { checked, count, fields } from '../../contracts/stored-fields.ts';
+import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS, VIEW_PIECE_BYTES } from '../../core/limits.ts';
@@ -36,6 +39,26 @@ const PIECE_TIMEOUT_MS_MAX = 20_000;
 /** Gigabytes that are synced at once would hold up the NATS server on the same disk. */
 const SYNC_BYTES = 16 * VIEW_PIECE_BYTES;
 const PROGRESS_BYTES = 1024 ** 3;
+export const PIECE_ANSWER_BYTES_MAX = 4 + VIEW_PIECE_BYTES;
+const pieceQuestion = fields({ offset: count, applied: count }, {});
+
+/** Where a node lets guests read its view. */
+export type ViewDoor = Pick<NodeRecord, 'id' | 'host' | 'port' | 'peerId'>;
+
+/** The way of pieces past NATS. */
+export interface ViewLines {
+  /** Until `dismiss`, `read` answers who has this key. */
+  invite(guest: string, read: (question: Buffer) => Promise<Uint8Array>): ViewDoor | undefined;
+  dismiss(): void;
+  visit(): ViewVisit;
+}
+
+export interface ViewVisit {
+  readonly guest: string;
+  /** Undefined: the line does not work. */
+  ask(door: ViewDoor, question: string): Promise<Buffer | undefined>;
+  close(): Promise<void>;
+}
 
 /**
  * `position`: how far it is; `holding`: only who has a stream up to there answers, in a format that the other one
@@ -44,7 +67,7 @@ const PROGRESS_BYTES = 1024 ** 3;
  */
 export type ViewQuestion =
   | { readonly ask: 'position' }
-  | { readonly ask: 'write'; readonly upTo: number }
+  | { readonly ask: 'write'; readonly upTo: number; readonly guest?: string | undefined }
   | {
       readonly ask: 'holding';
       readonly stream: string;
@@ -65,6 +88,7 @@ export interface ViewPosition {
 interface WrittenView {
   readonly applied: number;
   readonly bytes?: number;
+  readonly door?: ViewDoor | undefined;
 }
 
 type Handed = Awaited<ReturnType<View['image']>>;
@@ -74,6 +98,7 @@ export interface ViewSenderOptions {
   readonly self: NodeId;
   readonly view: View;
   readonly directory: string;
+  readonly lines?: ViewLines;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -116,9 +141,9 @@ export class ViewSender {
       case 'holding':
         return this.#holds(question) ? JSON.stringify(position) : undefined;
       case 'write':
-        return JSON.stringify(await this.#begin(question.upTo));
+        return JSON.stringify(await this.#begin(question));
       case 'read':
-        return this.#read(question.offset, question.applied);
+        return this.#read(question);
     }
   }
 
@@ -135,13 +160,17 @@ export class ViewSender {
   }
 
   /** What was begun earlier may serve others as well, unless more has left the stream since. */
-  async #begin(upTo: number): Promise<WrittenView> {
+  async #begin({ upTo, guest }: ViewQuestion & { readonly ask: 'write' }): Promise<WrittenView> {
     const earlier = await this.#handed;
     if (earlier !== undefined && earlier.applied < upTo) await this.#forget();
     this.#stay();
     this.#handed ??= this.#hand();
     const { applied, image } = await this.#handed;
-    return { applied, bytes: image.bytes };
+    const door =
+      guest === undefined
+        ? undefined
+        : this.#options.lines?.invite(guest, (bytes) => this.#read(read(bytes)));
+    return { applied, bytes: image.bytes, door };
   }
 
   async #hand(): Promise<Handed> {
@@ -158,14 +187,14 @@ export class ViewSender {
     }
   }
 
-  async #read(offset: number, applied: number): Promise<Uint8Array> {
+  async #read(question: unknown): Promise<Uint8Array> {
+    const { offset, applied } = checked(pieceQuestion, question, 'question');
     this.#stay();
     const handed = await this.#handed;
     if (handed?.applied !== applied)
       throw new PredastoreError('peer-protocol', 'this view is not there any more');
-    const piece = Buffer.allocUnsafeSlow(4 + VIEW_PIECE_BYTES);
-    const count = await handed.image.read(piece.subarray(4), offset);
-    const bytes = piece.subarray(0, 4 + count);
+    const piece = bodyBuffers.take(PIECE_ANSWER_BYTES_MAX);
+    const bytes = piece.subarray(0, 4 + (await handed.image.read(piece.subarray(4), offset)));
     bytes.writeUInt32BE(crc32(bytes.subarray(4)), 0);
     return bytes;
   }
@@ -197,6 +226,7 @@ export class ViewSender {
   async #forget(): Promise<void> {
     this.#idle?.cancel();
     this.#copying?.cancel();
+    this.#options.lines?.dismiss();
     const handed = this.#handed;
     this.#handed = undefined;
     await (await handed)?.image.close();
@@ -205,6 +235,7 @@ export class ViewSender {
 
 export interface FetchOptions {
   readonly connection: BusConnection;
+  readonly lines?: ViewLines;
   /** Of which stream. */
   readonly stream: string;
   /** The view has to hold everything up to here. */
@@ -219,19 +250,22 @@ export interface FetchOptions {
 export async function fetchView(options: FetchOptions): Promise<void> {
   const { clock, logger, signal, path } = options;
   while (!signal.aborted) {
+    const visit = options.lines?.visit();
     try {
-      await fetchOnce(options);
+      await fetchOnce(options, visit);
       return;
     } catch (error) {
       logger.warn('no other node hands over its metadata view yet', { reason: messageOf(error) });
       await rm(path, { force: true });
       await clock.sleep(RETRY_MS, signal);
+    } finally {
+      await visit?.close();
     }
   }
   throw new PredastoreError('store-closed', 'the node is closing');
 }
 
-async function fetchOnce(options: FetchOptions): Promise<void> {
+async function fetchOnce(options: FetchOptions, visit: ViewVisit | undefined): Promise<void> {
   const { connection, clock, logger, stream, upTo, path, signal } = options;
   const ask = (
     subject: string,
@@ -242,19 +276,22 @@ async function fetchOnce(options: FetchOptions): Promise<void> {
     await ask(ANY_VIEW, { ask: 'holding', stream, upTo, reads: FETCHED_FORMATS }),
   ) as ViewPosition;
   const subject = viewSubject(found.node);
-  let written = read(await ask(subject, { ask: 'write', upTo })) as WrittenView;
+  let written = read(await ask(subject, { ask: 'write', upTo, guest: visit?.guest })) as WrittenView;
   while (written.bytes === undefined && !signal.aborted) {
     await clock.sleep(LOOK_MS, signal);
     written = read(await ask(subject, { ask: 'write', upTo })) as WrittenView;
   }
-  const { bytes = 0, applied } = written;
+  const { bytes = 0, applied, door } = written;
   if (applied < upTo) throw new PredastoreError('peer-protocol', `a view up to ${applied} is too old`);
   logger.info('fetching the metadata view of another node', { node: found.node, applied, bytes });
   const file = await systemFiles.open(path, 'create');
   try {
-    await fetchPieces(file, bytes, options, (offset, timeoutMs) =>
-      ask(subject, { ask: 'read', offset, applied }, timeoutMs),
-    );
+    await fetchPieces(file, bytes, options, async (offset, timeoutMs) => {
+      const question = { ask: 'read', offset, applied } as const;
+      return (
+        (door && (await visit?.ask(door, JSON.stringify(question)))) ?? ask(subject, question, timeoutMs)
+      );
+    });
     await file.datasync();
   } finally {
     await file.close();
@@ -296,7 +333,9 @@ async function fetchPieces(
     while (next < bytes) {
       const offset = next;
       next += VIEW_PIECE_BYTES;
-      await file.pwrite(await pieceAt(offset), offset);
+      const piece = await pieceAt(offset);
+      await file.pwrite(piece, offset);
+      bodyBuffers.give(piece);
       if (offset % SYNC_BYTES === 0) await file.datasync();
       if (offset % PROGRESS_BYTES === 0 && offset > 0)
         logger.info('fetching the metadata view', { bytes: offset, of: bytes });

@@ -13,12 +13,13 @@ import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 const VIEW = randomBytes(10 * VIEW_PIECE_BYTES + 5);
 
 /** The node closes after `questions` for pieces. */
-function fetchInto(path, { pieceMs, questions }) {
+function fetchInto(path, { pieceMs, questions, piecesByLine }) {
   const closing = new AbortController();
   let [nowMs, asked] = [0, 0];
   const ask = async (_subject, text, timeoutMs) => {
     const { offset } = JSON.parse(text);
-    if (offset === undefined) return Buffer.from(JSON.stringify({ node: 1, applied: 9, bytes: VIEW.length }));
+    if (offset === undefined)
+      return Buffer.from(JSON.stringify({ node: 1, applied: 9, bytes: VIEW.length, door: {} }));
     asked += 1;
     if (asked === questions) closing.abort();
     nowMs += Math.min(pieceMs, timeoutMs);
@@ -28,7 +29,9 @@ function fetchInto(path, { pieceMs, questions }) {
     return answer;
   };
   const clock = { monotonicMs: () => nowMs, sleep: async () => undefined };
+  const byLine = async (_door, text) => (asked < piecesByLine ? ask('', text, Infinity) : undefined);
   return fetchView({
+    ...(piecesByLine && { lines: { visit: () => ({ ask: byLine, close: async () => undefined }) } }),
     connection: { ask },
     stream: 's',
     upTo: 9,
@@ -42,6 +45,12 @@ function fetchInto(path, { pieceMs, questions }) {
 test('a view arrives over a link of one megabit', () =>
   inTemporaryDirectory(async (directory) => {
     await fetchInto(join(directory, 'view'), { pieceMs: 8_400, questions: 30 });
+    expect((await readFile(join(directory, 'view'))).equals(VIEW)).toBe(true);
+  }));
+
+test('where the line breaks, NATS brings the rest, and nothing twice', () =>
+  inTemporaryDirectory(async (directory) => {
+    await fetchInto(join(directory, 'view'), { pieceMs: 1, questions: 12, piecesByLine: 5 });
     expect((await readFile(join(directory, 'view'))).equals(VIEW)).toBe(true);
   }));
 

@@ -1,0 +1,136 @@
+// Carries a view from node to node over the shard transport. Through NATS it costs four times the CPU, and commits wait behind its pieces.
+//
+// A node without a view knows no members, and with an empty disk it is none. So it comes as a guest, with a key for this one fetch, which it
+// has named over NATS, where only nodes may ask.
+//
+// Invariant: a guest gets pieces of a view and nothing else, and only as long as that view is handed over.
+
+import { storageNodes, type Config } from '../../config/config.ts';
+import { bodyBuffers } from '../../core/buffer-pool.ts';
+import { errorOf, messageOf, PredastoreError } from '../../core/errors.ts';
+import { Pace } from '../../maintenance/pace.ts';
+import {
+  PIECE_ANSWER_BYTES_MAX,
+  type ViewDoor,
+  type ViewLines,
+  type ViewVisit,
+} from '../../metadata/recovery/view-transfer.ts';
+import { within } from '../../platform/clock.ts';
+import { busyShare } from '../../platform/process-reading.ts';
+import { generateNodeKey } from '../../transport/node-key.ts';
+import type {
+  PeerId,
+  StreamHandler,
+  TransportConnection,
+  TransportStream,
+} from '../../transport/transport.ts';
+import type { Runtime } from '../node-settings.ts';
+import { startTransport } from '../start/start-storage.ts';
+
+/** Each try of a fetch has another key; the oldest one goes. */
+const GUESTS_MAX = 64;
+const QUESTION_BYTES_MAX = 1024;
+const SILENCE_MS = 10_000;
+/** From this share of busy processor time on, requests come first. */
+const BUSY = 0.7;
+/** Some 150 000 records a second. */
+const BUSY_BYTES_PER_SECOND = 30_000_000;
+
+type PieceReader = Parameters<ViewLines['invite']>[1];
+
+export class ShardViewLines implements ViewLines {
+  readonly #config: Config;
+  readonly #runtime: Runtime;
+  readonly #pace: Pace;
+  readonly #guests = new Map<PeerId, PieceReader>();
+  /** Their connections go on while our own view is filled anew, and knows nobody. */
+  readonly #members = new Set<PeerId>();
+  /** Absent until this node listens. */
+  door: ViewDoor | undefined;
+
+  constructor(config: Config, runtime: Runtime) {
+    this.#config = config;
+    this.#runtime = runtime;
+    this.#pace = new Pace(runtime.clock, BUSY_BYTES_PER_SECOND);
+  }
+
+  invite(guest: PeerId, read: PieceReader): ViewDoor | undefined {
+    const [oldest = ''] = this.#guests.keys();
+    if (this.#guests.set(guest, read).size > GUESTS_MAX) this.#guests.delete(oldest);
+    return this.door;
+  }
+
+  dismiss(): void {
+    this.#guests.clear();
+  }
+
+  /** Whether the transport takes a connection. */
+  admits(peer: PeerId, isMember: boolean): boolean {
+    if (isMember) this.#members.add(peer);
+    return isMember || this.#guests.has(peer);
+  }
+
+  /** Hands on the streams of those alone who were admitted as members. */
+  before(forMembers: StreamHandler): StreamHandler {
+    return (stream, peer) =>
+      this.#members.has(peer) ? forMembers(stream, peer) : void this.#serve(stream, peer);
+  }
+
+  /** Never rejects: the other end hears why. */
+  async #serve(stream: TransportStream, peer: PeerId): Promise<void> {
+    try {
+      const read = this.#guests.get(peer);
+      if (read === undefined) throw new PredastoreError('peer-rejected', `node key ${peer} is not a member`);
+      const piece = await read(await this.#receive(stream, QUESTION_BYTES_MAX));
+      if (busyShare() > BUSY) await this.#pace.take(piece.length);
+      await stream.end(piece);
+      bodyBuffers.give(piece);
+    } catch (error) {
+      stream.abort(errorOf(error));
+    }
+  }
+
+  visit(): ViewVisit {
+    const config = this.#config;
+    // It listens to nobody, and `connect` holds the other end to its key.
+    const transport = startTransport(
+      { config, nodeKey: generateNodeKey(), membership: () => true },
+      this.#runtime,
+    );
+    let connection: Promise<TransportConnection> | undefined;
+    let hasFailed = false;
+    const ask: ViewVisit['ask'] = async (door, question) => {
+      if (hasFailed) return undefined;
+      try {
+        // This node may reach the others at addresses of its own.
+        const address = storageNodes(config).find(({ id }) => id === door.id)?.storage ?? door;
+        connection ??= transport.connect(address, door.peerId);
+        const stream = await (await connection).openStream();
+        await stream.end(Buffer.from(question));
+        return await this.#receive(stream, PIECE_ANSWER_BYTES_MAX);
+      } catch (error) {
+        hasFailed = true;
+        this.#runtime.log.warn('the rest of the metadata view comes through NATS', {
+          reason: messageOf(error),
+        });
+        return undefined;
+      }
+    };
+    return { guest: transport.self, ask, close: () => transport.close() };
+  }
+
+  /** All of a stream, in one of `bodyBuffers`. */
+  async #receive(stream: TransportStream, limitBytes: number): Promise<Buffer> {
+    const silent = (): Error => new PredastoreError('peer-stalled', 'a piece of a view stalls');
+    const whole = bodyBuffers.take(limitBytes);
+    for (let filled = 0; ;) {
+      const portion = await within(this.#runtime.clock, SILENCE_MS, stream.read(), silent);
+      if (portion === null) return whole.subarray(0, filled);
+      if (filled + portion.length > limitBytes)
+        throw new PredastoreError('peer-protocol', `more than ${limitBytes} bytes about a view`);
+      whole.set(portion, filled);
+      filled += portion.length;
+      bodyBuffers.give(portion);
+    }
+  }
+}

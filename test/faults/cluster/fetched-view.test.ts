@@ -1,0 +1,67 @@
+// A node that has lost its view, when most records have left the stream.
+
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { encodeRequest } from '../../../src/shards/wire-format.ts';
+import { PipeNetwork } from '../../../src/transport/pipe-transport.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { newTransport, readAll } from '../../support/transport-pair.ts';
+import { until } from '../../support/until.ts';
+
+let cluster;
+let bus;
+
+beforeAll(async () => {
+  const config = '[nats]\nstream_messages = 1000\n';
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config });
+  bus = await cluster.nodeBus();
+}, 120_000);
+
+afterAll(async () => {
+  await bus?.close();
+  await cluster?.close();
+}, 60_000);
+
+test('gets it over the shard transport, and answers with what has left the stream', async () => {
+  const [first, third] = [1, 3].map((node) => cluster.wire(node, { silenceMs: 30_000 }));
+  await first.send({ method: 'PUT', path: '/kept' });
+  await first.send({ method: 'PUT', path: '/kept/old', body: Buffer.from('old') });
+  for (let mark = 0; mark < 1_500; mark += 1) bus.control.publish(`$KV.s3._g.9.${mark}`, '.');
+  await until(async () => (await cluster.log(1)).includes('records left the metadata stream'), 60_000);
+  await cluster.stop(3);
+  await rm(join(cluster.directory, 'node-3', 'view'), { recursive: true });
+  const asked = new Set();
+  bus.control.subscribe('s3.view.*', { onMessage: (message) => asked.add(message.json().ask) });
+  await cluster.restart(3);
+  expect((await third.send({ method: 'GET', path: '/kept/old' })).body.toString()).toBe('old');
+  expect([asked.has('write'), asked.has('read')]).toEqual([true, false]);
+}, 180_000);
+
+test('the others have not noticed at their connections: each talks to the NATS server of its own machine', async () => {
+  for (const node of [1, 2]) expect(await cluster.log(node)).not.toContain('NATS disconnect');
+});
+
+test('the key that it names opens the view and no shard, and no other key opens anything', async () => {
+  const [guest, stranger] = [0, 1].map(() => newTransport('quic', () => true, new PipeNetwork()));
+  try {
+    const question = JSON.stringify({ ask: 'write', upTo: 1, guest: guest.self });
+    const { door, applied } = JSON.parse(await bus.control.ask('s3.view.1', question, 10_000));
+    const connection = await guest.connect(door, door.peerId);
+    const ask = async (bytes) => {
+      const stream = await connection.openStream();
+      await stream.end(Buffer.from(bytes));
+      return readAll(stream);
+    };
+    expect((await ask(JSON.stringify({ offset: 0, applied }))).length).toBeGreaterThan(8_192);
+    const wrong = [
+      encodeRequest({ kind: 'ping' }),
+      JSON.stringify({ offset: -1, applied }),
+      Buffer.alloc(5_000),
+    ];
+    for (const bytes of wrong) await expect(ask(bytes)).rejects.toMatchObject({ code: 'stream-aborted' });
+    await expect(stranger.connect(door, door.peerId)).rejects.toMatchObject({ code: 'peer-rejected' });
+  } finally {
+    await Promise.all([guest.close(), stranger.close()]);
+  }
+}, 60_000);
