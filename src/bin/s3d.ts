@@ -5,12 +5,13 @@
 // work.
 
 import { availableParallelism } from 'node:os';
+import { setFlagsFromString } from 'node:v8';
 import { messageOf, isPredastoreError } from '../core/errors.ts';
 import { natsEnvironment } from '../host/nats/nats-environment.ts';
 import { NatsSupervisor } from '../host/nats/nats-supervisor.ts';
 import { startNodes } from '../host/node-process.ts';
 import type { RunningNode } from '../host/node.ts';
-import { warningsAboutNode } from '../host/node-release.ts';
+import { v8FlagsFor, warningsAboutNode } from '../host/node-release.ts';
 import type { Runtime } from '../host/node-settings.ts';
 import { startTracing } from '../host/tracing/start-tracing.ts';
 import { predastoreVersion } from '../host/version.ts';
@@ -53,6 +54,7 @@ async function runNode(): Promise<void> {
     process.stdout.write(`s3d ${predastoreVersion()}\n`);
     return;
   }
+  for (const flag of v8FlagsFor(process.versions.node)) setFlagsFromString(flag);
   const { logLevel } = command;
   const natsServerEnvironment = natsEnvironment(process.env, {
     cores: availableParallelism(),

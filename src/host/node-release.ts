@@ -1,4 +1,4 @@
-// What an operator should know about the Node.js that runs a node: that it is slow at what every shard needs, or past its end.
+// What an operator should know about the Node.js that runs a node: that it is slow at what every shard needs, or past its end. And what it has to be told.
 
 /** The last day with security fixes, as Node.js announces it. */
 const LAST_DAYS: Readonly<Record<number, string>> = {
@@ -31,4 +31,12 @@ export function warningsAboutNode(version: string, nowMs: number): readonly stri
     warnings.push(`Node.js ${major} has had no security fixes since ${lastDay}: run 24, newest patch`);
   }
   return warnings;
+}
+
+/**
+ * Every 64 KiB of an upload is a fresh buffer. The V8 of Node.js 24 to 26 collects its whole heap for each 64 MiB of them, a tenth of the CPU of
+ * large writes, unless it counts them with the heap. Earlier ones collect them young, and do not know the flag.
+ */
+export function v8FlagsFor(version: string): readonly string[] {
+  return /^2[456]\./.test(version) ? ['--external-memory-accounted-in-global-limit'] : [];
 }

@@ -1,5 +1,6 @@
+import { execFileSync } from 'node:child_process';
 import { expect, test } from '@jest/globals';
-import { warningsAboutNode } from '../../../src/host/node-release.ts';
+import { v8FlagsFor, warningsAboutNode } from '../../../src/host/node-release.ts';
 
 const NOW_MS = Date.parse('2026-12-21');
 
@@ -21,4 +22,10 @@ test('a release is past its end on the day after the last one', () => {
   expect(warningsAboutNode('20.20.2', Date.parse('2026-05-01'))).toEqual([
     'Node.js 20 has had no security fixes since 2026-04-30: run 24, newest patch',
   ]);
+});
+
+test('a Node.js that does not count buffers with its heap by itself is told to, if it knows how', () => {
+  const options = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' });
+  const flag = /default: --no(-external-memory-accounted-in-global-limit)/.exec(options)?.[1];
+  expect(v8FlagsFor(process.versions.node)).toEqual(flag === undefined ? [] : [`-${flag}`]);
 });
