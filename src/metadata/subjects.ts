@@ -104,6 +104,8 @@ export function objectSubject(bucketId: string, key: string): string {
   return `${OBJECTS}${bucketId}.${encodeName(key)}`;
 }
 
+export const isObjectSubject = (subject: string): boolean => subject.startsWith(OBJECTS);
+
 /** An archived version; `version` is its id or `null`. */
 export function versionSubject(bucketId: string, version: string, key: string): string {
   assert(BUCKET_ID_PATTERN.test(bucketId), 'a bucket id is one subject token');

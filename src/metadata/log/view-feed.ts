@@ -5,14 +5,18 @@
 import type { TailMessage } from '../../bus/stream-session.ts';
 import type { TailBatch, TailPosition } from '../../bus/stream-tail.ts';
 import { PredastoreError } from '../../core/errors.ts';
-import { METADATA_PATIENCE_MS } from '../../core/limits.ts';
+import { METADATA_PATIENCE_MS, RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../platform/metrics.ts';
+import { isObjectSubject } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { ViewWriter } from '../view/view-writer.ts';
 import type { Versioned } from './commits.ts';
 import { RevisionWaiters } from './revision-waiters.ts';
+
+/** A short record keeps a larger buffer alive. */
+const RECENT_BYTES_MIN = 1_024;
 
 /** What came by of the subjects of a commit, since before it was sent. */
 export interface CommitWatch {
@@ -41,6 +45,9 @@ export class ViewFeed {
   readonly #view: View;
   readonly #writer: ViewWriter;
   readonly #watches = new Map<string, Set<CommitWatch>>();
+  /** Objects that were read from the view lately, and of which nothing was delivered since: a guest reads one range by range. */
+  readonly #recent = new Map<string, Versioned<Buffer>>();
+  #recentBytes = 0;
   readonly #appliedGauge: GaugeMetric;
   readonly #reclaimGauge: GaugeMetric;
 
@@ -87,9 +94,24 @@ export class ViewFeed {
   /** The record of a subject as of everything delivered. */
   recordAt(subject: string): Versioned<Buffer> | undefined {
     const gathered = this.#writer.gathered(subject);
-    if (gathered === undefined) return this.#view.recordAt(subject);
+    if (gathered === undefined) return this.#recent.get(subject) ?? this.#find(subject);
     const { payload, sequence } = gathered;
     return payload.length === 0 ? undefined : { record: Buffer.from(payload), revision: sequence };
+  }
+
+  #find(subject: string): Versioned<Buffer> | undefined {
+    const found = this.#view.recordAt(subject);
+    // Other records also change without a message of their own.
+    if (found === undefined || !isObjectSubject(subject)) return found;
+    if (this.#recentBytes > RECENT_OBJECT_RECORDS_BYTES_MAX) this.#forgetRecent();
+    this.#recentBytes += Math.max(RECENT_BYTES_MIN, found.record.length);
+    this.#recent.set(subject, found);
+    return found;
+  }
+
+  #forgetRecent(): void {
+    this.#recent.clear();
+    this.#recentBytes = 0;
   }
 
   /** Resolves when everything up to a revision was delivered. */
@@ -107,8 +129,10 @@ export class ViewFeed {
   /** Takes a batch. Resolves at once, or when there is room again. */
   async apply(batch: TailBatch): Promise<void> {
     const isWhole = batch.messages.length === batch.applied - this.position;
-    for (const message of batch.messages)
+    for (const message of batch.messages) {
+      this.#recent.delete(message.subject);
       for (const watch of this.#watches.get(message.subject) ?? []) see(watch, message);
+    }
     if (!isWhole) this.#miss(0);
     const added = this.#writer.add(batch);
     this.delivered.advance(batch.safe);
@@ -119,7 +143,7 @@ export class ViewFeed {
   async replace(replace: () => Promise<void>): Promise<TailPosition> {
     this.delivered.restart();
     this.written.restart();
-    await this.#writer.reset(replace);
+    await this.#writer.reset(replace).finally(() => this.#forgetRecent());
     const { position } = this.#view;
     this.#miss(Infinity);
     this.delivered.advance(position.safe);
