@@ -368,7 +368,7 @@ export const REFERENCE_COMMIT_LIMIT_MS = 1_500;
  * less for it; at 16 at once the same process answered 15 % fewer (decision 0007).
  */
 export const EARLY_READS_MAX = 4;
-/** Encoded object records whose decoded form is kept for the next read: some ten times as much. */
+/** Encoded object records whose decoded form is kept for the next read, which is some ten times as much; as many are kept as they lie in the view. */
 export const RECENT_OBJECT_RECORDS_BYTES_MAX = 2 * 1024 * 1024;
 /**
  * A shard that makes a read wait this long is replaced by another one while there is one to take its place.

@@ -1,4 +1,4 @@
-// Carries a view from node to node over the shard transport. Through NATS it costs four times the CPU, and commits wait behind its pieces.
+// Carries a view from node to node over the shard transport. Through NATS it costs two or three times the CPU, and commits wait behind its pieces.
 //
 // A node without a view knows no members, and with an empty disk it is none. So it comes as a guest, with a key for this one fetch, which it
 // has named over NATS, where only nodes may ask.
@@ -32,7 +32,7 @@ const GUESTS_MAX = 64;
 const QUESTION_BYTES_MAX = 1024;
 const SILENCE_MS = 10_000;
 /** From this share of busy processor time on, requests come first. */
-const BUSY = 0.7;
+const BUSY = 0.5;
 /** Some 150 000 records a second. */
 const BUSY_BYTES_PER_SECOND = 30_000_000;
 

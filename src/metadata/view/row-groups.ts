@@ -54,16 +54,19 @@ export class RowGroups implements ReadableRows {
   }
 
   *getRange({ start, end, limit = Infinity, ...asOf }: RowRange = {}): Generator<StoredRow> {
-    const [from = '', to] = [start && textOf(start), end && textOf(end)];
-    const first = start && this.#groupOf(start, asOf);
+    const to = end && textOf(end);
     let left = limit;
-    for (const group of this.groups.getRange({ ...asOf, ...(first && { start: bytesOf(first) }) }))
-      for (const [key, value] of rowsIn(textOf(group.key), group.value)) {
-        if (key < from) continue;
-        if (left === 0 || (to !== undefined && key >= to)) return;
-        left -= 1;
-        yield { key: bytesOf(key), value: bytesOf(value) };
-      }
+    for (const [key, value] of this.#rowsFrom(start, asOf)) {
+      if (left === 0 || (to !== undefined && key >= to)) return;
+      left -= 1;
+      yield { key: bytesOf(key), value: bytesOf(value) };
+    }
+  }
+
+  *#rowsFrom(start: Buffer | undefined, asOf: RangeOptions): Generator<Row> {
+    const [from, first] = start === undefined ? ['', ''] : [textOf(start), this.#groupOf(start, asOf)];
+    for (const group of this.groups.getRange({ ...asOf, ...(first !== '' && { start: bytesOf(first) }) }))
+      for (const row of rowsIn(textOf(group.key), group.value)) if (row[0] >= from) yield row;
   }
 
   /** What changes of rows do to the groups. */

@@ -27,7 +27,7 @@ use crate::poll::Bell;
 const BURST_BYTES: usize = 65_507;
 /// Larger packets cost no less CPU for each byte, and fill small socket buffers too soon. Four of these are a burst.
 const PACKET_BYTES_MAX: u16 = (BURST_BYTES / 4) as u16;
-/// A full queue drops large packets, as a path does that has become narrow: quinn falls back to 1200 bytes for either, at three times the
+/// A full queue drops large packets, as a path does that has become narrow: quinn falls back to 1200 bytes for either, which costs much more
 /// CPU, and would stay there for a minute. A probe that is too large costs nothing but itself.
 const PROBE_AFTER_LOSS: Duration = Duration::from_millis(100);
 /// Probes are lost in full queues, too. None is sent where packets are as large as the link.
