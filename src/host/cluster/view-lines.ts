@@ -67,6 +67,8 @@ export class ShardViewLines implements ViewLines {
   /** Whether the transport takes a connection. */
   admits(peer: PeerId, isMember: boolean): boolean {
     if (isMember) this.#members.add(peer);
+    // A key that was removed may come back as a guest.
+    else if (this.#guests.has(peer)) this.#members.delete(peer);
     return isMember || this.#guests.has(peer);
   }
 

@@ -3,6 +3,8 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { ShardViewLines } from '../../../src/host/cluster/view-lines.ts';
+import { systemClock } from '../../../src/platform/clock.ts';
 import { encodeRequest } from '../../../src/shards/wire-format.ts';
 import { PipeNetwork } from '../../../src/transport/pipe-transport.ts';
 import { TestCluster } from '../../support/cluster.ts';
@@ -65,3 +67,15 @@ test('the key that it names opens the view and no shard, and no other key opens 
     await Promise.all([guest.close(), stranger.close()]);
   }
 }, 60_000);
+
+test('the key of a member that was removed is a guest like any other', () => {
+  const lines = new ShardViewLines(cluster.config, { clock: systemClock });
+  const served = [];
+  const handle = lines.before((_, peer) => served.push(peer));
+  for (const peer of ['member', 'removed']) lines.admits(peer, true);
+  lines.invite('removed', () => Promise.resolve(Buffer.alloc(0)));
+  expect(lines.admits('removed', false)).toBe(true);
+  for (const peer of ['member', 'removed'])
+    handle({ read: async () => null, end: async () => undefined }, peer);
+  expect(served).toEqual(['member']);
+});
