@@ -8,6 +8,7 @@ import { isPredastoreError } from '../../../src/core/errors.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats, type TestNatsServer } from '../../support/nats-server.ts';
+import { until } from '../../support/until.ts';
 
 let nats: TestNats;
 const planes = new MetadataPlanes();
@@ -80,7 +81,7 @@ async function underFault(bucketId: string, fault: (leader: TestNatsServer) => P
   const writers = Array.from({ length: 8 }, (_, at) =>
     writeUntil(at % 2 === 0 ? one : two, bucketId, `w${at}`, () => done),
   );
-  await sleep(300);
+  await until(async () => (await listAll(probe.plane, bucketId)).size > 50 + writers.length);
   await fault(leader);
   done = true;
   const logs = await Promise.all(writers);
