@@ -15,6 +15,12 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} serves nothing: its metadata stream lost acknowledged records.'
           action: 'Follow docs/operate.md, "Restore lost metadata". Remove nothing before.'
+      - alert: PredastoreMetadataViewRotten
+        expr: max by (instance) (predastore_metadata_view_rotten) == 1
+        labels: { severity: warning }
+        annotations:
+          summary: 'The disk of node {{ $labels.instance }} has damaged part of its metadata.'
+          action: 'Check that disk. If the alert stays, follow docs/operate.md, "A view that has rotted".'
       - alert: PredastoreMetadataNearlyFull
         expr: max(predastore_metadata_used_fraction) > 0.85
         for: 10m

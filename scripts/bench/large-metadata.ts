@@ -30,6 +30,7 @@ import { openMetadata } from '../../src/metadata/open-metadata.ts';
 import { encodeObject } from '../../src/metadata/records/record-codec.ts';
 import { objectSubject } from '../../src/metadata/subjects.ts';
 import { warmView } from '../../src/metadata/view/view-warming.ts';
+import { VIEW_FILE } from '../../src/metadata/view/view-file.ts';
 import { systemClock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { noMetrics } from '../../src/platform/metrics.ts';
@@ -244,7 +245,7 @@ async function withFew(): Promise<void> {
 
 async function withMany(bench: Bench): Promise<void> {
   const opened = await open(bench);
-  const path = join(bench.viewOf(1), 'rows.lmdb');
+  const path = join(bench.viewOf(1), VIEW_FILE);
   await warmView({ path, logger: silentLogger, signal: new AbortController().signal });
   await use(`${RECORDS} records`, opened.plane, RECORDS);
   await close(opened);
@@ -263,7 +264,7 @@ async function fillAll(bench: Bench): Promise<void> {
   } as const;
   await plane.members.register(node);
   const { seconds } = await timed(() => fill(bus, plane, RECORDS));
-  const { size } = await stat(join(bench.viewOf(1), 'rows.lmdb'));
+  const { size } = await stat(join(bench.viewOf(1), VIEW_FILE));
   report({ case: 'fill', seconds, viewMb: Math.round(size / 1e6), nats: await memoryOf(server) });
   await close(opened);
 }

@@ -65,6 +65,9 @@ export class StreamTail {
   /** Nothing is safe before this sequence; 0 when nothing was skipped. */
   #fence = 0;
   #session: StreamSession | undefined;
+  /** What waits for the end of the session. */
+  #interlude: (() => Promise<void>) | undefined;
+  #hasEnded = false;
 
   constructor(options: TailOptions) {
     this.#options = options;
@@ -74,13 +77,36 @@ export class StreamTail {
 
   /** Runs until `stop` or until the follower does not accept the stream. */
   async run(): Promise<void> {
+    await this.#followOn();
+    this.#hasEnded = true;
+    await this.#playInterlude();
+  }
+
+  /** Ends the session, and does `work` before the next one: the follower is left alone meanwhile. One at a time. */
+  async between(work: () => Promise<void>): Promise<void> {
+    if (this.#hasEnded) return work();
+    const done = new Promise<void>((resolve, reject) => {
+      this.#interlude = () => work().then(resolve, reject);
+    });
+    await Promise.all([done, this.#session?.close()]);
+  }
+
+  async #playInterlude(): Promise<void> {
+    const interlude = this.#interlude;
+    this.#interlude = undefined;
+    await interlude?.();
+  }
+
+  async #followOn(): Promise<void> {
     const { clock, random, logger } = this.#options;
     for (let attempt = 0; !this.#isStopping(); attempt += 1) {
+      await this.#playInterlude();
       const before = this.#applied;
       try {
         if (!(await this.#follow())) return;
       } catch (error) {
         if (this.#isStopping()) return;
+        if (this.#interlude !== undefined) continue;
         logger.warn('tail of the metadata stream interrupted', {
           reason: messageOf(error),
           code: errorCodeOf(error),
@@ -121,7 +147,7 @@ export class StreamTail {
     this.#session = session;
     try {
       for (;;) {
-        if (this.#isStopping()) return true;
+        if (this.#isStopping() || this.#interlude !== undefined) return true;
         await this.#take(await session.next(TAIL_BATCH_MESSAGES));
       }
     } finally {

@@ -21,7 +21,7 @@ import { messageOf, PredastoreError } from '../core/errors.ts';
 import { writeIdBytes, type NodeId, type WriteId } from '../core/ids.ts';
 import { METADATA_RECORD_BYTES_MAX } from '../core/limits.ts';
 import type { OpenFile } from '../platform/files.ts';
-import { afterTurn } from '../platform/clock.ts';
+import { nextTurn } from '../platform/clock.ts';
 import { node } from '../metadata/records/blob-pack.ts';
 import type { ViewSnapshot } from '../metadata/view/view.ts';
 
@@ -124,10 +124,6 @@ function* framesOf(
     counts.records += 1;
     yield frame(RECORD, subject, payload);
   }
-}
-
-function nextTurn(): Promise<void> {
-  return new Promise((resolve) => afterTurn(resolve));
 }
 
 function hashed(hash: Hash, frames: readonly Buffer[]): Buffer {

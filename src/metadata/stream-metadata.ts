@@ -22,6 +22,7 @@ import type { MetadataLog } from './log/metadata-log.ts';
 import type { StreamTrust } from './log/stream-trust.ts';
 import type { ViewFeed } from './log/view-feed.ts';
 import { ViewFollower } from './log/view-follower.ts';
+import { healView, type HealerParts } from './recovery/view-healer.ts';
 import type { ViewLines, ViewSender } from './recovery/view-transfer.ts';
 import type { MetadataRoom, RoomReport } from './space/metadata-room.ts';
 import type { ServerDisks } from './space/server-disks.ts';
@@ -67,6 +68,8 @@ export interface PlaneStatus {
   readonly fenced: boolean;
   /** Empty while the stream is trusted. */
   readonly fenceReason: string;
+  /** Part of the view cannot be read, until that of another node has replaced it. */
+  readonly rotten: boolean;
   readonly durability: Durability;
   /** Whether the stream answered just now. */
   readonly reachable: boolean;
@@ -95,7 +98,7 @@ export interface PlaneParts {
   readonly room: MetadataRoom;
   readonly disks: Pick<ServerDisks, 'close'>;
   readonly connection: BusConnection;
-  readonly sender: Pick<ViewSender, 'close'>;
+  readonly sender: Pick<ViewSender, 'close' | 'neededFrom'>;
   readonly lines?: ViewLines;
   readonly truncation: Pick<StreamTruncation, 'run' | 'look'>;
   readonly clock: Clock;
@@ -165,23 +168,20 @@ export class StreamMetadata {
     this.blobs = new BlobLedger({ ...parts, ...tables });
     this.#reclaimClock = new ReclaimClock(clock);
     this.#collector = new TombstoneCollector({ ...parts, rows: view.tombstones });
-    this.#tail = new StreamTail({
-      ...parts,
+    const following = { ...parts, signal: this.#closing.signal, onMembers: () => this.members.notify() };
+    const tailing = {
+      ...following,
       stream: METADATA_STREAM,
       filter: METADATA_SUBJECTS,
       name: `view-${parts.self}`,
-      start: view.position,
-      follower: new ViewFollower({
-        ...parts,
-        signal: this.#closing.signal,
-        onMembers: () => this.members.notify(),
-      }),
-    });
-    this.#running = this.#run();
+      follower: new ViewFollower(following),
+    };
+    this.#tail = new StreamTail({ ...tailing, start: view.position });
+    this.#running = this.#run({ ...tailing, tail: this.#tail });
   }
 
-  /** Feeds the view, and keeps the stream small. */
-  #run(): Promise<unknown> {
+  /** Feeds the view, keeps it whole, and keeps the stream small. */
+  #run(healing: HealerParts): Promise<unknown> {
     const { logger, room, truncation, view, feed, clock } = this.#parts;
     const { signal } = this.#closing;
     const running = Promise.all([
@@ -189,6 +189,7 @@ export class StreamMetadata {
       this.#tail.run().finally(() => feed.dismiss()),
       clock.sleep(WARMING_AFTER_MS, signal).then(() => warmView({ path: view.path, logger, signal })),
       this.#collector.run(signal),
+      healView(healing),
       room.run(signal),
       truncation.run(signal),
     ]);
@@ -276,6 +277,7 @@ export class StreamMetadata {
     return {
       fenced: trust.fenced,
       fenceReason: view.fence,
+      rotten: view.rot !== undefined,
       durability,
       reachable,
       appliedRevision: view.position.applied,
@@ -322,6 +324,7 @@ export class StreamMetadata {
     const { log, disks, sender, feed, view } = this.#parts;
     log.close();
     this.#closing.abort();
+    feed.release();
     await this.#tail.stop();
     await this.#running;
     disks.close();

@@ -96,3 +96,8 @@ export function settledWithin(clock: Clock, limitMs: number, work: Promise<unkno
 export function afterTurn(action: () => void): void {
   setImmediate(action);
 }
+
+/** Lets everything else that is due have the thread. */
+export function nextTurn(): Promise<void> {
+  return new Promise((resolve) => afterTurn(resolve));
+}

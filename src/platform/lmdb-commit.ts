@@ -14,3 +14,9 @@ export async function lmdbCommit<T>(work: Promise<T>): Promise<T> {
     throw error;
   }
 }
+
+/** Tells why a commit failed, as soon as that is known; nothing of other errors. */
+export function causeOfCommit(error: unknown, tell: (cause: unknown) => void): void {
+  if (typeof error === 'object' && error !== null && 'commitError' in error)
+    Promise.resolve(error.commitError).catch(tell);
+}

@@ -87,6 +87,7 @@ function judge(status: PlaneStatus, { config, membership }: StatusSources): Read
       reason: `${membership.knownNodes} of ${writeFloor} needed storage nodes have joined`,
     };
   }
+  if (status.rotten) return { ready: true, reason: 'ready, but part of the metadata view has rotted' };
   return room.isLow ? { ready: true, reason: `ready, but ${describeRoom(room)}` } : { ready: true };
 }
 

@@ -41,7 +41,7 @@ export class BlobLedger extends ViewBlobs {
 
   /** The stream is trusted and every record can be read. */
   get complete(): boolean {
-    return !this.#parts.trust.fenced && !this.hasUnreadable;
+    return !this.#parts.trust.fenced && this.#parts.view.rot === undefined && !this.hasUnreadable;
   }
 
   /** When the stream was made that the view pictures: its identity. Empty before it was seen. */

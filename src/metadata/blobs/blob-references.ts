@@ -42,7 +42,7 @@ export function readReference(rows: Pick<Rows, 'getBinary'>, write: WriteId): Re
   return referenceIn(rows.getBinary(writeIdBytes(write)));
 }
 
-function referenceIn(row: Buffer | undefined): Reference {
+export function referenceIn(row: Buffer | undefined): Reference {
   if (row === undefined) return { count: 0 };
   if (row.length === QUEUE_KEY_BYTES && row[0] === 0) return { count: 0, queued: row };
   if (row.length > COUNT_BYTES) return { count: 1, holder: row.toString('latin1') };
@@ -52,9 +52,12 @@ function referenceIn(row: Buffer | undefined): Reference {
 }
 
 /** Subjects of the records that name a blob. */
-export function holdersOf({ references, holders }: ViewTables, write: WriteId): readonly string[] {
+export function holdersOf(
+  { references, holders }: ViewTables,
+  write: WriteId,
+  { holder } = readReference(references, write),
+): readonly string[] {
   if (write === UNREADABLE) return [];
-  const { holder } = readReference(references, write);
   if (holder !== undefined) return [holder];
   const start = writeIdBytes(write);
   const end = Buffer.concat([start, Buffer.alloc(HOLDER_BYTES, 0xff)]);

@@ -9,7 +9,7 @@ import type { Logger } from '../../platform/log.ts';
 import { storedRow } from '../view/stored-row.ts';
 import { storedRecord } from '../view/view-rows.ts';
 import { entryCount, type ViewTables } from '../view/view-tables.ts';
-import { hasUnreadable, holdersOf, readReference } from './blob-references.ts';
+import { hasUnreadable, holdersOf, readReference, referenceIn } from './blob-references.ts';
 import { namingRecord } from '../records/record-codec.ts';
 
 /** A page is read in one go, in a millisecond or two; between two pages the walker decides how long others have the thread. */
@@ -22,30 +22,34 @@ export interface BlobNames {
   readonly blobs: readonly BlobRecord[];
 }
 
+interface ReadView {
+  read<T>(look: (tables: ViewTables) => T): T;
+}
+
 export class ViewBlobs {
-  readonly #view: { readonly tables: ViewTables };
+  readonly #view: ReadView;
   readonly #logger: Logger;
   /** The row that was decoded last: pages and shards of one upload follow each other, too. */
   #decoded: { readonly row: Buffer; readonly blobs: ReturnType<BlobReader> } | undefined;
 
-  constructor(view: { readonly tables: ViewTables }, logger: Logger) {
+  constructor(view: ReadView, logger: Logger) {
     this.#view = view;
     this.#logger = logger;
   }
 
   /** Blobs that are named or wait to be reclaimed, about. */
   get count(): number {
-    return entryCount(this.#view.tables.references);
+    return this.#view.read(({ references }) => entryCount(references));
   }
 
   /** Whether some record cannot be read: it may name any blob. */
   get hasUnreadable(): boolean {
-    return hasUnreadable(this.#view.tables.references);
+    return this.#view.read(({ references }) => hasUnreadable(references));
   }
 
   /** Named by a record, waiting to be reclaimed, or neither: then it never was committed, or is gone. */
   fateOf(write: WriteId): 'named' | 'queued' | 'unknown' {
-    const { count, queued } = readReference(this.#view.tables.references, write);
+    const { count, queued } = this.#view.read(({ references }) => readReference(references, write));
     if (count > 0) return 'named';
     return queued === undefined ? 'unknown' : 'queued';
   }
@@ -59,22 +63,24 @@ export class ViewBlobs {
   *pages(): Generator<readonly BlobNames[], void> {
     let range = {};
     for (;;) {
-      const { tables } = this.#view;
-      const keys = tables.references.getKeys({ ...range, limit: PAGE_BLOBS });
-      const writes = Array.from(keys, (key) => parseWriteId(key.toString('hex')));
-      const last = writes.at(-1);
+      const page = this.#view.read((tables) =>
+        Array.from(tables.references.getRange({ ...range, limit: PAGE_BLOBS }), ({ key, value }) => {
+          const write = parseWriteId(key.toString('hex'));
+          return { write, subjects: holdersOf(tables, write, referenceIn(value)) };
+        }),
+      );
+      const last = page.at(-1);
       if (last === undefined) return;
-      range = { start: writeIdBytes(last), exclusiveStart: true };
+      range = { start: writeIdBytes(last.write), exclusiveStart: true };
       const read = this.#reader();
-      yield writes.flatMap((write) => {
-        const subjects = holdersOf(tables, write);
-        return subjects.length === 0 ? [] : { write, blobs: differentOf(write, subjects, read) };
-      });
+      yield page.flatMap(({ write, subjects }) =>
+        subjects.length === 0 ? [] : { write, blobs: differentOf(write, subjects, read) },
+      );
     }
   }
 
   protected holders(write: WriteId): readonly string[] {
-    return holdersOf(this.#view.tables, write);
+    return this.#view.read((tables) => holdersOf(tables, write));
   }
 
   /** Blobs of one upload follow each other and share a record, which may have 10 000 of them: it is decoded once. */
@@ -90,10 +96,13 @@ export class ViewBlobs {
 
   #blobsAt(subject: string): ReturnType<BlobReader> {
     try {
-      const row = storedRow(this.#view.tables, subject);
+      const row = this.#view.read((tables) => storedRow(tables, subject));
       if (row === undefined) return new Map();
       if (this.#decoded?.row.equals(row) !== true) {
-        const { blobs } = namingRecord(subject, storedRecord(row));
+        const { blobs } = namingRecord(
+          subject,
+          this.#view.read(() => storedRecord(row)),
+        );
         this.#decoded = { row, blobs: new Map(blobs.map((blob) => [blob.write, blob])) };
       }
       return this.#decoded.blobs;

@@ -83,6 +83,11 @@ export class ViewFeed {
 
   /** The last message that was delivered. */
   get position(): number {
+    return this.#writer.delivered.applied;
+  }
+
+  /** Where a tail goes on. */
+  get start(): TailPosition {
     return this.#writer.delivered;
   }
 
@@ -143,12 +148,18 @@ export class ViewFeed {
   async replace(replace: () => Promise<void>): Promise<TailPosition> {
     this.delivered.restart();
     this.written.restart();
-    await this.#writer.reset(replace).finally(() => this.#forgetRecent());
-    const { position } = this.#view;
-    this.#miss(Infinity);
-    this.delivered.advance(position.safe);
-    this.written.advance(position.safe);
-    return position;
+    await this.#writer.reset(replace).finally(() => {
+      this.#forgetRecent();
+      this.#miss(Infinity);
+      this.delivered.advance(this.#view.position.safe);
+      this.written.advance(this.#view.position.safe);
+    });
+    return this.#view.position;
+  }
+
+  /** The tail need not wait for room, this once. */
+  release(): void {
+    this.#writer.release();
   }
 
   /** Looks out for a commit, from before it is sent until `end`. */

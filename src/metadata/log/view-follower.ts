@@ -7,6 +7,7 @@ import type { StreamAdmin, StreamState } from '../../bus/stream-admin.ts';
 import type { TailMessage } from '../../bus/stream-session.ts';
 import type { TailBatch, TailFollower, TailPosition } from '../../bus/stream-tail.ts';
 import { PredastoreError } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { decodeTruncation } from '../records/record-codec.ts';
@@ -20,6 +21,7 @@ import type { StreamTrust } from './stream-trust.ts';
 import type { ViewFeed } from './view-feed.ts';
 
 export interface FollowerParts {
+  readonly self: NodeId;
   readonly view: View;
   readonly feed: ViewFeed;
   readonly log: MetadataLog;
@@ -43,8 +45,10 @@ export class ViewFollower implements TailFollower {
     this.#parts = parts;
   }
 
-  async accept(state: StreamState | undefined, position: TailPosition): Promise<TailPosition | undefined> {
-    const { trust, log, view, logger } = this.#parts;
+  async accept(state: StreamState | undefined): Promise<TailPosition | undefined> {
+    const { trust, log, view, feed, logger } = this.#parts;
+    // Not that of the tail: the view may be another one by now.
+    const position = feed.start;
     // A stream that cannot be found may be one that is not loaded yet; only one that is there can be a wrong one.
     if (state === undefined) return trust.fenced ? undefined : position;
     if (!(await trust.isSame(state))) return undefined;
@@ -58,7 +62,12 @@ export class ViewFollower implements TailFollower {
     logger.warn('the metadata view lacks records: rebuilding it', { applied: position.applied, missing });
     // What has left the stream is filled in by another node alone.
     if (departedTo > 0) return this.#fetchView(state.created, departedTo);
-    return this.#replaceView(() => view.reset());
+    return this.replaceView(() => view.reset());
+  }
+
+  /** Whether the stream still has all that a view at this position lacks. */
+  async canGoOn({ applied }: TailPosition): Promise<boolean> {
+    return applied >= Math.max(await this.#departedTo(), (await readFloor(this.#parts.log)).floor);
   }
 
   /** Up to where records may have left the stream, from the leader. */
@@ -74,13 +83,14 @@ export class ViewFollower implements TailFollower {
       upTo,
     });
     const path = view.fetchedPath;
-    await fetchView({ ...this.#parts, stream, upTo, path });
-    const position = await this.#replaceView(() => view.replaceWith(path));
+    await fetchView({ ...this.#parts, stream, upTo, path, not: [this.#parts.self] });
+    const position = await this.replaceView(() => view.replaceWith(path));
     if (position.applied >= upTo) return position;
     throw new PredastoreError('metadata-unavailable', `the fetched view ends at ${position.applied}`);
   }
 
-  async #replaceView(replace: () => Promise<void>): Promise<TailPosition> {
+  /** Only while the tail delivers nothing. */
+  async replaceView(replace: () => Promise<void>): Promise<TailPosition> {
     const position = await this.#parts.feed.replace(replace);
     this.#parts.onMembers();
     return position;

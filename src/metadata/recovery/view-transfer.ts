@@ -73,6 +73,8 @@ export type ViewQuestion =
       readonly stream: string;
       readonly upTo: number;
       readonly reads?: readonly string[];
+      /** Nodes that do not answer. */
+      readonly not?: readonly NodeId[];
     }
   | { readonly ask: 'read'; readonly offset: number; readonly applied: number };
 
@@ -109,6 +111,8 @@ export class ViewSender {
   #handed: Promise<Handed> | undefined;
   #idle: Timer | undefined;
   #copying: Timer | undefined;
+  /** What comes after this has to stay in the stream, however far our view is: the one that replaces it needs that. */
+  neededFrom = Infinity;
 
   constructor(options: ViewSenderOptions) {
     this.#options = options;
@@ -137,7 +141,7 @@ export class ViewSender {
     const position = this.#position;
     switch (question.ask) {
       case 'position':
-        return JSON.stringify(position);
+        return JSON.stringify({ ...position, applied: Math.min(position.applied, this.neededFrom) });
       case 'holding':
         return this.#holds(question) ? JSON.stringify(position) : undefined;
       case 'write':
@@ -147,10 +151,20 @@ export class ViewSender {
     }
   }
 
-  #holds({ stream, upTo, reads = [PLAIN_FORMAT] }: ViewQuestion & { readonly ask: 'holding' }): boolean {
+  #holds({
+    stream,
+    upTo,
+    reads = [PLAIN_FORMAT],
+    not = [],
+  }: ViewQuestion & { readonly ask: 'holding' }): boolean {
     const position = this.#position;
     const { format } = this.#options.view;
-    return position.stream === stream && position.applied >= upTo && reads.includes(format);
+    return (
+      !not.includes(position.node) &&
+      position.stream === stream &&
+      position.applied >= upTo &&
+      reads.includes(format)
+    );
   }
 
   get #position(): ViewPosition {
@@ -240,6 +254,7 @@ export interface FetchOptions {
   readonly stream: string;
   /** The view has to hold everything up to here. */
   readonly upTo: number;
+  readonly not: readonly NodeId[];
   readonly path: string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -250,30 +265,37 @@ export interface FetchOptions {
 export async function fetchView(options: FetchOptions): Promise<void> {
   const { clock, logger, signal, path } = options;
   while (!signal.aborted) {
-    const visit = options.lines?.visit();
     try {
-      await fetchOnce(options, visit);
+      await fetchOnce(options);
       return;
     } catch (error) {
       logger.warn('no other node hands over its metadata view yet', { reason: messageOf(error) });
       await rm(path, { force: true });
       await clock.sleep(RETRY_MS, signal);
-    } finally {
-      await visit?.close();
     }
   }
   throw new PredastoreError('store-closed', 'the node is closing');
 }
 
-async function fetchOnce(options: FetchOptions, visit: ViewVisit | undefined): Promise<void> {
-  const { connection, clock, logger, stream, upTo, path, signal } = options;
+/** From the node that answers first; returns which one that was. */
+export async function fetchOnce(options: FetchOptions): Promise<NodeId> {
+  const visit = options.lines?.visit();
+  try {
+    return await fetchOn(options, visit);
+  } finally {
+    await visit?.close();
+  }
+}
+
+async function fetchOn(options: FetchOptions, visit: ViewVisit | undefined): Promise<NodeId> {
+  const { connection, clock, logger, stream, upTo, not, path, signal } = options;
   const ask = (
     subject: string,
     question: ViewQuestion,
     timeoutMs = METADATA_REQUEST_TIMEOUT_MS,
   ): Promise<Buffer> => connection.ask(subject, JSON.stringify(question), timeoutMs);
   const found = read(
-    await ask(ANY_VIEW, { ask: 'holding', stream, upTo, reads: FETCHED_FORMATS }),
+    await ask(ANY_VIEW, { ask: 'holding', stream, upTo, not, reads: FETCHED_FORMATS }),
   ) as ViewPosition;
   const subject = viewSubject(found.node);
   let written = read(await ask(subject, { ask: 'write', upTo, guest: visit?.guest })) as WrittenView;
@@ -293,6 +315,7 @@ async function fetchOnce(options: FetchOptions, visit: ViewVisit | undefined): P
       );
     });
     await file.datasync();
+    return found.node;
   } finally {
     await file.close();
   }

@@ -5,8 +5,7 @@ import { assert } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { Commit, CommitOutcome, Expectation, Uncondemned, Versioned } from '../log/commits.ts';
 import type { EventNote } from '../log/event-note.ts';
-import { RecentObjects } from '../records/recent-objects.ts';
-import { encodeObject } from '../records/record-codec.ts';
+import { decodeObject, encodeObject } from '../records/record-codec.ts';
 import { condemnedSubject, objectSubject, versionName, versionSubject } from '../subjects.ts';
 import { scanObjects, type ListPage, type ListQuery } from '../view/listing.ts';
 import { escapedKey, ROW_KEY_BYTES_MAX, VERSION_TAIL_BYTES } from '../view/view-rows.ts';
@@ -34,24 +33,22 @@ export interface HeadChange {
 export type ObjectTable = ReturnType<typeof objectTable>;
 
 export function objectTable({ log, view, read, glimpse, catchUp }: TableParts) {
-  const recent = new RecentObjects();
-  const decodedAt = (
-    subject: string,
-    kept: Versioned<Buffer> | undefined,
-  ): Versioned<ObjectRecord> | undefined =>
-    kept && { record: recent.decode(subject, kept.record), revision: kept.revision };
+  // The feed gives the same one again while it remembers an object: who reads it range by range has it decoded once.
+  const known = new WeakMap<Versioned<Buffer>, Versioned<ObjectRecord>>();
+  const objectOf = (kept: Versioned<Buffer> | undefined): Versioned<ObjectRecord> | undefined => {
+    if (kept === undefined) return undefined;
+    if (!known.has(kept)) known.set(kept, { record: decodeObject(kept.record), revision: kept.revision });
+    return known.get(kept);
+  };
   return {
     /** The current version; it may be a delete marker. */
-    get: async (address: ObjectAddress): Promise<Versioned<ObjectRecord> | undefined> => {
-      const subject = subjectOf(address);
-      return decodedAt(subject, await read(subject));
-    },
+    get: async (address: ObjectAddress): Promise<Versioned<ObjectRecord> | undefined> =>
+      objectOf(await read(subjectOf(address))),
 
     /** What the local view has, perhaps of long ago: a hint of what `get` will say, never an answer. */
     glimpse: (address: ObjectAddress): Versioned<ObjectRecord> | undefined => {
       try {
-        const subject = subjectOf(address);
-        return decodedAt(subject, glimpse(subject));
+        return objectOf(glimpse(subjectOf(address)));
       } catch {
         return undefined; // a damaged row gives no hint; `get` reports what is wrong
       }
@@ -108,7 +105,7 @@ export function objectTable({ log, view, read, glimpse, catchUp }: TableParts) {
 
     list: async (query: ListQuery): Promise<ListPage> => {
       await catchUp();
-      return scanObjects(view.tables, query);
+      return view.read((tables) => scanObjects(tables, query));
     },
   };
 }

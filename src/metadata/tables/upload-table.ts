@@ -57,7 +57,7 @@ export function uploadTable(parts: TableParts) {
 
     list: async (query: UploadQuery): Promise<UploadPage> => {
       await catchUp();
-      return scanUploads(view.tables, query);
+      return view.read((tables) => scanUploads(tables, query));
     },
 
     /** Last writer of a part number wins. Refused with `shards-unavailable` where its write was condemned (`Uncondemned`). */
@@ -77,7 +77,7 @@ export function uploadTable(parts: TableParts) {
     parts: async (address: UploadAddress, after: number, limit: number): Promise<PartPage> => {
       if (!isUploadId(address.uploadId)) return { parts: [], truncated: false };
       await catchUp();
-      return scanParts(view.tables, address, after, limit);
+      return view.read((tables) => scanParts(tables, address, after, limit));
     },
   };
 }

@@ -44,7 +44,7 @@ export function versionTable({ log, view, read, catchUp }: TableParts) {
     /** The newest archived version of a key, after a barrier. */
     newest: async (bucketId: string, key: string): Promise<Versioned<ObjectRecord> | undefined> => {
       await catchUp();
-      return newestVersion(view.tables, bucketId, key);
+      return view.read((tables) => newestVersion(tables, bucketId, key));
     },
 
     /** Changes an archived version, or (`absent`) adds one that is older than the current one, from another site. */
@@ -65,7 +65,7 @@ export function versionTable({ log, view, read, catchUp }: TableParts) {
 
     list: async (query: VersionQuery): Promise<VersionPage> => {
       await catchUp();
-      return scanVersions(view.tables, query);
+      return view.read((tables) => scanVersions(tables, query));
     },
   };
 }

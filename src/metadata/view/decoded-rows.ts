@@ -1,12 +1,10 @@
 // Records of a small table as the view has them, decoded: they are asked for with every request.
 
 import type { Versioned } from '../log/commits.ts';
-import { messageOf } from '../../core/errors.ts';
-import type { Logger } from '../../platform/log.ts';
-import { storedRecord, storedRevision } from './view-rows.ts';
+import { decodedRow } from './view-rows.ts';
 
 export interface DecodedRowsOptions<Kept> {
-  readonly logger: Logger;
+  readonly onDamage: (id: string, error: unknown) => void;
   readonly decode: (record: Buffer) => Kept;
   /** What else it is found by; undefined: nothing. */
   readonly nameOf?: (record: Kept) => string | undefined;
@@ -49,11 +47,11 @@ export class DecodedRows<Kept> {
 
   /** `row`: undefined where there is none any more. */
   take(id: string, row: Buffer | undefined): void {
-    const { decode, logger, outlivesDamage = false } = this.#options;
+    const { decode, onDamage, outlivesDamage = false } = this.#options;
     try {
-      this.#set(id, row && { record: decode(storedRecord(row)), revision: storedRevision(row) });
+      this.#set(id, row && decodedRow(row, decode));
     } catch (error) {
-      logger.error('unreadable record in the metadata view', { id, reason: messageOf(error) });
+      onDamage(id, error);
       if (!outlivesDamage) this.#set(id, undefined);
     }
   }

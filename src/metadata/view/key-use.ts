@@ -1,7 +1,7 @@
 // What is encrypted under a key of the key service. Every record is looked at, in pages: nobody asks but before a key is deleted.
 
 import type { Usage } from '../../contracts/usage.ts';
-import { afterTurn } from '../../platform/clock.ts';
+import { nextTurn } from '../../platform/clock.ts';
 import { decodeSummary, decodeUpload } from '../records/record-codec.ts';
 import { storedRecord } from './view-rows.ts';
 import type { ViewTables } from './view-tables.ts';
@@ -33,7 +33,7 @@ export async function keyUse(tables: ViewTables, keyId: string, after: string): 
     const next = countTurn(tables, keyId, place, use);
     if (next === undefined) return { ...use, next: '' };
     place = next;
-    await new Promise<void>((resolve) => afterTurn(resolve));
+    await nextTurn();
   }
   return { ...use, next: `${place.table}.${place.start.toString('base64url')}` };
 }

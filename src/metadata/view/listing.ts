@@ -10,14 +10,7 @@
 
 import type { Versioned } from '../log/commits.ts';
 import { decodeSummary, type ObjectSummary } from '../records/record-codec.ts';
-import {
-  escapedKey,
-  ROW_KEY_BYTES_MAX,
-  storedRecord,
-  storedRevision,
-  unescapeZeros,
-  viewKey,
-} from './view-rows.ts';
+import { escapedKey, ROW_KEY_BYTES_MAX, decodedRow, unescapeZeros, viewKey } from './view-rows.ts';
 import type { ReadableRows } from './row-groups.ts';
 import type { ViewTables } from './view-tables.ts';
 
@@ -95,8 +88,7 @@ export function scanObjects(tables: ViewTables, query: ListQuery): ListPage {
       kind: 'object',
       object: {
         key: key.toString('utf8'),
-        record: decodeSummary(storedRecord(row)),
-        revision: storedRevision(row),
+        ...decodedRow(row, decodeSummary),
       },
     }),
   });

@@ -3,24 +3,26 @@
 // LMDB splits a full page in the middle, so keys that grow in many places at once (volumes, days, cameras) leave every page half empty. It also
 // stores each key whole. Groups fill their pages and leave out what keys have in common.
 //
-//   key of the first row → 00 00 FF ‖ for each row:  shared:1  length of the rest:2  length of the value:3  rest of the key  value
-//
-// `shared` bytes are those of the first key, so a byte that rots in a row is in no other. A value that begins otherwise is one row, as earlier
-// versions wrote them: no revision is that high.
-//
 // Invariant: a row is in the last group whose key is not above its own.
 
 import type { Database, RangeOptions } from 'lmdb';
-import { PredastoreError } from '../../core/errors.ts';
+import {
+  bytesOf,
+  decodeGroup,
+  divided,
+  encodeGroup,
+  groupOf,
+  rowsOf,
+  spliced,
+  textOf,
+  valueIn,
+  type Group,
+  type Row,
+} from './row-group.ts';
 
-const MARK = '\x00\x00\xff';
-const HEAD_BYTES = 6;
-const SHARED_BYTES_MAX = 0xff;
-/** What LMDB puts into a page of its own. */
-const GROUP_BYTES = 4_096 - 24;
+/** For more changes of one group it is cheaper to take it apart. */
+const SPLICES_MAX = 8;
 
-/** Key and value as latin1 text, which is cut and compared much faster than buffers are. */
-type Row = readonly [string, string];
 /** By key as latin1 text; `undefined`: removed. */
 export type ChangedRows = ReadonlyMap<string, Buffer | undefined>;
 
@@ -40,7 +42,7 @@ export interface ReadableRows {
   getRange(range?: RowRange): Iterable<StoredRow>;
 }
 
-/** Its methods throw `metadata-corrupt` for a group that cannot be taken apart. */
+/** Its methods throw a `RotError` for a group that is not what was written. */
 export class RowGroups implements ReadableRows {
   readonly groups: Database<Buffer, Buffer>;
 
@@ -49,8 +51,9 @@ export class RowGroups implements ReadableRows {
   }
 
   getBinary(key: Buffer): Buffer | undefined {
-    const [row] = this.#rowsAt(this.#groupOf(key), textOf(key));
-    return row && bytesOf(row[1]);
+    const group = this.#groupAt(this.#firstOf(key));
+    const value = group && valueIn(group, textOf(key));
+    return value === undefined ? undefined : bytesOf(value);
   }
 
   *getRange({ start, end, limit = Infinity, ...asOf }: RowRange = {}): Generator<StoredRow> {
@@ -64,30 +67,32 @@ export class RowGroups implements ReadableRows {
   }
 
   *#rowsFrom(start: Buffer | undefined, asOf: RangeOptions): Generator<Row> {
-    const [from, first] = start === undefined ? ['', ''] : [textOf(start), this.#groupOf(start, asOf)];
+    const [from, first] = start === undefined ? ['', ''] : [textOf(start), this.#firstOf(start, asOf)];
     for (const group of this.groups.getRange({ ...asOf, ...(first !== '' && { start: bytesOf(first) }) }))
-      for (const row of rowsIn(textOf(group.key), group.value)) if (row[0] >= from) yield row;
+      for (const row of rowsOf(decodeGroup(textOf(group.key), group.value))) if (row[0] >= from) yield row;
   }
 
   /** What changes of rows do to the groups. */
   regroup(changes: ChangedRows): ChangedRows {
-    const made = new Map<string, readonly Row[] | undefined>();
+    const made = new Map<string, Group | undefined>();
     /** The group that was changed before, and the last one of what it has become. */
-    let previous: { readonly group: string; readonly rows: readonly Row[] } | undefined;
-    for (const [group, keys] of this.#byGroup([...changes.keys()].sort())) {
-      const rows = merged(this.#rowsAt(group), keys, changes);
-      made.set(group, undefined);
-      let parts = divided(rows);
-      if (parts.length > 1 && group !== '') {
-        // The group before it is filled up first: where keys grow, nothing else would ever go there.
-        const before = this.#groupOf(bytesOf(group), { offset: 1 });
-        parts = divided((before === previous?.group ? previous.rows : this.#rowsAt(before)).concat(rows));
-      }
-      for (const part of parts) made.set(keyOf(part), part);
-      previous = { group, rows: parts.at(-1) ?? [] };
+    let previous: { readonly first: string; readonly last: Group | undefined } | undefined;
+    const groupBefore = (first: string): Group | undefined => {
+      const before = this.#firstOf(bytesOf(first), { offset: 1 });
+      return before === previous?.first ? previous.last : this.#groupAt(before);
+    };
+    for (const [first, keys] of this.#byGroup([...changes.keys()].sort())) {
+      const parts = changed(
+        this.#groupAt(first),
+        keys.map((key) => changeOf(key, changes.get(key))),
+        groupBefore,
+      );
+      made.set(first, undefined);
+      for (const part of parts) made.set(part.first, part);
+      previous = { first, last: parts.at(-1) };
     }
     made.delete('');
-    return new Map(Array.from(made, ([key, rows]) => [key, rows && encoded(rows)]));
+    return new Map(Array.from(made, ([key, group]) => [key, group && encodeGroup(group)]));
   }
 
   #byGroup(keys: readonly string[]): ReadonlyMap<string, readonly string[]> {
@@ -100,106 +105,55 @@ export class RowGroups implements ReadableRows {
         const [above] = this.groups.getKeys({ start, exclusiveStart: true, limit: 1 });
         next = above && textOf(above);
         together = [];
-        byGroup.set(this.#groupOf(start), together);
+        byGroup.set(this.#firstOf(start), together);
       }
       together.push(key);
     }
     return byGroup;
   }
 
-  /** Empty: the key is below all. */
-  #groupOf(start: Buffer, options?: RangeOptions): string {
+  /** The key of the group that a row is in; empty: it is below all. */
+  #firstOf(start: Buffer, options?: RangeOptions): string {
     for (const key of this.groups.getKeys({ start, reverse: true, limit: 1, ...options })) return textOf(key);
     return '';
   }
 
-  #rowsAt(group: string, only?: string): Row[] {
-    const value = group === '' ? undefined : this.groups.getBinaryFast(bytesOf(group));
-    return value === undefined ? [] : rowsIn(group, value, only);
+  #groupAt(first: string): Group | undefined {
+    const value = first === '' ? undefined : this.groups.getBinaryFast(bytesOf(first));
+    return value && decodeGroup(first, value);
   }
 }
 
-const textOf = (bytes: Buffer): string => bytes.toString('latin1', 0, bytes.length);
-const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1');
-const numberAt = (text: string, at: number): number => (text.charCodeAt(at) << 8) | text.charCodeAt(at + 1);
-const keyOf = (rows: readonly Row[]): string => rows[0]?.[0] ?? '';
+type Change = readonly [string, string | undefined];
 
-/** `only`: the row with this key, if there is one. */
-function rowsIn(first: string, group: Buffer, only?: string): Row[] {
-  const text = textOf(group);
-  if (!text.startsWith(MARK)) return (only ?? first) === first ? [[first, text]] : [];
-  const rows: Row[] = [];
-  let at = MARK.length;
-  while (at + HEAD_BYTES <= text.length) {
-    const shared = text.charCodeAt(at);
-    const valueAt = at + HEAD_BYTES + numberAt(text, at + 1);
-    const rest = text.slice(at + HEAD_BYTES, valueAt);
-    at = valueAt + (text.charCodeAt(at + 3) << 16) + numberAt(text, at + 4);
-    if (only?.endsWith(rest) !== false) rows.push([first.slice(0, shared) + rest, text.slice(valueAt, at)]);
-  }
-  if (at !== text.length)
-    throw new PredastoreError('metadata-corrupt', 'a group of rows of the metadata view has rotted');
-  return only === undefined ? rows : rows.filter(([key]) => key === only);
+const changeOf = (key: string, value: Buffer | undefined): Change => [key, value && textOf(value)];
+
+/** What becomes of a group, and perhaps of the one before it. */
+function changed(
+  group: Group | undefined,
+  changes: readonly Change[],
+  groupBefore: (first: string) => Group | undefined,
+): readonly Group[] {
+  let whole = changes.length > SPLICES_MAX ? undefined : group;
+  for (const [key, value] of changes) whole &&= spliced(whole, key, value);
+  if (whole !== undefined) return [whole];
+  const rows = merged(group === undefined ? [] : rowsOf(group), changes);
+  const parts = divided(rows);
+  // The group before it is filled up first: where keys grow, nothing else would ever go there.
+  const before = group && parts.length > 1 ? groupBefore(group.first) : undefined;
+  return (before === undefined ? parts : divided(rowsOf(before).concat(rows))).map(groupOf);
 }
 
-function encoded(rows: readonly Row[]): Buffer {
-  const first = keyOf(rows);
-  let text = MARK;
-  for (const [key, value] of rows) {
-    const shared = sharedBytes(first, key);
-    const [rest, { length }] = [key.length - shared, value];
-    text += String.fromCharCode(
-      shared,
-      rest >> 8,
-      rest & 0xff,
-      length >> 16,
-      (length >> 8) & 0xff,
-      length & 0xff,
-    );
-    text += key.slice(shared) + value;
-  }
-  return bytesOf(text);
-}
-
-function sharedBytes(first: string, key: string): number {
-  const most = Math.min(SHARED_BYTES_MAX, first.length, key.length);
-  let count = 0;
-  while (count < most && first.charCodeAt(count) === key.charCodeAt(count)) count += 1;
-  return count;
-}
-
-function merged(rows: readonly Row[], keys: readonly string[], changes: ChangedRows): Row[] {
-  const kept = rows.filter(([key]) => !changes.has(key));
-  for (const key of keys) {
-    const value = changes.get(key);
-    if (value !== undefined) kept.push([key, textOf(value)]);
-  }
-  return kept.sort(([one], [other]) => (one < other ? -1 : 1));
-}
-
-/** Into full groups. A small rest gets rows of the one before it, so that both have room for keys that come late. */
-function divided(rows: readonly Row[]): Row[][] {
-  const groups = filled(rows);
-  const [full, rest] = groups.slice(-2);
-  if (full === undefined || rest === undefined || 2 * rest.length >= full.length) return groups;
-  const moved = full.splice(Math.ceil((full.length + rest.length) / 2));
-  return [...groups.slice(0, -1), ...filled([...moved, ...rest])];
-}
-
-function filled(rows: readonly Row[]): Row[][] {
-  const groups: Row[][] = [];
-  let first = '';
-  let room = 0;
-  for (const row of rows) {
-    const [key, value] = row;
-    const wholeBytes = HEAD_BYTES + key.length + value.length;
-    room -= wholeBytes - sharedBytes(first, key);
-    if (room < 0) {
-      groups.push([]);
-      first = key;
-      room = GROUP_BYTES - MARK.length - wholeBytes + sharedBytes(key, key);
+/** Both are in the order of their keys. */
+function merged(rows: readonly Row[], changes: readonly Change[]): Row[] {
+  const all: Row[] = [];
+  let at = 0;
+  for (const [key, value] of changes) {
+    for (let row = rows[at]; row !== undefined && row[0] <= key; row = rows[at]) {
+      if (row[0] !== key) all.push(row);
+      at += 1;
     }
-    groups.at(-1)?.push(row);
+    if (value !== undefined) all.push([key, value]);
   }
-  return groups;
+  return all.concat(rows.slice(at));
 }

@@ -3,6 +3,7 @@
 import type { Transaction } from 'lmdb';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { nodeId, NULL_VERSION } from '../../core/ids.ts';
+import { nextTurn } from '../../platform/clock.ts';
 import { decodeSummary } from '../records/record-codec.ts';
 import {
   accessKeySubject,
@@ -18,7 +19,8 @@ import {
   type RecordName,
 } from '../subjects.ts';
 import {
-  checkedRecord,
+  checkedBytes,
+  storedRecord,
   partNumberOf,
   partRowKey,
   RING_ROW,
@@ -30,7 +32,9 @@ import {
   versionRowKey,
   viewKey,
 } from './view-rows.ts';
-import type { TableName, ViewTables } from './view-tables.ts';
+import { TABLES, type TableName, type ViewTables } from './view-tables.ts';
+
+const CHECKED_AT_ONCE = 2_000;
 
 export interface ViewRecord {
   readonly subject: string;
@@ -100,7 +104,7 @@ const SUBJECTS: readonly (readonly [TableName, (rowKey: Buffer, record: Buffer) 
 export function* recordsOf(tables: ViewTables, transaction?: Transaction): Generator<ViewRecord> {
   for (const [table, subjectOf] of SUBJECTS) {
     for (const { key, value } of tables[table].getRange(transaction && { transaction })) {
-      const payload = checkedRecord(value);
+      const payload = storedRecord(value);
       let subject: string;
       try {
         subject = subjectOf(key, payload);
@@ -108,6 +112,21 @@ export function* recordsOf(tables: ViewTables, transaction?: Transaction): Gener
         throw new PredastoreError('metadata-corrupt', `a row without a name: ${messageOf(error)}`, error);
       }
       yield { subject, payload };
+    }
+  }
+}
+
+/** Reads every row, and the check of every record. */
+export async function checkRows(tables: ViewTables, signal: AbortSignal): Promise<void> {
+  let rows = 0;
+  for (const table of TABLES) {
+    const hasRecords = SUBJECTS.some(([name]) => name === table);
+    for (const { value } of tables[table].getRange()) {
+      if (hasRecords) checkedBytes(value);
+      rows += 1;
+      if (rows % CHECKED_AT_ONCE !== 0) continue;
+      await nextTurn();
+      signal.throwIfAborted();
     }
   }
 }

@@ -7,14 +7,7 @@ import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../log/commits.ts';
 import { decodePart, decodeUpload } from '../records/record-codec.ts';
 import { manifoldSource, NUL, scanPage, type ListQuery, type Page } from './listing.ts';
-import {
-  escapedKey,
-  partRowKey,
-  partsEnd,
-  storedRecord,
-  storedRevision,
-  UPLOAD_TAIL_BYTES,
-} from './view-rows.ts';
+import { escapedKey, partRowKey, partsEnd, decodedRow, UPLOAD_TAIL_BYTES } from './view-rows.ts';
 import type { ViewTables } from './view-tables.ts';
 
 /** Behind a key: above the separator and the id of any upload, below a longer key. */
@@ -56,7 +49,7 @@ export function scanUploads(tables: ViewTables, query: UploadQuery): UploadPage 
     behind: (marker) => [Buffer.concat([escapedKey(bucketId, marker), tail])],
     entryOf: ({ row }) => ({
       kind: 'upload',
-      upload: { record: decodeUpload(storedRecord(row)), revision: storedRevision(row) },
+      upload: decodedRow(row, decodeUpload),
     }),
   });
 }
@@ -70,9 +63,6 @@ export function scanParts(
 ): PartPage {
   const start = partRowKey(bucketId, uploadId, after + 1);
   const range = tables.parts.getRange({ start, end: partsEnd(bucketId, uploadId), limit: limit + 1 });
-  const parts = [...range].map(({ value }) => ({
-    record: decodePart(storedRecord(value)),
-    revision: storedRevision(value),
-  }));
+  const parts = [...range].map(({ value }) => decodedRow(value, decodePart));
   return { parts: parts.slice(0, limit), truncated: parts.length > limit };
 }

@@ -24,7 +24,7 @@ import {
 import { archivedRow } from './stored-row.ts';
 import {
   storedRecord,
-  storedRevision,
+  decodedRow,
   VERSION_TAIL_BYTES,
   versionBounds,
   versionRowKey,
@@ -65,8 +65,7 @@ export function scanVersions(tables: ViewTables, query: VersionQuery): VersionPa
       kind: 'version',
       version: {
         key: found.key.toString('utf8'),
-        record: decodeSummary(storedRecord(found.row)),
-        revision: storedRevision(found.row),
+        ...decodedRow(found.row, decodeSummary),
         isLatest: isLatest(found),
       },
     }),
@@ -81,7 +80,7 @@ export function newestVersion(
 ): Versioned<ObjectRecord> | undefined {
   const bounds = versionBounds(bucketId, Buffer.from(key));
   for (const { value } of tables.versions.getRange({ ...bounds, limit: 1 }))
-    return { record: decodeObject(storedRecord(value)), revision: storedRevision(value) };
+    return decodedRow(value, decodeObject);
   return undefined;
 }
 

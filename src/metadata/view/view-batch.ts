@@ -95,10 +95,11 @@ export class ViewBatch {
   #gatherObject(name: NameOf<'object'>, message: TailMessage): void {
     const { objects, markers } = this.tables;
     const rowKey = viewKey(name.bucketId, name.key);
-    const before = objects.get(rowKey) ?? markers.get(rowKey);
-    const isMarker = isDeleteMarker(message.payload);
-    replaceRow(objects, rowKey, isMarker ? undefined : rowOf(message));
-    replaceRow(markers, rowKey, isMarker ? rowOf(message) : undefined);
+    const object = objects.get(rowKey);
+    const before = object ?? markers.get(rowKey);
+    if (before !== undefined) (object === undefined ? markers : objects).set(rowKey, undefined);
+    const row = rowOf(message);
+    if (row !== undefined) (isDeleteMarker(message.payload) ? markers : objects).set(rowKey, row);
     this.#rename(name, before, message);
   }
 

@@ -16,9 +16,9 @@ import { VIEW_PAGE_BYTES } from './view-tables.ts';
  * Earlier versions throw away a view that they do not understand, which may be the only place of its records. So a format that they cannot read has
  * a name that they do not look for.
  */
-export const VIEW_FILE = 'rows.lmdb';
+export const VIEW_FILE = 'view-8.lmdb';
 /** What earlier versions have; the newest first. */
-const EARLIER_FILES = ['records.lmdb', 'metadata.lmdb', 'view.lmdb'] as const;
+const EARLIER_FILES = ['rows.lmdb', 'records.lmdb', 'metadata.lmdb', 'view.lmdb'] as const;
 /** A view on its way from another node, also as earlier versions name it. Nothing says how much of it has come. */
 const FETCHED = /^(?:metadata|records)\.fetch(?:ed|ing)-[0-9]+\.lmdb(?:-lock)?$/;
 
@@ -114,6 +114,10 @@ export async function takeEarlier(
 }
 
 /** Removes what fetches have left behind. */
-export async function dropFetched(directory: string): Promise<void> {
+export async function dropFetches(directory: string): Promise<void> {
   for (const name of await readdir(directory)) if (FETCHED.test(name)) await rm(join(directory, name));
+}
+
+export async function dropFetched(path: string): Promise<void> {
+  for (const file of [path, `${path}-lock`]) await rm(file, { force: true });
 }

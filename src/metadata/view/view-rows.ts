@@ -16,6 +16,7 @@
 import { crc32 } from 'node:zlib';
 import { PredastoreError } from '../../core/errors.ts';
 import { versionIdBytes } from '../../core/ids.ts';
+import type { Versioned } from '../log/commits.ts';
 import { packRecord, unpackRecord } from './packed-record.ts';
 
 /** With the check before it. */
@@ -36,6 +37,20 @@ export const VERSION_TAIL_BYTES = VERSION_SEPARATOR.length + VERSION_ID_BYTES;
 
 /** Row key of the ring, among the nodes: those have numbers. */
 export const RING_ROW = Buffer.from('ring');
+
+/** The disk gave other bytes than were written. The view of another node has them. */
+export class RotError extends PredastoreError {
+  constructor(what: string) {
+    super('metadata-corrupt', `${what} of the metadata view has rotted`);
+  }
+}
+
+/** What LMDB says of damage to its own pages: not found, corrupted, and of every later step of that transaction. */
+const LMDB_ROT: ReadonlySet<unknown> = new Set([-30_797, -30_796, -30_782]);
+
+export function isRot(error: unknown): boolean {
+  return error instanceof RotError || LMDB_ROT.has((error as { readonly code?: unknown } | undefined)?.code);
+}
 
 export function viewKey(bucketId: string, key: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(bucketId, 'latin1'), SEPARATOR, key]);
@@ -108,24 +123,26 @@ export function stored(revision: number, record: Uint8Array): Buffer {
   return row;
 }
 
-/** Throws `metadata-corrupt` for a row that is too short to have one. */
-export function storedRevision(row: Buffer): number {
-  if (row.length < REVISION_BYTES) throw new PredastoreError('metadata-corrupt', 'a row without a revision');
-  return row.readUIntBE(CHECK_BYTES, REVISION_BYTES - CHECK_BYTES);
+/** What `decode` makes of the record of a row, and its revision. Throws a `RotError`. */
+export function decodedRow<T>(row: Buffer, decode: (record: Buffer) => T): Versioned<T> {
+  const record = decode(storedRecord(row));
+  return { record, revision: row.readUIntBE(CHECK_BYTES, REVISION_BYTES - CHECK_BYTES) };
 }
 
-/** The record of a row, as the stream had it. Throws `metadata-corrupt` when it is not what was written. */
-export function checkedRecord(row: Buffer): Buffer {
-  const check = row.length < REVISION_BYTES ? undefined : row.readUInt16BE(0);
-  if (check === 0 || check === checkOf(row.subarray(REVISION_BYTES))) return storedRecord(row);
-  throw new PredastoreError('metadata-corrupt', 'a row of the metadata view has rotted');
+/** The record of a row, as the stream had it. Throws a `RotError`. */
+export function storedRecord(row: Buffer): Buffer {
+  return unpackRecord(checkedBytes(row));
+}
+
+/** The same, still packed. */
+export function checkedBytes(row: Buffer): Buffer {
+  const packed = row.subarray(REVISION_BYTES);
+  const check = packed.length === 0 ? undefined : row.readUInt16BE(0);
+  // A sector of zeros looks like a row without a check, but for its record.
+  if (check === 0 ? packed[0] === 0 : check !== checkOf(packed)) throw new RotError('a row');
+  return packed;
 }
 
 function checkOf(packed: Uint8Array): number {
   return crc32(packed) & 0xffff || 1;
-}
-
-/** As `checkedRecord`, for those who would notice. */
-export function storedRecord(row: Buffer): Buffer {
-  return unpackRecord(row.subarray(REVISION_BYTES));
 }

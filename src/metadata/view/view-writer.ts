@@ -8,7 +8,7 @@
 //   2. What `gathered` does not have is in the view as it was delivered.
 //   3. At most GATHERED_MESSAGES_MAX messages are held; past that `add` makes the tail wait.
 
-import type { TailBatch } from '../../bus/stream-tail.ts';
+import type { TailBatch, TailPosition } from '../../bus/stream-tail.ts';
 import type { TailMessage } from '../../bus/stream-session.ts';
 import { messageOf } from '../../core/errors.ts';
 import { TAIL_BATCH_MESSAGES } from '../../core/limits.ts';
@@ -37,9 +37,10 @@ export class ViewWriter {
   #messages: TailMessage[] = [];
   /** The last message of each subject that the view does not have yet. */
   readonly #gathered = new Map<string, TailMessage>();
-  #position: { applied: number; safe: number };
+  #position: TailPosition;
   #company: Timer | undefined;
   #writing: Promise<void> | undefined;
+  #isReleased = false;
 
   constructor(options: ViewWriterOptions) {
     this.#options = options;
@@ -52,12 +53,19 @@ export class ViewWriter {
     for (const message of batch.messages) this.#gathered.set(message.subject, message);
     this.#position = { applied: batch.applied, safe: batch.safe };
     this.#writeInTime();
-    while (this.#messages.length > GATHERED_MESSAGES_MAX && this.#writing !== undefined) await this.#writing;
+    while (this.#messages.length > GATHERED_MESSAGES_MAX && this.#writing !== undefined && !this.#isReleased)
+      await this.#writing;
+    this.#isReleased = false;
   }
 
-  /** The last message that was delivered. */
-  get delivered(): number {
-    return this.#position.applied;
+  /** Has one `add` end without room: a view that cannot be written never makes any. */
+  release(): void {
+    this.#isReleased = true;
+  }
+
+  /** How far the view goes with what is gathered. */
+  get delivered(): TailPosition {
+    return this.#position;
   }
 
   /** What was delivered of a subject and is not written yet. */
@@ -92,8 +100,9 @@ export class ViewWriter {
     this.#messages = [];
     this.#position = this.#options.view.position;
     this.#gathered.clear();
-    await replace();
-    this.#position = this.#options.view.position;
+    await replace().finally(() => {
+      this.#position = this.#options.view.position;
+    });
   }
 
   /** Writes what is gathered and ends. */

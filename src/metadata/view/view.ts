@@ -25,10 +25,11 @@ import type {
 import type { Usage } from '../../contracts/usage.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { WriteId } from '../../core/ids.ts';
-import { afterTurn, type Clock } from '../../platform/clock.ts';
+import { nextTurn, type Clock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
-import { lmdbCommit } from '../../platform/lmdb-commit.ts';
+import { causeOfCommit, lmdbCommit } from '../../platform/lmdb-commit.ts';
 import type { Logger } from '../../platform/log.ts';
+import { supervise } from '../../platform/supervise.ts';
 import { ViewBlobs } from '../blobs/view-blobs.ts';
 import {
   decodeAccessKey,
@@ -54,14 +55,16 @@ import {
   type Rows,
   type ViewTables,
 } from './view-tables.ts';
-import { recordsOf, smallPlace, storedRow, type ViewRecord } from './stored-row.ts';
+import { checkRows, recordsOf, smallPlace, storedRow, type ViewRecord } from './stored-row.ts';
 import { TombstoneRows } from './tombstone-rows.ts';
 import { addUsage, countRecord, usageIn } from './usage-rows.ts';
 import { rowOf, ViewBatch } from './view-batch.ts';
-import { canBeOpened, dropFetched, setAside, takeEarlier, VIEW_FILE } from './view-file.ts';
-import { checkedRecord, RING_ROW, storedRecord, storedRevision } from './view-rows.ts';
+import { canBeOpened, dropFetched, dropFetches, setAside, takeEarlier, VIEW_FILE } from './view-file.ts';
+import { decodedRow, RING_ROW, isRot, storedRecord } from './view-rows.ts';
 
-const FORMAT = 'predastore-view-7';
+const FORMAT = 'predastore-view-8';
+/** The keys in its groups of rows have no check. */
+const FIRST_GROUPED = 'predastore-view-7';
 /** Its rows lie alone, and every blob has a count. */
 const UNGROUPED = 'predastore-view-6';
 /** Its records are not packed either. */
@@ -69,7 +72,7 @@ export const PLAIN_FORMAT = 'predastore-view-5';
 /** Its rows have no checks either, and nobody counted what is in each bucket. */
 const UNCHECKED = 'predastore-view-4';
 /** Formats of views that another node may hand over. */
-export const FETCHED_FORMATS: readonly string[] = [FORMAT, UNGROUPED, PLAIN_FORMAT];
+export const FETCHED_FORMATS: readonly string[] = [FORMAT, FIRST_GROUPED, UNGROUPED, PLAIN_FORMAT];
 /** Views whose state and reclaim queue can be read: emptied and filled again. The last is one that was being emptied. */
 const REFILLABLE: ReadonlySet<string> = new Set([
   'predastore-view-1',
@@ -149,6 +152,8 @@ export class View {
   /** Of the snapshots that are open: resolve when they are closed. */
   readonly #snapshots = new Set<Promise<void>>();
   #state: ViewState;
+  /** What was found first to have rotted. */
+  rot: string | undefined;
 
   private constructor(tables: ViewTables, options: ViewOptions) {
     const { clock, logger, directory } = options;
@@ -159,13 +164,21 @@ export class View {
     this.blobs = new ViewBlobs(this, logger);
     this.reclaim = new ReclaimQueue(tables, logger);
     this.tombstones = new TombstoneRows(tables);
-    this.buckets = new DecodedRows({ logger, decode: decodeBucket });
-    this.#nodes = new DecodedRows({ logger, decode: decodeNode });
-    this.#rings = new DecodedRows({ logger, decode: decodeRing, outlivesDamage: true });
-    this.accessKeys = new DecodedRows({ logger, decode: decodeAccessKey, nameOf: ({ account }) => account });
+    const onDamage = (id: string, error: unknown): void => {
+      logger.error('unreadable record in the metadata view', { id, reason: messageOf(error) });
+      this.#notice(error);
+    };
+    this.buckets = new DecodedRows({ onDamage, decode: decodeBucket });
+    this.#nodes = new DecodedRows({ onDamage, decode: decodeNode });
+    this.#rings = new DecodedRows({ onDamage, decode: decodeRing, outlivesDamage: true });
+    this.accessKeys = new DecodedRows({
+      onDamage,
+      decode: decodeAccessKey,
+      nameOf: ({ account }) => account,
+    });
     // Without one that is in force objects could not be read.
-    this.kmsKeys = new DecodedRows({ logger, decode: decodeKmsKey, nameOf: aliasOf, outlivesDamage: true });
-    this.quotas = new DecodedRows({ logger, decode: decodeQuota });
+    this.kmsKeys = new DecodedRows({ onDamage, decode: decodeKmsKey, nameOf: aliasOf, outlivesDamage: true });
+    this.quotas = new DecodedRows({ onDamage, decode: decodeQuota });
     this.#state = readState(tables.state);
     this.#rememberAll();
   }
@@ -189,7 +202,7 @@ export class View {
   static async open(options: ViewOptions): Promise<View> {
     const path = join(options.directory, VIEW_FILE);
     await mkdir(options.directory, { recursive: true });
-    await dropFetched(options.directory);
+    await dropFetches(options.directory);
     await takeEarlier(options.directory, async (earlier) => {
       const [its, ours] = [await View.#stateAt(earlier, options), await View.#stateAt(path, options)];
       return its.stream === ours.stream && its.position.applied > ours.position.applied;
@@ -252,6 +265,34 @@ export class View {
     return this.#tables;
   }
 
+  /** What `look` finds in the tables. The view learns of rot that it meets. */
+  read<T>(look: (tables: ViewTables) => T): T {
+    try {
+      return look(this.tables);
+    } catch (error) {
+      this.#notice(error);
+      throw error;
+    }
+  }
+
+  #notice(error: unknown): void {
+    if (isRot(error)) this.rot ??= messageOf(error);
+  }
+
+  *#noticing(records: Generator<ViewRecord>): Generator<ViewRecord> {
+    try {
+      yield* records;
+    } catch (error) {
+      this.#notice(error);
+      throw error;
+    }
+  }
+
+  /** Reads everything; rejects where something has rotted. */
+  check(signal: AbortSignal): Promise<void> {
+    return checkRows(this.tables, signal);
+  }
+
   get objectCount(): number {
     let count = 0;
     for (const { value } of this.#tables.usage.getRange()) count += usageIn(value).objects;
@@ -274,8 +315,10 @@ export class View {
 
   /** The record of a subject, whatever it names. Throws `metadata-corrupt` where it rotted. */
   recordAt(subject: string): Versioned<Buffer> | undefined {
-    const row = storedRow(this.tables, subject);
-    return row && { record: checkedRecord(row), revision: storedRevision(row) };
+    return this.read((tables) => {
+      const row = storedRow(tables, subject);
+      return row && decodedRow(row, (record) => record);
+    });
   }
 
   /** When an upload ended that ended lately: the revision of that, as of the last message delivered. */
@@ -298,12 +341,22 @@ export class View {
 
   /** Applies a batch and its position in one transaction. */
   async apply(batch: TailBatch): Promise<void> {
+    try {
+      await this.#apply(batch);
+    } catch (error) {
+      this.#notice(error);
+      causeOfCommit(error, (cause) => this.#notice(cause));
+      throw error;
+    }
+  }
+
+  async #apply(batch: TailBatch): Promise<void> {
     const nowMs = this.#clock.nowMs();
     const changes = new ViewBatch({ tables: this.#tables, logger: this.#logger, nowMs });
     const { applied } = this.#state.position;
     for (const [at, message] of batch.messages.entries()) {
       if (message.sequence > applied) changes.gather(message);
-      if ((at + 1) % GATHERED_AT_ONCE === 0) await new Promise<void>((resolve) => afterTurn(resolve));
+      if ((at + 1) % GATHERED_AT_ONCE === 0) await nextTurn();
     }
     const position = { applied: batch.applied, safe: batch.safe };
     const state = { ...this.#state, position, ...(this.knowsNotes && { notesTo: batch.applied }) };
@@ -352,7 +405,7 @@ export class View {
     this.#snapshots.add(closed);
     return {
       state: readState(tables.state, transaction),
-      records: () => recordsOf(tables, transaction),
+      records: () => this.#noticing(recordsOf(tables, transaction)),
       *replaced() {
         for (const { value } of tables.reclaim.getRange({ transaction })) yield queuedBlob(value).write;
       },
@@ -367,9 +420,12 @@ export class View {
   /** The file of the view as it is now. The caller closes it, soon. */
   async image(): Promise<{ readonly applied: number; readonly image: ViewImage }> {
     const snapshot = this.snapshot();
+    const { root } = this.#tables;
     try {
       const image = await ViewImage.open(this.path, () => snapshot.close());
-      return { applied: snapshot.state.position.applied, image };
+      if (root === this.#tables.root) return { applied: snapshot.state.position.applied, image };
+      await image.close();
+      throw new PredastoreError('metadata-unavailable', 'the view was replaced meanwhile');
     } catch (error) {
       snapshot.close();
       throw error;
@@ -386,33 +442,41 @@ export class View {
     return join(this.#directory, `records.fetching-${this.#clock.nowMs()}.lmdb`);
   }
 
-  /**
-   * Has the view of another node (`image`) take the place of this one, with all that is in it. The file lies at a `fetchedPath`, whole and
-   * durable: a process that dies on the way has the one view or the other. `server-unsuitable`: it is of another stream or format.
-   */
+  /** The view of another node (`image`), which lies whole and durable at a `fetchedPath`. `server-unsuitable`: it is of another stream or format. */
+  async openFetched(path: string): Promise<View> {
+    const other = new View(openTables(path), {
+      directory: this.#directory,
+      clock: this.#clock,
+      logger: this.#logger,
+    });
+    const { stream, format } = other;
+    other.#state = { ...other.#state, format: FORMAT, fence: this.fence };
+    if (FETCHED_FORMATS.includes(format) && stream === this.stream) return other;
+    await other.close();
+    await dropFetched(path);
+    throw new PredastoreError('server-unsuitable', `a view of ${stream} (${format}) was fetched`);
+  }
+
+  /** Has that take the place of this one, with all that is in it: a process that dies on the way has the one view or the other. */
   async replaceWith(path: string): Promise<void> {
-    const tables = openTables(path);
-    const state = readState(tables.state);
-    if (!FETCHED_FORMATS.includes(state.format) || state.stream !== this.stream) {
-      await tables.root.close();
-      await dropFetched(this.#directory);
-      throw new PredastoreError(
-        'server-unsuitable',
-        `a view of ${state.stream} (${state.format}) was fetched`,
-      );
-    }
-    await Promise.all(this.#snapshots);
+    const other = await this.openFetched(path);
     const { root } = this.#tables;
     // In one step: an image takes the file at `path` for that of the tables.
     renameSync(path, this.path);
-    Object.assign(this.#tables, tables);
+    Object.assign(this.#tables, other.#tables);
+    this.rot = undefined;
     this.#forgetAll();
     this.#rememberAll();
-    await root.close();
+    supervise(
+      Promise.all(this.#snapshots).then(() => root.close()),
+      this.#logger,
+      'closing the replaced view',
+    );
     // Before the others hear how far this view goes: they let records leave the stream for it.
-    await systemFiles.syncDirectory(this.#directory);
-    this.#state = { ...state, format: FORMAT, fence: this.fence };
-    await dropFetched(this.#directory);
+    await systemFiles.syncDirectory(this.#directory).finally(() => {
+      this.#state = { ...other.#state, fence: this.fence };
+    });
+    await dropFetched(path);
   }
 
   /** Binds the view to a stream. */
@@ -472,7 +536,7 @@ export class View {
       records += 1;
       if (records % COUNTED_AT_ONCE !== 0) continue;
       this.#logger.info('counting what is in each bucket', { records });
-      await new Promise<void>((resolve) => afterTurn(resolve));
+      await nextTurn();
     }
     await writeChanges(root, [changes]);
   }

@@ -87,7 +87,7 @@ test('keys survive a restart, and reach a view that was filled by a version with
   expect(again.plane.accessKeys.get('PDSKCCCC')).toEqual(keyRecord('PDSKCCCC'));
   await planes.close(again);
 
-  await forgetAccessKeys(join(opened.directory, 'rows.lmdb'));
+  await forgetAccessKeys(join(opened.directory, 'view-8.lmdb'));
   const updated = await planes.open(nats.urls, 4, opened.directory);
   await until(async () => updated.plane.accessKeys.get('PDSKCCCC') !== undefined);
 });

@@ -303,7 +303,7 @@ describe('a view that is made from the beginning', () => {
   /** Turns a view into one of the first format, with blobs in its queue. */
   async function makeOld(directory: string, queue: readonly BlobRecord[], fence: string): Promise<void> {
     const root = open<Buffer, Buffer>({
-      path: `${directory}/rows.lmdb`,
+      path: `${directory}/view-8.lmdb`,
       pageSize: 4_096,
       maxDbs: 16,
       encoding: 'binary',

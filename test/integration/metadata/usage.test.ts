@@ -62,7 +62,7 @@ test('is counted with every change, and by an upgrade from a view that nobody co
 
   // As version 4 left it: another name, no checks, and no table of usage.
   await planes.close(one);
-  const path = join(one.directory, 'rows.lmdb');
+  const path = join(one.directory, 'view-8.lmdb');
   const earlier = join(one.directory, 'view.lmdb');
   await rename(path, earlier);
   const root = open({ path: earlier, pageSize: 4096, maxDbs: 32, encoding: 'binary', keyEncoding: 'binary' });

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import fc from 'fast-check';
+import { decodeGroup } from '../../../src/metadata/view/row-group.ts';
 import { RowGroups } from '../../../src/metadata/view/row-groups.ts';
 import { openRows, RowChanges, writeChanges } from '../../../src/metadata/view/view-tables.ts';
 
@@ -45,7 +46,8 @@ const keys = fc
   .map(([stem, rest]) => Buffer.concat([Buffer.alloc(stem, 'b'), Buffer.from(rest)]));
 const values = fc
   .tuple(fc.constantFrom(8, 90, 90, 90, 400, 400, 400, 900, 900, 4_060, 70_000), fc.nat(255))
-  .map(([length, byte]) => Buffer.alloc(length, byte));
+  // With a revision, by which a single row is known.
+  .map(([length, byte]) => Buffer.alloc(length, byte).fill(0, 2, 7).fill(1, 7, 8));
 const batches = fc.array(fc.tuple(keys, fc.option(values, { nil: undefined, freq: 3 })), {
   maxLength: 40,
   size: 'max',
@@ -105,4 +107,21 @@ test('a group that rotted is an error, and nothing of a batch that meets it is w
   expect(() => table.getBinary(other)).toThrow(corrupt);
   await expect(write([[other, Buffer.alloc(90, 1)]], tables.plain, table)).rejects.toEqual(corrupt);
   expect(tables.plain.getBinary(other)).toBeUndefined();
+});
+
+test('no bit of the keys of a group, or of what tells them apart, flips unnoticed', async () => {
+  await write(
+    [1, 2, 3].map((number) => [chunk(1, number), Buffer.alloc(90, 1)]),
+    table,
+  );
+  const [{ key, value }] = tables.groups.getRange();
+  const both = Buffer.concat([key, value]);
+  for (let bit = 0; bit < 8 * (both.length - 3 * 90); bit += 1) {
+    const flipped = Buffer.from(both);
+    flipped[bit >> 3] ^= 1 << (bit & 7);
+    expect(() =>
+      decodeGroup(flipped.toString('latin1', 0, key.length), flipped.subarray(key.length)),
+    ).toThrow('rotted');
+  }
+  expect(() => decodeGroup(key.toString('latin1'), Buffer.alloc(value.length))).toThrow('rotted');
 });

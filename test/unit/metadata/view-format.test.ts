@@ -42,6 +42,7 @@ describe.each([
   ['v5', 'metadata.lmdb', (record) => record],
   ['v6', 'records.lmdb', packRecord],
   ['v7', 'rows.lmdb', packRecord],
+  ['v8', 'view-8.lmdb', packRecord],
 ])('of %s', (version, file, written) => {
   beforeEach(() => openWith({ [file]: version }));
 
@@ -90,7 +91,7 @@ describe.each([
   test('a row that rotted is an error', async () => {
     const row = written(view.recordAt(CAT).record);
     await view.close();
-    const path = join(directory, 'rows.lmdb');
+    const path = join(directory, 'view-8.lmdb');
     const bytes = await readFile(path);
     // Another size, in every page that has the record.
     for (let at = bytes.indexOf(row); at >= 0; at = bytes.indexOf(row, at + 1))
@@ -123,17 +124,17 @@ test('where an earlier version was used again, the view that has more of the str
   await openWith({ 'metadata.lmdb': 'v5' });
   expect(JSON.parse(view.recordAt(CAT).record).size).toBe(9);
   await view.close();
-  await rename(join(directory, 'rows.lmdb'), join(directory, 'metadata.lmdb'));
+  await rename(join(directory, 'view-8.lmdb'), join(directory, 'metadata.lmdb'));
   await openWith({ 'records.lmdb': 'v6' });
   expect(JSON.parse(view.recordAt(CAT).record).size).toBe(9);
-  expect((await readdir(directory)).sort()).toEqual(['rows.lmdb', 'rows.lmdb-lock']);
+  expect((await readdir(directory)).sort()).toEqual(['view-8.lmdb', 'view-8.lmdb-lock']);
 });
 
 test('a view whose last transaction gave back pages at the end is whole', async () => {
   await openWith({ 'records.lmdb': 'v6' });
   await view.close();
   // LMDB counts them, and does not write them: one in two hundred transactions leaves such a file.
-  const path = join(directory, 'rows.lmdb');
+  const path = join(directory, 'view-8.lmdb');
   const bytes = await readFile(path);
   for (const lastPageAt of [144, 4096 + 144])
     bytes.writeBigUInt64LE(bytes.readBigUInt64LE(lastPageAt) + 1n, lastPageAt);
@@ -146,11 +147,15 @@ test('a view whose last transaction gave back pages at the end is whole', async 
 test('a view that cannot be read is kept beside the one that is made anew', async () => {
   await openWith({ 'records.lmdb': 'v6' });
   await view.close();
-  const path = join(directory, 'rows.lmdb');
+  const path = join(directory, 'view-8.lmdb');
   await truncate(path, 8192);
   await openWith({});
   expect(view.position.applied).toBe(0);
-  expect((await readdir(directory)).sort()).toEqual(['records.damaged.lmdb', 'rows.lmdb', 'rows.lmdb-lock']);
+  expect((await readdir(directory)).sort()).toEqual([
+    'records.damaged.lmdb',
+    'view-8.lmdb',
+    'view-8.lmdb-lock',
+  ]);
 });
 
 describe('a fetch', () => {
@@ -160,7 +165,7 @@ describe('a fetch', () => {
     await view.close();
     await openWith({});
     expect(view.recordAt(CAT)).toBeDefined();
-    expect((await readdir(directory)).sort()).toEqual(['rows.lmdb', 'rows.lmdb-lock']);
+    expect((await readdir(directory)).sort()).toEqual(['view-8.lmdb', 'view-8.lmdb-lock']);
   }
 
   test('that was killed halfway leaves the view as it was, also one of an earlier version', async () => {

@@ -1,0 +1,120 @@
+// Replaces a view in which something has rotted by that of another node, while this one serves what it still can.
+//
+// Invariants:
+//   1. The other view is checked row by row before ours goes.
+//   2. The view of a node never goes back: the other one follows the stream until it has all that was delivered to ours.
+
+import { StreamTail, type TailOptions } from '../../bus/stream-tail.ts';
+import { messageOf, PredastoreError } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { METADATA_PATIENCE_MS } from '../../core/limits.ts';
+import { noMetrics, type Metrics } from '../../platform/metrics.ts';
+import { ViewFeed } from '../log/view-feed.ts';
+import type { FollowerParts, ViewFollower } from '../log/view-follower.ts';
+import { dropFetched } from '../view/view-file.ts';
+import type { View } from '../view/view.ts';
+import { fetchOnce, type ViewSender } from './view-transfer.ts';
+
+const LOOK_MS = 1_000;
+/** A try may cost another node gigabytes of reading. */
+const PAUSE_MS_MAX = 10 * 60_000;
+
+export interface HealerParts extends FollowerParts, Omit<TailOptions, 'start'> {
+  readonly follower: ViewFollower;
+  readonly tail: StreamTail;
+  readonly sender: Pick<ViewSender, 'neededFrom'>;
+  readonly metrics: Metrics;
+}
+
+/** Until the node closes. */
+export async function healView(parts: HealerParts): Promise<void> {
+  const { view, sender, trust, self, clock, logger, metrics, signal } = parts;
+  const gauge = metrics.gauge(
+    'predastore_metadata_view_rotten',
+    '1 while the local view is known to have rotted',
+  );
+  let not = [self];
+  let pauseMs = LOOK_MS;
+  for (;;) {
+    await clock.sleep(pauseMs, signal);
+    if (signal.aborted) return;
+    gauge.set(Number(view.rot !== undefined));
+    if (view.rot === undefined || trust.fenced) continue;
+    logger.error('the metadata view has rotted: fetching that of another node', { reason: view.rot });
+    try {
+      sender.neededFrom = view.position.safe;
+      // The others write their views a moment later.
+      await clock.sleep(LOOK_MS / 2, signal);
+      await exchange(parts, not);
+      logger.info('the metadata view is whole again');
+      [not, pauseMs] = [[self], LOOK_MS];
+    } catch (error) {
+      logger.error('no other node gave a whole metadata view (docs/operate.md)', {
+        reason: messageOf(error),
+      });
+      // Theirs may have healed since.
+      if (not.length >= view.nodes().length) not = [self];
+      pauseMs = Math.min(PAUSE_MS_MAX, 2 * pauseMs);
+    } finally {
+      sender.neededFrom = Infinity;
+    }
+  }
+}
+
+/** The node that gave its view is added to those that are `not` asked. */
+async function exchange(parts: HealerParts, not: NodeId[]): Promise<void> {
+  const { view, sender, signal } = parts;
+  const path = view.fetchedPath;
+  let other: View | undefined;
+  try {
+    not.push(await fetchOnce({ ...parts, stream: view.stream, upTo: sender.neededFrom, path, not }));
+    other = await view.openFetched(path);
+    await other.check(signal);
+    await overtake(parts, other, path);
+  } finally {
+    await other?.close();
+    await dropFetched(path);
+  }
+}
+
+async function overtake(parts: HealerParts, other: View, path: string): Promise<void> {
+  const { view, feed, tail, follower, signal } = parts;
+  const itsFeed = new ViewFeed({ ...parts, view: other, metrics: noMetrics });
+  const itsTail = new StreamTail({
+    ...parts,
+    start: other.position,
+    follower: {
+      accept: async (state, position) =>
+        state?.created === view.stream && (await follower.canGoOn(position)) ? position : undefined,
+      apply: (batch) => itsFeed.apply(batch),
+    },
+  });
+  const running = itsTail.run().finally(() => itsFeed.dismiss());
+  const stop = async (): Promise<void> => {
+    itsFeed.release();
+    await Promise.all([itsTail.stop(), running]);
+    await itsFeed.close();
+  };
+  try {
+    for (
+      let before = 0;
+      !(await itsFeed.delivered.reached(feed.position, METADATA_PATIENCE_MS));
+      before = itsFeed.position
+    ) {
+      signal.throwIfAborted();
+      if (itsFeed.position === before)
+        throw new PredastoreError('metadata-unavailable', 'the fetched view does not follow the stream');
+    }
+    // Reads wait from here on.
+    const exchanged = tail.between(async () => {
+      await itsFeed.reachWritten(feed.position);
+      await stop();
+      await other.close();
+      await follower.replaceView(() => view.replaceWith(path));
+    });
+    feed.release();
+    await exchanged;
+  } finally {
+    await stop();
+  }
+}
