@@ -38,7 +38,7 @@ export interface QuicLimits {
   readonly connectionWindowBytes: number;
   /** What a connection may have under way until as much of it was read; default: the window. */
   readonly firstWindowBytes?: number;
-  /** For lines that lose packets: speed goes by what arrives (BBR), not by what is lost (CUBIC). */
+  /** For lines to other sites: only many losses slow it down, however long the queue is. */
   readonly isLossy?: boolean;
   readonly socketBufferBytes: number;
 }

@@ -3,9 +3,9 @@
 //! Between near nodes the narrowest place is the receiver's socket. CUBIC alone fills it until it runs over, and small requests wait behind
 //! all that. So no more is under way than the fastest link of that length could carry.
 //!
-//! On lines that lose packets for other reasons than that they are full, CUBIC
-//! hears of losses only where they are many: a full queue drops packets in crowds. So at most a tenth of what is sent goes
-//! out twice, and not the half of it, as behind small queues with quinn's BBR, which fills lines twice over.
+//! Lines also lose packets for other reasons than that they are full, and one loss in a hundred leaves CUBIC a dozen packets for each round
+//! trip. So it hears of losses only where they are many, as when a full queue drops them in crowds, or where round trips show a queue. At most
+//! a tenth of what is sent goes out twice, and not the half of it, as behind small queues with quinn's BBR, which fills lines twice over.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -23,8 +23,17 @@ const TOLERATED: u64 = 10;
 /// Fewer bytes say little of a line.
 const SAMPLE_BYTES: u64 = 150_000;
 
+/// Round trips that are so much longer than those of the empty line have waited in a queue.
+const QUEUED: f32 = 1.25;
+/// Any switch has room for so much. Below it, round trips that are a little longer say that a processor was busy.
+const SMALL_WINDOW: u64 = 128 * 1024;
+const BUSY_TIME: Duration = Duration::from_millis(2);
+/// How long the shortest round trip is remembered: routes change.
+const ROUTE_TIME: Duration = Duration::from_secs(10);
+
 #[derive(Debug, Default)]
 pub struct Congestion {
+    /// Queues do not count: nobody waits for an answer on this line.
     pub is_lossy: bool,
 }
 
@@ -36,7 +45,8 @@ impl ControllerFactory for Congestion {
             is_lossy: self.is_lossy,
             ceiling: CEILING_MIN,
             since: now,
-            round_trip: Duration::ZERO,
+            empty_line: Shortest::new(now),
+            of_late: Shortest::new(now),
             arrived: 0,
             lost: 0,
         })
@@ -48,14 +58,44 @@ struct Window {
     cubic: Cubic,
     is_lossy: bool,
     ceiling: u64,
+    empty_line: Shortest,
+    of_late: Shortest,
     /// When the sample began: it has a round trip, and enough bytes.
     since: Instant,
-    round_trip: Duration,
     arrived: u64,
     lost: u64,
 }
 
+/// The shortest round trip of this span of time and the one before.
+#[derive(Debug, Clone)]
+struct Shortest {
+    since: Instant,
+    spans: [Duration; 2],
+}
+
+impl Shortest {
+    fn new(since: Instant) -> Shortest {
+        Shortest { since, spans: [ROUTE_TIME; 2] }
+    }
+
+    fn take(&mut self, now: Instant, round_trip: Duration, span: Duration) {
+        if now.duration_since(self.since) > span {
+            (self.since, self.spans) = (now, [round_trip, self.spans[0]]);
+        }
+        self.spans[0] = self.spans[0].min(round_trip);
+    }
+
+    fn get(&self) -> Duration {
+        self.spans[0].min(self.spans[1])
+    }
+}
+
 impl Window {
+    fn meets_queue(&self) -> bool {
+        let slack = if self.cubic.window() < SMALL_WINDOW { BUSY_TIME } else { Duration::ZERO };
+        self.of_late.get() > self.empty_line.get().mul_f32(QUEUED) + slack
+    }
+
     fn begin_sample(&mut self, now: Instant) {
         (self.since, self.arrived, self.lost) = (now, 0, 0);
     }
@@ -71,9 +111,12 @@ impl Controller for Window {
         // A window that is not used must not grow: a loss would take nothing from it.
         let is_unused = app_limited || self.cubic.window() >= self.ceiling;
         self.cubic.on_ack(now, sent, bytes, is_unused, rtt);
-        self.round_trip = rtt.get();
+        // The mean leaves out the time for which the peer held its acknowledgement back.
+        let round_trip = now.duration_since(sent).min(rtt.get());
+        self.empty_line.take(now, round_trip, ROUTE_TIME);
+        self.of_late.take(now, round_trip, rtt.get() / 2);
         self.arrived += bytes;
-        if self.arrived + self.lost >= SAMPLE_BYTES && now.duration_since(self.since) >= self.round_trip {
+        if self.arrived + self.lost >= SAMPLE_BYTES && now.duration_since(self.since) >= rtt.get() {
             self.begin_sample(now);
         }
     }
@@ -85,7 +128,9 @@ impl Controller for Window {
     fn on_congestion_event(&mut self, now: Instant, sent: Instant, is_persistent: bool, lost_bytes: u64) {
         self.lost += lost_bytes;
         let are_many = self.lost * TOLERATED > (self.arrived + self.lost).max(SAMPLE_BYTES);
-        if !self.is_lossy || is_persistent || are_many {
+        // Without lost bytes a router has said so (ECN).
+        let is_queued = lost_bytes == 0 || self.meets_queue();
+        if is_persistent || are_many || (is_queued && !self.is_lossy) {
             self.cubic.on_congestion_event(now, sent, is_persistent, lost_bytes);
             self.begin_sample(now);
         }

@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use quinn_proto::{
-    ClientConfig, Endpoint, EndpointConfig, HashedConnectionIdGenerator, ServerConfig, StreamId,
-    TransportConfig, VarInt,
+    AckFrequencyConfig, ClientConfig, Endpoint, EndpointConfig, HashedConnectionIdGenerator, ServerConfig,
+    StreamId, TransportConfig, VarInt,
 };
 use quinn_udp::UdpSocketState;
 
@@ -23,6 +23,9 @@ use crate::home::Home;
 use crate::node::{Answer, Call, Handle, Refusal};
 use endpoint::{ConnectionId, Driver, Event, Order, Settings, Shared};
 use turns::Turns;
+
+/// The last packet of an answer is sent again only after the time that its acknowledgement may be held back: 25 ms otherwise.
+const ACK_DELAY: Duration = Duration::from_millis(3);
 
 pub struct QuicEndpoint {
     shared: Arc<Shared>,
@@ -64,7 +67,10 @@ pub fn open(call: &mut Call) -> Answer {
         window: VarInt::from_u32(window),
         transport: Box::new(move || {
             let mut config = TransportConfig::default();
+            let mut acks = AckFrequencyConfig::default();
+            acks.max_ack_delay(Some(ACK_DELAY));
             config
+                .ack_frequency_config(Some(acks))
                 .max_concurrent_bidi_streams(VarInt::from_u32(streams))
                 .max_concurrent_uni_streams(VarInt::from_u32(0))
                 .max_idle_timeout(Some(VarInt::from_u32(idle).into()))
