@@ -273,12 +273,12 @@ impl Driver {
     }
 
     /// True when there is more to do at once. Timers run out only in a turn that `receives`: what they wait for may have come.
-    pub fn turn(&mut self, now: Instant, receives: bool, notifier: &Notifier) -> bool {
+    pub fn turn(&mut self, mut now: Instant, receives: bool, notifier: &Notifier) -> bool {
         self.obey(now);
         let mut has_more = false;
         if receives {
             let mut memory = std::mem::take(&mut self.received);
-            has_more = self.receive(now, &mut memory);
+            has_more = self.receive(&mut now, &mut memory);
             self.received = memory;
             self.expire(now);
         }
@@ -438,7 +438,7 @@ impl Driver {
     // --- Packets -----------------------------------------------------------------------------------------------------
 
     /// True when there may be more.
-    fn receive(&mut self, now: Instant, memory: &mut [u8]) -> bool {
+    fn receive(&mut self, now: &mut Instant, memory: &mut [u8]) -> bool {
         for _ in 0..RECEIVES_AT_ONCE {
             let mut meta = [RecvMeta::default()];
             let received = self.state.recv((&self.socket).into(), &mut [IoSliceMut::new(memory)], &mut meta);
@@ -448,11 +448,13 @@ impl Driver {
                 // What an earlier packet of ours met on its way.
                 Err(_) => continue,
             }
+            // The thread may have waited for a processor: by an earlier time the round trip would look shorter than the line is.
+            *now = Instant::now();
             let [meta] = meta;
             let mut packets = BytesMut::from(&memory[..meta.len]);
             while !packets.is_empty() {
                 let packet = packets.split_to(meta.stride.clamp(1, packets.len()));
-                self.handle(now, &meta, packet);
+                self.handle(*now, &meta, packet);
             }
         }
         true
