@@ -65,6 +65,8 @@ export interface StreamState {
   readonly lastSequence: number;
   readonly leader: string;
   readonly replicas: { readonly configured: number; readonly following: number };
+  /** Names of the servers that have a copy. */
+  readonly servers: readonly string[];
   readonly messages: number;
   readonly bytes: number;
   /** How full it is by limits of its own, 0 to 1. */
@@ -275,14 +277,16 @@ function follows({ current, offline, active, lag }: PeerInfo): boolean {
 function stateOf(info: StreamInfo): StreamState {
   const { messages, bytes } = info.state;
   const bytesMax = limitOf(info.config.max_bytes);
+  const { leader = '', replicas = [] } = info.cluster ?? {};
   return {
     created: info.created,
     firstSequence: info.state.first_seq,
     lastSequence: info.state.last_seq,
-    leader: info.cluster?.leader ?? '',
+    leader,
+    servers: [leader, ...replicas.map(({ name }) => name)],
     replicas: {
       configured: info.config.num_replicas,
-      following: 1 + (info.cluster?.replicas ?? []).filter(follows).length,
+      following: 1 + replicas.filter(follows).length,
     },
     messages,
     bytes,

@@ -61,6 +61,8 @@ export interface SessionOptions {
 }
 
 export class StreamSession {
+  /** Name of the server that has the consumer; undefined: there is only one. */
+  readonly server: string | undefined;
   readonly #options: SessionOptions;
   readonly #inbox: string;
   readonly #pullSubject: string;
@@ -73,7 +75,8 @@ export class StreamSession {
   #failure: PredastoreError | undefined;
   #wake: (() => void) | undefined;
 
-  private constructor(options: SessionOptions) {
+  private constructor(options: SessionOptions, server: string | undefined) {
+    this.server = server;
     this.#options = options;
     this.#inbox = createInbox(options.connection.inboxPrefix);
     this.#pullSubject = `$JS.API.CONSUMER.MSG.NEXT.${options.stream}.${options.consumer}`;
@@ -81,12 +84,12 @@ export class StreamSession {
   }
 
   static async open(options: SessionOptions): Promise<StreamSession> {
-    try {
-      await options.admin.manager.consumers.add(options.stream, consumerConfig(options));
-    } catch (error) {
-      throw wrapError('metadata-unavailable', `cannot create consumer ${options.consumer}`, error);
-    }
-    const session = new StreamSession(options);
+    const { cluster } = await options.admin.manager.consumers
+      .add(options.stream, consumerConfig(options))
+      .catch((error: unknown) => {
+        throw wrapError('metadata-unavailable', `cannot create consumer ${options.consumer}`, error);
+      });
+    const session = new StreamSession(options, cluster?.leader);
     session.#listen();
     return session;
   }

@@ -15,12 +15,17 @@ import { TAIL_BATCH_MESSAGES } from '../core/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
+import { supervise } from '../platform/supervise.ts';
 import type { StreamAdmin, StreamState } from './stream-admin.ts';
 import type { BusConnection } from './connection.ts';
 import { StreamSession, type TailMessage } from './stream-session.ts';
 
 const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 1_000;
+/** Between tries to have the consumer near: of five servers the quick ones miss it once in 70 000 times. */
+const QUICK_MOVES = 50;
+const QUICK_MOVE_MS = 500;
+const LATE_MOVE_MS = 30_000;
 
 export interface TailPosition {
   /** Sequence of the last message applied. */
@@ -53,6 +58,8 @@ export interface TailOptions {
   readonly filter: string;
   /** Prefix of the consumers' names: says in `nats consumer ls` whose they are. */
   readonly name: string;
+  /** Has the consumer on our own server: from another one each message comes up to a round trip later, and none for seconds when that fails. */
+  readonly comesNear?: boolean;
   readonly start: TailPosition;
   readonly follower: TailFollower;
 }
@@ -129,7 +136,7 @@ export class StreamTail {
 
   /** One session; false when the stream is not accepted. */
   async #follow(): Promise<boolean> {
-    const { admin, stream, follower, random, name } = this.#options;
+    const { admin, stream, follower, logger } = this.#options;
     const state = await admin.state(stream);
     const position = await follower.accept(state, { applied: this.#applied, safe: this.#safe });
     if (position === undefined) return false;
@@ -138,22 +145,66 @@ export class StreamTail {
     if (state === undefined) throw new PredastoreError('metadata-unavailable', `no stream ${stream}`);
     // The new consumer may sit on a replica that lags behind the one where the skip was seen.
     if (this.#safe < this.#applied) this.#fence = Math.max(this.#fence, state.lastSequence);
-    const session = await StreamSession.open({
-      ...this.#options,
-      subjects: state.subjects,
-      consumer: `${name}-${random.bytes(6).toString('hex')}`,
-      startSequence: this.#applied + 1,
-    });
-    this.#session = session;
+    this.#session = await this.#open(state);
+    const ended = new AbortController();
+    if (this.#options.comesNear === true)
+      supervise(this.#comeNear(state.created, ended.signal), logger, 'moving a consumer');
     try {
-      for (;;) {
-        if (this.#isStopping() || this.#interlude !== undefined) return true;
-        await this.#take(await session.next(TAIL_BATCH_MESSAGES));
-      }
+      while (!this.#isStopping() && this.#interlude === undefined) await this.#takeFrom(this.#session);
+      return true;
     } finally {
+      ended.abort();
+      const session = this.#session;
       this.#session = undefined;
       await session.close();
     }
+  }
+
+  #open({ subjects }: StreamState): Promise<StreamSession> {
+    const { name, random } = this.#options;
+    const consumer = `${name}-${random.bytes(6).toString('hex')}`;
+    return StreamSession.open({ ...this.#options, subjects, consumer, startSequence: this.#applied + 1 });
+  }
+
+  /** NATS places a consumer by chance. So others are made beside the one in use, until one is on the server that we talk to. */
+  async #comeNear(created: string, ended: AbortSignal): Promise<void> {
+    const { connection, clock, logger } = this.#options;
+    for (let tries = 0; this.#session?.server !== undefined; tries += 1) {
+      await clock.sleep(tries < QUICK_MOVES ? QUICK_MOVE_MS : LATE_MOVE_MS, ended);
+      if (ended.aborted) return;
+      const near = connection.nats.info?.server_name ?? '';
+      if (this.#session.server === near) continue;
+      await this.#tryMove(near, created, ended).catch((error: unknown) =>
+        logger.debug('a consumer stays where it is', { reason: messageOf(error) }),
+      );
+    }
+  }
+
+  async #tryMove(near: string, created: string, ended: AbortSignal): Promise<void> {
+    const { admin, stream } = this.#options;
+    const state = await admin.state(stream);
+    if (state?.created !== created || !state.servers.includes(near)) return;
+    // A server that is away may be chosen, and one that catches up would hold us back.
+    if (state.replicas.following < state.replicas.configured) return;
+    const before = this.#session;
+    const other = await this.#open(state);
+    const isTaken =
+      other.server === near && !ended.aborted && !this.#isStopping() && this.#interlude === undefined;
+    if (isTaken) this.#session = other;
+    await (isTaken ? before : other)?.close();
+  }
+
+  async #takeFrom(session: StreamSession): Promise<void> {
+    let messages;
+    try {
+      messages = await session.next(TAIL_BATCH_MESSAGES);
+    } catch (error) {
+      if (session === this.#session) throw error;
+      return;
+    }
+    // Both consumers deliver what came while the second one was made.
+    const unseen = messages.filter(({ sequence }) => sequence > this.#applied);
+    if (unseen.length > 0) await this.#take(unseen);
   }
 
   async #take(messages: readonly TailMessage[]): Promise<void> {

@@ -176,7 +176,7 @@ export class StreamMetadata {
       name: `view-${parts.self}`,
       follower: new ViewFollower(following),
     };
-    this.#tail = new StreamTail({ ...tailing, start: view.position });
+    this.#tail = new StreamTail({ ...tailing, start: view.position, comesNear: true });
     this.#running = this.#run({ ...tailing, tail: this.#tail });
   }
 

@@ -44,11 +44,12 @@ export class SimConsumers {
     servers.onChange = (server) => this.#changed(server);
   }
 
-  /** It may sit on a server that lags. */
-  add(name: string, stream: string, next: number): void {
+  /** It may sit on a server that lags; returns its name. */
+  add(name: string, stream: string, next: number): string {
     const server = this.#chance.pick(this.#servers.all.filter(({ isUp }) => isUp));
     const idle = { delivered: 0, inbox: '', wanted: 0, lastSentMs: 0, untilMs: 0 };
     this.#consumers.set(name, { name, stream, server, next, ...idle });
+    return server.name;
   }
 
   pull(home: SimServer, name: string, { reply, pull }: { reply: string; pull: Pull }): void {

@@ -157,8 +157,8 @@ export class SimJetStream {
         name: string;
         opt_start_seq: number;
       };
-      this.consumers.add(name, stream, start);
-      answer({ name, stream_name: stream, config: query['config'] });
+      const leader = this.consumers.add(name, stream, start);
+      answer({ name, stream_name: stream, config: query['config'], cluster: { leader } });
     },
     'CONSUMER DELETE': ({ answer }) => answer({ success: true }),
   };
