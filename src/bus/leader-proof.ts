@@ -15,8 +15,13 @@ import type { BusConnection } from './connection.ts';
 
 /** A round takes a millisecond or two; past this a server that matters does not answer. */
 const ROUND_MS = 500;
-/** So long the servers that proved the last round are asked alone: each answer costs a server and us some CPU. */
-const ALONE_MS = 50;
+/**
+ * The servers that proved the last round are asked alone: each answer costs a server and us some CPU. After twice the usual time and this much
+ * all are asked, again and again. That also has TCP see a lost packet, for which it would wait 200 ms.
+ */
+const ALONE_MS = 5;
+/** How much of the usual time is that of the last round. */
+const LAST_ROUND_SHARE = 1 / 8;
 const ACCOUNT_PATIENCE_MS = 5_000;
 const EVERY_SERVER = 'PING';
 
@@ -61,6 +66,7 @@ export class LeaderProof {
   readonly #inbox: string;
   readonly #rounds = new Map<string, Round>();
   #asked = 0;
+  #usualMs = 20;
   /** Ids of the servers whose answers were enough the last time. */
   #quorum: readonly string[] = [];
 
@@ -79,23 +85,29 @@ export class LeaderProof {
     this.#asked += 1;
     const name = String(this.#asked);
     const wanted = this.#quorum;
+    const askedMs = this.#clock.monotonicMs();
     return new Promise((resolve) => {
       const finish = (leadership: Leadership | undefined): void => {
         for (const timer of timers) timer.cancel();
         this.#rounds.delete(name);
+        if (leadership !== undefined)
+          this.#usualMs += LAST_ROUND_SHARE * (this.#clock.monotonicMs() - askedMs - this.#usualMs);
         this.#quorum = leadership === undefined ? [] : quorumOf(leadership, round);
         resolve(leadership);
       };
       const timers = [this.#clock.after(ROUND_MS, () => finish(undefined))];
       const round: Round = { group, heard: new Map(), ids: new Map(), finish };
       this.#rounds.set(name, round);
-      for (const server of wanted) this.#request(server, group, name);
-      if (wanted.length === 0) this.#request(EVERY_SERVER, group, name);
-      else timers.push(this.#clock.after(ALONE_MS, () => this.#request(EVERY_SERVER, group, name)));
+      const request = (servers: readonly string[], patienceMs: number): void => {
+        for (const server of servers) this.#request(server, group, name);
+        timers.push(this.#clock.after(patienceMs, () => request([EVERY_SERVER], 2 * patienceMs)));
+      };
+      request(wanted.length === 0 ? [EVERY_SERVER] : wanted, Math.ceil(2 * this.#usualMs + ALONE_MS));
     });
   }
 
   #request(server: string, group: string, name: string): void {
+    if (!this.#connection.connected) return;
     this.#connection.nats.publish(
       `$SYS.REQ.SERVER.${server}.RAFTZ`,
       JSON.stringify({ account: this.#account, group }),

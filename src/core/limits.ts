@@ -363,12 +363,9 @@ export const ORPHAN_GRACE_MIN_MS = 10_000;
  */
 export const REFERENCE_COMMIT_LIMIT_MS = 1_500;
 
-/**
- * GETs of a process that open shards before the leader has answered. One at a time a 4 KiB GET waits 15 %
- * less for it; at 16 at once the same process answered 15 % fewer (decision 0007).
- */
-export const EARLY_READS_MAX = 4;
-/** Encoded object records whose decoded form is kept for the next read, which is some ten times as much; as many are kept as they lie in the view. */
+/** GETs of a process that open shards before the leader has answered (decision 0007): while it is silent each holds streams and memory. */
+export const EARLY_READS_MAX = 64;
+/** Encoded object records that are kept for the next read, with their decoded form, which is some ten times as much. */
 export const RECENT_OBJECT_RECORDS_BYTES_MAX = 2 * 1024 * 1024;
 /**
  * A shard that makes a read wait this long is replaced by another one while there is one to take its place.

@@ -1,4 +1,4 @@
-// The coalesced read barrier: one question to the stream in flight, one waiting, however many callers there are.
+// The coalesced read barrier: one question to the stream in flight (a few where it is far), one waiting, however many callers there are.
 //
 // A caller that arrives while a question is in flight must not share it (it may have been answered before a commit that the
 // caller already knows of); everybody who arrives meanwhile shares the next one.
@@ -7,18 +7,21 @@
 export class Barrier<Answer = number> {
   readonly #mark: () => Promise<Answer>;
   readonly #gather: (waiting: number) => Promise<void> | undefined;
+  readonly #headStart: () => Promise<void> | undefined;
   #waiting = 0;
   #inFlight: Promise<Answer> | undefined;
   #next: Promise<Answer> | undefined;
 
   /**
    * `mark` asks the stream leader, or appends to the stream. `gather` may let more callers come before the next question: it hears how many
-   * wait already.
+   * wait already. After `headStart` the next question does not wait for the answer to the last.
    */
   constructor(
     mark: () => Promise<Answer>,
     gather: (waiting: number) => Promise<void> | undefined = () => undefined,
+    headStart: () => Promise<void> | undefined = () => undefined,
   ) {
+    this.#headStart = headStart;
     this.#mark = mark;
     this.#gather = gather;
   }
@@ -33,7 +36,8 @@ export class Barrier<Answer = number> {
 
   async #startAfter(previous: Promise<Answer> | undefined): Promise<Answer> {
     try {
-      await previous;
+      const headStart = this.#headStart();
+      await (headStart === undefined ? previous : Promise.race([previous, headStart]));
     } catch {
       // Its own callers are told; this one makes its own try.
     }

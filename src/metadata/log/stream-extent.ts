@@ -16,6 +16,11 @@ import type { StreamTrust } from './stream-trust.ts';
 /** So many reads that wait for the same answer let others join them: each question costs the servers as much as a small read costs us. */
 const CROWD = 4;
 const GATHER_MS = 1;
+/** Where even the quickest answers take this long the servers are far, not busy: a read does not wait for the question before its own. */
+const FAR_MS = 4;
+const QUESTIONS_AT_ONCE = 4;
+/** The quickest answer counts as so much slower with each further one: routes change. */
+const FORGETTING = 1.001;
 
 export interface ExtentOptions {
   readonly client: Pick<StreamClient, 'extent'>;
@@ -43,6 +48,8 @@ export class StreamExtent {
   readonly #tries: ExtentTries;
   readonly #barrier: Barrier;
   readonly #contradictions: CounterMetric;
+  #quickestMs: number | undefined;
+  #underWay = 0;
   /** Who led the stream when that was last asked. */
   #led: (Partial<Leadership> & { readonly group: string }) | undefined;
   /** What the stream said between two answers of a leader whose log stood still. */
@@ -53,8 +60,9 @@ export class StreamExtent {
     this.#options = options;
     this.#tries = tries;
     this.#barrier = new Barrier(
-      () => (leadership !== undefined || believesLeader === true ? this.#ask() : tries.mark()),
+      () => (leadership !== undefined || believesLeader === true ? this.#askTimed() : tries.mark()),
       (waiting) => (waiting < CROWD ? undefined : clock.sleep(GATHER_MS)),
+      () => this.#headStart(),
     );
     this.#contradictions = options.metrics.counter(
       'predastore_metadata_contradictions_total',
@@ -65,6 +73,26 @@ export class StreamExtent {
   /** No commit acknowledged anywhere before the call has a higher sequence. One question serves all who wait. */
   ask(): Promise<number> {
     return this.#barrier.pass();
+  }
+
+  /** After which the next question may follow those under way. */
+  #headStart(): Promise<void> | undefined {
+    const quickestMs = this.#quickestMs ?? 0;
+    if (quickestMs < FAR_MS || this.#underWay > QUESTIONS_AT_ONCE) return undefined;
+    return this.#options.clock.sleep(Math.round(quickestMs / QUESTIONS_AT_ONCE));
+  }
+
+  async #askTimed(): Promise<number> {
+    const { clock } = this.#options;
+    const askedMs = clock.monotonicMs();
+    this.#underWay += 1;
+    try {
+      const extent = await this.#ask();
+      this.#quickestMs = Math.min(clock.monotonicMs() - askedMs, FORGETTING * (this.#quickestMs ?? Infinity));
+      return extent;
+    } finally {
+      this.#underWay -= 1;
+    }
   }
 
   async #ask(): Promise<number> {
@@ -109,14 +137,13 @@ export class StreamExtent {
   async #askStill(): Promise<number | undefined> {
     const { trust, leadership } = this.#options;
     const still = this.#still;
-    this.#still = undefined;
     if (still === undefined || trust.applied > still.lastSequence) return undefined;
     this.#tries.refuse();
     const now = await leadership?.ask(still.group);
     this.#led = { group: still.group, ...now };
-    if (!isSameLog(still, now)) return undefined;
-    this.#still = still;
-    return still.lastSequence;
+    if (isSameLog(still, now)) return still.lastSequence;
+    this.#still = undefined;
+    return undefined;
   }
 }
 

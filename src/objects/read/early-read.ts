@@ -4,8 +4,7 @@
 // shards one after the other is what a small GET waits for; side by side it waits for the slower of the two.
 //
 //   E1. Nothing of an early opening is used unless the leader named the very record (revision and request) it was opened for.
-//   E2. At most EARLY_READS_MAX GETs of a process do so at once: early reads shorten the wait of a process that has time to spare;
-//       a busy one answers more requests without them.
+//   E2. At most EARLY_READS_MAX GETs of a process do so at once.
 //   E3. An opening that is not used is closed, whatever becomes of it; how it fails is nobody's business.
 
 import { EARLY_READS_MAX } from '../../core/limits.ts';

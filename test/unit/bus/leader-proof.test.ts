@@ -3,6 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { LeaderProof, leadershipOf } from '../../../src/bus/leader-proof.ts';
 import { HandClock } from '../../support/hand-clock.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 
 const server = (state, term) => ({ state, term, quorum_needed: 2, pindex: 9, applied: 9 });
 const led = (leader, term) => ({ leader, term, logEnd: 9, isApplied: true });
@@ -48,4 +49,18 @@ test('a server that is gone says nothing; those that are there prove the leader 
   answer('a', 'LEADER');
   answer('b', 'FOLLOWER');
   expect(await asking).toEqual(led('a', 3));
+});
+
+test('a question without an answer is put again, less and less often', async () => {
+  const clock = new ManualClock();
+  const askedMs = [];
+  const nats = { publish: () => askedMs.push(clock.monotonicMs()) };
+  const asking = new LeaderProof(
+    { connected: true, inboxPrefix: '_INBOX', subscribe: () => undefined, nats },
+    'A',
+    clock,
+  ).ask('G');
+  await clock.advance(2_000);
+  expect(await asking).toBeUndefined();
+  expect(askedMs.map((atMs) => atMs - askedMs[0])).toEqual([0, 45, 135, 315]);
 });

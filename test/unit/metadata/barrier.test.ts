@@ -54,6 +54,22 @@ describe('the barrier', () => {
     expect(await Promise.all(crowd)).toEqual([2, 2, 2]);
   });
 
+  test('after a head start the next question follows the last, and still nobody shares an earlier one', async () => {
+    const questions = [];
+    const barrier = new Barrier(
+      () => new Promise((resolve) => questions.push(resolve)),
+      undefined,
+      () => Promise.resolve(),
+    );
+    const passing = [barrier.pass(), barrier.pass(), barrier.pass()];
+    await new Promise(setImmediate);
+    passing.push(barrier.pass());
+    await new Promise(setImmediate);
+    expect(questions).toHaveLength(3);
+    for (const number of [3, 1, 2]) questions[number - 1](number);
+    expect(await Promise.all(passing)).toEqual([1, 2, 2, 3]);
+  });
+
   test('a failure is told to its own callers only', async () => {
     const { barrier, finish } = heldAppends();
     const first = barrier.pass();
