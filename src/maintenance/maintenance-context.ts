@@ -26,6 +26,8 @@ export interface MaintenanceContext {
   readonly state: MaintenanceState;
   /** Shared by everything that moves shards. */
   readonly pace: Pace;
+  /** How busy the processors are, from 0 to 1. Default: not at all. */
+  readonly busyShare?: () => number;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;

@@ -68,7 +68,7 @@ export class Orphans {
     this.#context = context;
     this.#graceMs = options.graceMs;
     this.#stopping = options.stopping;
-    this.#share = new ThreadShare(context.clock, options.stopping);
+    this.#share = new ThreadShare(context, options.stopping);
     this.#collected = metrics.counter(
       'predastore_orphans_collected_total',
       'Shards deleted that no record named',

@@ -67,7 +67,7 @@ export class RepairSweep {
     this.#context = context;
     this.#mender = mender;
     this.#stopping = limits.stopping;
-    this.#share = new ThreadShare(context.clock, limits.stopping);
+    this.#share = new ThreadShare(context, limits.stopping);
     this.#workers = limits.workers;
     this.#unhealthy = context.metrics.gauge(
       'predastore_repair_outstanding_shards',

@@ -4,21 +4,30 @@
 // half of the thread, and goes on at a share that requests do not feel.
 
 import type { Clock } from '../platform/clock.ts';
+import type { MaintenanceContext } from './maintenance-context.ts';
 
 const HASTE_MS = 1_000;
 const HASTY_SHARE = 0.5;
 const ROUTINE_SHARE = 0.025;
+/** On a machine that is so busy, all that a walk takes is taken from requests. */
+const CROWDED = 0.75;
+const CROWDED_SHARE = 0.005;
 /** A step that took longer stood still for reasons of its own: a frozen process, a disk that woke up. */
 const STEP_MS_MAX = 250;
 
 export class ThreadShare {
   readonly #clock: Clock;
+  readonly #busyShare: () => number;
   readonly #stopping: AbortSignal;
   #hasteMs = 0;
   #wokenMs = 0;
   #isNextWanted = false;
 
-  constructor(clock: Clock, stopping: AbortSignal) {
+  constructor(
+    { clock, busyShare = () => 0 }: Pick<MaintenanceContext, 'clock' | 'busyShare'>,
+    stopping: AbortSignal,
+  ) {
+    this.#busyShare = busyShare;
     this.#clock = clock;
     this.#stopping = stopping;
   }
@@ -46,7 +55,8 @@ export class ThreadShare {
   rest(): Promise<void> {
     const tookMs = Math.min(STEP_MS_MAX, this.#clock.monotonicMs() - this.#wokenMs);
     this.#hasteMs -= tookMs;
-    return this.#sleep(tookMs / (this.#hasteMs > 0 ? HASTY_SHARE : ROUTINE_SHARE) - tookMs);
+    const routine = this.#busyShare() > CROWDED ? CROWDED_SHARE : ROUTINE_SHARE;
+    return this.#sleep(tookMs / (this.#hasteMs > 0 ? HASTY_SHARE : routine) - tookMs);
   }
 
   async #sleep(restMs: number): Promise<void> {

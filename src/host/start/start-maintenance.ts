@@ -9,6 +9,7 @@ import { MaintenanceState } from '../../maintenance/maintenance-state.ts';
 import { Pace } from '../../maintenance/pace.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../platform/files.ts';
+import { busyShare } from '../../platform/process-reading.ts';
 import type { BlobContext } from '../../objects/blob-context.ts';
 import type { MoveRing } from '../../objects/repair/shard-moves.ts';
 import type { ShardStore } from '../../segments/shard-store.ts';
@@ -40,6 +41,7 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
     ring,
     state: await MaintenanceState.open(parts.stateFile, logger),
     pace: new Pace(clock, config.maintenance.bytesPerSecondMax),
+    busyShare,
     clock,
     logger,
     metrics,
