@@ -34,7 +34,8 @@ import {
 } from './view-rows.ts';
 import { TABLES, type TableName, type ViewTables } from './view-tables.ts';
 
-const CHECKED_AT_ONCE = 2_000;
+/** A request takes several turns, and waits for so many rows in each. */
+const CHECKED_AT_ONCE = 50;
 
 export interface ViewRecord {
   readonly subject: string;
