@@ -10,12 +10,14 @@ import { nodeId, type NodeId } from '../../core/ids.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { RingMember, RingRecord } from '../../contracts/records.ts';
+import { Barrier } from '../../metadata/log/barrier.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { ClusterRing } from './cluster-ring.ts';
 
 const BREATH_MS = 1;
+const CHANGED_MEANWHILE = 'somebody else changed the ring at the same time; look again';
 
 export interface RingChangeParts {
   readonly metadata: MetadataPlane;
@@ -27,9 +29,13 @@ export interface RingChangeParts {
 }
 
 type Action = NonNullable<RequestOf<'AdminMembership'>['action']>;
+/** Shards of each node, as records name them. */
+type Counts = ReadonlyMap<NodeId, number>;
 
 export class RingChanges {
   readonly #parts: RingChangeParts;
+  /** A walk takes a minute for a million objects, and most of the thread: one at a time. */
+  readonly #walks = new Barrier(() => this.#walk());
 
   constructor(parts: RingChangeParts) {
     this.#parts = parts;
@@ -38,10 +44,24 @@ export class RingChanges {
   /** What `s3.admin.membership` is answered with. Refusals are `InvalidRequest` and change nothing. */
   async answer(request: RequestOf<'AdminMembership'>): Promise<ReplyOf<'AdminMembership'>> {
     const { action, node } = request;
-    if (action === undefined) return this.#describe(request.count === true);
+    if (action === undefined)
+      return this.#describe(request.count === true ? await this.#walks.pass() : undefined);
     if (node === undefined) throw refusal('name the node');
+    if (action === 'remove' && request.force !== true) await this.#requireEmpty(nodeId(node));
     await this.#act(action, nodeId(node), request);
-    return this.#describe(false);
+    return this.#describe(undefined);
+  }
+
+  async #requireEmpty(id: NodeId): Promise<void> {
+    const { ring } = this.#parts;
+    if (!ring.members.has(id)) return;
+    const { epoch } = ring.record;
+    const named = (await this.#walks.pass()).get(id) ?? 0;
+    if (named > 0)
+      throw refusal(
+        `${named} shards are on node ${id}: drain it first, or force it when it is gone for good`,
+      );
+    if (ring.record.epoch !== epoch) throw refusal(CHANGED_MEANWHILE);
   }
 
   async #act(action: Action, id: NodeId, request: RequestOf<'AdminMembership'>): Promise<void> {
@@ -52,7 +72,7 @@ export class RingChanges {
       return;
     }
     const before = ring.record;
-    const nodes = await this.#changed(action, id, request);
+    const nodes = this.#changed(action, id, request);
     const active = nodes.filter(({ state }) => state === 'active').length;
     if (active < this.#parts.width)
       throw refusal(`${active} active nodes would be left; data + parity need ${this.#parts.width}`);
@@ -62,21 +82,12 @@ export class RingChanges {
     if (action === 'remove') await metadata.members.forget(id);
   }
 
-  async #changed(
-    action: Action,
-    id: NodeId,
-    request: RequestOf<'AdminMembership'>,
-  ): Promise<readonly RingMember[]> {
+  #changed(action: Action, id: NodeId, request: RequestOf<'AdminMembership'>): readonly RingMember[] {
     const { nodes } = this.#parts.ring.record;
     if (action === 'add') return this.#withAdded(id, request);
     if (!nodes.some((node) => node.id === id)) throw refusal(`node ${id} is not in the ring`);
     if (action === 'drain')
       return nodes.map((node) => (node.id === id ? { ...node, state: 'draining' } : node));
-    const named = request.force === true ? 0 : ((await this.#count()).get(id) ?? 0);
-    if (named > 0)
-      throw refusal(
-        `${named} shards are on node ${id}: drain it first, or force it when it is gone for good`,
-      );
     return nodes.filter((node) => node.id !== id);
   }
 
@@ -101,13 +112,11 @@ export class RingChanges {
     const next = { ...record, epoch: record.epoch + 1, changed };
     const expected = current === undefined ? 'absent' : { revision: current.revision };
     const outcome = await metadata.members.changeRing(next, expected);
-    if (outcome.kind !== 'committed')
-      throw refusal('somebody else changed the ring at the same time; look again');
+    if (outcome.kind !== 'committed') throw refusal(CHANGED_MEANWHILE);
   }
 
-  async #describe(count: boolean): Promise<ReplyOf<'AdminMembership'>> {
+  #describe(counts: Counts | undefined): ReplyOf<'AdminMembership'> {
     const { metadata, ring } = this.#parts;
-    const counts = count ? await this.#count() : undefined;
     const members = new Map(metadata.members.list().map((member) => [member.id, member]));
     const { epoch, nodes, changed } = ring.record;
     const ids = [...new Set([...nodes.map(({ id }) => id), ...members.keys()])].sort((a, b) => a - b);
@@ -132,8 +141,8 @@ export class RingChanges {
     };
   }
 
-  /** Shards per node, as records name them, in a view that has caught up. */
-  async #count(): Promise<ReadonlyMap<NodeId, number>> {
+  /** In a view that has caught up. */
+  async #walk(): Promise<Counts> {
     const { metadata, clock } = this.#parts;
     try {
       await metadata.blobs.catchUp();

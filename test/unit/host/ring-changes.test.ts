@@ -1,0 +1,49 @@
+// With millions of objects, counting shards takes so long that operators ask again or do something else meanwhile.
+
+import { beforeEach, expect, test } from '@jest/globals';
+import { RingChanges } from '../../../src/host/cluster/ring-changes.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+
+const PAGES = 20;
+let clock;
+let ring;
+let changes;
+let pagesRead;
+
+const ask = (request) => changes.answer(request).catch((error) => error);
+
+beforeEach(() => {
+  clock = new ManualClock();
+  pagesRead = 0;
+  const nodes = [1, 2, 3].map((id) => ({ id, state: id === 3 ? 'draining' : 'active' }));
+  ring = { record: { epoch: 1, nodes }, members: new Map(nodes.map((node) => [node.id, node])) };
+  const blobs = {
+    catchUp: async () => undefined,
+    *pages() {
+      for (let page = 0; page < PAGES; page += 1, pagesRead += 1) yield [{ blobs: [{ nodes: [1] }] }];
+    },
+  };
+  const changeRing = async (record) => {
+    ring.record = record;
+    return { kind: 'committed' };
+  };
+  const members = { list: () => [], forget: async () => true, changeRing };
+  changes = new RingChanges({ metadata: { blobs, members }, ring, width: 1, clock, logger: silentLogger });
+});
+
+test('a removal does not undo what was changed while it counted', async () => {
+  const removal = ask({ action: 'remove', node: 3 });
+  await clock.advance(5);
+  await ask({ action: 'drain', node: 2 });
+  await clock.advance(PAGES);
+  expect((await removal).message).toContain('somebody else changed the ring');
+  expect(ring.record.nodes.map(({ state }) => state)).toEqual(['active', 'draining', 'draining']);
+});
+
+test('those who ask during a count share the next one', async () => {
+  const asked = Array.from({ length: 10 }, () => ask({ count: true }));
+  await clock.advance(3 * PAGES);
+  for (const { nodes } of await Promise.all(asked)) expect(nodes[0].shards).toBe(PAGES);
+  expect(pagesRead).toBe(2 * PAGES);
+});
