@@ -81,7 +81,7 @@ function readersOf(all: ViewTables): readonly (() => unknown)[] {
     () => scanVersions(all, { ...query, ...markers, delimiter }),
     () => scanUploads(all, { ...query, ...markers, delimiter }),
   ]);
-  const blobs = new ViewBlobs({ tables: all }, silentLogger);
+  const blobs = new ViewBlobs({ read: (look) => look(all) }, silentLogger);
   return [
     ...listings,
     () => scanParts(all, { bucketId: BUCKET, key: 'k', uploadId: UPLOAD }, 0, LIMIT),
