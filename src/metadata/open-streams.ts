@@ -22,6 +22,7 @@ import type { Logger } from '../platform/log.ts';
 import { noMetrics } from '../platform/metrics.ts';
 import type { Random } from '../platform/random.ts';
 import { withStartPatience, wordOf } from '../platform/start-patience.ts';
+import { supervise } from '../platform/supervise.ts';
 import { repairStreamSettings } from './blobs/repair-journal.ts';
 import { MetadataLog } from './log/metadata-log.ts';
 import {
@@ -42,6 +43,7 @@ const DUPLICATE_WINDOW_MS = 30_000;
 const RESTORATION_LOOK_MS = 1_000;
 /** An empty stream in the place of the one we know may be about to be filled; past this it is a loss. */
 const EMPTY_STREAM_MS = 3_000;
+const JOURNAL_PATIENCE_MS = 100;
 const UNLIMITED = -1;
 
 export interface StreamsOptions {
@@ -97,9 +99,20 @@ async function prepareStreams(options: StreamsOptions, admin: StreamAdmin, view:
   await patiently(options, async () => {
     if (view.stream === '') await admin.ensure(streamSettings(replicas));
     else if ((await admin.verify(streamSettings(replicas))) === undefined) throw missingStream();
-    await admin.ensure(repairStreamSettings(replicas));
     await admin.requireLeader();
+    if (view.stream === '' || replicas === 1) await admin.ensure(repairStreamSettings(replicas));
+    else await ensureJournalBeside(options, admin);
   });
+}
+
+/** Its election may end seconds after the others, and no request needs it. What is wrong with it at once is still thrown. */
+function ensureJournalBeside(options: StreamsOptions, admin: StreamAdmin): Promise<void> {
+  const { clock, logger, connection } = options;
+  const ensured = patiently(options, async () => {
+    if (!connection.nats.isClosed()) await admin.ensure(repairStreamSettings(replicasOf(options)));
+  });
+  supervise(ensured, logger, 'opening the repair journal');
+  return Promise.race([ensured, clock.sleep(JOURNAL_PATIENCE_MS)]);
 }
 
 /** Where the stream that the view pictures was lost: restores it, or waits for the node that does, and follows the new one. */

@@ -74,6 +74,7 @@ export class SimBus {
       options: {},
       features: { get: () => ({ ok: true, min: '2.14.0' }) },
       closed: never,
+      isClosed: () => false,
       status: () => ({ [Symbol.asyncIterator]: () => ({ next: never }) }),
       subscribe: (subject: string, options: Parameters<NatsConnection['subscribe']>[1]) => {
         const token = {};
