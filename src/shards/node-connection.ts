@@ -14,6 +14,9 @@ import type { Logger } from '../platform/log.ts';
 import type { PeerAddress, PeerId, Transport } from '../transport/transport.ts';
 import type { TransportConnection, TransportStream } from '../transport/transport.ts';
 
+/** A process takes longer to die and come back. */
+const RESTART_MS = 500;
+
 /** Where a node is, and who it must prove to be. */
 export interface NodeLocation {
   readonly address: PeerAddress;
@@ -34,6 +37,9 @@ export class NodeConnection {
   readonly #settings: NodeConnectionSettings;
   #connection: TransportConnection | undefined;
   #dialling: Promise<TransportConnection> | undefined;
+  /** Has the dial under way begin again. */
+  #dialAgain: (() => void) | undefined;
+  #heardMs = -Infinity;
   #closed = false;
 
   constructor(settings: NodeConnectionSettings) {
@@ -66,6 +72,17 @@ export class NodeConnection {
     const connection = this.#connection;
     this.#connection = undefined;
     if (connection !== undefined) this.#discard(connection);
+  }
+
+  /** The other end is alive. */
+  heard(): void {
+    this.#heardMs = this.#settings.clock.monotonicMs();
+  }
+
+  /** The node has just started. UDP tells nobody of that: what went to its last process, or to none, would be waited for to the end. */
+  returned(): void {
+    if (this.#settings.clock.monotonicMs() - this.#heardMs > RESTART_MS) this.drop();
+    this.#dialAgain?.();
   }
 
   async close(): Promise<void> {
@@ -109,12 +126,23 @@ export class NodeConnection {
     const connecting = transport.connect(location.address, location.peerId);
     const timeout = (): Error =>
       new PredastoreError('peer-unreachable', `node ${node} takes too long to connect`);
+    const outdated = new Promise<undefined>((resolve) => {
+      this.#dialAgain = () => resolve(undefined);
+    });
     try {
-      return this.#keep(await within(clock, PEER_OPEN_TIMEOUT_MS, connecting, timeout));
+      const connection = await within(
+        clock,
+        PEER_OPEN_TIMEOUT_MS,
+        Promise.race([connecting, outdated]),
+        timeout,
+      );
+      if (connection !== undefined) return this.#keep(connection);
     } catch (error) {
       this.#closeWhenOpen(connecting);
       throw wrapError('peer-unreachable', `node ${node}`, error);
     }
+    this.#closeWhenOpen(connecting);
+    return this.#dial();
   }
 
   #closeWhenOpen(connecting: Promise<TransportConnection>): void {
@@ -125,6 +153,7 @@ export class NodeConnection {
   #keep(connection: TransportConnection): TransportConnection {
     if (this.#closed) throw new PredastoreError('cancelled', 'the shard client is closed');
     this.#connection = connection;
+    this.heard();
     const watching = connection.closed.then((reason) => {
       if (this.#connection !== connection) return;
       this.#connection = undefined;

@@ -119,6 +119,7 @@ export class NodeLink {
 
   /** The node answered an operation. */
   answered(): void {
+    this.#connection.heard();
     this.#breaker.answered();
   }
 
@@ -130,6 +131,7 @@ export class NodeLink {
 
   /** The node says that it has just started: one that was given up is asked at once. */
   returned(): void {
+    this.#connection.returned();
     this.#waking.abort();
     this.#waking = new AbortController();
   }
