@@ -8,15 +8,12 @@ export async function lmdbCommit<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {
-    if (typeof error === 'object' && error !== null && 'commitError' in error) {
-      settled(Promise.resolve(error.commitError), 'the commit itself was rejected too');
-    }
+    settled(causeOfCommit(error), 'the commit itself was rejected too');
     throw error;
   }
 }
 
-/** Tells why a commit failed, as soon as that is known; nothing of other errors. */
-export function causeOfCommit(error: unknown, tell: (cause: unknown) => void): void {
-  if (typeof error === 'object' && error !== null && 'commitError' in error)
-    Promise.resolve(error.commitError).catch(tell);
+/** Rejects with why a commit failed, as soon as that is known; resolves for other errors. */
+export async function causeOfCommit(error: unknown): Promise<void> {
+  if (typeof error === 'object' && error !== null && 'commitError' in error) await error.commitError;
 }

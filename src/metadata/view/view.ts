@@ -345,7 +345,7 @@ export class View {
       await this.#apply(batch);
     } catch (error) {
       this.#notice(error);
-      causeOfCommit(error, (cause) => this.#notice(cause));
+      causeOfCommit(error).catch((cause: unknown) => this.#notice(cause));
       throw error;
     }
   }

@@ -11,6 +11,7 @@ const HERE = '127.0.0.1';
 const ETHERNET_BYTES = 1_452;
 const DELAY_MS = 150;
 const LOST_ONE_IN = 40;
+// The rule is in the core: the borrowed addon brings its own congestion control.
 const withCore = nativeCore === null ? test.skip : test;
 
 /** The most packets that were on the line at once in the second half of a body. It takes one each `packetMs`, and the others wait. */
