@@ -29,6 +29,8 @@ export interface TestNatsOptions {
   readonly config?: string;
   /** What JetStream may take of each server's disk. Default: 4 GB. */
   readonly fileStoreBytes?: number;
+  /** False for tests that flood one server: it syncs each message by itself, as slowly as the disk likes. */
+  readonly syncs?: boolean;
 }
 
 /** Monitoring answers of the server, as far as readiness needs them. */
@@ -221,8 +223,8 @@ export async function startNats(options: TestNatsOptions = {}): Promise<TestNats
   const servers = await Promise.all(
     names.map(async (name, index) => {
       const ports = { client: await freePort(), monitor: await freePort() };
-      const { config: extra = '', fileStoreBytes = 4e9 } = options;
-      const config = configOf({ name, directory, ports, routePorts, index, extra, fileStoreBytes });
+      const { config: extra = '', fileStoreBytes = 4e9, syncs = true } = options;
+      const config = configOf({ name, directory, ports, routePorts, index, extra, fileStoreBytes, syncs });
       await writeFile(join(directory, `${name}.conf`), config);
       return new TestNatsServer(binary, name, directory, ports);
     }),
@@ -246,6 +248,7 @@ interface ServerConfig {
   readonly index: number;
   readonly extra: string;
   readonly fileStoreBytes: number;
+  readonly syncs: boolean;
 }
 
 function configOf(server: ServerConfig): string {
@@ -263,7 +266,7 @@ function configOf(server: ServerConfig): string {
     `http: 127.0.0.1:${server.ports.monitor}`,
     'jetstream {',
     `  store_dir: "${join(server.directory, server.name)}"`,
-    '  sync_interval: always',
+    server.syncs ? '  sync_interval: always' : '',
     '  max_mem: 256MB',
     `  max_file: ${server.fileStoreBytes}`,
     '}',

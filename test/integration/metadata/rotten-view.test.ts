@@ -42,7 +42,7 @@ async function rot({ plane, directory }, text) {
 }
 
 beforeAll(async () => {
-  nats = await startNats({ servers: 1 });
+  nats = await startNats({ servers: 1, syncs: false });
   one = await open(1);
   two = await open(2);
   await one.plane.objects.put(at('a rare key'), record, 'any');
