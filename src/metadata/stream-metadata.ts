@@ -231,10 +231,10 @@ export class StreamMetadata {
     // A stream that lost records may have "replaced" what is the last copy.
     if (trust.fenced) return [];
     const beforeMs = this.#reclaimClock.ripeBeforeMs(graceMs);
-    if (view.reclaim.ripe(beforeMs, 1).length === 0) return [];
+    if (view.read(() => view.reclaim.ripe(beforeMs, 1)).length === 0) return [];
     // A copy may have been committed that the view has not seen yet: then the blob is in use again.
     await this.#catchUpWritten();
-    return view.reclaim.ripe(beforeMs, limit);
+    return view.read(() => view.reclaim.ripe(beforeMs, limit));
   }
 
   async reclaimed(ids: readonly string[]): Promise<void> {

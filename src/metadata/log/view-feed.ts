@@ -45,7 +45,7 @@ export class ViewFeed {
   readonly #view: View;
   readonly #writer: ViewWriter;
   readonly #watches = new Map<string, Set<CommitWatch>>();
-  /** Objects that were read from the view lately, and of which nothing was delivered since: a guest reads one range by range. */
+  /** Objects that were read lately, and of which nothing was delivered since: a guest reads one range by range. */
   readonly #recent = new Map<string, Versioned<Buffer>>();
   #recentBytes = 0;
   readonly #appliedGauge: GaugeMetric;
@@ -98,14 +98,17 @@ export class ViewFeed {
 
   /** The record of a subject as of everything delivered. */
   recordAt(subject: string): Versioned<Buffer> | undefined {
+    return this.#recent.get(subject) ?? this.#remember(subject, this.#find(subject));
+  }
+
+  #find(subject: string): Versioned<Buffer> | undefined {
     const gathered = this.#writer.gathered(subject);
-    if (gathered === undefined) return this.#recent.get(subject) ?? this.#find(subject);
+    if (gathered === undefined) return this.#view.recordAt(subject);
     const { payload, sequence } = gathered;
     return payload.length === 0 ? undefined : { record: Buffer.from(payload), revision: sequence };
   }
 
-  #find(subject: string): Versioned<Buffer> | undefined {
-    const found = this.#view.recordAt(subject);
+  #remember(subject: string, found: Versioned<Buffer> | undefined): Versioned<Buffer> | undefined {
     // Other records also change without a message of their own.
     if (found === undefined || !isObjectSubject(subject)) return found;
     if (this.#recentBytes > RECENT_OBJECT_RECORDS_BYTES_MAX) this.#forgetRecent();

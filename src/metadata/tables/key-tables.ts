@@ -50,7 +50,7 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
     /** What is encrypted under a key: a page of it, after the place where the page before ended (empty: from the first). */
     use: async (id: string, after: string): Promise<KeyUsePage> => {
       await parts.catchUp();
-      return keyUse(view.tables, id, after);
+      return keyUse(view, id, after);
     },
     /** Takes what a record was before out of the stream. */
     forgetPast: async (id: string): Promise<void> => {

@@ -16,7 +16,6 @@ import { METADATA_PATIENCE_MS } from '../../core/limits.ts';
 import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
 import { decoded, decodeUpload, encodeRecord } from '../records/record-codec.ts';
 import { condemnedSubject, isUploadId, partSubject, uploadSubject } from '../subjects.ts';
-import { storedRow } from '../view/stored-row.ts';
 import {
   scanParts,
   scanUploads,
@@ -88,7 +87,7 @@ async function wasOpenAt(
   revision: number,
 ): Promise<boolean> {
   const subject = subjectOf(address);
-  const isInView = (): boolean => storedRow(view.tables, subject) !== undefined;
+  const isInView = (): boolean => view.recordAt(subject) !== undefined;
   const isDelivered = await delivered.reached(revision, METADATA_PATIENCE_MS);
   const end = view.uploadEnd(address.uploadId);
   if (end !== undefined) return end > revision;

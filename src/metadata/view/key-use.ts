@@ -5,6 +5,7 @@ import { nextTurn } from '../../platform/clock.ts';
 import { decodeSummary, decodeUpload } from '../records/record-codec.ts';
 import { storedRecord } from './view-rows.ts';
 import type { ViewTables } from './view-tables.ts';
+import type { View } from './view.ts';
 
 /** Open uploads count without their parts. */
 export type KeyUse = Omit<Usage, 'partBytes'>;
@@ -26,11 +27,11 @@ interface Place {
   readonly start: Buffer;
 }
 
-export async function keyUse(tables: ViewTables, keyId: string, after: string): Promise<KeyUsePage> {
+export async function keyUse(view: View, keyId: string, after: string): Promise<KeyUsePage> {
   const use = { objects: 0, bytes: 0, versions: 0, versionBytes: 0, uploads: 0 };
   let place = placeOf(after);
   for (let rows = 0; rows < ROWS_PER_PAGE; rows += ROWS_PER_TURN) {
-    const next = countTurn(tables, keyId, place, use);
+    const next = view.read((tables) => countTurn(tables, keyId, place, use));
     if (next === undefined) return { ...use, next: '' };
     place = next;
     await nextTurn();
@@ -54,7 +55,6 @@ function countTurn(
 ): Place | undefined {
   const name = TABLES[table];
   if (name === undefined) return undefined;
-  tables.root.resetReadTxn();
   const mark = `:key/${keyId}"`;
   let rows = 0;
   let last = start;

@@ -121,7 +121,7 @@ export function* recordsOf(tables: ViewTables, transaction?: Transaction): Gener
 export async function checkRows(tables: ViewTables, signal: AbortSignal): Promise<void> {
   let rows = 0;
   for (const table of TABLES) {
-    const hasRecords = SUBJECTS.some(([name]) => name === table);
+    const hasRecords = table === 'notes' || SUBJECTS.some(([name]) => name === table);
     for (const { value } of tables[table].getRange()) {
       if (hasRecords) checkedBytes(value);
       rows += 1;

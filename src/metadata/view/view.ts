@@ -60,7 +60,7 @@ import { TombstoneRows } from './tombstone-rows.ts';
 import { addUsage, countRecord, usageIn } from './usage-rows.ts';
 import { rowOf, ViewBatch } from './view-batch.ts';
 import { canBeOpened, dropFetched, dropFetches, setAside, takeEarlier, VIEW_FILE } from './view-file.ts';
-import { decodedRow, RING_ROW, isRot, storedRecord } from './view-rows.ts';
+import { decodedRow, RING_ROW, isRot } from './view-rows.ts';
 
 const FORMAT = 'predastore-view-8';
 /** The keys in its groups of rows have no check. */
@@ -146,7 +146,8 @@ export class View {
   readonly kmsKeys: DecodedRows<KmsKeyRecord>;
   /** What accounts may have. */
   readonly quotas: DecodedRows<Quota>;
-  #truncatedTo: number | undefined;
+  /** By its one row. */
+  readonly #truncation: DecodedRows<number>;
   /** When uploads ended that ended lately, oldest first: enough to judge the parts that were on their way meanwhile. */
   readonly #endedUploads = new Map<string, number>();
   /** Of the snapshots that are open: resolve when they are closed. */
@@ -179,6 +180,7 @@ export class View {
     // Without one that is in force objects could not be read.
     this.kmsKeys = new DecodedRows({ onDamage, decode: decodeKmsKey, nameOf: aliasOf, outlivesDamage: true });
     this.quotas = new DecodedRows({ onDamage, decode: decodeQuota });
+    this.#truncation = new DecodedRows({ onDamage, decode: decodeTruncation });
     this.#state = readState(tables.state);
     this.#rememberAll();
   }
@@ -194,8 +196,8 @@ export class View {
 
   #forgetAll(): void {
     const { buckets, accessKeys, kmsKeys, quotas } = this;
-    for (const rows of [buckets, this.#nodes, this.#rings, accessKeys, kmsKeys, quotas]) rows.clear();
-    this.#truncatedTo = undefined;
+    for (const rows of [buckets, this.#nodes, this.#rings, accessKeys, kmsKeys, quotas, this.#truncation])
+      rows.clear();
   }
 
   /** Opens the view; a damaged or foreign one is removed and starts empty. */
@@ -488,9 +490,9 @@ export class View {
     return this.#state.knowsAccessKeys === true;
   }
 
-  /** Up to where records may have left the stream; undefined: none ever may. */
+  /** Up to where records may have left the stream, where the view knows of any. A hint: commits find out by themselves. */
   get truncatedTo(): number | undefined {
-    return this.#truncatedTo;
+    return this.#truncation.get(TRUNCATION_SUBJECT)?.record;
   }
 
   /** Whether the view has everything that the cluster noted of itself. */
@@ -570,7 +572,7 @@ export class View {
 
   /** The notes that are asked for all the time. */
   #rememberNote(subject: string, row: Buffer | undefined): void {
-    if (subject === TRUNCATION_SUBJECT) this.#truncatedTo = row && decodeTruncation(storedRecord(row));
+    if (subject === TRUNCATION_SUBJECT) this.#truncation.take(subject, row);
     const account = quotaAccount(subject);
     if (account !== undefined) this.quotas.take(account, row);
   }

@@ -30,9 +30,9 @@ async function open(id, directory) {
   return opened;
 }
 
-/** Flips a bit wherever the view has this text, under the running node. */
+/** Flips a bit wherever the view has this text, also under a running node. */
 async function rot({ plane, directory }, text) {
-  await plane.blobs.catchUp();
+  await plane?.blobs.catchUp();
   const bytes = await readFile(join(directory, VIEW_FILE));
   expect(bytes.includes(text)).toBe(true);
   const file = await openFile(join(directory, VIEW_FILE), 'r+');
@@ -66,6 +66,7 @@ afterAll(async () => {
 test.each([
   ['key', 'rare key', () => two.plane.objects.get(at('a rare key'))],
   ['record', 'vermilion', () => keysOf(two.plane, 'old', { prefix: 'a' })],
+  ['record in a count', 'vermilion', () => two.plane.kmsKeys.use('any', '')],
 ])(
   'a rotten %s is an error until the view is whole again, and no other read fails or is old',
   async (what, text, read) => {
@@ -75,14 +76,14 @@ test.each([
     let count = 0;
     const write = async () => {
       while (await isRotten(two)) {
-        const address = at(`${what} ${(count += 1)}`, `z${what}`);
+        const address = at(`${what} ${(count += 1)}`, `z${what.length}`);
         const { revision } = await one.plane.objects.put(address, someObject(), 'any');
         expect(await two.plane.objects.get(address)).toMatchObject({ revision });
       }
     };
     await Promise.all([write(), write(), write()]);
     expect((await two.plane.objects.get(at('a rare key'))).record).toEqual(record);
-    expect(await keysOf(two.plane, `z${what}`, { limit: 100_000 })).toHaveLength(count);
+    expect(await keysOf(two.plane, `z${what.length}`, { limit: 100_000 })).toHaveLength(count);
     await until(async () => (await readdir(two.directory)).every((name) => name.startsWith(VIEW_FILE)));
   },
 );
@@ -97,6 +98,19 @@ test('a view that cannot be written for its rot is replaced, however much waits 
   await one.plane.objects.put(at('last', 'many'), someObject(), 'any');
   expect(await keysOf(two.plane, 'old', { prefix: 'a' })).toEqual(['a rare key', 'a rare kez']);
   expect(await keysOf(two.plane, 'many', { limit: 100_000 })).toHaveLength(6_001);
+});
+
+test('a node whose note of the truncation has rotted starts with its view, and heals', async () => {
+  const { directory } = two;
+  await planes.close(two);
+  await rot({ directory }, 'upTo');
+  two = await open(2, directory);
+  const { revision } = await two.plane.objects.get(at('n0'));
+  expect(await two.plane.objects.put(at('n0'), someObject(), { revision })).toMatchObject({
+    kind: 'committed',
+  });
+  await healed(two);
+  await until(async () => (await readdir(directory)).every((name) => name.startsWith(VIEW_FILE)));
 });
 
 test('it is not given up for one that has rotted elsewhere', async () => {

@@ -48,9 +48,9 @@ test('every record under a key counts once, however many there are, and no other
   await view.apply({ messages, applied: messages.length, safe: messages.length });
 
   const all = { objects: 1250, bytes: 12_500, versions: 1, versionBytes: 7, uploads: 1, next: '' };
-  expect(await keyUse(view.tables, 'one', '')).toEqual(all);
-  expect((await keyUse(view.tables, 'other', '')).objects).toBe(1250);
-  const later = await keyUse(view.tables, 'one', `0.${Buffer.from('b\0k5').toString('base64url')}`);
+  expect(await keyUse(view, 'one', '')).toEqual(all);
+  expect((await keyUse(view, 'other', '')).objects).toBe(1250);
+  const later = await keyUse(view, 'one', `0.${Buffer.from('b\0k5').toString('base64url')}`);
   // `k5` … `k999`, of which half are under it.
   expect(later).toEqual({ ...all, objects: 277, bytes: 2770 });
 });

@@ -1,0 +1,36 @@
+// What the feed remembers of objects that were read.
+
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../../src/core/limits.ts';
+import { objectSubject } from '../../../src/metadata/subjects.ts';
+import { systemClock } from '../../../src/platform/clock.ts';
+import { ModelFeed } from '../../support/model-feed.ts';
+
+let model;
+beforeEach(() => {
+  model = new ModelFeed(systemClock);
+});
+afterEach(() => model.feed.close());
+
+const read = (key) => model.feed.recordAt(objectSubject('b', key));
+
+function write(key, payload) {
+  const sequence = model.feed.position + 1;
+  model.follow([{ subject: objectSubject('b', key), payload: Buffer.from(payload), sequence }], sequence);
+}
+
+test('an object is the same one for every reader until it is replaced or deleted', () => {
+  write('key', 'first');
+  expect(read('key')).toBe(read('key'));
+  write('key', 'second');
+  expect(read('key')).toEqual({ record: Buffer.from('second'), revision: 2 });
+  write('key', '');
+  expect(read('key')).toBeUndefined();
+});
+
+test('what is remembered has a limit', () => {
+  const keys = ['a', 'b', 'c', 'd'];
+  for (const key of keys) write(key, key.repeat(RECENT_OBJECT_RECORDS_BYTES_MAX / 2));
+  const [first, , , last] = keys.map(read);
+  expect([read('a') === first, read('d') === last]).toEqual([false, true]);
+});
