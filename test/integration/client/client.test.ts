@@ -400,6 +400,8 @@ describe('a direct call', () => {
       endpoints.find((one) => one.name === name)?.num_requests;
     expect([count('PutObject'), count('GetObject')]).toEqual([1, 1]);
     await client.call('HeadBucket', { Bucket: 'b' }, { context: CONTEXT });
+    // The observer has a connection of its own, which may be served after that of the answer.
+    await eventually(() => seen.includes('s3.node.1.headbucket'));
     expect(seen).toEqual(['s3.node.1.headbucket']);
   });
 
