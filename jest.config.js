@@ -27,7 +27,7 @@ export default {
   testEnvironment: 'node',
   roots: ['<rootDir>/test'],
   testMatch: ['**/*.test.ts'],
-  setupFiles: ['<rootDir>/test/support/loopback-only.ts'],
+  setupFiles: ['<rootDir>/test/support/loopback-only.ts', '<rootDir>/test/support/forget-contexts.ts'],
   extensionsToTreatAsEsm: ['.ts'],
   transform: {
     '^.+\\.ts$': [
@@ -43,4 +43,6 @@ export default {
   testSequencer: '<rootDir>/test/support/clusters-first.js',
   // For two cores: tests of clusters leave a third of their time to others.
   maxWorkers: 3,
+  // A worker keeps the modules of all files that it ran, and its collector goes through them again and again.
+  workerIdleMemoryLimit: '500MB',
 };
