@@ -1,6 +1,6 @@
-// A real cluster of three nodes with many objects, beside one with few: requests over S3, a start after kill -9, a node that has lost its view.
+// A real cluster of three nodes with many objects, beside one with few: requests over S3, a start after kill -9, a node that was away, one that has lost its view.
 //
-//   node dist/scripts/bench/large-cluster.js OBJECTS DIRECTORY [fill] [requests [copies] [warm]] [kill] [join]
+//   node dist/scripts/bench/large-cluster.js OBJECTS DIRECTORY [fill] [requests [copies] [warm]] [kill] [away] [join]
 //
 // Without names of steps it takes all of them; what `fill` leaves in DIRECTORY serves later runs. 20 million objects take 15 GB of disk.
 // The objects are empty, and have the record of one of 4 KiB. The newest go through the stream, more than it keeps. The older ones are written
@@ -32,6 +32,8 @@ import { keyOf, record, report } from './metadata-bench.ts';
 
 const FEW = 10_000;
 const STREAMED = 1.5 * STREAM_MESSAGES_DEFAULT;
+/** By a node that is away: the stream still has them. */
+const MISSED = STREAM_MESSAGES_DEFAULT;
 const BURST = 2_000;
 const BURSTS_AT_ONCE = 5;
 const PATIENCE_MS = 30 * 60_000;
@@ -137,13 +139,14 @@ function* burstOf(
   bucketId: string,
   from: number,
   end: number,
+  keyAt: (at: number) => string = keyOf,
 ): Generator<{ subject: string; payload: Buffer; sequence: number }> {
   const chance = random.bytes(8);
   for (let at = from; at < Math.min(end, from + BURST); at += 1) {
     const write = composeWriteId(1_700_000_000_000 + at, FIRST, chance);
     const blobs = TEMPLATE.blobs.map((blob) => ({ ...blob, write, size: 0 }));
     yield {
-      subject: objectSubject(bucketId, keyOf(at)),
+      subject: objectSubject(bucketId, keyAt(at)),
       payload: encodeObject({ ...TEMPLATE, size: 0, blobs }),
       sequence: 1,
     };
@@ -167,11 +170,19 @@ async function fill(site: Site): Promise<void> {
   }
   await view.close();
   for (const id of [SECOND, THIRD]) await copyFile(view.path, join(viewOf(site, id), VIEW_FILE));
-  await fillStream(site, bucketId, older);
+  const cluster = await start(site, false);
+  await stream(cluster, NODES, site.objects - older, (at) => burstOf(bucketId, older + at, site.objects));
+  await reportRoom('fill', cluster);
+  await cluster.stopAll();
 }
 
-async function fillStream(site: Site, bucketId: string, from: number): Promise<void> {
-  const cluster = await start(site, false);
+/** Sends records as fast as the views of `followers` take them. */
+async function stream(
+  cluster: LocalCluster,
+  followers: readonly NodeId[],
+  records: number,
+  burstAt: (at: number) => ReturnType<typeof burstOf>,
+): Promise<void> {
   const masterKey = await loadMasterKey(cluster.encryptionKeyFile);
   const bus = await startBus(
     { config: cluster.config, masterKey, role: 'node', name: 'bench' },
@@ -184,18 +195,17 @@ async function fillStream(site: Site, bucketId: string, from: number): Promise<v
         (await cluster.probe(id, '/-/metrics'))?.body ?? '',
       )?.[1] ?? 0,
     );
-  for (let at = from; at < site.objects;) {
-    const [last, ...others] = burstOf(bucketId, at, site.objects);
+  for (let at = 0; at < records;) {
+    const [last, ...others] = burstAt(at);
     for (const { subject, payload } of others) bus.control.publish(subject, payload);
     const outcome = await client.append(present(last, 'a record'), 10_000);
     if (outcome.kind !== 'stored') continue;
     at += BURST;
     if (at % (10 * BURST) === 0)
-      for (const id of NODES) while ((await revisionAt(id)) < outcome.sequence - 5 * BURST) await sleep(200);
+      for (const id of followers)
+        while ((await revisionAt(id)) < outcome.sequence - 5 * BURST) await sleep(200);
   }
   await bus.close();
-  await reportRoom('fill', cluster);
-  await cluster.stopAll();
 }
 
 /** As a node does after its start. Some kernels take back what was not used for a minute or two, however much memory is free. */
@@ -215,6 +225,21 @@ async function killAll(cluster: LocalCluster, site: Site): Promise<void> {
     objects: site.objects,
     seconds: await secondsToStart(cluster, NODES),
   });
+}
+
+/** A node with its NATS server misses new keys, and then overwrites all over the bucket. */
+async function comeBack(cluster: LocalCluster, site: Site): Promise<void> {
+  const anyKey = (): string => keyOf(random.bytes(4).readUInt32BE() % site.objects);
+  for (const [missed, keyAt] of Object.entries({ 'new keys': keyOf, overwrites: anyKey })) {
+    await cluster.stop(THIRD);
+    const view = await View.open({ directory: viewOf(site, THIRD), clock, logger });
+    const bucketId = present(view.buckets.get(BUCKET), 'the bucket').record.id;
+    const from = site.objects + view.position.applied;
+    await view.close();
+    await stream(cluster, [FIRST, SECOND], MISSED, (at) => burstOf(bucketId, from + at, Infinity, keyAt));
+    const seconds = await secondsToStart(cluster, [THIRD]);
+    report({ case: 'a node that was away', missed, seconds, recordsPerSecond: Math.round(MISSED / seconds) });
+  }
 }
 
 /** Writes of the whole cluster; while a node fetches its view; and before and after that, while it is away with its NATS server. */
@@ -270,6 +295,7 @@ try {
     await small.stopAll();
   }
   if (wants('kill')) for (let turn = 0; turn < 7; turn += 1) await killAll(cluster, many);
+  if (wants('away')) await comeBack(cluster, many);
   if (wants('join')) await joinEmpty(cluster, many);
   await reportRoom('all that', cluster);
 } finally {
