@@ -14,7 +14,7 @@
 //      catching up).
 
 import { JetStreamApiError, type StreamInfo } from '@nats-io/jetstream';
-import { headers, type MsgHdrs } from '@nats-io/transport-node';
+import { headers, type MsgHdrs, type RequestOptions } from '@nats-io/transport-node';
 import { assert } from '../core/assert.ts';
 import { messageOf, PredastoreError } from '../core/errors.ts';
 import type { BusConnection } from './connection.ts';
@@ -155,7 +155,13 @@ const MESSAGE_ID_LINE = new RegExp(`^(?:${MESSAGE_ID_HEADER}|${BATCH_ID_HEADER})
 /** What the server takes of a batch's own id. */
 const BATCH_ID_CHARACTERS_MAX = 64;
 
+/** With the name of a stream: where its new leader introduces itself. */
+const LEADER_ELECTED = '$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED';
+
 export class StreamClient {
+  readonly #stream: string;
+  /** Each ends the wait for an answer. */
+  readonly #waiting = new Set<(outcome: Unanswered) => void>();
   readonly #connection: BusConnection;
   readonly #getSubject: string;
   readonly #infoSubject: string;
@@ -163,9 +169,23 @@ export class StreamClient {
 
   constructor(connection: BusConnection, stream: string) {
     this.#connection = connection;
+    this.#stream = stream;
     this.#getSubject = `$JS.API.STREAM.MSG.GET.${stream}`;
     this.#infoSubject = `$JS.API.STREAM.INFO.${stream}`;
     this.#purgeSubject = `$JS.API.STREAM.PURGE.${stream}`;
+  }
+
+  /**
+   * Has requests end as `unanswered` when the stream gets a new leader, for as long as the connection lasts: a leader that steps down
+   * drops them without a word. For callers that try again.
+   */
+  heedingElections(): this {
+    this.#connection.subscribe(`${LEADER_ELECTED}.${this.#stream}`, {
+      onMessage: () => {
+        for (const end of this.#waiting) end({ kind: 'unanswered', reason: 'the stream has a new leader' });
+      },
+    });
+    return this;
   }
 
   /** Appends one message; `stored` means it is on a quorum of disks. */
@@ -275,9 +295,11 @@ export class StreamClient {
     return { kind: 'extent', created, lastSequence: state.last_seq, leader, group };
   }
 
-  /** Settings and state of the stream, from the leader. */
-  async info(timeoutMs: number): Promise<InfoOutcome> {
-    const answer = await this.#request(this.#infoSubject, NO_QUERY, timeoutMs);
+  /** Settings and state of the stream, from the leader; with the messages of the subject that is `counted`. */
+  async info(timeoutMs: number, counted?: string): Promise<InfoOutcome> {
+    const query =
+      counted === undefined ? NO_QUERY : Buffer.from(JSON.stringify({ subjects_filter: counted }));
+    const answer = await this.#request(this.#infoSubject, query, timeoutMs);
     if (!Buffer.isBuffer(answer)) return answer;
     const reply = parseReply(answer) as InfoReply | undefined;
     if (reply?.error !== undefined) return passingOrFinal(reply.error);
@@ -292,16 +314,21 @@ export class StreamClient {
     timeoutMs: number,
     withHeaders?: MsgHdrs,
   ): Promise<Buffer | Unanswered> {
+    await this.#connection.outbox.turn();
+    const timeout = Math.max(1, Math.ceil(timeoutMs));
+    const options = withHeaders === undefined ? { timeout } : { timeout, headers: withHeaders };
+    return new Promise((resolve, reject) => {
+      this.#waiting.add(resolve);
+      void this.#ask(subject, payload, options)
+        .then(resolve, reject)
+        .then(() => this.#waiting.delete(resolve));
+    });
+  }
+
+  async #ask(subject: string, payload: Uint8Array, options: RequestOptions): Promise<Buffer | Unanswered> {
     try {
-      await this.#connection.outbox.turn();
-      const timeout = Math.max(1, Math.ceil(timeoutMs));
-      const reply = await this.#connection.nats.request(
-        subject,
-        payload,
-        withHeaders === undefined ? { timeout } : { timeout, headers: withHeaders },
-      );
-      const { buffer, byteOffset, byteLength } = reply.data;
-      return Buffer.from(buffer, byteOffset, byteLength);
+      const { data } = await this.#connection.nats.request(subject, payload, options);
+      return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
     } catch (error) {
       return unansweredOf(error);
     }

@@ -26,6 +26,7 @@ import { withOneClusterKey } from './data/cluster-key-check.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import { ShardViewLines } from './cluster/view-lines.ts';
 import { ClusterRing } from './cluster/cluster-ring.ts';
+import { onFarewell, sayFarewell } from './cluster/farewells.ts';
 import { ClusterMembership, requirePinnedKey } from './cluster/membership.ts';
 import { adminStatusOf, readinessOf } from './cluster/node-status.ts';
 import type { NodeKeys } from './data/node-keys.ts';
@@ -231,12 +232,15 @@ export class NodeParts {
     );
     const store = await this.#startStore(keys, metadata);
     const server = await this.#startShardServer(store);
-    const shards = await this.#startShardClient(transport, server, membership);
+    const shards = await this.#startShardClient(transport, server, { bus, membership });
     const { host, port } = own.storage;
     await this.#parts.start(
       'shard listener',
       () => transport.listen({ host, port }, this.#lines.before(server.onStream)),
-      (listener) => listener.close(),
+      (listener) => {
+        sayFarewell(bus.control, self);
+        return listener.close();
+      },
     );
     const startedAt = new Date(this.#runtime.clock.nowMs()).toISOString();
     const record = { v: 1, id: self, host, port, peerId: nodeKey.peerId, startedAt } as const;
@@ -248,7 +252,7 @@ export class NodeParts {
   #startShardClient(
     transport: Transport,
     server: ShardServer,
-    membership: ClusterMembership,
+    { bus, membership }: Pick<Planes, 'bus' | 'membership'>,
   ): Promise<ShardClient> {
     const { clock, random, log, metrics, tracer } = this.#runtime;
     const options = {
@@ -257,6 +261,7 @@ export class NodeParts {
       local: server.local,
       resolve: membership.locate,
       onReturn: membership.onReturn,
+      onFarewell: onFarewell.bind(undefined, bus.control),
       clock,
       random,
       logger: log.child({ part: 'shards' }),

@@ -7,7 +7,7 @@
 
 import { errorCodeOf, messageOf } from '../core/errors.ts';
 import type { QueuedRepair } from '../metadata/metadata-store.ts';
-import { supervise } from '../platform/supervise.ts';
+import { settled, supervise } from '../platform/supervise.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import type { ShardMender } from './shard-mender.ts';
 
@@ -46,9 +46,15 @@ export class RepairQueue {
     const { clock, logger, metadata } = this.#context;
     while (!this.#isStopping()) {
       try {
-        // A worker that is told to stop does not wait for the journal: what is handed out meanwhile comes again.
-        const debt = await this.#unlessStopping(metadata.nextRepair(WAIT_MS));
-        if (debt !== undefined) await this.#pay(debt);
+        const next = metadata.nextRepair(WAIT_MS);
+        const debt = await this.#unlessStopping(next);
+        // A worker that is told to stop does not wait for the journal. What is handed out meanwhile goes back, for the next start.
+        if (debt === undefined)
+          settled(
+            next.then((late) => late?.later(0)),
+            'the journal hands it out again',
+          );
+        else await this.#pay(debt);
       } catch (error) {
         if (this.#isStopping()) return;
         logger.debug('the repair journal does not answer', { reason: messageOf(error) });

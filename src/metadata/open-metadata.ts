@@ -67,7 +67,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   const { room, disks } = openRoom(options, admin);
   const log = new MetadataLog({
     ...options,
-    client: new StreamClient(connection, METADATA_STREAM),
+    client: new StreamClient(connection, METADATA_STREAM).heedingElections(),
     trust,
     leadership: await proofOfLeader(options),
     believesLeader: servers === 1 || options.believesLeader === true,
@@ -114,7 +114,7 @@ function openRoom(
 function repairJournal(options: MetadataOptions, admin: StreamAdmin): RepairJournal {
   const { connection, self, clock, random, logger } = options;
   return new RepairJournal({
-    client: new StreamClient(connection, REPAIR_STREAM),
+    client: new StreamClient(connection, REPAIR_STREAM).heedingElections(),
     queue: new WorkQueue({
       connection,
       admin,

@@ -217,6 +217,11 @@ export class StreamMetadata {
     await this.#parts.journal.owe(entry);
   }
 
+  /** Of this node; undefined: the journal does not say. */
+  repairsOwed(): Promise<number | undefined> {
+    return this.#parts.journal.owedBy(this.#parts.self);
+  }
+
   /** The next debt of this node, or `undefined` when the journal had none within `limitMs`. */
   nextRepair(limitMs: number): Promise<QueuedRepair | undefined> {
     return this.#parts.journal.next(limitMs);

@@ -6,7 +6,7 @@
 //
 // Invariants:
 //   B1. `down`: no operation is admitted. `suspect`: one at a time. `up`: all.
-//   B2. Only a probe leads out of `down`: a late answer to an old operation does not.
+//   B2. Only a probe or an orderly restart leads out of `down`: a late answer to an old operation does not.
 
 import type { NodeCondition } from './shard-client.ts';
 
@@ -53,6 +53,12 @@ export class CircuitBreaker {
     if (this.#condition === 'up') return;
     this.#stalls = 0;
     this.#become(this.#condition === 'down' ? 'suspect' : 'up');
+  }
+
+  /** It was down by its own word, and is back by its own word. */
+  restarted(): void {
+    this.#stalls = 0;
+    this.#become('up');
   }
 
   /** No connection or stream could be opened, or a probe failed. */

@@ -39,6 +39,7 @@ export class NodeConnection {
   #dialling: Promise<TransportConnection> | undefined;
   /** Has the dial under way begin again. */
   #dialAgain: (() => void) | undefined;
+  #failDial: ((reason: Error) => void) | undefined;
   #heardMs = -Infinity;
   #closed = false;
 
@@ -85,6 +86,11 @@ export class NodeConnection {
     this.#dialAgain?.();
   }
 
+  /** The node stops: nobody will answer a dial. */
+  stopped(): void {
+    this.#failDial?.(new PredastoreError('peer-unreachable', `node ${this.#settings.node} has stopped`));
+  }
+
   async close(): Promise<void> {
     this.#closed = true;
     const connection = this.#connection;
@@ -126,7 +132,8 @@ export class NodeConnection {
     const connecting = transport.connect(location.address, location.peerId);
     const timeout = (): Error =>
       new PredastoreError('peer-unreachable', `node ${node} takes too long to connect`);
-    const outdated = new Promise<undefined>((resolve) => {
+    const outdated = new Promise<undefined>((resolve, reject) => {
+      this.#failDial = reject;
       this.#dialAgain = () => resolve(undefined);
     });
     try {

@@ -53,6 +53,7 @@ export class NodeLink {
   /** Ends the pause before the next probe. */
   #waking = new AbortController();
   #running = 0;
+  #hasStopped = false;
   #probing: Promise<void> | undefined;
 
   constructor(settings: NodeLinkSettings) {
@@ -129,8 +130,18 @@ export class NodeLink {
     this.#probe();
   }
 
-  /** The node says that it has just started: one that was given up is asked at once. */
+  /** The node says that it stops. What is under way may still end well. */
+  stopped(): void {
+    this.#hasStopped = true;
+    this.#breaker.unreachable();
+    this.#connection.stopped();
+    this.#probe();
+  }
+
+  /** The node says that it has just started: one that was given up is asked at once, and one that stopped in order is believed. */
   returned(): void {
+    if (this.#hasStopped) this.#breaker.restarted();
+    this.#hasStopped = false;
     this.#connection.returned();
     this.#waking.abort();
     this.#waking = new AbortController();

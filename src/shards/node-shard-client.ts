@@ -38,6 +38,8 @@ export interface ShardClientOptions {
   readonly resolve: (node: NodeId) => NodeLocation | undefined;
   /** Tells `listener` of every node that has just started; the returned function ends it. */
   readonly onReturn?: (listener: (node: NodeId) => void) => () => void;
+  /** Likewise of every node that stops. */
+  readonly onFarewell?: (listener: (node: NodeId) => void) => () => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -54,13 +56,18 @@ class NodeShardClient implements ShardClient {
   readonly #metrics: ShardClientMetrics;
   readonly #nodes = new Map<NodeId, RemoteNode>();
   readonly #paces = new Map<NodeId, PeerPace>();
-  readonly #unsubscribe: (() => void) | undefined;
+  readonly #unsubscribe: readonly ((() => void) | undefined)[];
   #closed = false;
 
   constructor(options: ShardClientOptions) {
     this.#options = options;
     this.#metrics = createShardClientMetrics(options.metrics);
-    this.#unsubscribe = options.onReturn?.((node) => this.#nodes.get(node)?.link.returned());
+    this.#unsubscribe = [
+      options.onReturn?.((node) => this.#nodes.get(node)?.link.returned()),
+      options.onFarewell?.((node) => {
+        if (node !== options.self && options.resolve(node) !== undefined) this.#remote(node).link.stopped();
+      }),
+    ];
   }
 
   put(node: NodeId, request: ShardPut): Promise<ShardUpload> {
@@ -107,7 +114,7 @@ class NodeShardClient implements ShardClient {
 
   async close(): Promise<void> {
     this.#closed = true;
-    this.#unsubscribe?.();
+    for (const unsubscribe of this.#unsubscribe) unsubscribe?.();
     await Promise.all(Array.from(this.#nodes.values(), ({ link }) => link.close()));
   }
 

@@ -161,9 +161,22 @@ export function describeNode({ id, condition, pid, status, freeFraction }: NodeS
     ...(status?.is_leader === true ? ['metadata leader'] : []),
     ...(status?.objects === undefined ? [] : [`${status.objects} objects`]),
     ...(freeFraction === undefined ? [] : [`${Math.round(freeFraction * 100)}% free`]),
+    ...arrearsOf(status),
     ...fullnessOf(status?.metadata_used_percent),
     ...(expires === undefined ? [] : [`certificate until ${expires.slice(0, 10)}`]),
   ].join('  ');
+}
+
+function arrearsOf(status: NodeState['status']): readonly string[] {
+  const {
+    repairs_owed: owed = 0,
+    metadata_replicas: all = 0,
+    metadata_replicas_following: following = 0,
+  } = status ?? {};
+  return [
+    ...(owed > 0 ? [`repairs owed: ${owed}`] : []),
+    ...(following < all ? [`${following} of ${all} metadata replicas follow`] : []),
+  ];
 }
 
 /** Nothing while there is room. */

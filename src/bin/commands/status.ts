@@ -1,16 +1,23 @@
 // predastore status [CLUSTER]: how every node is.
 
-import type { Config } from '../../config/config.ts';
+import { storageNodes, type Config } from '../../config/config.ts';
 import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeNode, type NodeState } from './cluster-state.ts';
 import { parseLine, say, type Command } from './command.ts';
 
 export const status: Command = {
-  parameters: '[--json] [CLUSTER]',
+  parameters: '[--json] [--caught-up] [CLUSTER]',
   summary: 'show how every node of a cluster is',
-  details: ACCESS_HELP,
+  details: `Ends with 1 while a node is not ready. With --caught-up also while one lacks shards or metadata
+of the time that it was away: wait for that before you stop the next one.
+
+${ACCESS_HELP}`,
   run: async (args) => {
-    const { values, positionals } = parseLine(args, { ...ACCESS_OPTIONS, json: { type: 'boolean' } });
+    const { values, positionals } = parseLine(args, {
+      ...ACCESS_OPTIONS,
+      json: { type: 'boolean' },
+      'caught-up': { type: 'boolean' },
+    });
     const access = clusterAccess(values, positionals);
     const watcher = new ClusterWatcher(access);
     try {
@@ -18,7 +25,8 @@ export const status: Command = {
       const findings = { nodes, natsProblem: watcher.natsProblem, config: access.config };
       if (values.json === true) say(JSON.stringify(documentOf(findings), undefined, 2));
       else for (const line of describe(findings)) say(line);
-      return nodes.every((node) => node.ready) ? 0 : 1;
+      const isBehind = values['caught-up'] === true && !hasCaughtUp(findings);
+      return nodes.every((node) => node.ready) && !isBehind ? 0 : 1;
     } finally {
       await watcher.close();
     }
@@ -29,6 +37,15 @@ interface Findings {
   readonly nodes: readonly NodeState[];
   readonly natsProblem: string | undefined;
   readonly config: Config | undefined;
+}
+
+/** Nodes of earlier versions do not say. In an upgrade they are those that have not been away yet. */
+function hasCaughtUp({ nodes, config }: Findings): boolean {
+  const hasShards = ({ id }: NodeState): boolean =>
+    config === undefined || storageNodes(config).some((node) => node.id === id);
+  return nodes
+    .filter(hasShards)
+    .every(({ status: reply }) => reply !== undefined && reply.caught_up !== false);
 }
 
 function describe({ nodes, natsProblem, config }: Findings): readonly string[] {

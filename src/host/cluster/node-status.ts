@@ -28,7 +28,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
   const { config, self, metadata, store, certificate } = sources;
   // A store that cannot tell is reported by its gauges; the rest is told all the same.
   const space = store?.status().catch(() => undefined);
-  const status = await metadata.status();
+  const [status, owed] = await Promise.all([metadata.status(), metadata.repairsOwed()]);
   const freeFraction = (await space)?.freeFraction;
   const { ready, reason } = judge(status, sources);
   const leader = natsNodes(config).find((node) => natsServerName(node) === status.leader);
@@ -52,15 +52,21 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     ...(freeFraction === undefined ? {} : { free_fraction: freeFraction }),
     data_shards: config.erasure.dataShards,
     parity_shards: config.erasure.parityShards,
-    ...(status.replicas === undefined
-      ? {}
-      : {
-          metadata_replicas: status.replicas.configured,
-          metadata_replicas_following: status.replicas.following,
-        }),
+    ...redundancyOf(status, owed),
     ...(certificate === undefined
       ? {}
       : { certificate_expires: new Date(certificate.expiresMs).toISOString() }),
+  };
+}
+
+function redundancyOf({ replicas }: PlaneStatus, owed: number | undefined) {
+  return {
+    ...(replicas && {
+      metadata_replicas: replicas.configured,
+      metadata_replicas_following: replicas.following,
+    }),
+    ...(owed !== undefined && { repairs_owed: owed }),
+    caught_up: owed === 0 && replicas !== undefined && replicas.following >= replicas.configured,
   };
 }
 

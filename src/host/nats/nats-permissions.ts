@@ -75,7 +75,13 @@ const PERMISSIONS: Readonly<Record<NatsRole, NatsPermissions>> = {
       ...OWN_STREAMS.flatMap(owned),
       ...IAM_STREAMS.flatMap(followed),
     ],
-    subscribe: ['s3.>', '$SRV.>', `${INBOX_PREFIX.node}.>`, 'spinifex.storage.config'],
+    subscribe: [
+      's3.>',
+      '$SRV.>',
+      `${INBOX_PREFIX.node}.>`,
+      'spinifex.storage.config',
+      '$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED.*',
+    ],
   },
   gateway: {
     publish: [...CALLS, 's3.node.>', '$JS.API.INFO', ...IAM_STREAMS.flatMap(followed)],

@@ -27,6 +27,8 @@ import { REPAIR_STREAM, REPAIR_SUBJECTS, repairSubject } from '../subjects.ts';
 const PATIENCE_MS = 60_000;
 /** Debts waiting for an answer at once; the next one is left to the sweep. */
 const WAITING_MAX = 1_000;
+/** The status of a node waits for it. */
+const COUNT_PATIENCE_MS = 1_000;
 const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 2_000;
 const DUPLICATE_WINDOW_MS = 120_000;
@@ -108,6 +110,13 @@ export class RepairJournal {
       const messageId = `${blob.write}.${node}${damaged === undefined ? '' : '.damaged'}`;
       await this.#append({ subject: repairSubject(node), payload, messageId });
     }
+  }
+
+  /** How many entries a node has; undefined: the journal does not say. */
+  async owedBy(node: NodeId): Promise<number | undefined> {
+    const subject = repairSubject(node);
+    const outcome = await this.#parts.client.info(COUNT_PATIENCE_MS, subject);
+    return outcome.kind === 'info' ? (outcome.info.state.subjects?.[subject] ?? 0) : undefined;
   }
 
   /** The next entry for this node; one that cannot be read is removed, the sweep finds what it was about. */

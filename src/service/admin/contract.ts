@@ -99,6 +99,11 @@ export const adminStatus = operation('AdminStatus', {
     parity_shards: integer(SHARDS_MAX, 'M: how many more it has.').optional(),
     metadata_replicas: integer(65_535, 'Copies of the metadata that JetStream should have.').optional(),
     metadata_replicas_following: integer(65_535, 'How many of them keep up now.').optional(),
+    repairs_owed: integer(
+      Number.MAX_SAFE_INTEGER,
+      'Entries of the repair journal for this node; absent where the journal does not answer.',
+    ).optional(),
+    caught_up: flag('It owes no repairs, and all copies of the metadata keep up.').optional(),
   },
 });
 

@@ -1,12 +1,15 @@
-// A node is back before the others have noticed that it was gone.
+// A node goes and comes back, and no connection tells the others.
 
 import { beforeEach, expect, test } from '@jest/globals';
 import { silentLogger as logger } from '../../../src/platform/log.ts';
+import { systemRandom } from '../../../src/platform/random.ts';
 import { NodeConnection } from '../../../src/shards/node-connection.ts';
+import { NodeLink } from '../../../src/shards/node-link.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const never = new Promise(() => undefined);
 let clock;
+let settings;
 let connection;
 /** Which process of the node listens; undefined: none. */
 let listening;
@@ -18,7 +21,8 @@ beforeEach(() => {
     const reached = listening ?? (await never);
     return { closed: never, close: async () => undefined, openStream: async () => reached };
   };
-  connection = new NodeConnection({ node: 2, transport: { connect }, resolve: () => ({}), clock, logger });
+  settings = { node: 2, transport: { connect }, resolve: () => ({}), clock, logger };
+  connection = new NodeConnection(settings);
 });
 
 test.each([
@@ -40,4 +44,16 @@ test('who dialled while it was gone gets through', async () => {
   connection.returned();
   await clock.advance(10_000);
   expect(await opening).toBe('second');
+});
+
+test('nobody waits for a node that says it stops, and all may use it as soon as it is back', async () => {
+  const link = new NodeLink({ ...settings, random: systemRandom, onCondition: () => undefined });
+  listening = undefined;
+  const opening = link.openStream();
+  link.stopped();
+  expect(() => link.enter()).toThrow('node 2 is down');
+  await expect(opening).rejects.toMatchObject({ code: 'peer-unreachable' });
+  link.returned();
+  expect([link.enter(), link.enter()]).toEqual(['free', 'free']);
+  await link.close();
 });

@@ -1,0 +1,50 @@
+// One machine after the other is stopped and started, as docs/deploy.md has it.
+
+import { randomBytes } from 'node:crypto';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { StreamClient } from '../../../src/bus/stream-client.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { until } from '../../support/until.ts';
+
+const body = randomBytes(200_000);
+let cluster;
+let wire;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1 });
+  wire = cluster.wire(1, { silenceMs: 30_000 });
+  await wire.send({ method: 'PUT', path: '/kept' });
+}, 120_000);
+
+afterAll(async () => {
+  wire?.close();
+  await cluster?.close();
+}, 60_000);
+
+test('the others know of a node that stops without having tried it', async () => {
+  await cluster.stop(2);
+  await until(async () => (await cluster.log(1)).includes('node is down'));
+  expect((await wire.send({ method: 'PUT', path: '/kept/meanwhile', body })).status).toBe(200);
+}, 60_000);
+
+test('it says what it owes while it cannot rebuild that', async () => {
+  const bus = await cluster.nodeBus();
+  const journal = new StreamClient(bus.control, 'S3_REPAIR');
+  await until(async () => (await journal.info(2_000)).info?.state.messages === 1, 30_000).finally(() =>
+    bus.close(),
+  );
+  await cluster.killProcess(3);
+  await cluster.restart(2);
+  await until(
+    async () => /node 2 .* repairs owed: 1/.test((await cluster.predastore('status')).text),
+    30_000,
+  );
+  expect(await cluster.ask(2, 'AdminStatus')).toMatchObject({ caught_up: false });
+  await cluster.restart(3);
+}, 180_000);
+
+test('when all have caught up the next one may go', async () => {
+  await until(async () => (await cluster.predastore('status', '--caught-up')).code === 0, 90_000);
+  await cluster.stop(3);
+  expect((await wire.send({ method: 'GET', path: '/kept/meanwhile' })).body.equals(body)).toBe(true);
+}, 120_000);
