@@ -41,10 +41,16 @@ export class NodeConnection {
   #dialAgain: (() => void) | undefined;
   #failDial: ((reason: Error) => void) | undefined;
   #heardMs = -Infinity;
+  #wasLost = false;
   #closed = false;
 
   constructor(settings: NodeConnectionSettings) {
     this.#settings = settings;
+  }
+
+  /** After a loss, and before the node has said that it is back. */
+  get isRedialled(): boolean {
+    return this.#wasLost && this.#dialling !== undefined;
   }
 
   /** Makes sure that there is a connection. Rejects with `peer-unreachable` or `peer-rejected`. */
@@ -82,6 +88,7 @@ export class NodeConnection {
 
   /** The node has just started. UDP tells nobody of that: what went to its last process, or to none, would be waited for to the end. */
   returned(): void {
+    this.#wasLost = false;
     if (this.#settings.clock.monotonicMs() - this.#heardMs > RESTART_MS) this.drop();
     this.#dialAgain?.();
   }
@@ -160,10 +167,12 @@ export class NodeConnection {
   #keep(connection: TransportConnection): TransportConnection {
     if (this.#closed) throw new PredastoreError('cancelled', 'the shard client is closed');
     this.#connection = connection;
+    this.#wasLost = false;
     this.heard();
     const watching = connection.closed.then((reason) => {
       if (this.#connection !== connection) return;
       this.#connection = undefined;
+      this.#wasLost = true;
       this.#settings.onLost(reason);
     });
     supervise(watching, this.#settings.logger, 'watching a connection');

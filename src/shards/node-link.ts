@@ -72,6 +72,10 @@ export class NodeLink {
     return this.#breaker.condition;
   }
 
+  get isRedialled(): boolean {
+    return this.#connection.isRedialled;
+  }
+
   /** Lets an operation in; whoever gets in hands the admission to `leave` once. */
   enter(): Admission {
     if (this.#isClosing()) throw new PredastoreError('cancelled', 'the shard client is closed');

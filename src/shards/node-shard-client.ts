@@ -95,6 +95,10 @@ class NodeShardClient implements ShardClient {
     return this.#nodes.get(node)?.link.condition ?? 'up';
   }
 
+  isRedialled(node: NodeId): boolean {
+    return this.#nodes.get(node)?.link.isRedialled ?? false;
+  }
+
   pace(node: NodeId): PeerPace {
     let pace = this.#paces.get(node);
     if (pace === undefined) {

@@ -59,6 +59,8 @@ export interface ShardClient {
   /** Deletes; absent shards do not matter. Resolves with how many existed. */
   remove(node: NodeId, keys: readonly ShardKey[]): Promise<number>;
   condition(node: NodeId): NodeCondition;
+  /** Its connection was lost and is being dialled again: calls are let through, and wait for that. */
+  isRedialled(node: NodeId): boolean;
   /** How fast a node answers reads. Who reads tells it. */
   pace(node: NodeId): PeerPace;
   /** A write made no progress at a node within the bound of the caller: one step towards giving the node up. */

@@ -18,6 +18,8 @@ import type {
 export interface NodeFaults {
   /** Calls fail at once, and the breaker knows. */
   down?: boolean;
+  /** Its connection was lost, but calls work. */
+  redialled?: boolean;
   /** Calls fail at once, but nobody knows it beforehand. */
   refuses?: boolean;
   /** Writes and reads break off after this many bytes. */
@@ -135,6 +137,10 @@ export class MemoryShards implements ShardClient {
 
   condition(node: NodeId): NodeCondition {
     return this.faults.get(node)?.down === true ? 'down' : 'up';
+  }
+
+  isRedialled(node: NodeId): boolean {
+    return this.faults.get(node)?.redialled === true;
   }
 
   pace(node: NodeId): PeerPace {

@@ -40,6 +40,7 @@ export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
     remove: (node, keys) => shards.remove(node, keys),
     condition: (node) => shards.condition(node),
     pace: (node) => shards.pace(node),
+    isRedialled: (node) => shards.isRedialled(node),
     stalled: (node) => shards.stalled(node),
     isLocal: (node) => shards.isLocal(node),
     close: () => shards.close(),

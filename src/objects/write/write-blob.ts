@@ -97,7 +97,12 @@ class BlobWriting {
     const objectHash = objectHashOf(write.bucket, write.key);
     const writeId = composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
     const order = context.ring().order(objectHash);
-    const placement = place(shape, order, (node) => context.shards.condition(node) !== 'down');
+    const spared = sparedNodes(context, order);
+    const placement = place(
+      shape,
+      order,
+      (node) => context.shards.condition(node) !== 'down' && !spared.includes(node),
+    );
     const nodes = [...placement.nodes];
     const spares = [...placement.spares];
     const failures: Error[] = [];
@@ -105,6 +110,7 @@ class BlobWriting {
       const lengthBytes = shardBytes(shape, index);
       if (lengthBytes === 0) return undefined;
       for (let node = nodes[index]; node !== undefined; node = spares.shift()) {
+        if (spared.includes(node)) continue;
         try {
           const upload = await context.shards.put(node, { key: { writeId, index }, objectHash, lengthBytes });
           nodes[index] = node;
@@ -249,6 +255,13 @@ class BlobWriting {
       ...(missing.length === 0 ? {} : { missing }),
     };
   }
+}
+
+/** A node whose connection was just lost is most likely dead. Nobody waits for the proof of that while the others are enough. */
+function sparedNodes({ shards, coding }: BlobContext, nodes: readonly NodeId[]): readonly NodeId[] {
+  const doubtful = nodes.filter((node) => shards.isRedialled(node));
+  const sound = nodes.filter((node) => shards.condition(node) === 'up' && !doubtful.includes(node));
+  return sound.length >= coding.floor ? doubtful : [];
 }
 
 function stragglers(): Error {

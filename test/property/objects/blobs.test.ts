@@ -229,3 +229,14 @@ describe('a blob', () => {
     expect(shards.reads.some((entry) => entry.node === nodeId(1))).toBe(true);
   });
 });
+
+test.each([
+  ['is left out', 3, [3], [1, 2]],
+  ['is replaced by a spare one', 4, [3], [1, 2, 4]],
+  ['is waited for where the others are too few', 3, [2, 3], [1, 2, 3]],
+])('a node that is being dialled again %s', async (_, nodes, redialled, holders) => {
+  const shards = new MemoryShards(nodes);
+  for (const node of redialled) shards.fault(node, { redialled: true });
+  const { blob } = await write(contextOf(shards, 2, 1), bodyOf(randomBytes(200_000)));
+  expect(blob.nodes.filter((_node, index) => !blob.missing?.includes(index)).sort()).toEqual(holders);
+});

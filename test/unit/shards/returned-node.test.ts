@@ -9,6 +9,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 
 const never = new Promise(() => undefined);
 let clock;
+let lose;
 let settings;
 let connection;
 /** Which process of the node listens; undefined: none. */
@@ -19,7 +20,8 @@ beforeEach(() => {
   listening = 'first';
   const connect = async () => {
     const reached = listening ?? (await never);
-    return { closed: never, close: async () => undefined, openStream: async () => reached };
+    const closed = new Promise((resolve) => (lose = resolve));
+    return { closed, close: async () => undefined, openStream: async () => reached };
   };
   settings = { node: 2, transport: { connect }, resolve: () => ({}), clock, logger };
   connection = new NodeConnection(settings);
@@ -56,4 +58,18 @@ test('nobody waits for a node that says it stops, and all may use it as soon as 
   link.returned();
   expect([link.enter(), link.enter()]).toEqual(['free', 'free']);
   await link.close();
+});
+
+test('a node counts as dialled again from the loss of its connection until it is back', async () => {
+  const link = new NodeLink({ ...settings, random: systemRandom, onCondition: () => undefined });
+  const first = link.ready();
+  expect(link.isRedialled).toBe(false);
+  await first;
+  listening = undefined;
+  lose(new Error('timed out'));
+  await clock.advance(1);
+  expect([link.isRedialled, link.condition]).toEqual([true, 'up']);
+  link.returned();
+  expect(link.isRedialled).toBe(false);
+  await Promise.all([link.close(), clock.advance(10_000)]);
 });
