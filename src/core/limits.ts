@@ -376,8 +376,8 @@ export const SHARD_READ_STALL_MS = 1_000;
  * is safe.
  */
 export const SHARD_WRITE_STALL_MS = 3_000;
-/** Cells queued for one shard of a PUT before the body is paused: 8 × 64 KiB × (K + M) per request. */
-export const LANE_CELLS_MAX = 8;
+/** Runs of stripes queued for one shard of a PUT before the body is paused: 2 × 256 KiB × (K + M) per request. */
+export const LANE_RUNS_MAX = 2;
 
 // --- Metadata
 /** Largest record: below the 1 MiB max_payload of a default NATS server, with room for headers. */

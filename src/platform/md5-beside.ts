@@ -7,6 +7,8 @@ import { Company } from './company.ts';
 import { busyShare } from './process-reading.ts';
 
 const DIGEST_BYTES = 16;
+/** Of bytes that nobody waits for: later ones of the same hash tell of them. */
+const NO_TICKET = 0;
 
 /** The thread of this process; it begins with the first large body. */
 class Thread {
@@ -27,12 +29,16 @@ class Thread {
     });
   }
 
-  update(hash: Md5, bytes: Uint8Array): Promise<void> {
-    this.#tickets = (this.#tickets + 1) >>> 0;
+  /** `parts`: at least one. */
+  update(hash: Md5, parts: readonly Uint8Array[]): Promise<void> {
+    this.#tickets = (this.#tickets % 2 ** 30) + 1;
     const ticket = this.#tickets;
     return new Promise((resolve) => {
       this.#waiting.set(ticket, resolve);
-      if (this.#gathered.push([hash, ticket, bytes]) === 1) this.#handOverSoon();
+      if (this.#gathered.length === 0) this.#handOverSoon();
+      parts.forEach((part, at) =>
+        this.#gathered.push([hash, at === parts.length - 1 ? ticket : NO_TICKET, part]),
+      );
     });
   }
 
@@ -67,9 +73,9 @@ export class Md5Beside {
   }
 
   /** Nobody changes the bytes until this resolves. */
-  update(bytes: Uint8Array): Promise<void> {
+  update(...parts: readonly Uint8Array[]): Promise<void> {
     thread ??= new Thread(this.#core);
-    this.#latest = thread.update(this.#hash, bytes);
+    if (parts.length > 0) this.#latest = thread.update(this.#hash, parts);
     return this.#latest;
   }
 

@@ -1,74 +1,127 @@
-// Cuts an incoming body into stripes: whole buffers of K cells, digests computed on the way.
+// Cuts an incoming body into runs of stripes, laid out shard by shard, with digests computed on the way.
 //
+// What handing on a piece of a shard costs hardly depends on its length, here and on the node that takes it: so several stripes travel together.
 // The body's exact length is known from the start; a body that ends early or goes on is an error, and a digest that does
 // not match is found here, after the last byte and before anybody commits.
 
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
-import { stripeAt, stripeCount, type BlobShape, type Stripe } from '../layout.ts';
+import { stripeAt, storedCellBytes, type BlobShape, type Stripe } from '../layout.ts';
 import type { IncomingBody } from '../../core/body.ts';
+import type { Clock } from '../../platform/clock.ts';
 import type { DigestCheck } from '../write/digest-check.ts';
+
+/** Their cells of one shard are a frame of the transport. */
+const RUN_STRIPES_MAX = 4;
+/** With parity. Wide codes have fewer stripes in a run. */
+const RUN_BYTES_MAX = 2 * 1024 * 1024;
+/** A run that took so long ends with its next stripe: nodes give up on a shard of which nothing comes. */
+const RUN_MS_MAX = 250;
 
 /** What sees every byte on its way. */
 export type ByteWitness = Pick<DigestCheck, 'update'>;
 
-export interface FilledStripe {
-  readonly stripe: Stripe;
-  /** The K data cells, views of `buffer`; the last ones may be short or empty. */
-  readonly cells: readonly Uint8Array[];
-  /** Room for the M parity cells, `cellBytes` each, behind the data in the same buffer. */
+/** Full stripes that follow each other, or the short last one. The code works column by column, so it takes them as one stripe of long cells. */
+export interface StripeRun {
+  /** What each of the K data shards has of it; the last ones may be short or empty. */
+  readonly data: readonly Uint8Array[];
+  /** Room for what each of the M parity shards has of it. */
   readonly parity: readonly Uint8Array[];
-  /** Whoever takes the stripe owns it, and may give it to `bodyBuffers` when nobody reads a cell any more. */
+  /** Length of the longest of those. */
+  readonly columns: number;
+  /** The same memory as `data`, in the order of the body. */
+  readonly cells: readonly Uint8Array[];
+  /** All lie in it. Whoever takes the run owns it, and may give it to `bodyBuffers` when nobody reads a cell any more. */
   readonly buffer: Buffer;
 }
 
-/** Yields every stripe of the body, in order. */
+/** Yields the whole body, in order. */
 export async function* readStripes(
   shape: BlobShape,
   body: Pick<IncomingBody, 'bytes'>,
-  digests: ByteWitness,
-): AsyncGenerator<FilledStripe> {
-  const count = stripeCount(shape);
-  let number = 0;
-  let stripe = count > 0 ? stripeAt(shape, 0) : undefined;
-  let buffer = takeBuffer(shape, stripe);
-  let filled = 0;
+  { digests, clock }: { readonly digests: ByteWitness; readonly clock: Pick<Clock, 'monotonicMs'> },
+): AsyncGenerator<StripeRun> {
+  let left = shape.sizeBytes;
+  let stripes = 0;
+  let run: RunFiller | undefined;
   for await (const chunk of body.bytes) {
     digests.update(chunk);
-    let offset = 0;
-    while (offset < chunk.length) {
-      if (stripe === undefined)
-        throw new PredastoreError('body-too-long', 'the body goes on past its declared length');
-      const take = Math.min(chunk.length - offset, stripe.dataBytes - filled);
-      buffer.set(chunk.subarray(offset, offset + take), filled);
-      filled += take;
-      offset += take;
-      if (filled < stripe.dataBytes) continue;
-      yield cut(shape, stripe, buffer);
-      number += 1;
-      stripe = number < count ? stripeAt(shape, number) : undefined;
-      buffer = takeBuffer(shape, stripe);
-      filled = 0;
+    left -= chunk.length;
+    if (left < 0) throw new PredastoreError('body-too-long', 'the body goes on past its declared length');
+    for (let offset = 0; offset < chunk.length;) {
+      run ??= new RunFiller(shape, stripeAt(shape, stripes), clock);
+      offset += run.take(chunk, offset);
+      if (!run.isComplete) continue;
+      stripes += run.stripes;
+      yield run.finish();
+      run = undefined;
     }
   }
-  if (stripe !== undefined)
-    throw new PredastoreError('body-incomplete', 'the body ended before its declared length');
+  if (left > 0) throw new PredastoreError('body-incomplete', 'the body ended before its declared length');
 }
 
-function takeBuffer(shape: BlobShape, stripe: Stripe | undefined): Buffer {
-  return bodyBuffers.take(stripe === undefined ? 0 : stripe.dataBytes + shape.m * stripe.cellBytes);
-}
+class RunFiller {
+  readonly #shape: BlobShape;
+  /** All of the run are like it. */
+  readonly #first: Stripe;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #begunMs: number;
+  readonly #stripesMax: number;
+  /** From what one shard has of the run to what the next one has. */
+  readonly #pitch: number;
+  readonly #buffer: Buffer;
+  readonly #cells: Uint8Array[] = [];
+  /** Bytes in the stripe that is being filled. */
+  #filled = 0;
+  /** Filled ones. */
+  stripes = 0;
+  isComplete = false;
 
-function cut(shape: BlobShape, stripe: Stripe, buffer: Buffer): FilledStripe {
-  const { dataBytes, cellBytes } = stripe;
-  const data = buffer.subarray(0, dataBytes);
-  const cells = consecutive(data, shape.k, cellBytes);
-  const parity = consecutive(buffer.subarray(dataBytes), shape.m, cellBytes);
-  return { stripe, cells, parity, buffer };
-}
+  constructor(shape: BlobShape, first: Stripe, clock: Pick<Clock, 'monotonicMs'>) {
+    const { k, m, cellBytes, sizeBytes } = shape;
+    const fullStripes = (sizeBytes - first.start) / (k * cellBytes);
+    const fitting = RUN_BYTES_MAX / ((k + m) * cellBytes);
+    this.#shape = shape;
+    this.#first = first;
+    this.#clock = clock;
+    this.#begunMs = clock.monotonicMs();
+    this.#stripesMax = Math.max(1, Math.floor(Math.min(RUN_STRIPES_MAX, fullStripes, fitting)));
+    this.#pitch = this.#stripesMax * first.cellBytes;
+    this.#buffer = bodyBuffers.take(this.#stripesMax * first.dataBytes + m * this.#pitch);
+  }
 
-function consecutive(buffer: Uint8Array, count: number, lengthBytes: number): Uint8Array[] {
-  return Array.from({ length: count }, (_cell, index) =>
-    buffer.subarray(index * lengthBytes, (index + 1) * lengthBytes),
-  );
+  /** Takes bytes up to the end of a cell; returns how many. */
+  take(chunk: Uint8Array, offset: number): number {
+    const { cellBytes, dataBytes } = this.#first;
+    const column = this.#filled % cellBytes;
+    const cellAt = ((this.#filled - column) / cellBytes) * this.#pitch + this.stripes * cellBytes;
+    const wanted = Math.min(cellBytes - column, dataBytes - this.#filled);
+    const count = Math.min(wanted, chunk.length - offset);
+    this.#buffer.set(
+      count === chunk.length ? chunk : chunk.subarray(offset, offset + count),
+      cellAt + column,
+    );
+    this.#filled += count;
+    if (count === wanted) this.#cells.push(this.#buffer.subarray(cellAt, cellAt + column + count));
+    if (this.#filled < dataBytes) return count;
+    this.#filled = 0;
+    this.stripes += 1;
+    this.isComplete =
+      this.stripes === this.#stripesMax || this.#clock.monotonicMs() - this.#begunMs > RUN_MS_MAX;
+    return count;
+  }
+
+  finish(): StripeRun {
+    const [shape, first, buffer] = [this.#shape, this.#first, this.#buffer];
+    const parityAt = this.#stripesMax * first.dataBytes;
+    const data: Uint8Array[] = [];
+    const parity: Uint8Array[] = [];
+    for (let index = 0; index < shape.k + shape.m; index += 1) {
+      const at = index < shape.k ? index * this.#pitch : parityAt + (index - shape.k) * this.#pitch;
+      const bytes = this.stripes * storedCellBytes(shape, first, index);
+      (index < shape.k ? data : parity).push(buffer.subarray(at, at + bytes));
+    }
+    const columns = this.stripes * storedCellBytes(shape, first, 0);
+    return { data, parity, columns, cells: this.#cells, buffer };
+  }
 }

@@ -7,12 +7,13 @@
 //   D1. Nothing is changed unless every byte of K other shards could be read; a failure leaves no shard behind.
 //   D2. Memory is a few stripes, whatever the size of the blob.
 
+import { present } from '../../core/assert.ts';
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { errorOf, PredastoreError } from '../../core/errors.ts';
 import { openBlob } from '../read/read-blob.ts';
 import { shapeOf } from '../read/read-plan.ts';
-import { shardBytes, storedCellBytes } from '../layout.ts';
-import { readStripes, type FilledStripe } from '../read/stripe-reader.ts';
+import { shardBytes } from '../layout.ts';
+import { readStripes, type StripeRun } from '../read/stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { ShardDescription, ShardUpload } from '../../shards/shard-client.ts';
@@ -47,13 +48,13 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
   let upload: ShardUpload | undefined;
   try {
     upload = await context.shards.put(target, { key, objectHash, lengthBytes, replaces: true });
-    for await (const filled of readStripes(shape, { bytes: opened.bytes }, NO_WITNESS)) {
+    for await (const run of readStripes(shape, opened, { digests: NO_WITNESS, clock: context.clock })) {
       signal.throwIfAborted();
-      const cell = cellOf(context, blob, index, filled);
-      if (cell.length === 0) continue;
-      await work.pace(cell.length);
-      await upload.write(cell);
-      bodyBuffers.give(filled.buffer);
+      const cells = cellsOf(context, blob, index, run);
+      if (cells.length === 0) continue;
+      await work.pace(cells.length);
+      await upload.write(cells);
+      bodyBuffers.give(run.buffer);
     }
     await upload.commit(record);
   } catch (error) {
@@ -120,16 +121,10 @@ export async function describeBlob(
   throw new PredastoreError('shards-unavailable', 'no node describes the blob', failure);
 }
 
-function cellOf(
-  context: BlobContext,
-  blob: BlobRecord,
-  index: number,
-  { stripe, cells, parity }: FilledStripe,
-): Uint8Array {
-  const length = storedCellBytes(shapeOf(blob), stripe, index);
-  const code = context.erasureCode(blob.k, blob.m);
-  const cell = index < blob.k ? cells[index] : code.encode(cells, stripe.cellBytes, parity)[index - blob.k];
-  return cell === undefined ? new Uint8Array(0) : cell.subarray(0, length);
+function cellsOf(context: BlobContext, { k, m }: BlobRecord, index: number, run: StripeRun): Uint8Array {
+  const { data, columns, parity } = run;
+  const cells = index < k ? data[index] : context.erasureCode(k, m).encode(data, columns, parity)[index - k];
+  return present(cells, 'cells of a shard');
 }
 
 /** Proves that the node gives the shard back: every fragment is authenticated on the way. */

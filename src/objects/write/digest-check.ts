@@ -17,7 +17,7 @@ export interface VerifiedDigests {
 /** Smaller bodies are hashed before a thread would have begun. */
 const BESIDE_BYTES_MIN = 256 * 1024;
 /** Of one body on their way into its hash. */
-const STRIPES_BESIDE_MAX = 8;
+const RUNS_BESIDE_MAX = 2;
 
 /** Computes MD5 and the announced digests while the bytes pass, and checks the claims at the end. */
 export class DigestCheck {
@@ -57,15 +57,15 @@ export class DigestCheck {
   }
 
   /** Takes the same bytes once more, where they stay for a while: nobody may change them until this resolves. */
-  hashBeside(bytes: Uint8Array): Promise<void> {
-    const hashed = this.#md5?.update(bytes) ?? Promise.resolve();
+  hashBeside(parts: readonly Uint8Array[]): Promise<void> {
+    const hashed = this.#md5?.update(...parts) ?? Promise.resolve();
     this.#beside.push(hashed);
     return hashed;
   }
 
   /** Waits while too much is on its way. */
   async keepUp(): Promise<void> {
-    while (this.#beside.length > STRIPES_BESIDE_MAX) await this.#beside.shift();
+    while (this.#beside.length > RUNS_BESIDE_MAX) await this.#beside.shift();
   }
 
   /** Throws `body-digest-mismatch` or `body-sha256-mismatch`; else returns what to keep with the object. */

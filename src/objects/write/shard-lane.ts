@@ -2,15 +2,15 @@
 //
 // Owns: the upload. Refuses: deciding what its failure means (write-blob.ts does).
 // Invariants:
-//   N1. At most LANE_CELLS_MAX cells wait; `push` beyond that makes the caller wait in `room`.
+//   N1. At most LANE_RUNS_MAX runs of cells wait; `push` beyond that makes the caller wait in `room`.
 //   N2. After a failure nothing more is sent, the upload is aborted, and every waiter is released.
 
-import { LANE_CELLS_MAX } from '../../core/limits.ts';
+import { LANE_RUNS_MAX } from '../../core/limits.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { ShardUpload } from '../../shards/shard-client.ts';
 
 interface Queued {
-  readonly cell: Uint8Array;
+  readonly cells: Uint8Array;
   readonly taken: (() => void) | undefined;
 }
 
@@ -36,7 +36,7 @@ export class ShardLane {
   }
 
   get full(): boolean {
-    return this.#failure === undefined && this.#queue.length >= LANE_CELLS_MAX;
+    return this.#failure === undefined && this.#queue.length >= LANE_RUNS_MAX;
   }
 
   /** The shard is durable on its node. */
@@ -44,10 +44,10 @@ export class ShardLane {
     return this.#committed;
   }
 
-  /** Queues a cell, which must not change before `taken` is called. Dropped silently after a failure: `taken` is never called then. */
-  push(cell: Uint8Array, taken?: () => void): void {
+  /** Queues cells, which must not change before `taken` is called. Dropped silently after a failure: `taken` is never called then. */
+  push(cells: Uint8Array, taken?: () => void): void {
     if (this.#failure !== undefined) return;
-    this.#queue.push({ cell, taken });
+    this.#queue.push({ cells, taken });
     if (!this.#pumping) void this.#pump();
   }
 
@@ -87,7 +87,7 @@ export class ShardLane {
     this.#pumping = true;
     try {
       for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
-        await this.#upload.write(next.cell);
+        await this.#upload.write(next.cells);
         this.#queue.shift();
         next.taken?.();
         this.#changed();

@@ -15,10 +15,10 @@ import { CELL_BYTES, SHARD_WRITE_STALL_MS } from '../../core/limits.ts';
 import { settled } from '../../platform/supervise.ts';
 import { within } from '../../platform/clock.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
-import { shardBytes, storedCellBytes, type BlobShape } from '../layout.ts';
+import { shardBytes, type BlobShape } from '../layout.ts';
 import { place } from './placement.ts';
 import { ShardLane } from './shard-lane.ts';
-import { readStripes, type FilledStripe } from '../read/stripe-reader.ts';
+import { readStripes, type StripeRun } from '../read/stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
 import type { BlobContext } from '../blob-context.ts';
@@ -130,15 +130,15 @@ class BlobWriting {
     this.#requireFloor();
     const digests = await DigestCheck.start(write.body, write.checksum);
     const encipher = write.cipher?.stream(this.#writeId, 0);
-    for await (const filled of readStripes(this.#shape, write.body, digests)) {
+    for await (const run of readStripes(this.#shape, write.body, { digests, clock: this.#context.clock })) {
       write.signal.throwIfAborted();
-      const hashed = digests.hashBeside(filled.buffer.subarray(0, filled.stripe.dataBytes));
+      const hashed = digests.hashBeside(run.cells);
       if (encipher !== undefined) {
         await hashed;
-        // The cells of a stripe are its bytes in order, in a buffer that is this write's own.
-        for (const cell of filled.cells) cell.set(encipher.update(cell));
+        // They lie in a buffer that is this write's own.
+        for (const cell of run.cells) cell.set(encipher.update(cell));
       }
-      this.#send(filled, hashed);
+      this.#send(run, hashed);
       await Promise.all([this.#makeRoom(), digests.keepUp()]);
     }
     const verified = await digests.finish(write.body.claims());
@@ -157,10 +157,10 @@ class BlobWriting {
   }
 
   /** `hashed`: nobody reads the bytes for a digest any more. */
-  #send({ stripe, cells, parity, buffer }: FilledStripe, hashed: Promise<void>): void {
-    this.#code.encode(cells, stripe.cellBytes, parity);
-    const stored = [...cells, ...parity];
-    const readers = this.#lanes.filter((lane) => storedCellBytes(this.#shape, stripe, lane.index) > 0);
+  #send({ data, parity, columns, buffer }: StripeRun, hashed: Promise<void>): void {
+    this.#code.encode(data, columns, parity);
+    const stored = [...data, ...parity];
+    const readers = this.#lanes.filter((lane) => stored[lane.index]?.length !== 0);
     let reading = readers.length + 1;
     // A lane that fails never says so, and the buffer is left to the collector: its upload may still read the cell.
     const taken = (): void => {
@@ -168,13 +168,10 @@ class BlobWriting {
       if (reading === 0) bodyBuffers.give(buffer);
     };
     void hashed.then(taken);
-    for (const lane of readers) {
-      const cell = present(stored[lane.index], 'cell');
-      lane.push(cell.subarray(0, storedCellBytes(this.#shape, stripe, lane.index)), taken);
-    }
+    for (const lane of readers) lane.push(present(stored[lane.index], 'cells of a shard'), taken);
   }
 
-  /** Waits for every lane to take the next cell; one that holds the others up for too long is dropped. */
+  /** Waits for every lane to take the next cells; one that holds the others up for too long is dropped. */
   async #makeRoom(): Promise<void> {
     for (const lane of this.#lanes) {
       if (!lane.full) continue;

@@ -23,6 +23,12 @@ struct Job {
     body: Lent,
 }
 
+impl Job {
+    fn is_awaited(&self) -> bool {
+        self.ticket != 0
+    }
+}
+
 #[derive(Default)]
 struct Work {
     waiting: VecDeque<Job>,
@@ -105,10 +111,10 @@ impl Hasher {
             }
             if !done.is_empty() {
                 let mut work = self.work.lock().expect("no thread panics with it");
-                let was_empty = work.done.is_empty();
+                let is_news = done.iter().any(Job::is_awaited) && !work.done.iter().any(Job::is_awaited);
                 work.done.append(&mut done);
                 drop(work);
-                if was_empty {
+                if is_news {
                     notifier.notify();
                 }
             }
@@ -165,8 +171,11 @@ impl Source for Hasher {
     fn deliver(&self, teller: &Teller) -> bool {
         let done = std::mem::take(&mut self.work.lock().expect("no thread panics with it").done);
         for job in done {
+            let is_awaited = job.is_awaited();
             job.body.release(teller);
-            teller.tell(job.ticket, 0, 0.0, Payload::None);
+            if is_awaited {
+                teller.tell(job.ticket, 0, 0.0, Payload::None);
+            }
         }
         false
     }

@@ -1,0 +1,70 @@
+// However a body is cut and however fast it comes, each shard gets its cells of every stripe, in order.
+
+import { randomBytes } from 'node:crypto';
+import { expect, test } from '@jest/globals';
+import fc from 'fast-check';
+import { readStripes } from '../../../src/objects/read/stripe-reader.ts';
+import { shardBytes, stripeAt, stripeCount } from '../../../src/objects/layout.ts';
+import { HandClock } from '../../support/hand-clock.ts';
+
+const CELL = 65_536;
+
+async function runsOf(shape, body, { chunkBytes, chunkMs }) {
+  const clock = new HandClock();
+  async function* bytes() {
+    for (let at = 0; at < body.length; at += chunkBytes) {
+      clock.advance(chunkMs);
+      yield body.subarray(at, at + chunkBytes);
+    }
+  }
+  const runs = [];
+  for await (const run of readStripes(shape, { bytes: bytes() }, { clock, digests: { update() {} } }))
+    runs.push(run);
+  return runs;
+}
+
+function shardOf(shape, body, index) {
+  const stripes = Array.from({ length: stripeCount(shape) }, (_, number) => stripeAt(shape, number));
+  return Buffer.concat(
+    stripes.map(({ start, cellBytes }) =>
+      body.subarray(start + index * cellBytes, start + (index + 1) * cellBytes),
+    ),
+  );
+}
+
+test('runs hold the shards as the layout has them, and the body in its order', async () => {
+  const body = randomBytes(3_000_000);
+  const cases = fc.record({
+    k: fc.integer({ min: 1, max: 12 }),
+    m: fc.nat(4),
+    sizeBytes: fc.oneof(
+      fc.integer({ min: 1, max: body.length }),
+      fc.integer({ min: 1, max: 40 }).map((cells) => cells * CELL),
+    ),
+    chunkBytes: fc.constantFrom(5000, CELL, 1_000_001),
+    chunkMs: fc.constantFrom(0, 7, 90),
+  });
+  const property = fc.asyncProperty(cases, async (given) => {
+    const [shape, part] = [{ ...given, cellBytes: CELL }, body.subarray(0, given.sizeBytes)];
+    const runs = await runsOf(shape, part, given);
+    for (const run of runs) for (const parity of run.parity) parity.fill(0);
+    expect(Buffer.concat(runs.flatMap(({ cells }) => cells)).equals(part)).toBe(true);
+    for (let index = 0; index < shape.k; index += 1)
+      expect(Buffer.concat(runs.map(({ data }) => data[index])).equals(shardOf(shape, part, index))).toBe(
+        true,
+      );
+    for (let index = 0; index < shape.m; index += 1)
+      expect(Buffer.concat(runs.map(({ parity }) => parity[index]))).toHaveLength(shardBytes(shape, shape.k));
+  });
+  await fc.assert(property, { seed: 1225, numRuns: 80 });
+});
+
+test('a fast sender has four stripes travel together; of a slow one the nodes hear with every stripe', async () => {
+  const shape = { k: 2, m: 1, cellBytes: CELL, sizeBytes: 16 * CELL };
+  const stripesAt = async (chunkMs) =>
+    (await runsOf(shape, Buffer.alloc(shape.sizeBytes), { chunkBytes: CELL, chunkMs })).map(
+      ({ columns }) => columns / CELL,
+    );
+  expect(await stripesAt(1)).toEqual([4, 4]);
+  expect(await stripesAt(30_000)).toEqual(Array(8).fill(1));
+});
