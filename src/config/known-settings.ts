@@ -292,8 +292,14 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
     },
   },
   segments: {
-    about: 'How shards are sealed.',
-    settings: { seal_workers: ['0', 'Threads for large shards beside the main one, where cores idle.'] },
+    about: 'How shards are sealed and written.',
+    settings: {
+      seal_workers: ['0', 'Threads for large shards beside the main one, where cores idle.'],
+      direct_writes: [
+        'true',
+        'Shards of 256 KiB and more go past the page cache; false: their first read may come from memory.',
+      ],
+    },
   },
   repair: {
     about: 'Rebuilding of lost shards.',

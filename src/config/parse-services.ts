@@ -285,8 +285,9 @@ export function parseCompaction(root: Section): CompactionConfig {
 export function parseSegments(root: Section): SegmentsConfig {
   const section = root.section('segments');
   const sealWorkers = section.integer('seal_workers', { min: 0, max: SEAL_WORKERS_MAX }, 0);
+  const directWrites = section.boolean('direct_writes', true);
   section.finish();
-  return { sealWorkers };
+  return { sealWorkers, directWrites };
 }
 
 /** `-` is standard output; any other path is relative to the file. */

@@ -128,7 +128,7 @@ export const FrontWrite = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** Of the entry points below; `core/src/lib.rs` has the same. */
-const EDITION = 4;
+const EDITION = 5;
 
 export interface NativeCore {
   edition(): number;
@@ -144,7 +144,7 @@ export interface NativeCore {
   /** Starts the thread; `listener` hears a ticket when its bytes are in their hash. The process may end meanwhile. */
   md5Start(listener: (ticket: number) => void): Md5Thread;
   md5New(): Md5;
-  /** Nobody changes the bytes until the listener hears the ticket. */
+  /** Nobody changes the bytes until the listener hears the ticket. It never hears 0: a later one of the same hash stands for that. */
   md5Update(thread: Md5Thread, hash: Md5, ticket: number, bytes: Uint8Array): void;
   /** Writes 16 bytes, once everything is in the hash. */
   md5Finish(hash: Md5, digest: Uint8Array): void;
@@ -197,6 +197,12 @@ export interface NativeCore {
   quicTake(endpoint: QuicEndpoint, into: Uint8Array): void;
   /** Reads from position `high` × 2³² + `low` as far as the file is in memory. -1: its file system does not say. */
   readCached(descriptor: number, into: Uint8Array, high: number, low: number): number;
+  /** 1: the file is written past the page cache from now on. 0: its file system is not suited to that. */
+  beginDirect(descriptor: number): 0 | 1;
+  /** Gives a file room on the disk. `range`: position and length, 8 bytes each, big-endian. Resolves with 0, or the system's error. */
+  allocate(descriptor: number, range: Uint8Array): Promise<number>;
+  /** How many bytes lie before the first one that begins a page of 4 KiB. */
+  toNextPage(bytes: Uint8Array): number;
 }
 
 /** The name by which binaries for this machine go: `linux-x64-gnu`. */

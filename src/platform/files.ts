@@ -6,7 +6,19 @@
 
 import * as fs from 'node:fs';
 import * as promises from 'node:fs/promises';
-import { nativeCore } from '../native/addon.ts';
+import { getSystemErrorName } from 'node:util';
+import { nativeCore, type NativeCore } from '../native/addon.ts';
+import { Limiter } from './limiter.ts';
+
+export const PAGE_BYTES = 4096;
+
+/** Of a file that is written past the page cache: in whole pages, from memory that begins with one. */
+export interface DirectWrites {
+  /** Takes room on the disk. Writes into such room go side by side; others wait for each other. */
+  allocate(position: number, lengthBytes: number): Promise<void>;
+  /** How many bytes of `memory` lie before its first page. */
+  toNextPage(memory: Uint8Array): number;
+}
 
 export interface SpaceStat {
   readonly totalBytes: number;
@@ -23,6 +35,8 @@ export interface OpenFile {
   preadSync(into: Uint8Array, position: number): number;
   /** Fills `into` if all of it is in the page cache, and never waits for a disk. Undefined: the system does not say. */
   preadCached?(into: Uint8Array, position: number): boolean | undefined;
+  /** Has all later writes go past the page cache; nothing is read here any more. Undefined: the system is not suited to that. */
+  beginDirect?(): DirectWrites | undefined;
   /** Makes written data, and what is needed to find it again, survive power loss. */
   datasync(): Promise<void>;
   sizeBytes(): Promise<number>;
@@ -52,12 +66,16 @@ export interface Files {
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
+/** A direct write holds a thread of Node's pool until the disk has it: reads and syncs keep most of them. */
+const directWriters = new Limiter(Math.max(2, Number(process.env['UV_THREADPOOL_SIZE']) >> 2), Infinity);
+
 /**
  * A descriptor with a count of running operations. Raw descriptors cost a third of a FileHandle per call, but
  * a number that is closed while in use may name another file a moment later; `close` therefore waits.
  */
 class NodeFile implements OpenFile {
   readonly #descriptor: number;
+  #isDirect = false;
   #running = 0;
   #closing: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
@@ -66,7 +84,13 @@ class NodeFile implements OpenFile {
     this.#descriptor = descriptor;
   }
 
-  async pwrite(bytes: Uint8Array, position: number): Promise<void> {
+  pwrite(bytes: Uint8Array, position: number): Promise<void> {
+    return this.#isDirect
+      ? directWriters.run(() => this.#write(bytes, position))
+      : this.#write(bytes, position);
+  }
+
+  async #write(bytes: Uint8Array, position: number): Promise<void> {
     let done = 0;
     while (done < bytes.length) {
       const rest = done === 0 ? bytes : bytes.subarray(done);
@@ -111,6 +135,30 @@ class NodeFile implements OpenFile {
       position >>> 0,
     );
     return count === undefined || count < 0 ? undefined : count === into.length;
+  }
+
+  beginDirect(): DirectWrites | undefined {
+    if (this.#closing !== undefined) throw closedFile();
+    const core = nativeCore;
+    if (core?.beginDirect(this.#descriptor) !== 1) return undefined;
+    this.#isDirect = true;
+    return {
+      allocate: (position, lengthBytes) =>
+        directWriters.run(() => this.#allocate(core, position, lengthBytes)),
+      toNextPage: (memory) => core.toNextPage(memory),
+    };
+  }
+
+  async #allocate(core: NativeCore, position: number, lengthBytes: number): Promise<void> {
+    const range = Buffer.allocUnsafe(16);
+    range.writeBigUInt64BE(BigInt(position));
+    range.writeBigUInt64BE(BigInt(lengthBytes), 8);
+    const errno = await this.#run<number>((callback) => {
+      void core.allocate(this.#descriptor, range).then((result) => callback(null, result));
+    });
+    if (errno === 0) return;
+    const code = getSystemErrorName(-errno);
+    throw Object.assign(new Error(`${code}: no room was given to the file`), { code });
   }
 
   async datasync(): Promise<void> {

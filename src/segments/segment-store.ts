@@ -47,6 +47,7 @@ import type {
   StoreStatus,
 } from './shard-store.ts';
 import { SegmentShardWriter } from './write/shard-writer.ts';
+import { outletOf } from './write/window-outlet.ts';
 import { tornTailBytes } from './format/sidecar.ts';
 import { StateFile } from './format/state-file.ts';
 import { StateWitness } from './state-witness.ts';
@@ -302,14 +303,15 @@ class SegmentStore implements ShardStore {
     // One number more than fragments: it seals the sidecar row.
     const numbers = await this.#numbers.take(fragmentsOf(lengthBytes) + 1);
     this.#assertOpen();
-    const reservation = await this.#parts.segments.reserve(reservedBytes, 'new');
+    const lane = lengthBytes >= this.#parts.options.directBytesMin ? 'large' : 'new';
+    const reservation = await this.#parts.segments.reserve(reservedBytes, lane);
     return this.#writer({ ...request, objectHash }, numbers, reservation);
   }
 
   #writer(
     request: AppendRequest & { readonly objectHash: Buffer },
     numbers: { readonly firstFragment: number; readonly shardNumber: number },
-    { segment, offset }: Reservation,
+    { segment, offset, bytes: reservedBytes }: Reservation,
   ): ShardWriter {
     const { keys, segments } = this.#parts;
     const { key, objectHash, lengthBytes } = request;
@@ -317,12 +319,11 @@ class SegmentStore implements ShardStore {
     const keyEpoch = keys.current.epoch;
     const extent: Extent = { segment: segment.number, offset, lengthBytes, keyEpoch, ...numbers };
     const rowNumber = numbers.firstFragment + fragmentsOf(lengthBytes);
-    const reservedBytes = extentBytes(lengthBytes);
     const expects: Expectation = { kind: request.replaces === true ? 'anything' : 'absent' };
     const writer = new SegmentShardWriter({
       identity,
       extent,
-      segment,
+      outlet: outletOf(segment, extent),
       runs: new FragmentRuns(keys.current, identity, extent),
       sealsBeside: this.#sealsBeside,
       commit: (last) =>

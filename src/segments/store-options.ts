@@ -39,6 +39,8 @@ export interface SegmentStoreOptions {
   readonly blockingReadBytesMax?: number;
   /** Threads that seal and open large shards; zero: this thread does it (decision 0008). */
   readonly sealWorkers?: number;
+  /** Shards from this length on are written past the page cache, where the system is suited to that; Infinity: none. */
+  readonly directBytesMin?: number;
   /** How busy the processors are: commits wait for company then (platform/company.ts). Absent: they never wait. */
   readonly busyShare?: () => number;
   /** Reclaiming by itself; absent: only when `compact` is called. */
@@ -53,6 +55,8 @@ export type CheckedOptions = Required<Omit<SegmentStoreOptions, Optional>> &
   Pick<SegmentStoreOptions, Optional>;
 
 const OPEN_FILES_MAX = 256;
+/** Shorter shards share writes, and would waste more than a hundredth of the disk on whole pages. */
+const DIRECT_BYTES_MIN = 256 * 1024;
 /** A range of one cell, wherever it begins. */
 const BLOCKING_READ_BYTES_MAX = 9 * FRAGMENT_BYTES;
 
@@ -77,6 +81,7 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
     openFilesMax: OPEN_FILES_MAX,
     blockingReadBytesMax: BLOCKING_READ_BYTES_MAX,
     sealWorkers: 0,
+    directBytesMin: DIRECT_BYTES_MIN,
     busyShare: () => 0,
     ...options,
   };

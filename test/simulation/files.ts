@@ -1,6 +1,13 @@
 // The engine's files on a simulated disk. Every call is one event; a test may make any of them fail, or lie.
 
-import type { Files, OpenFile, OpenMode, SpaceStat } from '../../src/platform/files.ts';
+import {
+  PAGE_BYTES,
+  type DirectWrites,
+  type Files,
+  type OpenFile,
+  type OpenMode,
+  type SpaceStat,
+} from '../../src/platform/files.ts';
 import { systemError, type FileNode, type SimulatedDisk } from './disk.ts';
 import type { Stepper } from './world.ts';
 
@@ -41,6 +48,8 @@ export interface Written {
   readonly path: string;
   readonly bytes: Uint8Array;
   readonly position: number;
+  /** Past the page cache: in whole pages. */
+  readonly isDirect: boolean;
 }
 
 /** A disk, who carries out its operations, and who looks on. Files and tables of one process share it. */
@@ -127,6 +136,7 @@ class SimulatedFile implements OpenFile {
   readonly #path: string;
   readonly #node: FileNode;
   #closed = false;
+  #isDirect = false;
 
   constructor(port: DiskPort, path: string, node: FileNode) {
     this.#port = port;
@@ -137,7 +147,10 @@ class SimulatedFile implements OpenFile {
   pwrite(bytes: Uint8Array, position: number): Promise<void> {
     if (this.#closed) return Promise.reject(systemError('EBADF', this.#path));
     const fault = this.#port.faultOf('pwrite', this.#path);
-    this.#port.onWrite({ path: this.#path, bytes, position });
+    const isDirect = this.#isDirect;
+    if (isDirect && [position, bytes.length, bytes.byteOffset].some((number) => number % PAGE_BYTES !== 0))
+      throw new Error('a direct write of parts of pages');
+    this.#port.onWrite({ path: this.#path, bytes, position, isDirect });
     return this.#port.stepper.step(() => {
       const { disk } = this.#port;
       if (fault?.code === undefined) {
@@ -159,6 +172,19 @@ class SimulatedFile implements OpenFile {
   preadSync(into: Uint8Array, position: number): number {
     if (this.#closed) throw systemError('EBADF', this.#path);
     return this.#read(into, position, this.#port.faultOf('pread', this.#path));
+  }
+
+  beginDirect(): DirectWrites {
+    this.#isDirect = true;
+    const allocate = (position: number, lengthBytes: number): void => {
+      const end = position + lengthBytes;
+      if (end > this.#node.live.sizeBytes) this.#port.disk.write(this.#node, Buffer.alloc(1), end - 1);
+    };
+    return {
+      allocate: (position, lengthBytes) =>
+        this.#port.run('pwrite', this.#path, () => allocate(position, lengthBytes)),
+      toNextPage: ({ byteOffset }) => -byteOffset & (PAGE_BYTES - 1),
+    };
   }
 
   datasync(): Promise<void> {

@@ -7,7 +7,7 @@ import { writeSync } from 'node:fs';
 import { bytesOf, hashOf, keyOf, openStore, recordOf } from './segment-stores.ts';
 
 const WRITERS = 8;
-const LENGTHS = [0, 1, 4096, 8192, 8193, 65_536, 300_000];
+const LENGTHS = [0, 1, 4096, 8192, 8193, 65_536, 300_000, 700_000];
 
 const [directory = '', first = '0'] = process.argv.slice(2);
 const shards = await openStore(directory, { segmentBytesMax: 2_000_000 });

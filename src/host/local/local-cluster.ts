@@ -69,6 +69,8 @@ export interface LocalClusterOptions {
  * of its CPU and pauses of 50 ms. A larger young generation does not help. MiB; nothing is reserved.
  */
 export const NODE_PROCESS_FLAGS = ['--initial-old-space-size=256'] as const;
+/** Threads for files, unless the operator names a number. Node's four are all taken by syncs and a few writes, and reads from the disk then wait. */
+export const NODE_POOL_THREADS = '16';
 
 export class LocalCluster {
   readonly config: Config;
@@ -146,7 +148,7 @@ export class LocalCluster {
   /** Starts a node in the background; false when it runs already. */
   async start(id: NodeId): Promise<boolean> {
     if ((await this.pidOf(id)) !== undefined) return false;
-    const environment = { ...this.#options.environment };
+    const environment = { UV_THREADPOOL_SIZE: NODE_POOL_THREADS, ...this.#options.environment };
     for (const name of OWN_VARIABLES) Reflect.deleteProperty(environment, name);
     const { processFlags = NODE_PROCESS_FLAGS } = this.#options;
     const log = await open(this.logFile(id), 'a', PRIVATE_MODE);

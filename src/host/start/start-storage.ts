@@ -85,6 +85,7 @@ function storeOptionsOf(plan: StorePlan, runtime: Runtime, witness: StoreWitness
     busyShare,
     compaction: plan.config.compaction,
     sealWorkers: plan.config.segments.sealWorkers,
+    ...(!plan.config.segments.directWrites && { directBytesMin: Infinity }),
     watermarks: { nearFull: nearFullFraction, full: fullFraction },
   } satisfies SegmentStoreOptions;
 }

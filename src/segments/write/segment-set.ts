@@ -22,6 +22,7 @@ import { decodeFileHeader, encodeFileHeader, type FileKind } from '../format/fil
 import { Segment, parseSegmentFileName, segmentFileName } from './segment.ts';
 import { totalsIn, type LiveCount } from '../index/shard-index.ts';
 import { removeIfPresent, type StateFile } from '../format/state-file.ts';
+import { wholePages } from './window-outlet.ts';
 
 export interface SegmentSetParts {
   readonly files: Files;
@@ -36,13 +37,16 @@ export interface SegmentSetParts {
 
 /**
  * What is written side by side in one segment: new shards, or shards that compaction moves. What survived a compaction tends to
- * survive the next one; among new shards it would be moved again and again.
+ * survive the next one; among new shards it would be moved again and again. Large new shards are apart because they go past the page
+ * cache: Linux does not keep both ways into one file in order.
  */
-export type Lane = 'new' | 'moved';
+export type Lane = 'new' | 'large' | 'moved';
 
 export interface Reservation {
   readonly segment: Segment;
   readonly offset: number;
+  /** What was asked for; in whole pages where those are written. */
+  readonly bytes: number;
 }
 
 /** A wholly dead active segment is worth replacing from this size on. */
@@ -104,7 +108,7 @@ export class SegmentSet {
   /** Takes `bytes` of a segment for a writer; paid back with `releaseWriter`. */
   async reserve(bytes: number, lane: Lane): Promise<Reservation> {
     if (FILE_HEADER_BYTES + bytes > this.#parts.segmentBytesMax) {
-      const own = await this.#bear();
+      const own = await this.#bear(lane);
       const reservation = this.#take(own, bytes);
       this.retire(own);
       return reservation;
@@ -185,12 +189,13 @@ export class SegmentSet {
     await Promise.all([...this.#segments.values()].map((segment) => this.#closeHandles(segment)));
   }
 
-  #take(segment: Segment, bytes: number): Reservation {
+  #take(segment: Segment, wantedBytes: number): Reservation {
+    const bytes = segment.handles?.direct === undefined ? wantedBytes : wholePages(wantedBytes);
     const offset = segment.end;
     segment.end += bytes;
     segment.writers += 1;
     segment.pendingBytes += bytes;
-    return { segment, offset };
+    return { segment, offset, bytes };
   }
 
   #shut(segment: Segment): void {
@@ -206,12 +211,12 @@ export class SegmentSet {
 
   async #roll(lane: Lane): Promise<void> {
     const before = this.#active.get(lane);
-    const next = await this.#bear();
+    const next = await this.#bear(lane);
     this.#active.set(lane, next);
     if (before !== undefined) this.retire(before);
   }
 
-  async #bear(): Promise<Segment> {
+  async #bear(lane: Lane): Promise<Segment> {
     const { state, directory, files } = this.#parts;
     const { nextSegment } = await state.update((current) => ({ nextSegment: current.nextSegment + 1 }));
     const number = nextSegment - 1;
@@ -224,7 +229,9 @@ export class SegmentSet {
       this.#inBackground('removing a stillborn segment', this.#unlink(number));
       throw error;
     }
-    const handles = { data: present(opened[0], 'segment'), sidecar: present(opened[1], 'sidecar') };
+    const data = present(opened[0], 'segment');
+    const direct = lane === 'large' ? data.beginDirect?.() : undefined;
+    const handles = { data, sidecar: present(opened[1], 'sidecar'), direct };
     const segment = new Segment(directory, number, FILE_HEADER_BYTES, handles);
     this.#segments.set(number, segment);
     return segment;

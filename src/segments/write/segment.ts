@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import type { PredastoreError } from '../../core/errors.ts';
-import type { OpenFile } from '../../platform/files.ts';
+import type { DirectWrites, OpenFile } from '../../platform/files.ts';
 import { FILE_HEADER_BYTES } from '../format/extent.ts';
 import { NOTHING_ALIVE, type SegmentTotals } from '../index/shard-index.ts';
 
@@ -27,6 +27,8 @@ export function parseSegmentFileName(
 export interface SegmentHandles {
   readonly data: OpenFile;
   readonly sidecar: OpenFile;
+  /** Where `data` is written past the page cache. */
+  readonly direct: DirectWrites | undefined;
 }
 
 export class Segment {

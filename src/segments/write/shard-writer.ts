@@ -15,16 +15,15 @@ import {
   FRAGMENT_BYTES,
   FRAGMENT_HEADER_BYTES,
   SEAL_TAG_BYTES,
-  WINDOW_FRAGMENTS,
   fragmentsOf,
   type Extent,
   type ShardIdentity,
 } from '../format/extent.ts';
 import type { FragmentRuns } from '../sealing/fragment-runs.ts';
-import type { Segment } from './segment.ts';
 import type { WatchedWriter } from './open-writers.ts';
 import type { CommitReceipt, ShardWriter } from '../shard-store.ts';
 import type { Tail } from './tail-writer.ts';
+import type { WindowOutlet } from './window-outlet.ts';
 
 /** Up to this many fragments of the end of a shard are left to the committer. */
 const TAIL_FRAGMENTS_MAX = 8;
@@ -32,7 +31,7 @@ const TAIL_FRAGMENTS_MAX = 8;
 export interface WriterParts {
   readonly identity: ShardIdentity;
   readonly extent: Extent;
-  readonly segment: Segment;
+  readonly outlet: WindowOutlet;
   readonly runs: FragmentRuns;
   /** Large runs are sealed on the thread pool. */
   readonly sealsBeside: boolean;
@@ -87,7 +86,7 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
     let at = 0;
     while (at < chunk.length) {
       at += this.#take(chunk, at);
-      if (this.#windowBytes === WINDOW_FRAGMENTS * FRAGMENT_BODY_BYTES) await this.#flush();
+      if (this.#windowBytes === this.#parts.outlet.fragments * FRAGMENT_BODY_BYTES) await this.#flush();
     }
   }
 
@@ -155,8 +154,11 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
   }
 
   #takeWindow(): Buffer {
-    const rest = fragmentsOf(this.#parts.extent.lengthBytes) - this.#first;
-    return bodyBuffers.take(Math.min(rest, WINDOW_FRAGMENTS) * FRAGMENT_BYTES);
+    const { extent, outlet } = this.#parts;
+    return outlet.take(
+      this.#first,
+      Math.min(fragmentsOf(extent.lengthBytes) - this.#first, outlet.fragments),
+    );
   }
 
   /** Fills the last fragment up with zeros; says how many there are in the window. */
@@ -170,9 +172,13 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
 
   /** The window in hand, sealed, when it is short enough to be written together with those of others. */
   #smallTail(): Tail | undefined {
-    const { extent, runs } = this.#parts;
+    const { extent, runs, outlet } = this.#parts;
     const window = this.#window;
-    if (window === undefined || this.#windowBytes > TAIL_FRAGMENTS_MAX * FRAGMENT_BODY_BYTES)
+    if (
+      window === undefined ||
+      !outlet.sharesTails ||
+      this.#windowBytes > TAIL_FRAGMENTS_MAX * FRAGMENT_BODY_BYTES
+    )
       return undefined;
     const count = this.#fillUp(window);
     runs.run('seal', this.#first, count, window);
@@ -200,13 +206,11 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
   }
 
   async #writeWindow({ window, first, count }: FullWindow): Promise<void> {
-    const { segment, runs, sealsBeside, extent } = this.#parts;
+    const { outlet, runs, sealsBeside } = this.#parts;
     try {
       if (sealsBeside) await runs.runBeside('seal', first, count, window);
       else runs.run('seal', first, count, window);
-      if (segment.handles === undefined) throw new PredastoreError('store-closed', 'the store is closed');
-      const position = extent.offset + first * FRAGMENT_BYTES;
-      await segment.handles.data.pwrite(window.subarray(0, count * FRAGMENT_BYTES), position);
+      await outlet.write(first, window);
     } catch (error) {
       this.#failure ??= error;
       throw diskError('writing a segment', error);

@@ -3,7 +3,7 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { open, readdir, rm, symlink } from 'node:fs/promises';
+import { readdir, readFile, rm, symlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { env } from 'node:process';
 import { createInterface } from 'node:readline';
@@ -27,7 +27,6 @@ const LOAD = new URL('../../support/segment-load.ts', import.meta.url);
 const KILLS = Number(env['KILLS'] ?? 20);
 const NUMBERS_PER_RUN = 100_000;
 const HEADER = 4096;
-const FRAGMENT = 8240;
 
 let scratch: string;
 
@@ -102,20 +101,17 @@ async function verify(shards: ShardStore, said: Said, from: number): Promise<voi
 /** Every fragment number in the headers of all segments; a number that occurs twice is a nonce that was used twice. */
 async function expectDistinctNumbers(directory: string): Promise<void> {
   const seen = new Set<bigint>();
-  const header = Buffer.alloc(8);
+  // Flags, version and key epoch end a header. Extents begin at no fixed places.
+  const marks = ['0000000000010001', '0000000100010001'].map((hex) => Buffer.from(hex, 'hex'));
   for (const name of await readdir(join(directory, 'segments'))) {
     if (!name.endsWith('.seg')) continue;
-    const file = await open(join(directory, 'segments', name));
-    const { size } = await file.stat();
-    for (let at = HEADER; at + FRAGMENT <= size; at += FRAGMENT) {
-      await file.read(header, 0, 8, at);
-      const number = header.readBigUInt64BE();
-      // Zero: a hole, where an extent was reserved and its bytes had not arrived.
-      if (number === 0n) continue;
-      expect(seen.has(number)).toBe(false);
-      seen.add(number);
-    }
-    await file.close();
+    const bytes = await readFile(join(directory, 'segments', name));
+    for (const mark of marks)
+      for (let at = bytes.indexOf(mark, HEADER); at >= 0; at = bytes.indexOf(mark, at + 1)) {
+        const number = bytes.readBigUInt64BE(at - 24);
+        expect(seen.has(number)).toBe(false);
+        seen.add(number);
+      }
   }
   expect(seen.size).toBeGreaterThan(0);
 }

@@ -8,6 +8,7 @@ import fc from 'fast-check';
 import * as engine from '../../../src/segments/segment-store.ts';
 import { arbitraryScript } from './arbitrary-steps.ts';
 import { runCrashScript, type CrashScript } from './crash-run.ts';
+import { writingDirectly } from './engine.ts';
 import { CRASH_SCRIPTS } from './known-steps.ts';
 
 const RUNS = Number(env['SIMULATION_RUNS'] ?? 12);
@@ -15,13 +16,16 @@ const SEED = env['SIMULATION_SEED'];
 const PATH = env['SIMULATION_PATH'];
 const STEPS_MAX = 14;
 
-test(
-  'whenever the power goes, acknowledged shards are exact, the rest is invisible, and no number is used twice',
-  async () => {
+test.each([
+  ['through', engine],
+  ['past', writingDirectly(engine)],
+])(
+  'whenever the power goes, acknowledged shards are exact, the rest is invisible, and no number is used twice: %s the page cache',
+  async (_way, tested) => {
     const counts = { points: 0, images: 0, opened: 0 };
     const begunMs = performance.now();
     await fc.assert(
-      fc.asyncProperty(arbitraryScript(STEPS_MAX), (script) => runCrashScript(engine, script, counts)),
+      fc.asyncProperty(arbitraryScript(STEPS_MAX), (script) => runCrashScript(tested, script, counts)),
       {
         numRuns: RUNS,
         ...(SEED === undefined ? {} : { seed: Number(SEED) }),

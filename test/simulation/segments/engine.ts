@@ -13,6 +13,11 @@ export interface Engine {
   readonly openSegmentStore: typeof openSegmentStore;
 }
 
+/** The same with all but the shortest shards written past the page cache. */
+export function writingDirectly(engine: Engine): Engine {
+  return { openSegmentStore: (options) => engine.openSegmentStore({ ...options, directBytesMin: 8192 }) };
+}
+
 export const DIRECTORY = '/data';
 export const MASTER_KEY = Buffer.alloc(32, 7);
 /** Room for seven fragments, so that segments roll often. */
@@ -50,6 +55,7 @@ export function openOn(
     clock: world.clock,
     random: new Chance(world.chance.below(2 ** 31)),
     segmentBytesMax: SEGMENT_BYTES_MAX,
+    directBytesMin: Infinity,
     watermarks: { nearFull: 0, full: 0 },
     ...options,
   });

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals';
 import * as engine from '../../../src/segments/segment-store.ts';
+import { writingDirectly, type Engine } from './engine.ts';
 import { FAULT_KINDS, callsToFail, runFaultScript, type FaultScript } from './fault-run.ts';
 import { FAULT_HISTORY, WIDE_FAULT_HISTORY, WIDE_SEGMENT_BYTES_MAX } from './known-steps.ts';
 
@@ -16,6 +17,10 @@ describe('a call to the disk that fails', () => {
     120_000,
   );
 
+  test('costs no more where shards go past the page cache', async () => {
+    await everyCall({ seed: SEED, steps: FAULT_HISTORY, kind: 'EIO' }, writingDirectly(engine));
+  }, 120_000);
+
   test('is not asked again: what a failed sync may have lost is not committed by a later one', async () => {
     await everyCall({
       seed: SEED,
@@ -26,12 +31,12 @@ describe('a call to the disk that fails', () => {
   }, 120_000);
 });
 
-async function everyCall(script: Omit<FaultScript, 'nth'>): Promise<void> {
-  const calls = await callsToFail(engine, script);
+async function everyCall(script: Omit<FaultScript, 'nth'>, tested: Engine = engine): Promise<void> {
+  const calls = await callsToFail(tested, script);
   expect(calls.length).toBeGreaterThan(10);
   for (const nth of calls) {
     try {
-      await runFaultScript(engine, { ...script, nth });
+      await runFaultScript(tested, { ...script, nth });
     } catch (error) {
       throw new Error(`call ${nth} with ${script.kind}: ${String(error)}`, { cause: error });
     }

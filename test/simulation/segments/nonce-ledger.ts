@@ -28,18 +28,19 @@ export class NonceLedger {
     this.#parent = parent;
   }
 
-  readonly note = ({ path, bytes, position }: Written): void => {
+  readonly note = ({ path, bytes, position, isDirect }: Written): void => {
     const isSegment = path.endsWith('.seg');
     if (!isSegment && !path.endsWith('.idx')) return;
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     if (position === 0) this.#stores.set(path, buffer.toString('hex', 16, 32));
-    else if (isSegment) this.#noteFragments(path, buffer, position);
+    else if (isSegment) this.#noteFragments(path, buffer, isDirect ? FILE_HEADER_BYTES : position);
     else this.#noteRows(path, buffer);
   };
 
+  /** Shards of these histories fit one direct write, which begins with their first fragment. */
   #noteFragments(path: string, bytes: Buffer, position: number): void {
     if ((position - FILE_HEADER_BYTES) % FRAGMENT_BYTES !== 0) throw new Error('a write between fragments');
-    for (let at = 0; at < bytes.length; at += FRAGMENT_BYTES) {
+    for (let at = 0; at + FRAGMENT_BYTES <= bytes.length; at += FRAGMENT_BYTES) {
       const tag = bytes.toString('latin1', at + FRAGMENT_BYTES - TAG_BYTES, at + FRAGMENT_BYTES);
       this.#add(path, Number(bytes.readBigUInt64BE(at)), tag);
     }

@@ -226,8 +226,9 @@ interval_seconds = 5
 
   test('says how many threads seal: none, unless it is told', () => {
     const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text).segments;
-    expect(parsed('')).toEqual({ sealWorkers: 0 });
-    expect(parsed('[segments]\nseal_workers = 2\n')).toEqual({ sealWorkers: 2 });
+    expect(parsed('')).toEqual({ sealWorkers: 0, directWrites: true });
+    expect(parsed('[segments]\ndirect_writes = false\n').directWrites).toBe(false);
+    expect(parsed('[segments]\nseal_workers = 2\n')).toMatchObject({ sealWorkers: 2 });
     expect(() => parsed('[segments]\nseal_workers = 17\n')).toThrow(/seal_workers/);
   });
 

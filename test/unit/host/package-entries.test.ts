@@ -5,7 +5,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { NODE_PROCESS_FLAGS } from '../../../src/host/local/local-cluster.ts';
+import { NODE_POOL_THREADS, NODE_PROCESS_FLAGS } from '../../../src/host/local/local-cluster.ts';
 
 interface Package {
   readonly files: readonly string[];
@@ -50,6 +50,7 @@ test('the package carries the native core, where it was built', () => {
 test('an s3d started by hand is the same process as one that `predastore up` starts', () => {
   const launcher = readFileSync(join(launchers, 's3d'), 'utf8');
   expect(launcher).toContain(`exec node ${NODE_PROCESS_FLAGS.join(' ')} `);
+  expect(launcher).toContain(`export UV_THREADPOOL_SIZE="\${UV_THREADPOOL_SIZE:-${NODE_POOL_THREADS}}"`);
 });
 
 test('too old a Node.js is told which one is needed, by a file that it can read', () => {

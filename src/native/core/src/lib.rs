@@ -4,6 +4,7 @@
 
 mod bridge;
 mod checksum;
+mod direct;
 mod fragments;
 mod front;
 mod home;
@@ -16,7 +17,7 @@ mod quic;
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 4.0;
+const EDITION: f64 = 5.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)
@@ -54,5 +55,8 @@ pub unsafe extern "C" fn napi_register_module_v1(
     node::export(env, exports, "quicFlush", node::entry!(quic::flush));
     node::export(env, exports, "quicTake", node::entry!(quic::take));
     node::export(env, exports, "readCached", node::entry!(page_cache::read));
+    node::export(env, exports, "beginDirect", node::entry!(direct::begin));
+    node::export(env, exports, "allocate", node::entry!(direct::allocate));
+    node::export(env, exports, "toNextPage", node::entry!(direct::to_next_page));
     exports
 }

@@ -1,0 +1,91 @@
+// How the sealed windows of one shard get into its extent: through the page cache, or past it (docs/decisions/direct-writes.md).
+//
+// Invariants of the way past the cache:
+//   O1. Only whole pages are written, each once, and none that another extent has a part of.
+//   O2. What lies behind the last fragment in its page is zeros: the memory of a window held other people's data before.
+
+import { bodyBuffers } from '../../core/buffer-pool.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import { PAGE_BYTES, type DirectWrites } from '../../platform/files.ts';
+import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, extentBytes, type Extent } from '../format/extent.ts';
+import type { Segment, SegmentHandles } from './segment.ts';
+
+/** Room is taken so far ahead of the bytes: a sender that announces much and sends little holds no more of the disk. */
+const ALLOCATION_BYTES = 8 * 1024 * 1024;
+
+export interface WindowOutlet {
+  /** Of a full window. */
+  readonly fragments: number;
+  /** Whether a short last window may be left to the committer. */
+  readonly sharesTails: boolean;
+  /** Memory of `bodyBuffers` for fragments `first` … `first + count - 1`. */
+  take(first: number, count: number): Buffer;
+  /** Writes what `take` gave. One window at a time, in order. */
+  write(first: number, window: Buffer): Promise<void>;
+}
+
+export function outletOf(segment: Segment, extent: Extent): WindowOutlet {
+  const direct = segment.handles?.direct;
+  if (direct !== undefined) return new DirectOutlet(segment, extent, direct);
+  return {
+    fragments: WINDOW_FRAGMENTS,
+    sharesTails: true,
+    take: (_first, count) => bodyBuffers.take(count * FRAGMENT_BYTES),
+    write: (first, window) => handlesOf(segment).data.pwrite(window, extent.offset + first * FRAGMENT_BYTES),
+  };
+}
+
+export function wholePages(bytes: number): number {
+  return Math.ceil(bytes / PAGE_BYTES) * PAGE_BYTES;
+}
+
+class DirectOutlet implements WindowOutlet {
+  /** Each write is a journey to the disk. */
+  readonly fragments = 2 * WINDOW_FRAGMENTS;
+  readonly sharesTails = false;
+  readonly #segment: Segment;
+  readonly #direct: DirectWrites;
+  readonly #offset: number;
+  readonly #bytes: number;
+  #allocatedBytes = 0;
+  /** The end of the last window, which did not fill its page. */
+  #carried = Buffer.alloc(0);
+
+  constructor(segment: Segment, extent: Extent, direct: DirectWrites) {
+    this.#segment = segment;
+    this.#direct = direct;
+    this.#offset = extent.offset;
+    this.#bytes = extentBytes(extent.lengthBytes);
+  }
+
+  /** The window lies in its pages of memory as it will in those of the file. */
+  take(first: number, count: number): Buffer {
+    const memory = bodyBuffers.take(count * FRAGMENT_BYTES + 3 * PAGE_BYTES);
+    const start = this.#direct.toNextPage(memory) + ((first * FRAGMENT_BYTES) % PAGE_BYTES);
+    return memory.subarray(start, start + count * FRAGMENT_BYTES);
+  }
+
+  async write(first: number, window: Buffer): Promise<void> {
+    const carriedBytes = this.#carried.length;
+    const from = first * FRAGMENT_BYTES - carriedBytes;
+    const filled = carriedBytes + window.length;
+    const memory = Buffer.from(window.buffer, window.byteOffset - carriedBytes, wholePages(filled));
+    memory.set(this.#carried);
+    memory.fill(0, filled);
+    const length = from + filled === this.#bytes ? memory.length : filled - (filled % PAGE_BYTES);
+    this.#carried = Buffer.from(memory.subarray(length, filled));
+    if (from + length > this.#allocatedBytes) await this.#allocate();
+    await handlesOf(this.#segment).data.pwrite(memory.subarray(0, length), this.#offset + from);
+  }
+
+  async #allocate(): Promise<void> {
+    const bytes = Math.min(ALLOCATION_BYTES, wholePages(this.#bytes) - this.#allocatedBytes);
+    await this.#direct.allocate(this.#offset + this.#allocatedBytes, bytes);
+    this.#allocatedBytes += bytes;
+  }
+}
+
+function handlesOf({ handles }: Segment): SegmentHandles {
+  if (handles === undefined) throw new PredastoreError('store-closed', 'the store is closed');
+  return handles;
+}

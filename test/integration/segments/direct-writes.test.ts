@@ -1,0 +1,141 @@
+// Large shards that are written past the page cache: the same bytes come back, at any moment, and nothing else reaches the disk.
+
+import { execFileSync } from 'node:child_process';
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, expect, test } from '@jest/globals';
+import { bodyBuffers } from '../../../src/core/buffer-pool.ts';
+import { nativeCore } from '../../../src/native/addon.ts';
+import { systemFiles } from '../../../src/platform/files.ts';
+import { extentBytes } from '../../../src/segments/format/extent.ts';
+import {
+  bytesOf,
+  FAST_DISK,
+  hashOf,
+  inTemporaryDirectory,
+  keyOf,
+  load,
+  openStore,
+  store,
+} from '../../support/segment-stores.ts';
+
+const [KIB, MIB] = [1024, 1024 * 1024];
+/** At the edges of windows and of what is allocated at once; 256 fragments end with a page. */
+const LENGTHS = [
+  256 * KIB,
+  512 * KIB - 1,
+  512 * KIB,
+  512 * KIB + 1,
+  MIB + 5,
+  2 * MIB,
+  8 * MIB,
+  17 * MIB + 77,
+];
+const kindOf = (directory) => execFileSync('stat', ['-fc', '%T', directory], { encoding: 'utf8' }).trim();
+const isSuited = nativeCore !== null && ['ext2/ext3', 'xfs'].includes(await inTemporaryDirectory(kindOf));
+
+async function segmentsIn(directory) {
+  const names = (await readdir(join(directory, 'segments'))).filter((name) => name.endsWith('.seg'));
+  return names.sort().map((name) => join(directory, 'segments', name));
+}
+
+async function expectShard(shards, number, length) {
+  expect((await load(shards, keyOf(number)))?.equals(bytesOf(keyOf(number), length))).toBe(true);
+}
+
+test.each([
+  ['a disk', undefined],
+  ['a file system that is not suited', FAST_DISK],
+])('on %s, shards of every length come back, also after compaction and a restart', (_name, parent) =>
+  inTemporaryDirectory(async (directory) => {
+    let shards = await openStore(directory);
+    await Promise.all(LENGTHS.map((length, number) => store(shards, keyOf(number), length, 100_003)));
+    for (const [number, length] of LENGTHS.entries()) await expectShard(shards, number, length);
+    await shards.close();
+    shards = await openStore(directory);
+    await shards.delete([keyOf(LENGTHS.length - 1)]);
+    expect(await shards.compact()).toMatchObject({ segments: 1, shards: LENGTHS.length - 1 });
+    for (const [number, length] of LENGTHS.slice(0, -1).entries()) await expectShard(shards, number, length);
+    await shards.close();
+  }, parent),
+);
+
+test('a reader that runs ahead into extents which are being written leaves nothing stale behind', () =>
+  inTemporaryDirectory(async (directory) => {
+    const shards = await openStore(directory);
+    const lengthOf = (number) => 300_000 + number * 7001;
+    const writer = async (first) => {
+      for (let number = first; number < 160; number += 8) {
+        await store(shards, keyOf(number), lengthOf(number));
+        await expectShard(shards, number, lengthOf(number));
+      }
+    };
+    await Promise.all(Array.from({ length: 8 }, (_, first) => writer(first)));
+    await shards.close();
+  }));
+
+test('the place of a shard that was given up halfway serves the next one', () =>
+  inTemporaryDirectory(async (directory) => {
+    const shards = await openStore(directory);
+    const writer = await shards.append({
+      key: keyOf(1),
+      objectHash: hashOf(keyOf(1)),
+      lengthBytes: 3 * MIB + 1,
+    });
+    await writer.write(bytesOf(keyOf(1), MIB));
+    await writer.abort();
+    await store(shards, keyOf(2), 2 * MIB);
+    await expectShard(shards, 2, 2 * MIB);
+    expect((await shards.status()).deadBytes).toBe(0);
+    await shards.close();
+  }));
+
+(isSuited ? describe : describe.skip)('where the system is suited', () => {
+  test.each([
+    [{}, false],
+    [{ directBytesMin: Infinity }, true],
+  ])('with %j, a large shard is in memory: %s', (options, isCached) =>
+    inTemporaryDirectory(async (directory) => {
+      const shards = await openStore(directory, options);
+      await store(shards, keyOf(1), 4 * MIB);
+      const file = await systemFiles.open((await segmentsIn(directory))[0], 'read');
+      expect(file.preadCached(Buffer.alloc(MIB), 2 * MIB)).toBe(isCached);
+      await Promise.all([file.close(), shards.close()]);
+    }),
+  );
+
+  test('the rest of its last page is zeros, whatever was in the memory before', () =>
+    inTemporaryDirectory(async (directory) => {
+      const used = [MIB / 4, MIB / 2].map((bytes) => bodyBuffers.take(bytes).fill('secret'));
+      for (const memory of used) bodyBuffers.give(Buffer.from(memory.buffer).fill('secret'));
+      const shards = await openStore(directory);
+      await store(shards, keyOf(1), 512 * KIB);
+      await shards.close();
+      const rest = (await readFile((await segmentsIn(directory))[0])).subarray(4096 + extentBytes(512 * KIB));
+      expect(rest).toEqual(Buffer.alloc(1024));
+    }));
+
+  test('who announces much and sends little holds little of the disk', () =>
+    inTemporaryDirectory(async (directory) => {
+      const shards = await openStore(directory);
+      const writer = await shards.append({
+        key: keyOf(1),
+        objectHash: hashOf(keyOf(1)),
+        lengthBytes: 1024 * MIB,
+      });
+      await writer.write(Buffer.alloc(2 * MIB));
+      const [usedKib] = execFileSync('du', ['-sk', directory], { encoding: 'utf8' }).split('\t');
+      expect(Number(usedKib) * KIB).toBeLessThan(10 * MIB);
+      await writer.abort();
+      await shards.close();
+    }));
+
+  test('room that the disk does not have is refused with the code of the system', () =>
+    inTemporaryDirectory(async (directory) => {
+      const file = await systemFiles.open(join(directory, 'file'), 'create');
+      await expect(file.beginDirect().allocate(2 ** 63 - 2 ** 20, 2 ** 30)).rejects.toMatchObject({
+        code: 'EFBIG',
+      });
+      await file.close();
+    }));
+});
