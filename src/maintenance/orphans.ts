@@ -1,22 +1,25 @@
 // Finds shards of this node that no record names, and gives their space back.
 //
 // They come from crashes between the first shard and the commit, from lost replies, from aborted uploads, and from shards that
-// moved to another node. What a record stops naming goes through the reclaim queue (reclaimer.ts) and never gets here.
+// moved to another node. What a record stops naming goes through the reclaim queue (reclaimer.ts), unless this node was away for so long that it
+// never heard of that.
 //
 // Invariants:
 //   1. A shard is collected only when two looks, at least a grace apart, found that no record names it as this node's, each
 //      in a view that had caught up; and a third one just before it goes, after its write was condemned: no first record of it can
 //      be committed any more.
 //   2. Nothing is collected while the view cannot prove absence (fenced, unreadable records, another stream than the one the
-//      shards were written under), or when more shards look orphaned than an accident explains. Then it says so.
+//      shards were written under), or when more shards look orphaned than an accident or an absence explains. Then it says so.
 //   3. What waits to be reclaimed is left alone.
 
 import type { ShardKey } from '../core/shard-key.ts';
 import { shardKeyText } from '../core/shard-key.ts';
+import { messageOf } from '../core/errors.ts';
 import { writeTimeMs } from '../core/ids.ts';
 import type { CounterMetric, GaugeMetric } from '../platform/metrics.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { ThreadShare } from './thread-share.ts';
+import { UnnamedWrites } from './unnamed-writes.ts';
 
 /** A millisecond or two of the thread. */
 const PAGE_KEYS = 50;
@@ -106,12 +109,12 @@ export class Orphans {
       if (held !== '') return;
       await metadata.blobs.catchUp();
       const { suspects, unnamed, shards } = await this.#look();
-      const isStrange = unnamed > HOLD_SHARDS && unnamed > shards * HOLD_FRACTION && !this.#accepted;
-      this.#hold(
-        isStrange ? `${unnamed} of ${shards} shards are named by no record: is this the right metadata?` : '',
-      );
+      const doubt = this.#accepted ? '' : await this.#doubtAbout(unnamed, shards);
+      this.#hold(doubt);
       this.#suspects = suspects;
-      if (!isStrange) await this.#collectRipe();
+      // There are more than one pass collects, and their room may be needed.
+      if (doubt === '' && suspects.size === SUSPECTS_MAX) this.hurry();
+      if (doubt === '') await this.#collectRipe();
       this.#accepted = false;
       this.#suspectGauge.set(this.#suspects.size);
       this.#report = { ...this.#report, suspects: this.#suspects.size, completedMs: clock.nowMs() };
@@ -135,6 +138,19 @@ export class Orphans {
     return '';
   }
 
+  /** Empty where so many orphans are to be expected. */
+  async #doubtAbout(unnamed: UnnamedWrites, shards: number): Promise<string> {
+    const usualMax = Math.max(HOLD_SHARDS, shards * HOLD_FRACTION);
+    if (unnamed.count <= usualMax) return '';
+    const finding = `${unnamed.count} of ${shards} shards are named by no record`;
+    try {
+      const kept = await unnamed.keptElsewhere(this.#context);
+      return kept > usualMax ? `${finding}: is this the right metadata?` : '';
+    } catch (error) {
+      return `${finding}, and not every node says whether it has let go of its own: ${messageOf(error)}`;
+    }
+  }
+
   #hold(reason: string): void {
     if (reason !== '' && reason !== this.#report.held) {
       this.#context.logger.error('no orphaned shards are collected', { reason });
@@ -143,10 +159,10 @@ export class Orphans {
     this.#report = { ...this.#report, held: reason };
   }
 
-  async #look(): Promise<{ suspects: ReadonlyMap<string, Suspect>; unnamed: number; shards: number }> {
+  async #look(): Promise<{ suspects: ReadonlyMap<string, Suspect>; unnamed: UnnamedWrites; shards: number }> {
     const { clock, store } = this.#context;
     const suspects = new Map<string, Suspect>();
-    let unnamed = 0;
+    const unnamed = new UnnamedWrites();
     let shards = 0;
     let after: ShardKey | undefined;
     this.#share.begin();
@@ -156,7 +172,7 @@ export class Orphans {
       if (after === undefined || this.#stopping.aborted) break;
       for (const key of keys) {
         const verdict = this.#isYoung(key) ? 'ours' : this.#judge(key);
-        if (verdict === 'unnamed') unnamed += 1;
+        if (verdict === 'unnamed') unnamed.add(key.writeId);
         if (verdict === 'ours' || suspects.size >= SUSPECTS_MAX) continue;
         const name = shardKeyText(key);
         suspects.set(name, this.#suspects.get(name) ?? { key, sinceMs: clock.monotonicMs() });

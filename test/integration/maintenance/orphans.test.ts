@@ -6,6 +6,7 @@ import type { MaintenanceContext } from '../../../src/maintenance/maintenance-co
 import { Orphans } from '../../../src/maintenance/orphans.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { nodeId } from '../../../src/core/ids.ts';
+import { shardKeyText } from '../../../src/core/shard-key.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import type { ShardStore } from '../../../src/segments/shard-store.ts';
 import { maintenanceContext, oldWrite, storeShard } from '../../support/maintenance-bench.ts';
@@ -136,6 +137,42 @@ test('more orphans than an accident explains are held, and told', async () => {
   await looks(orphans);
   expect(orphans.report.held).toMatch(/1001 of 1001 shards/);
   expect((await store.status()).shards).toBe(1001);
+});
+
+test('as many go where the other nodes have let go of theirs: this one was away when they were replaced', async () => {
+  const writes = Array.from({ length: 1100 }, oldWrite);
+  const storeOne = async (writeId) => {
+    const writer = await store.append({
+      key: { writeId, index: 0 },
+      objectHash: Buffer.alloc(32),
+      lengthBytes: 0,
+    });
+    await writer.commit(Buffer.from('{}'));
+  };
+  await Promise.all(writes.map(storeOne));
+  const { shards } = context.objects;
+  const members = new Map([1, 2, 3].map((id) => [id, {}]));
+  const orphans = new Orphans(
+    { ...context, ring: { ...context.ring, members } },
+    { graceMs: GRACE_MS, stopping },
+  );
+  for (const writeId of writes)
+    shards.stored.get(3).set(shardKeyText({ writeId, index: 2 }), Buffer.alloc(0));
+  await looks(orphans);
+  expect(orphans.report).toMatchObject({
+    held: expect.stringContaining('is this the right metadata?'),
+    collected: 0,
+  });
+  shards.fault(3, { refuses: true });
+  await looks(orphans);
+  expect(orphans.report).toMatchObject({
+    held: expect.stringContaining('not every node says'),
+    collected: 0,
+  });
+  shards.faults.clear();
+  shards.stored.get(3).clear();
+  await looks(orphans);
+  expect(orphans.report).toMatchObject({ held: '', collected: 1100 });
 });
 
 // The last one: the record stays unreadable.
