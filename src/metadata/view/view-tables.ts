@@ -1,7 +1,7 @@
 // The LMDB environment of the view, its tables, and what a batch does to them.
 
 import { open, type Database, type RootDatabase } from 'lmdb';
-import { lmdbCommit } from '../../platform/lmdb-commit.ts';
+import { FREE_PAGES_AT_HAND, lmdbCommit } from '../../platform/lmdb-commit.ts';
 import { settled } from '../../platform/supervise.ts';
 import { RowGroups, type ChangedRows } from './row-groups.ts';
 
@@ -55,6 +55,7 @@ export function openRows<Name extends string>(
 ): Readonly<Record<Name, Rows>> & { readonly root: RootDatabase<Buffer, Buffer> } {
   const root = open<Buffer, Buffer>({
     ...settings,
+    ...FREE_PAGES_AT_HAND,
     path,
     pageSize: VIEW_PAGE_BYTES,
     maxDbs: DATABASES_MAX,

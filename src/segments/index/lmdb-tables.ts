@@ -4,7 +4,7 @@
 // open one would keep old pages from being reused.
 
 import { open, type Database, type RangeOptions, type RootDatabase } from 'lmdb';
-import { lmdbCommit } from '../../platform/lmdb-commit.ts';
+import { FREE_PAGES_AT_HAND, lmdbCommit } from '../../platform/lmdb-commit.ts';
 import { settled } from '../../platform/supervise.ts';
 import type { IndexTable, IndexTableRow, IndexTables } from './index-tables.ts';
 
@@ -102,6 +102,7 @@ function openTables(directory: string, readOnly: boolean): IndexTables {
     // own, which nobody can hear: when a commit fails, it would end the process.
     eventTurnBatching: false,
     readOnly,
+    ...FREE_PAGES_AT_HAND,
   });
   return new LmdbTables(root);
 }
