@@ -61,6 +61,11 @@ export function descriptorsLimit(): number {
   return lastLimit;
 }
 
+/** How often threads of this process have waited for a page of a mapped file. */
+export function pageWaits(): number {
+  return process.resourceUsage().majorPageFault;
+}
+
 /** Linux counts in hundredths of a second: less would be noise. */
 const BUSY_SAMPLE_MS = 250;
 let busy = { atMs: -Infinity, ticks: 0, idleTicks: 0, share: 0 };

@@ -56,6 +56,12 @@ export class RowGroups implements ReadableRows {
     return value === undefined ? undefined : bytesOf(value);
   }
 
+  /** Under which the group lies that a row is in; undefined: it is below all. */
+  groupKeyOf(key: Buffer): Buffer | undefined {
+    const first = this.#firstOf(key);
+    return first === '' ? undefined : bytesOf(first);
+  }
+
   *getRange({ start, end, limit = Infinity, ...asOf }: RowRange = {}): Generator<StoredRow> {
     const to = end && textOf(end);
     let left = limit;

@@ -18,6 +18,8 @@ import type { View } from './view.ts';
 
 /** How long a message may wait for company. A crash repeats at most this much of the stream. */
 const COMPANY_MS = 250;
+/** While somebody copies the view no page is used anew, and a transaction writes dozens however little it carries. */
+const COMPANY_BESIDE_COPY_MS = 5_000;
 const RETRY_MS = 500;
 const GATHERED_MESSAGES_MAX = 4 * TAIL_BATCH_MESSAGES;
 
@@ -86,8 +88,12 @@ export class ViewWriter {
 
   /** At once where somebody waits or much is gathered, else when there was time for company. */
   #writeInTime(): void {
-    if (this.#options.awaited() || this.#messages.length >= TAIL_BATCH_MESSAGES) this.flush();
-    else this.#company ??= this.#options.clock.after(COMPANY_MS, () => this.flush());
+    const { awaited, clock, view } = this.#options;
+    if (awaited() || this.#messages.length >= TAIL_BATCH_MESSAGES) this.flush();
+    else
+      this.#company ??= clock.after(view.hasSnapshots ? COMPANY_BESIDE_COPY_MS : COMPANY_MS, () =>
+        this.flush(),
+      );
   }
 
   /** Forgets what is gathered and has the view be another one: `replace` empties or exchanges it. */

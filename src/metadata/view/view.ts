@@ -29,6 +29,7 @@ import { nextTurn, type Clock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { causeOfCommit, lmdbCommit } from '../../platform/lmdb-commit.ts';
 import type { Logger } from '../../platform/log.ts';
+import { pageWaits } from '../../platform/process-reading.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { ViewBlobs } from '../blobs/view-blobs.ts';
 import {
@@ -60,6 +61,7 @@ import { TombstoneRows } from './tombstone-rows.ts';
 import { addUsage, countRecord, usageIn } from './usage-rows.ts';
 import { rowOf, ViewBatch } from './view-batch.ts';
 import { canBeOpened, dropFetched, dropFetches, setAside, takeEarlier, VIEW_FILE } from './view-file.ts';
+import { prefetchFor } from './view-prefetch.ts';
 import { decodedRow, RING_ROW, isRot } from './view-rows.ts';
 
 const FORMAT = 'predastore-view-8';
@@ -82,6 +84,9 @@ const REFILLABLE: ReadonlySet<string> = new Set([
 ]);
 /** Each may have to wait for the disk, on the one thread that requests and heartbeats have. */
 const GATHERED_AT_ONCE = 128;
+/** Waits for the disk in a batch, at least, and for each of its messages, from which on the next batch has its pages read ahead. */
+const COLD_WAITS_MIN = 16;
+const COLD_WAITS_PER_MESSAGE = 0.5;
 const COUNTED_AT_ONCE = 100_000;
 /** Ends of uploads that are kept in memory: more than the tail can deliver before LMDB has it (view-writer.ts). */
 const ENDED_UPLOADS_MAX = 16_384;
@@ -153,6 +158,8 @@ export class View {
   /** Of the snapshots that are open: resolve when they are closed. */
   readonly #snapshots = new Set<Promise<void>>();
   #state: ViewState;
+  /** The last batch found its pages on the disk. */
+  #isCold = false;
   /** What was found first to have rotted. */
   rot: string | undefined;
 
@@ -344,7 +351,11 @@ export class View {
   /** Applies a batch and its position in one transaction. */
   async apply(batch: TailBatch): Promise<void> {
     try {
+      const waitsBefore = pageWaits();
+      if (this.#isCold) await prefetchFor(this.#tables, batch.messages);
       await this.#apply(batch);
+      const waitsMax = Math.max(COLD_WAITS_MIN, COLD_WAITS_PER_MESSAGE * batch.messages.length);
+      this.#isCold = pageWaits() - waitsBefore > waitsMax;
     } catch (error) {
       this.#notice(error);
       causeOfCommit(error).catch((cause: unknown) => this.#notice(cause));
@@ -417,6 +428,11 @@ export class View {
         tellClosed?.();
       },
     };
+  }
+
+  /** While one is open, every transaction makes the file longer. */
+  get hasSnapshots(): boolean {
+    return this.#snapshots.size > 0;
   }
 
   /** The file of the view as it is now. The caller closes it, soon. */

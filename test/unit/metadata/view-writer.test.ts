@@ -107,3 +107,25 @@ test('what comes while a write is under way waits for company, and is written wh
   expect(sizes).toEqual([1, 2, 1]);
   expect(view.position.applied).toBe(4);
 });
+
+test('beside a copy of the view transactions are few, because each makes the file longer', async () => {
+  const transactionsInAMinute = async (hasSnapshots) => {
+    let count = 0;
+    const view = {
+      hasSnapshots,
+      position: { applied: 0, safe: 0 },
+      apply: async ({ applied, safe }) => {
+        count += 1;
+        view.position = { applied, safe };
+      },
+    };
+    const clock = new ManualClock();
+    const writer = new ViewWriter({ view, clock, logger: silentLogger, awaited: () => false, written() {} });
+    for (let applied = 1; applied <= 240; applied += 1) {
+      await writer.add({ messages: [], applied, safe: applied });
+      await clock.advance(250);
+    }
+    return count;
+  };
+  expect([await transactionsInAMinute(false), await transactionsInAMinute(true)]).toEqual([240, 12]);
+});

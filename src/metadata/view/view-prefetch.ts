@@ -1,0 +1,50 @@
+// Brings the pages that a batch will change into memory, many at once and beside the thread of JavaScript.
+//
+// LMDB waits for the disk page by page: an overwrite in a view that is not in memory takes four such waits, on the thread that requests have.
+
+import type { TailMessage } from '../../bus/stream-session.ts';
+import { writeIdBytes } from '../../core/ids.ts';
+import { blobsOf, decodeObject } from '../records/record-codec.ts';
+import { parseSubject } from '../subjects.ts';
+import { storedRecord, viewKey } from './view-rows.ts';
+import type { Rows, ViewTables } from './view-tables.ts';
+
+/** Half of the threads that a node has for files. */
+const READERS = 8;
+const MESSAGES_AT_ONCE = 256;
+
+/** Changes nothing. What cannot be read is left to the batch, which knows what to do about it. */
+export async function prefetchFor(tables: ViewTables, messages: readonly TailMessage[]): Promise<void> {
+  const { objects, references } = tables;
+  for (let at = 0; at < messages.length; at += MESSAGES_AT_ONCE) {
+    const names = messages.slice(at, at + MESSAGES_AT_ONCE).map(({ subject }) => parseSubject(subject));
+    const keys = names.flatMap((name) => (name.kind === 'object' ? [viewKey(name.bucketId, name.key)] : []));
+    // Each page says which one is next: the keys of groups, the group, and the counts of the blobs that are replaced.
+    await prefetch(objects.groups, keys);
+    await prefetch(
+      objects.groups,
+      keys.flatMap((key) => objects.groupKeyOf(key) ?? []),
+    );
+    await prefetch(
+      references,
+      keys.flatMap((key) => writesAt(tables, key)),
+    );
+  }
+}
+
+function writesAt({ objects }: ViewTables, key: Buffer): readonly Buffer[] {
+  try {
+    const row = objects.getBinary(key);
+    return blobsOf(row && decodeObject(storedRecord(row))).map(({ write }) => writeIdBytes(write));
+  } catch {
+    return []; // the batch meets it again, and reports it
+  }
+}
+
+async function prefetch(rows: Rows, keys: readonly Buffer[]): Promise<void> {
+  const each = Math.ceil(keys.length / READERS);
+  const shares = Array.from({ length: READERS }, (_, reader) =>
+    keys.slice(reader * each, (reader + 1) * each),
+  );
+  await Promise.all(shares.map((share) => rows.prefetch(share)));
+}
