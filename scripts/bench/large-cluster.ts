@@ -1,6 +1,6 @@
 // A real cluster of three nodes with many objects, beside one with few: requests over S3, a start after kill -9, a node that was away, one that has lost its view.
 //
-//   node dist/scripts/bench/large-cluster.js OBJECTS DIRECTORY [fill] [requests [copies] [warm]] [kill] [away] [join]
+//   node dist/scripts/bench/large-cluster.js OBJECTS DIRECTORY [fill] [requests [copies] [warm]] [kill] [restarts] [away] [join]
 //
 // Without names of steps it takes all of them; what `fill` leaves in DIRECTORY serves later runs. 20 million objects take 15 GB of disk.
 // The objects are empty, and have the record of one of 4 KiB. The newest go through the stream, more than it keeps. The older ones are written
@@ -9,6 +9,8 @@
 import { copyFile, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ClusterAccess } from '../../src/bin/commands/cluster-access.ts';
+import { ClusterWatcher } from '../../src/bin/commands/cluster-state.ts';
 import { StreamClient } from '../../src/bus/stream-client.ts';
 import { loadConfig } from '../../src/config/load-config.ts';
 import { present } from '../../src/core/assert.ts';
@@ -38,6 +40,8 @@ const BURST = 2_000;
 const BURSTS_AT_ONCE = 5;
 const PATIENCE_MS = 30 * 60_000;
 const WARM_UP_MS = 15_000;
+/** Longer than any request waits. */
+const OUTAGE_MS = 12_000;
 const TURN_MS = 1_500;
 const [FIRST, SECOND, THIRD] = [nodeId(1), nodeId(2), nodeId(3)];
 const NODES = [FIRST, SECOND, THIRD];
@@ -227,6 +231,42 @@ async function killAll(cluster: LocalCluster, site: Site): Promise<void> {
   });
 }
 
+/** What clients of another node feel when a machine goes, and how long that needs after its start. */
+async function restartOne(
+  cluster: LocalCluster,
+  site: Site,
+  how: 'stopped' | 'killed',
+  leads: boolean,
+): Promise<void> {
+  const watcher = new ClusterWatcher(new ClusterAccess(cluster));
+  const { id } = present(
+    (await watcher.look()).find(({ status }) => status?.is_leader === leads),
+    'such a node',
+  );
+  const { stored: _stored, ...whole } = await storeOf(cluster, site);
+  const store = { ...whole, pids: [], endpoint: new URL(cluster.endpoint(id === FIRST ? SECOND : FIRST)) };
+  const work = { sizeBytes: 256 * 1024, objects: 64, connections: 4 };
+  const write = await prepareTurns(store, { ...PUT, ...work, objects: FEW }, OUTAGE_MS);
+  const read = await prepareTurns(store, { ...GET, ...work }, OUTAGE_MS);
+  const going = sleep(TURN_MS).then(async () => {
+    await (how === 'killed' ? cluster.signalMachine(id, 'SIGKILL') : cluster.stop(id));
+  });
+  const [put, get] = await Promise.all([write(0), read(0), going]);
+  const beganMs = performance.now();
+  const readySeconds = await secondsToStart(cluster, [id]);
+  while (!(await watcher.look()).every(({ status }) => status?.caught_up === true)) await sleep(500);
+  const caughtUpSeconds = Math.round((performance.now() - beganMs) / 1000);
+  report({
+    case: `a node is ${how}`,
+    leads,
+    longestPutMs: put.maxMs,
+    longestGetMs: get.maxMs,
+    readySeconds,
+    caughtUpSeconds,
+  });
+  await watcher.close();
+}
+
 /** A node with its NATS server misses new keys, and then overwrites all over the bucket. */
 async function comeBack(cluster: LocalCluster, site: Site): Promise<void> {
   const anyKey = (): string => keyOf(random.bytes(4).readUInt32BE() % site.objects);
@@ -295,6 +335,9 @@ try {
     await small.stopAll();
   }
   if (wants('kill')) for (let turn = 0; turn < 7; turn += 1) await killAll(cluster, many);
+  if (wants('restarts'))
+    for (let turn = 0; turn < 12; turn += 1)
+      await restartOne(cluster, many, turn % 4 < 2 ? 'stopped' : 'killed', turn % 2 === 1);
   if (wants('away')) await comeBack(cluster, many);
   if (wants('join')) await joinEmpty(cluster, many);
   await reportRoom('all that', cluster);

@@ -20,6 +20,8 @@ import type { StreamAdmin, StreamState } from './stream-admin.ts';
 import type { BusConnection } from './connection.ts';
 import { StreamSession, type TailMessage } from './stream-session.ts';
 
+/** A server tells its consumers that it stops before it tells the other servers, which would place the next one on it. */
+const SHUTDOWN_MS = 200;
 const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 1_000;
 /** Between tries to have the consumer near: of five servers the quick ones miss it once in 70 000 times. */
@@ -119,6 +121,8 @@ export class StreamTail {
           code: errorCodeOf(error),
           applied: this.#applied,
         });
+        if (messageOf(error).includes('Server Shutdown'))
+          await clock.sleep(SHUTDOWN_MS, this.#stopping.signal);
       }
       if (this.#applied > before) attempt = 0;
       await clock.sleep(backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS), this.#stopping.signal);
@@ -156,7 +160,8 @@ export class StreamTail {
       ended.abort();
       const session = this.#session;
       this.#session = undefined;
-      await session.close();
+      // Its server may be gone, and reads wait for the next session.
+      supervise(session.close(), logger, 'deleting a consumer');
     }
   }
 

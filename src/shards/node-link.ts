@@ -213,8 +213,8 @@ export class NodeLink {
       await this.#exchangePing(await this.#connection.openStream());
       return true;
     } catch (error) {
-      // A connection too busy for a ping is alive all the same.
-      if (this.pulse.lastMs > startedMs) return true;
+      // A connection too busy for a ping is alive all the same. Of a node that is down, readers may still take what came before.
+      if (this.condition !== 'down' && this.pulse.lastMs > startedMs) return true;
       this.#logger.debug('probe failed', { error });
       this.#connection.drop();
       return false;

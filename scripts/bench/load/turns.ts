@@ -28,6 +28,7 @@ interface Sample {
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
+  readonly maxMs: number;
   /** Of the server processes, for a request. */
   readonly cpuMs: number;
 }
@@ -68,10 +69,10 @@ export async function prepareTurns(
   const run = await prepareLoad(options);
   return async (warmUpMs) => {
     const result = await run(warmUpMs);
-    const { requestsPerSecond, p50Ms, p99Ms, errors } = summarise(options, result);
+    const { requestsPerSecond, p50Ms, p99Ms, maxMs, errors } = summarise(options, result);
     if (errors > 0)
       throw new Error(`${errors} requests failed at ${endpoint.href}: ${[...result.errors.keys()].join()}`);
-    return { perSecond: requestsPerSecond, p50Ms, p99Ms, cpuMs: cpuMs / result.requests };
+    return { perSecond: requestsPerSecond, p50Ms, p99Ms, maxMs, cpuMs: cpuMs / result.requests };
   };
 }
 

@@ -9,7 +9,8 @@ import { backoffMs, type Random } from '../../platform/random.ts';
 import type { MetadataRoom } from '../space/metadata-room.ts';
 
 const RETRY_BASE_MS = 20;
-const RETRY_MAX_MS = 1_000;
+/** An election takes up most of the patience: a long pause would sleep through its end. */
+const RETRY_MAX_MS = 250;
 
 interface AttemptOptions {
   readonly room: Pick<MetadataRoom, 'refused'>;
