@@ -3,6 +3,8 @@
 // Portions are kept as they came, without a copy. Once several wait, small ones are put together, because a view of
 // 100 bytes keeps its whole buffer alive and a million of them would cost far more memory than the credit allows for.
 
+import { bodyBuffers } from '../core/buffer-pool.ts';
+
 /** Below this a portion is copied into the shared tail … */
 const SMALL_BYTES = 2048;
 /** … unless so few wait that their overhead does not matter. */
@@ -31,6 +33,7 @@ export class Inbox {
     this.#tail ??= Buffer.allocUnsafeSlow(TAIL_BYTES);
     this.#tail.set(portion, this.#tailBytes);
     this.#tailBytes += portion.length;
+    bodyBuffers.give(portion);
   }
 
   /** The next portion, or undefined when nothing waits. */
