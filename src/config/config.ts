@@ -84,7 +84,7 @@ export interface KeyGuardConfig {
 export interface SegmentsConfig {
   /** Threads that seal and open large shards; zero: the main thread does. */
   readonly sealWorkers: number;
-  /** Large shards are written past the page cache. */
+  /** A flood of large shards is written past the page cache. */
   readonly directWrites: boolean;
 }
 

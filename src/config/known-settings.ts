@@ -295,10 +295,7 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
     about: 'How shards are sealed and written.',
     settings: {
       seal_workers: ['0', 'Threads for large shards beside the main one, where cores idle.'],
-      direct_writes: [
-        'true',
-        'Shards of 256 KiB and more go past the page cache; false: their first read may come from memory.',
-      ],
+      direct_writes: ['true', 'A flood of large shards goes past the page cache; false: all go through it.'],
     },
   },
   repair: {

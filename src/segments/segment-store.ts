@@ -11,6 +11,7 @@ import { LIST_SHARDS_MAX, SHARDS_MAX } from '../core/limits.ts';
 import { shardKeyText, type ShardKey } from '../core/shard-key.ts';
 import type { Logger } from '../platform/log.ts';
 import { Company } from '../platform/company.ts';
+import { CacheAllowance } from './write/cache-allowance.ts';
 import { Committer, type CommitRequest, type Expectation } from './write/committer.ts';
 import { Compactor } from './compaction/compactor.ts';
 import {
@@ -222,6 +223,7 @@ class SegmentStore implements ShardStore {
   readonly #parts: StoreParts;
   readonly #numbers: Numbers;
   readonly #space: FreeSpace;
+  readonly #cacheAllowance: CacheAllowance;
   readonly #committer: Committer;
   /** Large windows are sealed and opened on the thread pool. */
   readonly #sealsBeside: boolean;
@@ -239,6 +241,7 @@ class SegmentStore implements ShardStore {
     this.#parts = parts;
     this.#numbers = new Numbers(state);
     this.#space = new FreeSpace(options);
+    this.#cacheAllowance = new CacheAllowance(clock, options.cachedBurstBytes);
     this.#metrics = storeMetrics(metrics);
     this.#sealsBeside = options.sealWorkers > 0;
     const sealsBeside = this.#sealsBeside;
@@ -303,8 +306,9 @@ class SegmentStore implements ShardStore {
     // One number more than fragments: it seals the sidecar row.
     const numbers = await this.#numbers.take(fragmentsOf(lengthBytes) + 1);
     this.#assertOpen();
-    const lane = lengthBytes >= this.#parts.options.directBytesMin ? 'large' : 'new';
-    const reservation = await this.#parts.segments.reserve(reservedBytes, lane);
+    const isCached =
+      lengthBytes < this.#parts.options.directBytesMin || this.#cacheAllowance.take(lengthBytes);
+    const reservation = await this.#parts.segments.reserve(reservedBytes, isCached ? 'new' : 'direct');
     return this.#writer({ ...request, objectHash }, numbers, reservation);
   }
 

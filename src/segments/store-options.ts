@@ -41,6 +41,8 @@ export interface SegmentStoreOptions {
   readonly sealWorkers?: number;
   /** Shards from this length on are written past the page cache, where the system is suited to that; Infinity: none. */
   readonly directBytesMin?: number;
+  /** So much of those goes through the cache all the same, at once or in five minutes. Default: none. */
+  readonly cachedBurstBytes?: number;
   /** How busy the processors are: commits wait for company then (platform/company.ts). Absent: they never wait. */
   readonly busyShare?: () => number;
   /** Reclaiming by itself; absent: only when `compact` is called. */
@@ -82,6 +84,7 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
     blockingReadBytesMax: BLOCKING_READ_BYTES_MAX,
     sealWorkers: 0,
     directBytesMin: DIRECT_BYTES_MIN,
+    cachedBurstBytes: 0,
     busyShare: () => 0,
     ...options,
   };

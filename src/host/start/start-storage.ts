@@ -5,7 +5,7 @@ import { isPredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { CommitOutcome, WitnessTable } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../platform/files.ts';
-import { busyShare } from '../../platform/process-reading.ts';
+import { busyShare, memoryLimitBytes } from '../../platform/process-reading.ts';
 import { withStartPatience } from '../../platform/start-patience.ts';
 import { openLmdbTables } from '../../segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../../segments/index/rebuild-index.ts';
@@ -18,6 +18,9 @@ import type { NodeKey } from '../../transport/node-key.ts';
 import type { Membership, Transport } from '../../transport/transport.ts';
 import type { NodeKeys } from '../data/node-keys.ts';
 import type { Runtime } from '../node-settings.ts';
+
+/** Of the memory: an image that was just imported is read from there. */
+const CACHED_BURST_SHARE = 1 / 16;
 
 export interface StorePlan {
   readonly config: Config;
@@ -85,6 +88,7 @@ function storeOptionsOf(plan: StorePlan, runtime: Runtime, witness: StoreWitness
     busyShare,
     compaction: plan.config.compaction,
     sealWorkers: plan.config.segments.sealWorkers,
+    cachedBurstBytes: memoryLimitBytes() * CACHED_BURST_SHARE,
     ...(!plan.config.segments.directWrites && { directBytesMin: Infinity }),
     watermarks: { nearFull: nearFullFraction, full: fullFraction },
   } satisfies SegmentStoreOptions;

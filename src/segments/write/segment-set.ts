@@ -37,10 +37,10 @@ export interface SegmentSetParts {
 
 /**
  * What is written side by side in one segment: new shards, or shards that compaction moves. What survived a compaction tends to
- * survive the next one; among new shards it would be moved again and again. Large new shards are apart because they go past the page
- * cache: Linux does not keep both ways into one file in order.
+ * survive the next one; among new shards it would be moved again and again. New shards that go past the page cache are
+ * apart, too: Linux does not keep both ways into one file in order.
  */
-export type Lane = 'new' | 'large' | 'moved';
+export type Lane = 'new' | 'direct' | 'moved';
 
 export interface Reservation {
   readonly segment: Segment;
@@ -230,7 +230,7 @@ export class SegmentSet {
       throw error;
     }
     const data = present(opened[0], 'segment');
-    const direct = lane === 'large' ? data.beginDirect?.() : undefined;
+    const direct = lane === 'direct' ? data.beginDirect?.() : undefined;
     const handles = { data, sidecar: present(opened[1], 'sidecar'), direct };
     const segment = new Segment(directory, number, FILE_HEADER_BYTES, handles);
     this.#segments.set(number, segment);

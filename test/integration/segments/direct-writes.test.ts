@@ -1,6 +1,7 @@
 // Large shards that are written past the page cache: the same bytes come back, at any moment, and nothing else reaches the disk.
 
 import { execFileSync } from 'node:child_process';
+import { statSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
@@ -8,6 +9,7 @@ import { bodyBuffers } from '../../../src/core/buffer-pool.ts';
 import { nativeCore } from '../../../src/native/addon.ts';
 import { systemFiles } from '../../../src/platform/files.ts';
 import { extentBytes } from '../../../src/segments/format/extent.ts';
+import { HandClock } from '../../support/hand-clock.ts';
 import {
   bytesOf,
   FAST_DISK,
@@ -103,6 +105,23 @@ test('the place of a shard that was given up halfway serves the next one', () =>
       await Promise.all([file.close(), shards.close()]);
     }),
   );
+
+  test('a burst stays in memory, what follows it does not, and after a rest there is room for the next one', () =>
+    inTemporaryDirectory(async (directory) => {
+      const clock = new HandClock();
+      const shards = await openStore(directory, { clock, cachedBurstBytes: 5 * MIB });
+      const storedAfter = async (number, restMs) => {
+        clock.advance(restMs);
+        await store(shards, keyOf(number), 2 * MIB);
+        return (await segmentsIn(directory)).map((path) => Math.floor(statSync(path).size / MIB));
+      };
+      await storedAfter(1, 3_600_000);
+      expect(await storedAfter(2, 0)).toEqual([4]);
+      expect(await storedAfter(3, 0)).toEqual([4, 2]);
+      expect(await storedAfter(4, 60_000)).toEqual([6, 2]);
+      for (const number of [1, 2, 3, 4]) await expectShard(shards, number, 2 * MIB);
+      await shards.close();
+    }));
 
   test('the rest of its last page is zeros, whatever was in the memory before', () =>
     inTemporaryDirectory(async (directory) => {
