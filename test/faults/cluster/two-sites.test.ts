@@ -209,12 +209,12 @@ test('large bodies go on where they were when lines drop and machines die at eit
   expect(line.sentBytes - before - sizeBytes).toBeLessThan(48 * MIB);
 }, 120_000);
 
-/** Both sites write the same keys for some seconds. */
+/** Both sites write the same keys for some seconds; on a slow machine for longer, so that there is enough to disagree about. */
 async function writeAtBoth(forMs) {
   const endsMs = Date.now() + forMs;
   const write = async (cluster) => {
     const client = cluster.s3(1, 5);
-    while (Date.now() < endsMs) {
+    for (let requests = 0; requests < 8 || Date.now() < endsMs; requests += 1) {
       const at = { Bucket, Key: `both/${chance.integer(0, 5)}` };
       const Tagging = { TagSet: [{ Key: 'k', Value: String(chance.integer(0, 1e9)) }] };
       const kind = chance.integer(0, 9);
