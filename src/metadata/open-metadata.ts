@@ -84,7 +84,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
     admin,
     room,
     disks,
-    sender: new ViewSender({ ...options, view }),
+    sender: new ViewSender({ ...options, view, feed }),
     truncation: new StreamTruncation({
       ...options,
       log,

@@ -19,6 +19,7 @@ import type { Clock, Timer } from '../../platform/clock.ts';
 import { systemFiles, type OpenFile } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import { settled } from '../../platform/supervise.ts';
+import type { ViewFeed } from '../log/view-feed.ts';
 import type { ViewImage } from '../view/view-image.ts';
 import { FETCHED_FORMATS, PLAIN_FORMAT, type View } from '../view/view.ts';
 
@@ -99,6 +100,8 @@ export interface ViewSenderOptions {
   readonly connection: BusConnection;
   readonly self: NodeId;
   readonly view: View;
+  /** Absent: the view has all that was delivered. */
+  readonly feed?: Pick<ViewFeed, 'delivered' | 'reachWritten'>;
   readonly directory: string;
   readonly lines?: ViewLines;
   readonly clock: Clock;
@@ -143,12 +146,20 @@ export class ViewSender {
       case 'position':
         return JSON.stringify({ ...position, applied: Math.min(position.applied, this.neededFrom) });
       case 'holding':
-        return this.#holds(question) ? JSON.stringify(position) : undefined;
+        await this.#writeUpTo(question.upTo);
+        return this.#holds(question) ? JSON.stringify(this.#position) : undefined;
       case 'write':
         return JSON.stringify(await this.#begin(question));
       case 'read':
         return this.#read(question);
     }
+  }
+
+  /** Beside a copy, what was delivered waits for seconds until it is written. */
+  async #writeUpTo(revision: number): Promise<void> {
+    const { feed } = this.#options;
+    if (this.#position.applied < revision && (await feed?.delivered.reached(revision, 0)) === true)
+      await feed?.reachWritten(revision);
   }
 
   #holds({
