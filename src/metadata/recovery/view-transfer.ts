@@ -141,10 +141,11 @@ export class ViewSender {
   }
 
   async #answer(question: ViewQuestion): Promise<Uint8Array | string | undefined> {
-    const position = this.#position;
     switch (question.ask) {
-      case 'position':
+      case 'position': {
+        const position = this.#position;
         return JSON.stringify({ ...position, applied: Math.min(position.applied, this.neededFrom) });
+      }
       case 'holding':
         await this.#writeUpTo(question.upTo);
         return this.#holds(question) ? JSON.stringify(this.#position) : undefined;

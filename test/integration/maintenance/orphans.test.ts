@@ -45,6 +45,12 @@ afterEach(async () => {
 
 const at = (key: string) => ({ bucketId: 'orphans', key });
 
+async function storeEmpty(writeId) {
+  const key = { writeId, index: 0 };
+  const writer = await store.append({ key, objectHash: Buffer.alloc(32), lengthBytes: 0 });
+  await writer.commit(Buffer.from('{}'));
+}
+
 /** A second look before the grace is over, then a third one after it. */
 async function looks(orphans: Orphans): Promise<void> {
   await orphans.pass();
@@ -127,12 +133,7 @@ test('under another stream nothing is collected until the operator says so', asy
 });
 
 test('more orphans than an accident explains are held, and told', async () => {
-  const storeOne = async (): Promise<void> => {
-    const key = { writeId: oldWrite(), index: 0 };
-    const writer = await store.append({ key, objectHash: Buffer.alloc(32), lengthBytes: 0 });
-    await writer.commit(Buffer.from('{}'));
-  };
-  await Promise.all(Array.from({ length: 1001 }, storeOne));
+  await Promise.all(Array.from({ length: 1001 }, oldWrite).map(storeEmpty));
   const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
   await looks(orphans);
   expect(orphans.report.held).toMatch(/1001 of 1001 shards/);
@@ -141,15 +142,7 @@ test('more orphans than an accident explains are held, and told', async () => {
 
 test('as many go where the other nodes have let go of theirs: this one was away when they were replaced', async () => {
   const writes = Array.from({ length: 1100 }, oldWrite);
-  const storeOne = async (writeId) => {
-    const writer = await store.append({
-      key: { writeId, index: 0 },
-      objectHash: Buffer.alloc(32),
-      lengthBytes: 0,
-    });
-    await writer.commit(Buffer.from('{}'));
-  };
-  await Promise.all(writes.map(storeOne));
+  await Promise.all(writes.map(storeEmpty));
   const { shards } = context.objects;
   const members = new Map([1, 2, 3].map((id) => [id, {}]));
   const orphans = new Orphans(

@@ -92,7 +92,8 @@ test('the place of a shard that was given up halfway serves the next one', () =>
     await shards.close();
   }));
 
-(isSuited ? describe : describe.skip)('where the system is suited', () => {
+// Elsewhere nothing is written past the cache, and the tests above cover what happens instead.
+(isSuited ? describe : describe.skip)('with the native core, on ext4 or XFS', () => {
   test.each([
     [{}, false],
     [{ directBytesMin: Infinity }, true],
