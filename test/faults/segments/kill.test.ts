@@ -8,6 +8,7 @@ import { basename, join, resolve } from 'node:path';
 import { env } from 'node:process';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { FRAGMENT_BODY_BYTES } from '../../../src/core/limits.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import type { ShardStore } from '../../../src/segments/shard-store.ts';
 import {
@@ -108,6 +109,9 @@ async function expectDistinctNumbers(directory: string): Promise<void> {
     const bytes = await readFile(join(directory, 'segments', name));
     for (const mark of marks)
       for (let at = bytes.indexOf(mark, HEADER); at >= 0; at = bytes.indexOf(mark, at + 1)) {
+        // A number such as 0x01000154 behind a zero looks like a mark, too. No size of a fragment stands before that one.
+        const size = bytes.readUInt32BE(at - 4);
+        if (size === 0 || size > FRAGMENT_BODY_BYTES) continue;
         const number = bytes.readBigUInt64BE(at - 24);
         expect(seen.has(number)).toBe(false);
         seen.add(number);
