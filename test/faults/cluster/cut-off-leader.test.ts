@@ -2,8 +2,6 @@
 // says then is old, and the node must not pass it on.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { ClusterAccess } from '../../../src/bin/commands/cluster-access.ts';
-import { ClusterWatcher, leaderOf } from '../../../src/bin/commands/cluster-state.ts';
 import { FaultCluster } from '../../support/faults/fault-cluster.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 
@@ -17,21 +15,8 @@ beforeAll(async () => {
 }, 180_000);
 afterAll(() => cluster.close(), 60_000);
 
-async function leader(): Promise<number> {
-  const watcher = new ClusterWatcher(new ClusterAccess(cluster.cluster));
-  try {
-    for (;;) {
-      const name = leaderOf(await watcher.look()) ?? '';
-      const [, digits] = /-(\d+)$/.exec(name) ?? [];
-      if (digits !== undefined) return Number(digits);
-    }
-  } finally {
-    await watcher.close();
-  }
-}
-
 test('an object that was deleted elsewhere is not found through a leader that was cut off', async () => {
-  const cutOff = await leader();
+  const cutOff = await cluster.leader();
   const other = cluster.nodes.find((node) => node !== cutOff)!;
   const [theirs, ours] = [cluster.wire(cutOff, 30_000), cluster.wire(other, 30_000)];
   await ours.send({ method: 'PUT', path: '/bucket' });
@@ -54,7 +39,7 @@ test('an object that was deleted elsewhere is not found through a leader that wa
 }, 180_000);
 
 test('links that fail one after the other never bring back what was replaced', async () => {
-  const cutOff = await leader();
+  const cutOff = await cluster.leader();
   const [second, third] = cluster.nodes.filter((node) => node !== cutOff);
   const [theirs, ours] = [cluster.wire(cutOff, 30_000), cluster.wire(second, 30_000)];
   await ours.send({ method: 'PUT', path: '/links' });

@@ -18,6 +18,10 @@ const SHORT: readonly FaultName[] = [
   'pause-machine',
   'kill-nats',
   'cut-one-way',
+  'cut-leader-link-by-link',
+  'step-down',
+  'rolling-restart',
+  'crowd-stream',
 ];
 const LONG: readonly FaultName[] = [
   ...SHORT,

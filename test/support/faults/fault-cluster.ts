@@ -9,22 +9,29 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { ClusterAccess } from '../../../src/bin/commands/cluster-access.ts';
+import { ClusterWatcher, leaderOf } from '../../../src/bin/commands/cluster-state.ts';
+import type { Bus } from '../../../src/bus/connection.ts';
 import { loadConfig } from '../../../src/config/load-config.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { LocalCluster } from '../../../src/host/local/local-cluster.ts';
 import { dataDirectoryOf } from '../../../src/host/data/data-directory.ts';
 import { ensureNatsServer } from '../../../src/host/nats/nats-binary.ts';
+import { startBus } from '../../../src/host/start/start-bus.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
+import { loadMasterKey } from '../../../src/platform/master-key.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
 import { ENTRY, TEST_CREDENTIALS, TEST_REGION } from '../cluster.ts';
 import type { SeededChance } from '../seeded-chance.ts';
+import { until } from '../until.ts';
 import { Links } from './links.ts';
 import { S3Wire } from './s3-wire.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const READY_LIMIT_MS = 120_000;
 const PORTS = { nats: 4222, routes: 6222, shards: 9991, s3: 8443 };
+const MARKS_AT_ONCE = 250;
 const BALLAST = 'ballast';
 const run = promisify(execFile);
 
@@ -137,6 +144,61 @@ export class FaultCluster {
 
   async stop(node: number): Promise<void> {
     await this.cluster.stop(nodeId(node));
+  }
+
+  /** The node whose NATS server leads the metadata stream; waits for one. */
+  async leader(): Promise<number> {
+    const watcher = new ClusterWatcher(new ClusterAccess(this.cluster));
+    try {
+      for (;;) {
+        const [, digits] = /-(\d+)$/.exec(leaderOf(await watcher.look()) ?? '') ?? [];
+        if (digits !== undefined) return Number(digits);
+      }
+    } finally {
+      await watcher.close();
+    }
+  }
+
+  /** What `nats stream cluster step-down KV_s3` asks, until a leader has agreed. */
+  async stepDown(): Promise<void> {
+    const bus = await this.#nodeBus();
+    const hasAgreed = async (): Promise<boolean> => {
+      const answer = await bus.control.ask('$JS.API.STREAM.LEADER.STEPDOWN.KV_s3', '', 2_000);
+      return (JSON.parse(answer.toString()) as { success?: boolean }).success === true;
+    };
+    await until(hasAgreed, READY_LIMIT_MS).finally(() => bus.close());
+  }
+
+  /** Writes so many messages that name nothing, and waits until records have left the stream for them. */
+  async crowdStream(messages: number): Promise<void> {
+    const truncations = async (): Promise<number> => {
+      const logs = await Promise.all(this.nodes.map((node) => this.log(node)));
+      return logs.join('').split('records left the metadata stream').length;
+    };
+    const before = await truncations();
+    const bus = await this.#nodeBus();
+    let marks = 0;
+    const hasLeft = async (): Promise<boolean> => {
+      // What is sent during an election is lost, and sent again.
+      for (; marks < messages; marks += MARKS_AT_ONCE) {
+        const mark = (_: unknown, at: number): Promise<Buffer> =>
+          bus.control.ask(`$KV.s3._g.crowd-${before}.${marks + at}`, '.', 2_000);
+        await Promise.all(Array.from({ length: MARKS_AT_ONCE }, mark));
+      }
+      return (await truncations()) > before;
+    };
+    await until(hasLeft, READY_LIMIT_MS).finally(() => bus.close());
+  }
+
+  async #nodeBus(): Promise<Bus> {
+    const { config, encryptionKeyFile } = this.cluster;
+    const plan = {
+      config,
+      masterKey: await loadMasterKey(encryptionKeyFile),
+      role: 'node',
+      name: 'test',
+    } as const;
+    return startBus(plan, { clock: systemClock, random: systemRandom, log: silentLogger });
   }
 
   dataOf(node: number): ReturnType<typeof dataDirectoryOf> {

@@ -16,18 +16,28 @@ export type FaultName =
   | 'pause-s3d'
   | 'pause-nats'
   | 'terminate'
+  | 'rolling-restart'
+  | 'step-down'
+  | 'crowd-stream'
   | 'lose-view'
   | 'lose-index'
   | 'isolate-silent'
   | 'isolate-refused'
   | 'cut-one-way'
   | 'cut-one-link'
+  | 'cut-leader-link-by-link'
   | 'slow-wan'
   | 'slow-lte'
   | 'slow-satcom'
   | 'flapping'
   | 'full-disk'
   | 'kill-everything';
+
+/** So few stay in the stream that most records of a storm are in the views alone. */
+export const STREAM_MESSAGES = 1_000;
+const STEP_DOWNS = 4;
+/** How long a NATS server goes without a leader, at least. */
+const ELECTION_MS_MIN = 4_000;
 
 export interface Episode {
   readonly fault: FaultName;
@@ -115,6 +125,25 @@ const BEGIN: Readonly<Record<FaultName, Begin>> = {
     await cluster.stop(node);
     return () => cluster.bringUp([node]);
   },
+  // Nobody waits for repairs in between, as an operator in a hurry would not.
+  'rolling-restart': async (cluster) => {
+    for (const node of cluster.nodes) {
+      await cluster.stop(node);
+      await cluster.bringUp([node]);
+    }
+    return async () => undefined;
+  },
+  'step-down': async (cluster) => {
+    for (let times = 0; times < STEP_DOWNS; times += 1) {
+      await cluster.stepDown();
+      await pause(300);
+    }
+    return async () => undefined;
+  },
+  'crowd-stream': async (cluster) => {
+    await cluster.crowdStream(2 * STREAM_MESSAGES);
+    return async () => undefined;
+  },
   'isolate-silent': async ({ links }, { node }) => {
     links.isolate(node, 'silent');
     return async () => links.heal();
@@ -130,6 +159,17 @@ const BEGIN: Readonly<Record<FaultName, Begin>> = {
   'cut-one-link': async ({ links }, { node, other }) => {
     links.cut(node, other);
     links.cut(other, node);
+    return async () => links.heal();
+  },
+  'cut-leader-link-by-link': async (cluster, { calmMs }) => {
+    const { links, nodes } = cluster;
+    const leader = await cluster.leader();
+    for (const other of nodes.filter((node) => node !== leader)) {
+      links.cut(leader, other, 'silent');
+      links.cut(other, leader, 'silent');
+      // The next link fails about when the first server without a leader stands for election.
+      await pause(ELECTION_MS_MIN + calmMs);
+    }
     return async () => links.heal();
   },
   'slow-wan': shaped('wan'),

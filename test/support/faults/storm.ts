@@ -5,7 +5,7 @@ import { nodeId } from '../../../src/core/ids.ts';
 import { SeededChance } from '../seeded-chance.ts';
 import type { CallFigure } from './call-log.ts';
 import { FaultCluster, type FaultClusterOptions } from './fault-cluster.ts';
-import { drawSchedule, runEpisode, type Episode, type FaultName } from './nemesis.ts';
+import { drawSchedule, runEpisode, STREAM_MESSAGES, type Episode, type FaultName } from './nemesis.ts';
 import { Pulse } from './pulse.ts';
 import { VersionedWorkload, type Versioning } from './versioned-workload.ts';
 import { Workload } from './workload.ts';
@@ -56,7 +56,11 @@ const DAY_S = 8;
 
 export async function runStorm(plan: StormPlan): Promise<StormReport> {
   const chance = new SeededChance(plan.seed);
-  const config = `[lifecycle]\ndebug_day_seconds = ${DAY_S}\n${plan.config ?? ''}`;
+  const config = `[lifecycle]
+debug_day_seconds = ${DAY_S}
+[nats]
+stream_messages = ${STREAM_MESSAGES}
+${plan.config ?? ''}`;
   const cluster = await FaultCluster.start({ ...plan, config, chance: chance.fork('cluster') });
   const beganAt = performance.now();
   const pulses = cluster.nodes.map((node) => new Pulse(cluster.wire(node, PROBE_SILENCE_MS)));
