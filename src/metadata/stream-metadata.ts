@@ -166,7 +166,7 @@ export class StreamMetadata {
     this.lifecycle = lifecycleTable(tables);
     this.usage = usageTable(tables);
     this.blobs = new BlobLedger({ ...parts, ...tables });
-    this.#reclaimClock = new ReclaimClock(clock);
+    this.#reclaimClock = new ReclaimClock(clock, parts.logger);
     this.#collector = new TombstoneCollector({ ...parts, rows: view.tombstones });
     const following = { ...parts, signal: this.#closing.signal, onMembers: () => this.members.notify() };
     const tailing = {

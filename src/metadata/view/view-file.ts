@@ -10,13 +10,15 @@ import { readdir, rename, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemCodeOf } from '../../core/errors.ts';
 import { systemFiles, type OpenFile } from '../../platform/files.ts';
+import type { Logger } from '../../platform/log.ts';
 import { VIEW_PAGE_BYTES } from './view-tables.ts';
 
+const VERSION = 8;
 /**
  * Earlier versions throw away a view that they do not understand, which may be the only place of its records. So a format that they cannot read has
  * a name that they do not look for.
  */
-export const VIEW_FILE = 'view-8.lmdb';
+export const VIEW_FILE = `view-${VERSION}.lmdb`;
 /** What earlier versions have; the newest first. */
 const EARLIER_FILES = ['rows.lmdb', 'records.lmdb', 'metadata.lmdb', 'view.lmdb'] as const;
 /** A view on its way from another node, also as earlier versions name it. Nothing says how much of it has come. */
@@ -30,6 +32,11 @@ const MAGIC_AT = 24;
 const PAGE_SIZE_AT = MAGIC_AT + 24;
 const LAST_PAGE_AT = MAGIC_AT + 24 + 96;
 const TRANSACTION_AT = LAST_PAGE_AT + 8;
+
+interface ViewPlace {
+  readonly directory: string;
+  readonly logger: Logger;
+}
 
 interface Meta {
   readonly transaction: bigint;
@@ -98,7 +105,7 @@ export async function setAside(directory: string): Promise<string> {
  * what that has may have left the stream.
  */
 export async function takeEarlier(
-  directory: string,
+  { directory, logger }: ViewPlace,
   isAhead: (path: string) => Promise<boolean>,
 ): Promise<void> {
   const names = new Set(await readdir(directory));
@@ -107,9 +114,26 @@ export async function takeEarlier(
     if (!names.has(name)) continue;
     const path = join(directory, name);
     if (names.has(VIEW_FILE) && !(await isAhead(path))) await rm(path);
-    else await rename(path, ours);
+    else {
+      logger.warn(
+        'taking over the metadata view of an earlier version: once records have left the stream there is no way back to it (docs/deploy.md, Upgrade)',
+        { path },
+      );
+      await rename(path, ours);
+    }
     names.add(VIEW_FILE);
     await rm(`${path}-lock`, { force: true });
+  }
+}
+
+/** The view of a later version stays as it is, for the day when that version runs again. */
+export async function tellOfLater({ directory, logger }: ViewPlace): Promise<void> {
+  for (const name of await readdir(directory)) {
+    if (Number(/^view-([0-9]+)\.lmdb$/.exec(name)?.[1] ?? 0) <= VERSION) continue;
+    logger.error(
+      'a later version of Predastore wrote a metadata view here, which this one cannot read: if this node does not get ready, install that version again',
+      { path: join(directory, name) },
+    );
   }
 }
 

@@ -60,7 +60,15 @@ import { checkRows, recordsOf, smallPlace, storedRow, type ViewRecord } from './
 import { TombstoneRows } from './tombstone-rows.ts';
 import { addUsage, countRecord, usageIn } from './usage-rows.ts';
 import { rowOf, ViewBatch } from './view-batch.ts';
-import { canBeOpened, dropFetched, dropFetches, setAside, takeEarlier, VIEW_FILE } from './view-file.ts';
+import {
+  canBeOpened,
+  dropFetched,
+  dropFetches,
+  setAside,
+  takeEarlier,
+  tellOfLater,
+  VIEW_FILE,
+} from './view-file.ts';
 import { prefetchFor } from './view-prefetch.ts';
 import { decodedRow, RING_ROW, isRot } from './view-rows.ts';
 
@@ -207,12 +215,13 @@ export class View {
       rows.clear();
   }
 
-  /** Opens the view; a damaged or foreign one is removed and starts empty. */
+  /** Opens the view; a damaged or foreign one is set aside, and an empty one takes its place. */
   static async open(options: ViewOptions): Promise<View> {
     const path = join(options.directory, VIEW_FILE);
     await mkdir(options.directory, { recursive: true });
     await dropFetches(options.directory);
-    await takeEarlier(options.directory, async (earlier) => {
+    await tellOfLater(options);
+    await takeEarlier(options, async (earlier) => {
       const [its, ours] = [await View.#stateAt(earlier, options), await View.#stateAt(path, options)];
       return its.stream === ours.stream && its.position.applied > ours.position.applied;
     });

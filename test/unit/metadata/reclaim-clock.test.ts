@@ -3,6 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { ReclaimClock } from '../../../src/metadata/blobs/reclaim-clock.ts';
 import { systemClock, type Clock } from '../../../src/platform/clock.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
 
 const GRACE_MS = 60_000;
 
@@ -17,7 +18,9 @@ function clocks() {
     time.wallMs += ms;
     time.monotonicMs += ms;
   };
-  return { time, pass, reclaim: new ReclaimClock(clock) };
+  const warned = [];
+  const logger = { ...silentLogger, warn: (message, { byMs }) => warned.push([message, byMs]) };
+  return { time, pass, warned, reclaim: new ReclaimClock(clock, logger) };
 }
 
 test('what was stamped a grace ago is ripe, what came later is not', () => {
@@ -69,4 +72,14 @@ test('slow corrections of the clock are followed', () => {
     reclaim.ripeBeforeMs(GRACE_MS);
   }
   expect(reclaim.ripeBeforeMs(GRACE_MS)).toBe(time.wallMs - GRACE_MS);
+});
+
+test('a jump is said once, with its size', () => {
+  const { time, pass, warned, reclaim } = clocks();
+  for (const jumpMs of [0, -3_600_000, 0]) {
+    pass(GRACE_MS);
+    time.wallMs += jumpMs;
+    reclaim.ripeBeforeMs(GRACE_MS);
+  }
+  expect(warned).toEqual([[expect.stringContaining('clock of this machine has jumped'), -3_600_000]]);
 });

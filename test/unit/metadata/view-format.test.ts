@@ -1,5 +1,6 @@
 // A view that an earlier version wrote may be the only place that has its records: it opens as it is, for ever.
 
+import { readdirSync } from 'node:fs';
 import { copyFile, mkdtemp, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,10 +20,10 @@ let directory;
 let view;
 
 /** Has the files that a version left there, by name, and opens what is in them. */
-async function openWith(files) {
+async function openWith(files, logger = silentLogger) {
   for (const [name, version] of Object.entries(files))
     await copyFile(sampleOf(version), join(directory, name));
-  view = await View.open({ directory, clock: systemClock, logger: silentLogger });
+  view = await View.open({ directory, clock: systemClock, logger });
 }
 
 function apply(subject, payload) {
@@ -128,6 +129,25 @@ test('where an earlier version was used again, the view that has more of the str
   await openWith({ 'records.lmdb': 'v6' });
   expect(JSON.parse(view.recordAt(CAT).record).size).toBe(9);
   expect((await readdir(directory)).sort()).toEqual(['view-8.lmdb', 'view-8.lmdb-lock']);
+});
+
+test('that there is no way back is said before a view is taken over, and only then', async () => {
+  const said = [];
+  const logger = { ...silentLogger, warn: (message) => said.push([message, readdirSync(directory)]) };
+  await openWith({ 'metadata.lmdb': 'v5' }, logger);
+  await view.close();
+  await openWith({}, logger);
+  expect(said).toEqual([[expect.stringContaining('no way back'), ['metadata.lmdb']]]);
+});
+
+test('the view of a later version is named, and neither read nor touched', async () => {
+  const said = [];
+  const logger = { ...silentLogger, error: (message, { path }) => said.push([message, path]) };
+  await openWith({ 'view-10.lmdb': 'v8' }, logger);
+  const path = join(directory, 'view-10.lmdb');
+  expect(said).toEqual([[expect.stringContaining('a later version'), path]]);
+  expect(view.position.applied).toBe(0);
+  expect((await readFile(path)).equals(await readFile(sampleOf('v8')))).toBe(true);
 });
 
 test('a view whose last transaction gave back pages at the end is whole', async () => {
