@@ -1,7 +1,7 @@
 // Large shards that are written past the page cache: the same bytes come back, at any moment, and nothing else reaches the disk.
 
 import { execFileSync } from 'node:child_process';
-import { statSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
@@ -23,22 +23,21 @@ import {
 
 const [KIB, MIB] = [1024, 1024 * 1024];
 /** At the edges of windows and of what is allocated at once; 256 fragments end with a page. */
-const LENGTHS = [
-  256 * KIB,
-  512 * KIB - 1,
-  512 * KIB,
-  512 * KIB + 1,
-  MIB + 5,
-  2 * MIB,
-  8 * MIB,
-  17 * MIB + 77,
-];
+const LENGTHS = [256 * KIB, 512 * KIB + 1, MIB - 1, MIB, MIB + 1, 2 * MIB, 8 * MIB, 17 * MIB + 77];
 const kindOf = (directory) => execFileSync('stat', ['-fc', '%T', directory], { encoding: 'utf8' }).trim();
 const isSuited = nativeCore !== null && ['ext2/ext3', 'xfs'].includes(await inTemporaryDirectory(kindOf));
 
 async function segmentsIn(directory) {
   const names = (await readdir(join(directory, 'segments'))).filter((name) => name.endsWith('.seg'));
   return names.sort().map((name) => join(directory, 'segments', name));
+}
+
+/** What reading a file takes from the disk. A read that will not wait says less: it has the disk begin, which may be done before it looks. */
+function bytesFromDisk(path) {
+  const soFar = () => Number(/^read_bytes: (\d+)/m.exec(readFileSync('/proc/thread-self/io', 'latin1'))[1]);
+  const before = soFar();
+  readFileSync(path);
+  return soFar() - before;
 }
 
 async function expectShard(shards, number, length) {
@@ -84,7 +83,7 @@ test('the place of a shard that was given up halfway serves the next one', () =>
       objectHash: hashOf(keyOf(1)),
       lengthBytes: 3 * MIB + 1,
     });
-    await writer.write(bytesOf(keyOf(1), MIB));
+    await writer.write(bytesOf(keyOf(1), 2 * MIB));
     await writer.abort();
     await store(shards, keyOf(2), 2 * MIB);
     await expectShard(shards, 2, 2 * MIB);
@@ -101,9 +100,8 @@ test('the place of a shard that was given up halfway serves the next one', () =>
     inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory, options);
       await store(shards, keyOf(1), 4 * MIB);
-      const file = await systemFiles.open((await segmentsIn(directory))[0], 'read');
-      expect(file.preadCached(Buffer.alloc(MIB), 2 * MIB)).toBe(isCached);
-      await Promise.all([file.close(), shards.close()]);
+      expect(bytesFromDisk((await segmentsIn(directory))[0]) < 2 * MIB).toBe(isCached);
+      await shards.close();
     }),
   );
 
