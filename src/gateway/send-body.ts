@@ -3,7 +3,8 @@
 // Invariants:
 //  1. A 2xx with a body ends properly only when every byte of it was written and its source ended without an
 //     error; otherwise the connection is cut, so that no client takes a part for the whole.
-//  2. A client that reads nothing for BODY_IDLE_TIMEOUT_MS is given up, and the source is stopped.
+//  2. A client that reads nothing is given up, after two BODY_IDLE_TIMEOUT_MS at most, and the source is
+//     stopped.
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -13,8 +14,10 @@ import { PredastoreError } from '../core/errors.ts';
 import { settled } from '../platform/supervise.ts';
 import type { HttpExchange } from './http-exchange.ts';
 
-/** Each write to a socket costs some 50 µs beside its bytes. */
-const WINDOW_BYTES = 256 * 1024;
+/** Each write to a socket wakes two threads, and costs some 50 µs beside its bytes. */
+const WINDOW_BYTES = 512 * 1024;
+/** What a client has to take within the idle timeout. */
+const PROGRESS_BYTES = 256 * 1024;
 
 export async function sendBody(exchange: HttpExchange, body: OutgoingBody): Promise<void> {
   if (body.fill === undefined) await sendPortions(exchange, body);
@@ -77,7 +80,12 @@ export function endWith(
   response.end(last, onTaken);
   if (last !== undefined) onSent(last.length);
   if (request.socket.writableNeedDrain) readInOrder(request.socket);
-  if (!response.writableFinished) request.socket.setTimeout(idleTimeoutMs);
+  if (!response.writableFinished) request.socket.setTimeout(patienceMs(idleTimeoutMs, last?.length ?? 0));
+}
+
+/** A socket tells of whole windows only: a slow client gets the time that a long one takes. */
+function patienceMs(idleTimeoutMs: number, lengthBytes: number): number {
+  return idleTimeoutMs * Math.max(1, Math.ceil(Math.min(lengthBytes, WINDOW_BYTES) / PROGRESS_BYTES));
 }
 
 /**
@@ -96,6 +104,7 @@ const inOrder = new WeakSet<Socket>();
 /** Writes a part of a body, and waits until the socket has taken it. */
 function written(exchange: HttpExchange, part: Uint8Array): Promise<void> {
   const { request, response, clock, idleTimeoutMs } = exchange;
+  const timeoutMs = patienceMs(idleTimeoutMs, part.length);
   if (response.destroyed) return Promise.reject(wentAway());
   return new Promise((resolve, reject) => {
     const settle = (): void => {
@@ -106,9 +115,9 @@ function written(exchange: HttpExchange, part: Uint8Array): Promise<void> {
       settle();
       reject(wentAway());
     };
-    const timer = clock.after(idleTimeoutMs, () => {
+    const timer = clock.after(timeoutMs, () => {
       settle();
-      reject(new PredastoreError('cancelled', `the client read nothing for ${idleTimeoutMs} ms`));
+      reject(new PredastoreError('cancelled', `the client read next to nothing for ${timeoutMs} ms`));
     });
     response.on('close', onClose);
     exchange.onSent(part.length);

@@ -128,7 +128,7 @@ export const FrontWrite = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** Of the entry points below; `core/src/lib.rs` has the same. */
-const EDITION = 5;
+const EDITION = 6;
 
 export interface NativeCore {
   edition(): number;
@@ -161,7 +161,7 @@ export interface NativeCore {
   frontPort(front: Front): number;
   /** What new connections are shown. */
   frontSecure(front: Front, certificates: Uint8Array, key: Uint8Array, version: number): void;
-  /** Sends 320 KiB at most to a client, one write at a time. One of FrontWrite. */
+  /** Sends 576 KiB at most to a client, one write at a time. One of FrontWrite. */
   frontWrite(front: Front, line: number, head: Uint8Array, body: Uint8Array): number;
   /** Takes no more connections; those that are open end with their sockets, or (1) now. CLOSED follows. */
   frontEnd(front: Front, now: 0 | 1): void;

@@ -24,7 +24,7 @@ type Done = (error?: Error | null) => void;
 const HIGH_WATER_MARK_BYTES = 256 * 1024;
 /** Of one write to the core. */
 const HEAD_BYTES_MAX = 64 * 1024;
-const BODY_BYTES_MAX = 256 * 1024;
+const BODY_BYTES_MAX = 512 * 1024;
 const NOTHING = Buffer.alloc(0);
 const BELL = '.';
 

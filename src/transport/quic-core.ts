@@ -6,6 +6,7 @@
 import { isIPv6 } from 'node:net';
 import { bodyBuffers } from '../core/buffer-pool.ts';
 import { PredastoreError } from '../core/errors.ts';
+import { TRANSPORT_CREDIT_BYTES, TRANSPORT_FRAME_BYTES_MAX } from '../core/limits.ts';
 import { QuicEvent, QuicOrder, QuicRole, type NativeCore, type QuicEndpoint } from '../native/addon.ts';
 import { afterTurn } from '../platform/clock.ts';
 import type { NodeKey } from './node-key.ts';
@@ -17,12 +18,14 @@ import type { PeerId } from './transport.ts';
 
 /** Bytes that may be on their way to the core before a writer waits to hear of them. */
 const UNHEARD_BYTES_MAX = 512 * 1024;
+/** The same for frames: their credit holds them back, and hearing wakes two threads. */
+const UNHEARD_FRAME_BYTES_MAX = TRANSPORT_CREDIT_BYTES + TRANSPORT_FRAME_BYTES_MAX;
 /** So much in one direction of a stream is a body: the thread of the endpoint takes over. */
 const HEAVY_BYTES = 160 * 1024;
 /** So much leaves without waiting for the end of the turn. */
 const FLUSH_BYTES = 256 * 1024;
-/** Of what has arrived, in one buffer: the largest frame, with headers. */
-const PORTION_BYTES_MAX = 257 * 1024;
+/** Of what has arrived, in one buffer: four of the largest frames, with headers. */
+const PORTION_BYTES_MAX = 4 * TRANSPORT_FRAME_BYTES_MAX + 1024;
 
 export class CoreQuic implements QuicLibrary {
   readonly #core: NativeCore;
@@ -348,17 +351,23 @@ export class CorePipe implements RawPipe {
   }
 
   write(bytes: Uint8Array, done: (error?: unknown) => void): void {
-    if (this.copy([bytes], false, done)) queueMicrotask(done);
+    if (this.#send([bytes], UNHEARD_BYTES_MAX, done)) queueMicrotask(done);
   }
 
   copy(parts: readonly Uint8Array[], isWhole: boolean, done: (error?: unknown) => void): boolean {
+    const hasRoom = this.#send(parts, UNHEARD_FRAME_BYTES_MAX, done);
+    if (isWhole) this.#endpoint.hurry();
+    return hasRoom;
+  }
+
+  /** False: `done` is called when there is room again. */
+  #send(parts: readonly Uint8Array[], unheardBytesMax: number, done: (error?: unknown) => void): boolean {
     const bytes = parts.reduce((sum, part) => sum + part.length, 0);
     this.#unheardBytes += bytes;
     this.#weigh(bytes);
-    const hasRoom = this.#unheardBytes < UNHEARD_BYTES_MAX;
+    const hasRoom = this.#unheardBytes < unheardBytesMax;
     this.#order(hasRoom ? QuicOrder.WRITE : QuicOrder.WRITE_AND_TELL, ...parts);
     if (!hasRoom) this.#waiting = done;
-    if (isWhole) this.#endpoint.hurry();
     return hasRoom;
   }
 

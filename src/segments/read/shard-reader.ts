@@ -18,8 +18,10 @@ import type { ReadPace } from './read-pace.ts';
 import type { FragmentRuns } from '../sealing/fragment-runs.ts';
 import type { ShardReader, ShardStat } from '../shard-store.ts';
 
+/** Each window wakes threads on its way to the reader, whatever its length. */
+const READ_FRAGMENTS = 2 * WINDOW_FRAGMENTS;
 /** Then one goes through the pool, and others get the thread. */
-const WINDOWS_AT_ONCE_MAX = 8;
+const WINDOWS_AT_ONCE_MAX = 4;
 
 export interface ReaderParts {
   readonly stat: ShardStat;
@@ -125,7 +127,7 @@ export class SegmentShardReader implements ShardReader {
   /** A window whose reading failed is left to the collector. */
   async #readWindow(file: OpenFile, first: number, end: number): Promise<ReadWindow> {
     const { runs, opensBeside, extent } = this.#parts;
-    const count = Math.min(WINDOW_FRAGMENTS, end - first);
+    const count = Math.min(READ_FRAGMENTS, end - first);
     const bytes = bodyBuffers.take(count * FRAGMENT_BYTES);
     await this.#fill(bytes, file, extent.offset + first * FRAGMENT_BYTES);
     if (opensBeside) await runs.runBeside('open', first, count, bytes);

@@ -41,7 +41,7 @@ export function wholePages(bytes: number): number {
 
 class DirectOutlet implements WindowOutlet {
   /** Each write is a journey to the disk. */
-  readonly fragments = 2 * WINDOW_FRAGMENTS;
+  readonly fragments = 4 * WINDOW_FRAGMENTS;
   readonly sharesTails = false;
   readonly #segment: Segment;
   readonly #direct: DirectWrites;

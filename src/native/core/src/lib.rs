@@ -17,7 +17,7 @@ mod quic;
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 5.0;
+const EDITION: f64 = 6.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)

@@ -20,8 +20,8 @@ use super::line::Line;
 const WINDOW: usize = 256 * 1024;
 /// The longest handshake message with its records is shorter.
 const PARTIAL_MAX: usize = 80 * 1024;
-/// Of one write of JavaScript: a window, and headers.
-pub const REPLY_MAX: usize = WINDOW + 64 * 1024;
+/// Of one write of JavaScript: a window of a reply, and headers.
+pub const REPLY_MAX: usize = (512 + 64) * 1024;
 /// Records of 16 KiB have 29 bytes more at most.
 pub const SEALED_MAX: usize = REPLY_MAX + REPLY_MAX / 256 + PARTIAL_MAX;
 /// So little is sent by JavaScript itself, whatever else the connection carries.

@@ -1,0 +1,49 @@
+// However long the windows of a reply are, a slow client has to take no more in the same time.
+
+import { EventEmitter } from 'node:events';
+import { expect, test } from '@jest/globals';
+import { LentBody, once } from '../../../src/core/body.ts';
+import { sendBody } from '../../../src/gateway/send-body.ts';
+import { nextTurn } from '../../../src/platform/clock.ts';
+
+const IDLE_MS = 30_000;
+const LENGTH_BYTES = 4 * 1024 * 1024;
+
+/** Sends to a client that takes so many bytes in the idle timeout. Resolves with how many were handed to it, and the error if any. */
+async function sendTo(bytesPerTimeout) {
+  const timers = new Set();
+  const clock = {
+    after(delayMs, action) {
+      const timer = { delayMs, action, cancel: () => timers.delete(timer) };
+      timers.add(timer);
+      return timer;
+    },
+  };
+  const timeFor = (part) => (IDLE_MS * part.length) / bytesPerTimeout;
+  let [sentBytes, lastMs, outcome] = [0, 0, undefined];
+  const response = Object.assign(new EventEmitter(), {
+    write: (part, done) => clock.after(timeFor(part), done),
+    end: (part) => (lastMs = timeFor(part)),
+  });
+  const socket = { setTimeout: (timeoutMs) => (outcome = timeoutMs < lastMs ? 'cut' : 'whole') };
+  const onSent = (bytes) => (sentBytes += bytes);
+  const exchange = { request: { socket }, response, clock, idleTimeoutMs: IDLE_MS, onSent };
+  const body = new LentBody(LENGTH_BYTES, once(Buffer.alloc(LENGTH_BYTES)));
+  sendBody(exchange, body).catch(({ code }) => (outcome = code));
+  while (outcome === undefined) {
+    await nextTurn();
+    // The timers of one window begin together.
+    const [first] = [...timers].sort((a, b) => a.delayMs - b.delayMs);
+    first?.cancel();
+    first?.action();
+  }
+  return { outcome, isAllSent: sentBytes === LENGTH_BYTES };
+}
+
+test('a client that takes 9 KiB a second gets everything', async () => {
+  expect(await sendTo(270 * 1024)).toEqual({ outcome: 'whole', isAllSent: true });
+});
+
+test('one that takes less than 256 KiB in the timeout is given up', async () => {
+  expect(await sendTo(240 * 1024)).toEqual({ outcome: 'cancelled', isAllSent: false });
+});
