@@ -261,11 +261,8 @@ export class TestCluster {
   }
 
   /** A connection with all permissions, as nodes have it. The test closes it. */
-  async nodeBus(): Promise<Bus> {
-    const { config, encryptionKeyFile } = this.#cluster;
-    const masterKey = await loadMasterKey(encryptionKeyFile);
-    const plan = { config, masterKey, role: 'node' as const, name: 'test' };
-    return startBus(plan, { clock: systemClock, random: systemRandom, log: silentLogger });
+  nodeBus(): Promise<Bus> {
+    return nodeBusOf(this.#cluster);
   }
 
   /** Removes the metadata stream and makes an empty one in its place, as a careless operator might. */
@@ -342,4 +339,11 @@ port = ${PORTS.s3}
 ${entries.join('')}
 ${config}
 `;
+}
+
+/** Connections with the rights of a node. The caller closes them. */
+export async function nodeBusOf({ config, encryptionKeyFile }: LocalCluster): Promise<Bus> {
+  const masterKey = await loadMasterKey(encryptionKeyFile);
+  const plan = { config, masterKey, role: 'node' as const, name: 'test' };
+  return startBus(plan, { clock: systemClock, random: systemRandom, log: silentLogger });
 }

@@ -11,18 +11,15 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { ClusterAccess } from '../../../src/bin/commands/cluster-access.ts';
 import { ClusterWatcher, leaderOf } from '../../../src/bin/commands/cluster-state.ts';
-import type { Bus } from '../../../src/bus/connection.ts';
 import { loadConfig } from '../../../src/config/load-config.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { LocalCluster } from '../../../src/host/local/local-cluster.ts';
 import { dataDirectoryOf } from '../../../src/host/data/data-directory.ts';
 import { ensureNatsServer } from '../../../src/host/nats/nats-binary.ts';
-import { startBus } from '../../../src/host/start/start-bus.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
-import { loadMasterKey } from '../../../src/platform/master-key.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
-import { ENTRY, TEST_CREDENTIALS, TEST_REGION } from '../cluster.ts';
+import { ENTRY, nodeBusOf, TEST_CREDENTIALS, TEST_REGION } from '../cluster.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { until } from '../until.ts';
 import { Links } from './links.ts';
@@ -161,7 +158,7 @@ export class FaultCluster {
 
   /** What `nats stream cluster step-down KV_s3` asks, until a leader has agreed. */
   async stepDown(): Promise<void> {
-    const bus = await this.#nodeBus();
+    const bus = await nodeBusOf(this.cluster);
     const hasAgreed = async (): Promise<boolean> => {
       const answer = await bus.control.ask('$JS.API.STREAM.LEADER.STEPDOWN.KV_s3', '', 2_000);
       return (JSON.parse(answer.toString()) as { success?: boolean }).success === true;
@@ -176,7 +173,7 @@ export class FaultCluster {
       return logs.join('').split('records left the metadata stream').length;
     };
     const before = await truncations();
-    const bus = await this.#nodeBus();
+    const bus = await nodeBusOf(this.cluster);
     let marks = 0;
     const hasLeft = async (): Promise<boolean> => {
       // What is sent during an election is lost, and sent again.
@@ -188,17 +185,6 @@ export class FaultCluster {
       return (await truncations()) > before;
     };
     await until(hasLeft, READY_LIMIT_MS).finally(() => bus.close());
-  }
-
-  async #nodeBus(): Promise<Bus> {
-    const { config, encryptionKeyFile } = this.cluster;
-    const plan = {
-      config,
-      masterKey: await loadMasterKey(encryptionKeyFile),
-      role: 'node',
-      name: 'test',
-    } as const;
-    return startBus(plan, { clock: systemClock, random: systemRandom, log: silentLogger });
   }
 
   dataOf(node: number): ReturnType<typeof dataDirectoryOf> {

@@ -9,13 +9,10 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { nodeId } from '../../../src/core/ids.ts';
-import { startBus } from '../../../src/host/start/start-bus.ts';
 import { natsRecordFile } from '../../../src/host/nats/nats-supervisor.ts';
 import { runningProcess } from '../../../src/host/data/process-record.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { loadMasterKey } from '../../../src/platform/master-key.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { nodeBusOf } from '../cluster.ts';
 import { FaultCluster } from '../faults/fault-cluster.ts';
 import { drawSchedule, runEpisode, type FaultName } from '../faults/nemesis.ts';
 import { Workload } from '../faults/workload.ts';
@@ -80,9 +77,7 @@ async function bytesUnder(directory: string): Promise<number> {
 }
 
 async function consumersOf(cluster: FaultCluster): Promise<number> {
-  const masterKey = await loadMasterKey(cluster.cluster.encryptionKeyFile);
-  const plan = { config: cluster.cluster.config, masterKey, role: 'node', name: 'soak' } as const;
-  const bus = await startBus(plan, { clock: systemClock, random: systemRandom, log: silentLogger });
+  const bus = await nodeBusOf(cluster.cluster);
   try {
     const manager = await jetstreamManager(bus.control.nats);
     let consumers = 0;
@@ -131,9 +126,7 @@ async function levelOf(cluster: FaultCluster): Promise<Level> {
 
 /** Every message that the metadata stream still has of objects: sequence, time, subject, bytes. */
 async function streamHistory(cluster: FaultCluster): Promise<string[]> {
-  const masterKey = await loadMasterKey(cluster.cluster.encryptionKeyFile);
-  const plan = { config: cluster.cluster.config, masterKey, role: 'node', name: 'soak' } as const;
-  const bus = await startBus(plan, { clock: systemClock, random: systemRandom, log: silentLogger });
+  const bus = await nodeBusOf(cluster.cluster);
   try {
     const manager = await jetstreamManager(bus.control.nats);
     const { state } = await manager.streams.info('KV_s3');
