@@ -1,6 +1,7 @@
 // Commits that come too late for their shards: the stream refuses them once their write is condemned, and what one of them replaced comes back.
 // Over three real nats-servers: the condition is judged before the quorum has the mark.
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { ObjectRecord } from '../../../src/contracts/records.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
@@ -31,6 +32,30 @@ async function commit(key: string, record: ObjectRecord): Promise<number> {
   return outcome.revision;
 }
 
+const after = <T>(delayMs: number, work: () => Promise<T>) =>
+  delayMs > 0 ? sleep(delayMs).then(work) : work();
+
+/** A commit at one node and the mark against it at the other. Each says which fate of the write its caller goes by. */
+function rivals(key: string) {
+  const blob = someBlob();
+  return {
+    async put(): Promise<string> {
+      try {
+        await one.objects.put(at(key), someObject({ blobs: [blob] }), { uncondemned: blob.write });
+        return 'named';
+      } catch (error) {
+        expect(error).toMatchObject({ code: 'shards-unavailable' });
+        return 'unknown';
+      }
+    },
+    async condemn(): Promise<string> {
+      await two.blobs.condemn([blob.write]);
+      await two.blobs.catchUp();
+      return two.blobs.fateOf(blob.write);
+    },
+  };
+}
+
 describe('a condemned write', () => {
   test('is refused as an object and as a part; every other write of the key is not', async () => {
     const before = someObject();
@@ -58,25 +83,22 @@ describe('a condemned write', () => {
     expect(await put).toMatchObject({ kind: 'committed' });
   });
 
+  test('is committed and seen before its mark, and refused after it', async () => {
+    const [early, late] = [rivals('early'), rivals('late')];
+    expect(await early.put()).toBe('named');
+    expect(await early.condemn()).toBe('named');
+    expect(await late.condemn()).toBe('unknown');
+    expect(await late.put()).toBe('unknown');
+  });
+
+  // The node beside the leader may win every race, so nothing is expected of who wins.
   test('is either committed and seen, or refused, however close the two come', async () => {
-    let [committed, refused] = [0, 0];
-    const race = async (turn: number): Promise<void> => {
-      const blob = someBlob();
-      const put = (): Promise<unknown> =>
-        one.objects.put(at(`race ${turn}`), someObject({ blobs: [blob] }), { uncondemned: blob.write });
-      const condemn = (): Promise<void> => two.blobs.condemn([blob.write]);
-      const [ending] = await Promise.allSettled(turn % 2 === 0 ? [put(), condemn()] : later(put, condemn));
-      await two.blobs.catchUp();
-      const isThere = ending.status === 'fulfilled';
-      expect({ turn, fate: two.blobs.fateOf(blob.write) }).toEqual({
-        turn,
-        fate: isThere ? 'named' : 'unknown',
-      });
-      if (isThere) committed += 1;
-      else refused += 1;
-    };
-    await Promise.all(Array.from({ length: RACES }, (_, turn) => race(turn)));
-    expect(Math.min(committed, refused)).toBeGreaterThan(0);
+    for (let turn = 0; turn < RACES; turn += 1) {
+      const { put, condemn } = rivals(`race ${turn}`);
+      const putLeadMs = (turn % 21) - 10;
+      const [promised, fate] = await Promise.all([after(-putLeadMs, put), after(putLeadMs, condemn)]);
+      expect({ turn, fate }).toEqual({ turn, fate: promised });
+    }
   });
 
   test('its mark goes like the trace of a deletion', async () => {
@@ -147,12 +169,3 @@ describe('a commit that is undone', () => {
     expect(one.blobs.fateOf(before.blobs[0]!.write)).toBe('queued');
   });
 });
-
-/** The first begins when the second is done. */
-function later(
-  first: () => Promise<unknown>,
-  second: () => Promise<void>,
-): [Promise<unknown>, Promise<void>] {
-  const before = second();
-  return [before.then(first), before];
-}
