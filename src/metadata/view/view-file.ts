@@ -113,7 +113,10 @@ export async function takeEarlier(
   for (const name of EARLIER_FILES) {
     if (!names.has(name)) continue;
     const path = join(directory, name);
-    if (names.has(VIEW_FILE) && !(await isAhead(path))) await rm(path);
+    const isBehind = names.has(VIEW_FILE) && !(await isAhead(path));
+    // The lock goes first: nobody looks for it once its file is gone.
+    await rm(`${path}-lock`, { force: true });
+    if (isBehind) await rm(path);
     else {
       logger.warn(
         'taking over the metadata view of an earlier version: once records have left the stream there is no way back to it (docs/deploy.md, Upgrade)',
@@ -122,7 +125,6 @@ export async function takeEarlier(
       await rename(path, ours);
     }
     names.add(VIEW_FILE);
-    await rm(`${path}-lock`, { force: true });
   }
 }
 

@@ -1,0 +1,51 @@
+// The view that the first release wrote is taken over whole, wherever that is interrupted.
+
+import { spawnSync } from 'node:child_process';
+import { copyFile, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from '@jest/globals';
+import { View } from '../../../src/metadata/view/view.ts';
+import { systemClock } from '../../../src/platform/clock.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
+
+const SAMPLE = join(import.meta.dirname, '../../golden/metadata-view/v4.lmdb');
+const OPENING = join(import.meta.dirname, '../../support/killed-view-opening.js');
+
+async function contentOf(directory) {
+  const view = await View.open({ directory, clock: systemClock, logger: silentLogger });
+  const revisions = [...view.records()].map(({ subject }) => view.recordAt(subject).revision).sort();
+  const content = { position: view.position, revisions, usage: view.usage('b1') };
+  await view.close();
+  return { ...content, files: (await readdir(directory)).sort() };
+}
+
+test('kill -9 after each step of the takeover loses nothing, and leaves nothing behind', async () => {
+  const namesAtDeath = new Set();
+  for (let step = 1, isKilled = true; isKilled; step += 1) {
+    const directory = await mkdtemp(join(tmpdir(), 'predastore-test-view-'));
+    try {
+      await copyFile(SAMPLE, join(directory, 'view.lmdb'));
+      await writeFile(join(directory, 'view.lmdb-lock'), '');
+      const { signal, status } = spawnSync(process.execPath, [OPENING, directory, String(step)]);
+      expect(signal ?? status).toBe(signal === null ? 0 : 'SIGKILL');
+      isKilled = signal !== null;
+      if (isKilled) for (const name of await readdir(directory)) namesAtDeath.add(name);
+      expect({ step, ...(await contentOf(directory)) }).toEqual({
+        step,
+        position: { applied: 6, safe: 6 },
+        revisions: [1, 2, 3, 4, 5, 6],
+        usage: { objects: 1, bytes: 5, versions: 1, versionBytes: 4, uploads: 1, partBytes: 5 },
+        files: ['view-8.lmdb', 'view-8.lmdb-lock'],
+      });
+    } finally {
+      await rm(directory, { recursive: true });
+    }
+  }
+  expect([...namesAtDeath].sort()).toEqual([
+    'view-8.lmdb',
+    'view-8.lmdb-lock',
+    'view.lmdb',
+    'view.lmdb-lock',
+  ]);
+}, 120_000);
