@@ -1,6 +1,7 @@
 // Stores under the same loads, in turns: rate, CPU and latency of each, as a table in Markdown. The first is what the others are compared with.
 
 import { readFileSync } from 'node:fs';
+import { runBeside } from './beside.ts';
 import { summarise } from './report.ts';
 import { prepareLoad, type LoadOptions } from './workload.ts';
 
@@ -13,7 +14,10 @@ const WARM_UP_MS = 400;
 const TICK_MS = 10;
 
 export type Work = Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects'> &
-  Partial<Pick<LoadOptions, 'rangeBytes' | 'connections'>>;
+  Partial<Pick<LoadOptions, 'rangeBytes' | 'connections'>> & {
+    /** PUTs that go on meanwhile. */
+    readonly beside?: Pick<LoadOptions, 'sizeBytes' | 'objects' | 'connections'>;
+  };
 
 export interface Store extends Pick<LoadOptions, 'ca' | 'identity'> {
   readonly name: string;
@@ -31,6 +35,8 @@ interface Sample {
   readonly maxMs: number;
   /** Of the server processes, for a request. */
   readonly cpuMs: number;
+  /** PUTs beside them. */
+  readonly besidePerSecond: number;
 }
 
 function cpuMsOf(pids: readonly string[]): number {
@@ -46,33 +52,34 @@ function cpuMsOf(pids: readonly string[]): number {
 /** The function that it answers with measures one turn. */
 export async function prepareTurns(
   { endpoint, pids, ca, identity, stored }: Store,
-  work: Work,
+  { beside, ...work }: Work,
   durationMs: number,
 ): Promise<(warmUpMs: number) => Promise<Sample>> {
   let cpuMs = 0;
+  const common = { identity, bucket: BUCKET, durationMs, readShare: 1, signedPayload: false, rangeBytes: 0 };
+  const writing = { ...common, operation: 'put', endpoint: endpoint.href, ca: ca?.toString() } as const;
   const options: LoadOptions = {
-    rangeBytes: 0,
+    ...common,
     connections: 16,
     ...work,
     ...stored,
     endpoints: [endpoint],
     ca,
-    identity,
-    bucket: BUCKET,
-    durationMs,
     warmUpMs: WARM_UP_MS,
-    readShare: 1,
-    signedPayload: false,
     onBegin: () => (cpuMs = -cpuMsOf(pids)),
     onEnd: () => (cpuMs += cpuMsOf(pids)),
   };
   const run = await prepareLoad(options);
   return async (warmUpMs) => {
-    const result = await run(warmUpMs);
-    const { requestsPerSecond, p50Ms, p99Ms, maxMs, errors } = summarise(options, result);
-    if (errors > 0)
-      throw new Error(`${errors} requests failed at ${endpoint.href}: ${[...result.errors.keys()].join()}`);
-    return { perSecond: requestsPerSecond, p50Ms, p99Ms, maxMs, cpuMs: cpuMs / result.requests };
+    const [result, puts] = await Promise.all([
+      run(warmUpMs),
+      beside && runBeside({ ...writing, ...beside, warmUpMs }),
+    ]);
+    const errors = [...result.errors, ...(puts?.errors ?? [])].map(([what, count]) => `${count} × ${what}`);
+    if (errors.length > 0) throw new Error(`requests failed at ${endpoint.href}: ${errors.join(', ')}`);
+    const { requestsPerSecond: perSecond, p50Ms, p99Ms, maxMs } = summarise(options, result);
+    const besidePerSecond = puts === undefined ? 0 : puts.requests / puts.seconds;
+    return { perSecond, p50Ms, p99Ms, maxMs, cpuMs: cpuMs / result.requests, besidePerSecond };
   };
 }
 
@@ -93,8 +100,11 @@ function cell(work: Work, samples: readonly Sample[], first: readonly Sample[]):
     const ratios = samples.map((sample, turn) => sample[field] / (first[turn]?.[field] ?? NaN));
     return samples === first ? '' : ` (${median(ratios).toFixed(2)})`;
   };
+  const puts = work.beside
+    ? `; ${Math.round(usual('besidePerSecond'))} PUT/s${times('besidePerSecond')}`
+    : '';
   if (work.connections === 1)
-    return `p50 ${usual('p50Ms').toFixed(2)} ms${times('p50Ms')}, p99 ${usual('p99Ms').toFixed(1)}`;
+    return `p50 ${usual('p50Ms').toFixed(2)} ms${times('p50Ms')}, p99 ${usual('p99Ms').toFixed(1)}${puts}`;
   const cpu = usual('cpuMs') > 0 ? `, ${usual('cpuMs').toFixed(2)} ms CPU${times('cpuMs')}` : '';
   return `${speedOf(work, usual('perSecond'))}${times('perSecond')}${cpu}`;
 }
