@@ -12,23 +12,27 @@ import { compare, type Store, type Work } from './load/turns.ts';
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-const RANGES: Work = { operation: 'get', sizeBytes: 4 * MIB, objects: 60, rangeBytes: 64 * KIB };
+const SMALL_PUTS: Work = { operation: 'put', sizeBytes: 4 * KIB, objects: 1000 };
+const LARGE_PUTS: Work = { operation: 'put', sizeBytes: 4 * MIB, objects: 60 };
+const LARGE_GETS: Work = { operation: 'get', sizeBytes: 4 * MIB, objects: 60 };
+const RANGES: Work = { ...LARGE_GETS, rangeBytes: 64 * KIB };
 const GUEST: Work = { ...RANGES, connections: 1 };
 
 const ROWS: Readonly<Record<string, Work>> = {
-  'PUT 4 KiB': { operation: 'put', sizeBytes: 4 * KIB, objects: 1000 },
+  'PUT 4 KiB': SMALL_PUTS,
   'GET 4 KiB': { operation: 'get', sizeBytes: 4 * KIB, objects: 500 },
   'GET 4 KiB, alone': { operation: 'get', sizeBytes: 4 * KIB, objects: 500, connections: 1 },
   'list 1000 keys': { operation: 'list', sizeBytes: KIB, objects: 1000 },
   '64 KiB of 4 MiB': RANGES,
   '64 KiB of 4 MiB, alone': GUEST,
-  '64 KiB, beside a writer': { ...GUEST, beside: { sizeBytes: 4 * KIB, objects: 1000, connections: 1 } },
-  '64 KiB, beside a flood': { ...GUEST, beside: { sizeBytes: 4 * MIB, objects: 60, connections: 16 } },
+  '64 KiB beside small PUTs': { ...GUEST, beside: { ...SMALL_PUTS, connections: 1 } },
+  '64 KiB beside large PUTs': { ...GUEST, beside: { ...LARGE_PUTS, connections: 16 } },
+  '64 KiB beside large GETs': { ...GUEST, beside: { ...LARGE_GETS, connections: 16 } },
   'PUT 1 MiB': { operation: 'put', sizeBytes: MIB, objects: 200 },
   'GET 1 MiB': { operation: 'get', sizeBytes: MIB, objects: 200 },
   'GET 1 MiB, alone': { operation: 'get', sizeBytes: MIB, objects: 200, connections: 1 },
-  'PUT 4 MiB': { operation: 'put', sizeBytes: 4 * MIB, objects: 60 },
-  'GET 4 MiB': { operation: 'get', sizeBytes: 4 * MIB, objects: 60 },
+  'PUT 4 MiB': LARGE_PUTS,
+  'GET 4 MiB': LARGE_GETS,
 };
 
 const { values, positionals } = parseArgs({

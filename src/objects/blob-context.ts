@@ -6,6 +6,7 @@ import type { Logger } from '../platform/log.ts';
 import type { Random } from '../platform/random.ts';
 import type { ErasureCode } from '../shards/erasure-code.ts';
 import type { ShardClient } from '../shards/shard-client.ts';
+import type { BodyTurns } from './body-turns.ts';
 import type { DamageReporter } from './repair/damage-reports.ts';
 
 /** How new blobs are coded. */
@@ -29,6 +30,8 @@ export interface BlobContext {
   readonly ring: () => PlacementRing;
   readonly erasureCode: (k: number, m: number) => ErasureCode;
   readonly shards: ShardClient;
+  /** One for the process. */
+  readonly bodyTurns: BodyTurns;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

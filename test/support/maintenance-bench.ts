@@ -7,6 +7,7 @@ import type { MaintenanceContext } from '../../src/maintenance/maintenance-conte
 import { MaintenanceState } from '../../src/maintenance/maintenance-state.ts';
 import { Pace } from '../../src/maintenance/pace.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
+import { BodyTurns } from '../../src/objects/body-turns.ts';
 import { systemClock, type Clock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { noMetrics } from '../../src/platform/metrics.ts';
@@ -38,6 +39,7 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
       self: SELF,
       coding: { k: 2, m: 1, floor: 2 },
       ring: () => ring,
+      bodyTurns: new BodyTurns(clock),
       erasureCode: createErasureCode,
       shards: new MemoryShards(3),
       clock,

@@ -1,5 +1,6 @@
 // The objects room on memory peers: real object and multipart stores over MemoryMetadata and MemoryShards.
 
+import { BodyTurns } from '../../src/objects/body-turns.ts';
 import { CommitTurns } from '../../src/objects/commit/commit-turns.ts';
 import type { BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
 import { bodyOf, collect, type IncomingBody } from '../../src/core/body.ts';
@@ -36,6 +37,7 @@ export class ObjectBench {
       coding: { k: 2, m: 1, floor: 2 },
       ring: () => ring,
       turns: new CommitTurns(),
+      bodyTurns: new BodyTurns(clock),
       erasureCode: createErasureCode,
       shards: this.shards,
       metadata: this.metadata,

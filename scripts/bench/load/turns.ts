@@ -15,8 +15,8 @@ const TICK_MS = 10;
 
 export type Work = Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects'> &
   Partial<Pick<LoadOptions, 'rangeBytes' | 'connections'>> & {
-    /** PUTs that go on meanwhile. */
-    readonly beside?: Pick<LoadOptions, 'sizeBytes' | 'objects' | 'connections'>;
+    /** What goes on meanwhile. */
+    readonly beside?: Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects' | 'connections'>;
   };
 
 export interface Store extends Pick<LoadOptions, 'ca' | 'identity'> {
@@ -35,7 +35,7 @@ interface Sample {
   readonly maxMs: number;
   /** Of the server processes, for a request. */
   readonly cpuMs: number;
-  /** PUTs beside them. */
+  /** Of what goes on beside them. */
   readonly besidePerSecond: number;
 }
 
@@ -57,7 +57,7 @@ export async function prepareTurns(
 ): Promise<(warmUpMs: number) => Promise<Sample>> {
   let cpuMs = 0;
   const common = { identity, bucket: BUCKET, durationMs, readShare: 1, signedPayload: false, rangeBytes: 0 };
-  const writing = { ...common, operation: 'put', endpoint: endpoint.href, ca: ca?.toString() } as const;
+  const place = { ...common, endpoint: endpoint.href, ca: ca?.toString() };
   const options: LoadOptions = {
     ...common,
     connections: 16,
@@ -71,14 +71,14 @@ export async function prepareTurns(
   };
   const run = await prepareLoad(options);
   return async (warmUpMs) => {
-    const [result, puts] = await Promise.all([
+    const [result, other] = await Promise.all([
       run(warmUpMs),
-      beside && runBeside({ ...writing, ...beside, warmUpMs }),
+      beside && runBeside({ ...place, ...beside, warmUpMs }),
     ]);
-    const errors = [...result.errors, ...(puts?.errors ?? [])].map(([what, count]) => `${count} × ${what}`);
+    const errors = [...result.errors, ...(other?.errors ?? [])].map(([what, count]) => `${count} × ${what}`);
     if (errors.length > 0) throw new Error(`requests failed at ${endpoint.href}: ${errors.join(', ')}`);
     const { requestsPerSecond: perSecond, p50Ms, p99Ms, maxMs } = summarise(options, result);
-    const besidePerSecond = puts === undefined ? 0 : puts.requests / puts.seconds;
+    const besidePerSecond = other === undefined ? 0 : other.requests / other.seconds;
     return { perSecond, p50Ms, p99Ms, maxMs, cpuMs: cpuMs / result.requests, besidePerSecond };
   };
 }
@@ -100,11 +100,10 @@ function cell(work: Work, samples: readonly Sample[], first: readonly Sample[]):
     const ratios = samples.map((sample, turn) => sample[field] / (first[turn]?.[field] ?? NaN));
     return samples === first ? '' : ` (${median(ratios).toFixed(2)})`;
   };
-  const puts = work.beside
-    ? `; ${Math.round(usual('besidePerSecond'))} PUT/s${times('besidePerSecond')}`
-    : '';
+  const beside =
+    work.beside && `; beside ${speedOf(work.beside, usual('besidePerSecond'))}${times('besidePerSecond')}`;
   if (work.connections === 1)
-    return `p50 ${usual('p50Ms').toFixed(2)} ms${times('p50Ms')}, p99 ${usual('p99Ms').toFixed(1)}${puts}`;
+    return `p50 ${usual('p50Ms').toFixed(2)} ms${times('p50Ms')}, p99 ${usual('p99Ms').toFixed(1)}${beside ?? ''}`;
   const cpu = usual('cpuMs') > 0 ? `, ${usual('cpuMs').toFixed(2)} ms CPU${times('cpuMs')}` : '';
   return `${speedOf(work, usual('perSecond'))}${times('perSecond')}${cpu}`;
 }

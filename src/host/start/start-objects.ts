@@ -1,5 +1,6 @@
 // What objects and buckets are, on top of this node's planes.
 
+import { BodyTurns } from '../../objects/body-turns.ts';
 import { CommitTurns } from '../../objects/commit/commit-turns.ts';
 import { createBucketStore } from '../../buckets/stored-buckets.ts';
 import type { BucketStore } from '../../buckets/bucket-store.ts';
@@ -48,6 +49,7 @@ export function createObjectContext(
     ring: () => ring,
     turns: new CommitTurns(),
     kmsSecrets,
+    bodyTurns: new BodyTurns(clock),
     erasureCode: createErasureCode,
     shards,
     metadata,

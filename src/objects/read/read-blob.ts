@@ -23,6 +23,7 @@ import {
 import { firstSession, PlanOpening, stallOf, type Session } from './plan-opening.ts';
 import { planRead, shapeOf, type ReadPlan, type ShardOutlook, type SourcePlan } from './read-plan.ts';
 import type { BlobContext } from '../blob-context.ts';
+import type { Progress } from '../body-turns.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../core/body.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -47,11 +48,12 @@ export async function openBlob(
   range: ByteRange,
 ): Promise<OpenOutcome> {
   const reading = new BlobReading(context, blob);
+  const moved = context.bodyTurns.begin(range.end - range.start);
   const session = await reading.open(range);
   if (session === 'gone') return { kind: 'gone' };
   return {
     kind: 'open',
-    bytes: reading.stream(session, range),
+    bytes: reading.stream(session, range, moved),
     degradedShards: session.plan.degradedShards,
     close: () => session.sources.forEach((source) => source.cancel()),
   };
@@ -127,7 +129,7 @@ class BlobReading {
     );
   }
 
-  async *stream(first: Session, range: ByteRange): AsyncGenerator<Uint8Array> {
+  async *stream(first: Session, range: ByteRange, moved: Progress): AsyncGenerator<Uint8Array> {
     let session = first;
     let position = range.start;
     try {
@@ -136,10 +138,14 @@ class BlobReading {
         const run =
           session.plan.kind === 'direct' ? this.#direct(session, rest) : this.#rebuild(session, rest);
         for (const step of run) {
-          if (!(step instanceof ShardSource)) {
-            position += step.length;
-            yield step;
-          } else if (!(await this.#refill(step))) break;
+          if (step instanceof ShardSource) {
+            if (await this.#refill(step)) continue;
+            break;
+          }
+          position += step.length;
+          yield step;
+          const turn = moved(step.length);
+          if (turn !== undefined) await turn;
         }
         if (position >= range.end) {
           session.sources.forEach((source) => source.finish());

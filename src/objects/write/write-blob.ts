@@ -130,6 +130,7 @@ class BlobWriting {
     this.#requireFloor();
     const digests = await DigestCheck.start(write.body, write.checksum);
     const encipher = write.cipher?.stream(this.#writeId, 0);
+    const moved = this.#context.bodyTurns.begin(this.#shape.sizeBytes);
     for await (const run of readStripes(this.#shape, write.body, { digests, clock: this.#context.clock })) {
       write.signal.throwIfAborted();
       const hashed = digests.hashBeside(run.cells);
@@ -140,6 +141,7 @@ class BlobWriting {
       }
       this.#send(run, hashed);
       await Promise.all([this.#makeRoom(), digests.keepUp()]);
+      await moved(run.data.reduce((sum, { length }) => sum + length, 0));
     }
     const verified = await digests.finish(write.body.claims());
     const blob = this.#describe(this.#missing());

@@ -9,6 +9,7 @@ import { bodyOf, collect } from '../../../src/core/body.ts';
 import { nodeId, type NodeId } from '../../../src/core/ids.ts';
 import { Orphans } from '../../../src/maintenance/orphans.ts';
 import { startReclaimer, type Reclaimer } from '../../../src/maintenance/reclaimer.ts';
+import { BodyTurns } from '../../../src/objects/body-turns.ts';
 import { CommitTurns } from '../../../src/objects/commit/commit-turns.ts';
 import type { ObjectStore } from '../../../src/objects/object-store.ts';
 import { createObjectStore } from '../../../src/objects/stored-objects.ts';
@@ -62,6 +63,7 @@ beforeAll(async () => {
     coding: { k: 2, m: 1, floor: 2 },
     ring: () => ring,
     turns: new CommitTurns(),
+    bodyTurns: new BodyTurns(systemClock),
     erasureCode: createErasureCode,
     shards: nodes.client,
     metadata: plane,

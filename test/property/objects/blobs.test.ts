@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { bodyOf, collect, LentBody, type ByteRange, type IncomingBody } from '../../../src/core/body.ts';
 import { errorCodeOf } from '../../../src/core/errors.ts';
 import { nodeId } from '../../../src/core/ids.ts';
+import { BodyTurns } from '../../../src/objects/body-turns.ts';
 import type { BlobContext } from '../../../src/objects/blob-context.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
 import { writeBlob, type WrittenBlob } from '../../../src/objects/write/write-blob.ts';
@@ -21,6 +22,7 @@ function contextOf(shards: MemoryShards, k: number, m: number, floor = k): BlobC
     self: nodeId(1),
     coding: { k, m, floor },
     ring: () => ring,
+    bodyTurns: new BodyTurns(fastClock(100)),
     erasureCode: createErasureCode,
     shards,
     clock: fastClock(100),

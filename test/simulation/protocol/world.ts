@@ -9,6 +9,7 @@
 //   I7  every operation ends within a bound of simulated time.
 //   and every key is a linearizable register.
 
+import { BodyTurns } from '../../../src/objects/body-turns.ts';
 import { CommitTurns } from '../../../src/objects/commit/commit-turns.ts';
 import { createHash } from 'node:crypto';
 import { bodyOf, collect } from '../../../src/core/body.ts';
@@ -339,6 +340,7 @@ export class World implements PlantedWorld, TroubledWorld {
       coding: { k: K, m: M, floor: plant.floor ?? K },
       ring: () => ring,
       turns: new CommitTurns(),
+      bodyTurns: new BodyTurns(base.clock),
       erasureCode: createErasureCode,
       shards: plant.shards?.(client, this) ?? client,
       metadata,

@@ -1,0 +1,55 @@
+// Long bodies take turns on the event loop while short ones are about.
+//
+// A short request needs four or five turns of the loop, and a turn is long when every body moves a portion in it: beside sixteen of them a
+// guest waits ten times as long for its disk. Portions one by one cost a tenth more CPU, so long bodies among themselves never wait.
+//
+// Invariant: who waits goes on in order, at the end of a turn, and at the latest with the first one that ends after WAIT_MS_MAX.
+
+import { afterTurn, type Clock } from '../platform/clock.ts';
+
+const SHORT_BYTES_MAX = 256 * 1024;
+/** A run of stripes, and a window of a reply. */
+const PORTION_BYTES = 512 * 1024;
+/** More short bodies are expected for so long after one has begun. */
+const EXPECTED_MS = 1_000;
+/** Turns may be long for other reasons, and bodies many: none of them starves. */
+const WAIT_MS_MAX = 250;
+
+/** Hears how many bytes of a body have moved since the last call; the body goes on after what it answers. */
+export type Progress = (bytes: number) => Promise<void> | undefined;
+
+export class BodyTurns {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  /** The end of the turn is awaited while there is anybody. */
+  readonly #waiting: { readonly sinceMs: number; readonly go: () => void }[] = [];
+  #shortMs = -Infinity;
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock;
+  }
+
+  begin(lengthBytes: number): Progress {
+    if (lengthBytes <= SHORT_BYTES_MAX) this.#shortMs = this.#clock.monotonicMs();
+    let [movedBytes, dueBytes] = [0, PORTION_BYTES];
+    return (bytes) => {
+      movedBytes += bytes;
+      if (movedBytes < dueBytes || movedBytes >= lengthBytes) return undefined;
+      dueBytes = movedBytes + PORTION_BYTES;
+      return this.#wait();
+    };
+  }
+
+  #wait(): Promise<void> | undefined {
+    const sinceMs = this.#clock.monotonicMs();
+    if (sinceMs - this.#shortMs > EXPECTED_MS) return undefined;
+    if (this.#waiting.length === 0) afterTurn(this.#endTurn);
+    return new Promise((go) => this.#waiting.push({ sinceMs, go }));
+  }
+
+  readonly #endTurn = (): void => {
+    const overdueMs = this.#clock.monotonicMs() - WAIT_MS_MAX;
+    do this.#waiting.shift()?.go();
+    while ((this.#waiting[0]?.sinceMs ?? Infinity) <= overdueMs);
+    if (this.#waiting.length > 0) afterTurn(this.#endTurn);
+  };
+}

@@ -1,0 +1,95 @@
+// Long bodies give way to short ones, and to nobody else.
+
+import { randomBytes } from 'node:crypto';
+import { expect, test } from '@jest/globals';
+import { bodyOf } from '../../../src/core/body.ts';
+import { BodyTurns } from '../../../src/objects/body-turns.ts';
+import { openBlob } from '../../../src/objects/read/read-blob.ts';
+import { writeBlob } from '../../../src/objects/write/write-blob.ts';
+import { nextTurn, systemClock } from '../../../src/platform/clock.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
+import { systemRandom } from '../../../src/platform/random.ts';
+import { createErasureCode } from '../../../src/shards/reed-solomon.ts';
+import { createRing } from '../../../src/shards/ring.ts';
+import { MemoryShards } from '../../support/memory-shards.ts';
+
+const KIB = 1024;
+const LONG = 4096 * KIB;
+const PORTION = 512 * KIB;
+
+function turnsAfter(lengthBytes) {
+  const clock = { ms: 0, monotonicMs: () => clock.ms };
+  const turns = new BodyTurns(clock);
+  turns.begin(lengthBytes);
+  return { clock, turns };
+}
+
+/** So many bodies have moved a portion; has those that went on. */
+function waitingOf(turns, count) {
+  const gone = [];
+  for (let body = 0; body < count; body += 1)
+    void turns
+      .begin(LONG)(PORTION)
+      .then(() => gone.push(body));
+  return gone;
+}
+
+test('long bodies do not wait for each other, nor for a short one of long ago', () => {
+  expect(turnsAfter(LONG).turns.begin(LONG)(PORTION)).toBeUndefined();
+  const { clock, turns } = turnsAfter(64 * KIB);
+  clock.ms = 1_001;
+  expect(turns.begin(LONG)(PORTION)).toBeUndefined();
+});
+
+test('after a short one they wait between their portions, and not at their end', () => {
+  const moved = turnsAfter(64 * KIB).turns.begin(2 * PORTION + 1);
+  const waits = [PORTION - 1, 1, 1, PORTION].map((bytes) => moved(bytes) !== undefined);
+  expect(waits).toEqual([false, true, false, false]);
+});
+
+test('one goes on in each turn of the event loop, in order', async () => {
+  const gone = waitingOf(turnsAfter(64 * KIB).turns, 3);
+  for (const expected of [[0], [0, 1], [0, 1, 2]]) {
+    await nextTurn();
+    expect(gone).toEqual(expected);
+  }
+});
+
+test('all that have waited for long go on at once', async () => {
+  const { clock, turns } = turnsAfter(64 * KIB);
+  const early = waitingOf(turns, 5);
+  clock.ms = 250;
+  const late = waitingOf(turns, 1);
+  await nextTurn();
+  expect([early.length, late.length]).toEqual([5, 0]);
+});
+
+test('a blob is written and read with a wait after each portion', async () => {
+  const { turns } = turnsAfter(64 * KIB);
+  let [waits, isWaiting] = [0, false];
+  const begin = (lengthBytes) => {
+    const moved = turns.begin(lengthBytes);
+    return (bytes) => {
+      expect(isWaiting).toBe(false);
+      const turn = moved(bytes);
+      isWaiting = turn !== undefined;
+      waits += Number(isWaiting);
+      return turn?.then(() => void (isWaiting = false));
+    };
+  };
+  const ring = createRing({ epoch: 1, nodes: [1, 2, 3].map((id) => ({ id, weight: 1 })) });
+  const context = {
+    ...{ self: 1, coding: { k: 2, m: 1, floor: 2 }, ring: () => ring, erasureCode: createErasureCode },
+    ...{ shards: new MemoryShards(3), bodyTurns: { begin }, random: systemRandom, logger: silentLogger },
+    clock: { monotonicMs: () => 0, nowMs: () => 0, after: (...what) => systemClock.after(...what) },
+  };
+  const bytes = randomBytes(LONG);
+  const write = { bucket: 'b', key: 'k', body: bodyOf(bytes), signal: new AbortController().signal };
+  const { blob } = await writeBlob(context, write, () => Buffer.from('record'));
+  expect(waits).toBe(7);
+  const portions = [];
+  for await (const portion of (await openBlob(context, blob, { start: 0, end: LONG })).bytes)
+    portions.push(Buffer.from(portion));
+  expect(waits).toBe(14);
+  expect(Buffer.concat(portions).equals(bytes)).toBe(true);
+});
