@@ -1,7 +1,7 @@
 // Long bodies take turns on the event loop while short ones are about.
 //
-// A short request needs four or five turns of the loop, and a turn is long when every body moves a portion in it: beside sixteen of them a
-// guest waits ten times as long for its disk. Portions one by one cost a tenth more CPU, so long bodies among themselves never wait.
+// A short request needs four or five turns of the loop, and a turn is long when every body moves a portion in it: a guest would wait for
+// its disk behind all of them. Portions one by one cost up to a tenth more CPU, so long bodies among themselves never wait.
 //
 // Invariant: who waits goes on in order, at the end of a turn, and at the latest with the first one that ends after WAIT_MS_MAX.
 
