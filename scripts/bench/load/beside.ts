@@ -1,8 +1,8 @@
 // A load beside the one that is measured. It has a thread of its own: its bodies would hold up the other one's answers in the client.
 
-import { once } from 'node:events';
-import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import { runLoad, type LoadOptions, type LoadResult } from './workload.ts';
+import { on, once } from 'node:events';
+import { parentPort, Worker, workerData } from 'node:worker_threads';
+import { prepareLoad, type LoadOptions, type LoadResult } from './workload.ts';
 
 /** What can be sent to a thread. */
 type Order = Omit<LoadOptions, 'endpoints' | 'ca' | 'keyOf' | 'onBegin' | 'onEnd'> & {
@@ -12,16 +12,29 @@ type Order = Omit<LoadOptions, 'endpoints' | 'ca' | 'keyOf' | 'onBegin' | 'onEnd
 
 type Outcome = Pick<LoadResult, 'requests' | 'errors' | 'seconds'>;
 
-export async function runBeside(order: Order): Promise<Outcome> {
-  const [outcome] = (await once(new Worker(new URL(import.meta.url), { workerData: order }), 'message')) as [
-    Outcome,
-  ];
-  return outcome;
+/** As `prepareLoad`: what the load reads is stored once, before any turn. */
+export async function prepareBeside(order: Order): Promise<(warmUpMs: number) => Promise<Outcome>> {
+  const worker = new Worker(new URL(import.meta.url), { workerData: order });
+  // It keeps the process alive only while its answer is awaited.
+  worker.unref();
+  await once(worker, 'message');
+  return async (warmUpMs) => {
+    worker.postMessage(warmUpMs);
+    const [outcome] = (await once(worker, 'message')) as [Outcome];
+    return outcome;
+  };
 }
 
-if (!isMainThread) {
+if (parentPort !== null) {
   const { endpoint, ca, ...order } = workerData as Order;
-  const options = { ...order, endpoints: [new URL(endpoint)], ca: ca === undefined ? ca : Buffer.from(ca) };
-  const { requests, errors, seconds } = await runLoad(options);
-  parentPort?.postMessage({ requests, errors, seconds } satisfies Outcome);
+  const run = await prepareLoad({
+    ...order,
+    endpoints: [new URL(endpoint)],
+    ca: ca === undefined ? ca : Buffer.from(ca),
+  });
+  parentPort.postMessage('prepared');
+  for await (const [warmUpMs] of on(parentPort, 'message') as AsyncIterable<[number]>) {
+    const { requests, errors, seconds } = await run(warmUpMs);
+    parentPort.postMessage({ requests, errors, seconds } satisfies Outcome);
+  }
 }

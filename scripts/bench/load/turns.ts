@@ -1,7 +1,7 @@
 // Stores under the same loads, in turns: rate, CPU and latency of each, as a table in Markdown. The first is what the others are compared with.
 
 import { readFileSync } from 'node:fs';
-import { runBeside } from './beside.ts';
+import { prepareBeside } from './beside.ts';
 import { summarise } from './report.ts';
 import { prepareLoad, type LoadOptions } from './workload.ts';
 
@@ -70,11 +70,9 @@ export async function prepareTurns(
     onEnd: () => (cpuMs += cpuMsOf(pids)),
   };
   const run = await prepareLoad(options);
+  const runBeside = beside && (await prepareBeside({ ...place, ...beside, warmUpMs: WARM_UP_MS }));
   return async (warmUpMs) => {
-    const [result, other] = await Promise.all([
-      run(warmUpMs),
-      beside && runBeside({ ...place, ...beside, warmUpMs }),
-    ]);
+    const [result, other] = await Promise.all([run(warmUpMs), runBeside?.(warmUpMs)]);
     const errors = [...result.errors, ...(other?.errors ?? [])].map(([what, count]) => `${count} × ${what}`);
     if (errors.length > 0) throw new Error(`requests failed at ${endpoint.href}: ${errors.join(', ')}`);
     const { requestsPerSecond: perSecond, p50Ms, p99Ms, maxMs } = summarise(options, result);
