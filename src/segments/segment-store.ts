@@ -241,7 +241,7 @@ class SegmentStore implements ShardStore {
     this.#parts = parts;
     this.#numbers = new Numbers(state);
     this.#space = new FreeSpace(options);
-    this.#cacheAllowance = new CacheAllowance(clock, options.cachedBurstBytes);
+    this.#cacheAllowance = new CacheAllowance(clock, options.cachedBurstBytes, options.busyShare);
     this.#metrics = storeMetrics(metrics);
     this.#sealsBeside = options.sealWorkers > 0;
     const sealsBeside = this.#sealsBeside;

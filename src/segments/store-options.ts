@@ -43,7 +43,7 @@ export interface SegmentStoreOptions {
   readonly directBytesMin?: number;
   /** So much of those goes through the cache all the same, at once or in five minutes. Default: none. */
   readonly cachedBurstBytes?: number;
-  /** How busy the processors are: commits wait for company then (platform/company.ts). Absent: they never wait. */
+  /** How busy the processors are: commits wait for company then (platform/company.ts), and no burst is cached. Absent: they idle. */
   readonly busyShare?: () => number;
   /** Reclaiming by itself; absent: only when `compact` is called. */
   readonly compaction?: CompactionSettings;
