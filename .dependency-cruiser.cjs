@@ -11,7 +11,7 @@ const MAY_IMPORT = {
   transport: ['core', 'platform', 'native'],
   bus: GROUND,
   metadata: [...GROUND, 'bus'],
-  shards: [...GROUND, 'transport'],
+  shards: [...GROUND, 'transport', 'native'],
   client: [...GROUND, 'bus', 'auth', 'transport'],
   auth: GROUND,
   objects: [...GROUND, 'metadata', 'shards'],

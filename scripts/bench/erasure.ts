@@ -5,6 +5,7 @@
 import { CELL_BYTES } from '../../src/core/limits.ts';
 import {
   createJavascriptKernel,
+  createNativeKernel,
   createWasmKernel,
   type ErasureKernel,
 } from '../../src/shards/erasure-kernel.ts';
@@ -49,7 +50,9 @@ function measureCode(kernel: ErasureKernel, k: number, m: number): Record<string
   };
 }
 
-const kernels = [createWasmKernel(), createJavascriptKernel()].filter((kernel) => kernel !== undefined);
+const kernels = [createNativeKernel(), createWasmKernel(), createJavascriptKernel()].filter(
+  (kernel) => kernel !== undefined,
+);
 const shapes: readonly (readonly [number, number])[] = [
   [2, 1],
   [4, 2],

@@ -128,7 +128,7 @@ export const FrontWrite = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** Of the entry points below; `core/src/lib.rs` has the same. */
-const EDITION = 6;
+const EDITION = 7;
 
 export interface NativeCore {
   edition(): number;
@@ -141,6 +141,13 @@ export interface NativeCore {
   newCrc64nvme(): Checksum;
   /** Takes bytes into a checksum, and writes what it is now into the 8 bytes of `sum`. */
   crc64nvme(checksum: Checksum, bytes: Uint8Array, sum: Uint8Array): void;
+  /** Whether `multiply` is quicker than WebAssembly on this processor. */
+  multipliesWell(): 0 | 1;
+  /**
+   * Puts `source` times a coefficient into `result`, or adds it. `products`: of the coefficient with the 16 low and the 16 high nibbles. A short
+   * source goes on with zeros.
+   */
+  multiply(result: Uint8Array, source: Uint8Array, products: Uint8Array, adds: 0 | 1): void;
   /** Starts the thread; `listener` hears a ticket when its bytes are in their hash. The process may end meanwhile. */
   md5Start(listener: (ticket: number) => void): Md5Thread;
   md5New(): Md5;

@@ -1,14 +1,16 @@
 // Multiplies a matrix with cells: the one loop over bytes of the erasure code.
 //
-// Owns: the WASM-SIMD instance of this thread and its fixed memory, and the plain JavaScript loop for engines without SIMD.
+// Owns: the WASM-SIMD instance of this thread and its fixed memory, the calls of the native core, and the plain JavaScript loop for engines
+// without SIMD.
 // Refuses: knowing what the matrix means (reed-solomon.ts).
 // Invariants:
-//   E1. Both kernels give the same bytes (test/property/shards).
+//   E1. All kernels give the same bytes (test/property/shards).
 //   E2. Memory is fixed: cells are worked off in slices of SLICE_BYTES, however long they are.
 //   E3. A call is synchronous and leaves nothing in the memory that a later call relies on, except `#loaded`.
 
 import { assert, present } from '../core/assert.ts';
 import { SHARDS_MAX } from '../core/limits.ts';
+import { nativeCore, type NativeCore } from '../native/addon.ts';
 import { ERASURE_KERNEL_BASE64 } from './erasure-kernel-wasm.ts';
 import { multiply, type Matrix } from './galois-field.ts';
 
@@ -20,7 +22,7 @@ export interface PreparedMatrix {
 }
 
 export interface ErasureKernel {
-  readonly name: 'wasm-simd' | 'javascript';
+  readonly name: 'native' | 'wasm-simd' | 'javascript';
   /** Fills `results`, one buffer per row and all of one length. Sources are read as if zero-padded to that length. */
   multiply(matrix: PreparedMatrix, sources: readonly Uint8Array[], results: readonly Uint8Array[]): void;
 }
@@ -145,6 +147,34 @@ class WasmKernel implements ErasureKernel {
       tablesAt += group.length * sourceCount * COEFFICIENT_BYTES;
     }
   }
+}
+
+/** By coefficient, as `writeProducts` has them. */
+const NIBBLE_PRODUCTS: (Uint8Array | undefined)[] = [];
+
+function nibbleProductsOf(coefficient: number): Uint8Array {
+  let products = NIBBLE_PRODUCTS[coefficient];
+  if (products === undefined) {
+    products = NIBBLE_PRODUCTS[coefficient] = new Uint8Array(COEFFICIENT_BYTES);
+    writeProducts(products, coefficient);
+  }
+  return products;
+}
+
+/** The kernel that copies nothing, or `undefined` where there is no core or it has no wide loop for this processor. */
+export function createNativeKernel(core: NativeCore | null = nativeCore): ErasureKernel | undefined {
+  if (core?.multipliesWell() !== 1) return undefined;
+  return {
+    name: 'native',
+    multiply(matrix, sources, results) {
+      matrix.rows.forEach((row, at) => {
+        const result = present(results[at], 'result');
+        sources.forEach((source, i) =>
+          core.multiply(result, source, nibbleProductsOf(present(row[i], 'coefficient')), i === 0 ? 0 : 1),
+        );
+      });
+    },
+  };
 }
 
 /** 256 products per coefficient, shared by every matrix: 64 KiB at most, filled as coefficients are met. */

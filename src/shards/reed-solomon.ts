@@ -1,14 +1,14 @@
 // The erasure code of the store: systematic Reed–Solomon over GF(2^8), any K ≥ 1, M ≥ 0, K + M ≤ SHARDS_MAX.
 //
 // Owns: one code per (K, M) and its bounded cache of rebuild matrices. Refuses: layout (objects/layout.ts) and I/O.
-// It is inline, synchronous arithmetic: a (4,2) stripe of 64 KiB cells took about 80 µs of CPU, its fresh buffers included, on a
-// busy 2-core machine (scripts/bench/erasure.ts).
+// It is inline, synchronous arithmetic: a stripe takes less time than waking another thread (scripts/bench/erasure.ts).
 
 import { assert, present } from '../core/assert.ts';
 import { SHARDS_MAX } from '../core/limits.ts';
 import { codeMatrix, rebuildMatrix } from './code-matrix.ts';
 import {
   createJavascriptKernel,
+  createNativeKernel,
   createWasmKernel,
   prepareMatrix,
   type ErasureKernel,
@@ -108,7 +108,7 @@ export function createErasureCode(k: number, m: number): ErasureCode {
   const name = `${k}+${m}`;
   let code = codes.get(name);
   if (code === undefined) {
-    sharedKernel ??= createWasmKernel() ?? createJavascriptKernel();
+    sharedKernel ??= createNativeKernel() ?? createWasmKernel() ?? createJavascriptKernel();
     code = createErasureCodeOn(sharedKernel, k, m);
     codes.set(name, code);
   }

@@ -1,10 +1,14 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { createJavascriptKernel, createWasmKernel } from '../../../src/shards/erasure-kernel.ts';
+import {
+  createJavascriptKernel,
+  createNativeKernel,
+  createWasmKernel,
+} from '../../../src/shards/erasure-kernel.ts';
 import { createErasureCodeOn } from '../../../src/shards/reed-solomon.ts';
 
 const javascript = createJavascriptKernel();
-const wasm = createWasmKernel()!;
+const kernels = [createWasmKernel()!, createNativeKernel()].filter((kernel) => kernel !== undefined);
 
 const shape = fc
   .record({ k: fc.integer({ min: 1, max: 20 }), m: fc.integer({ min: 1, max: 12 }) })
@@ -18,24 +22,28 @@ const shape = fc
     }),
   );
 
-test('both kernels give the same parity and rebuild the same bytes, whatever the shape and the loss', () => {
-  fc.assert(
-    fc.property(shape, ({ k, m, cells, spare, lost }) => {
-      const cellBytes = Math.max(...cells.map((cell) => cell.length)) + spare;
-      const plain = createErasureCodeOn(javascript, k, m);
-      const simd = createErasureCodeOn(wasm, k, m);
-      const parity = simd.encode(cells, cellBytes);
-      expect(plain.encode(cells, cellBytes)).toEqual(parity);
-      const all = [...cells, ...parity];
-      const held = all.map((cell, i) => (lost.includes(i) ? undefined : cell));
-      const rebuilt = simd.reconstruct(held, cellBytes, lost);
-      expect(plain.reconstruct(held, cellBytes, lost)).toEqual(rebuilt);
-      rebuilt.forEach((cell, i) => {
-        const original = Buffer.alloc(cellBytes);
-        original.set(all[lost[i]!]!);
-        expect(Buffer.compare(cell, original)).toBe(0);
-      });
-    }),
-    { numRuns: 150 },
-  );
-});
+test.each(kernels)(
+  '$name gives the parity and rebuilds the bytes that JavaScript does, for any loss',
+  (kernel) => {
+    fc.assert(
+      fc.property(shape, ({ k, m, cells, spare, lost }) => {
+        const cellBytes = Math.max(...cells.map((cell) => cell.length)) + spare;
+        const plain = createErasureCodeOn(javascript, k, m);
+        const simd = createErasureCodeOn(kernel, k, m);
+        const used = Array.from({ length: m }, () => Buffer.alloc(cellBytes, 0xa5));
+        const parity = simd.encode(cells, cellBytes, used);
+        expect(plain.encode(cells, cellBytes)).toEqual(parity);
+        const all = [...cells, ...parity];
+        const held = all.map((cell, i) => (lost.includes(i) ? undefined : cell));
+        const rebuilt = simd.reconstruct(held, cellBytes, lost);
+        expect(plain.reconstruct(held, cellBytes, lost)).toEqual(rebuilt);
+        rebuilt.forEach((cell, i) => {
+          const original = Buffer.alloc(cellBytes);
+          original.set(all[lost[i]!]!);
+          expect(Buffer.compare(cell, original)).toBe(0);
+        });
+      }),
+      { numRuns: 150 },
+    );
+  },
+);

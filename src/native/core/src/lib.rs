@@ -7,6 +7,7 @@ mod checksum;
 mod direct;
 mod fragments;
 mod front;
+mod galois;
 mod home;
 mod md5;
 mod node;
@@ -17,7 +18,7 @@ mod quic;
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 6.0;
+const EDITION: f64 = 7.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)
@@ -38,6 +39,8 @@ pub unsafe extern "C" fn napi_register_module_v1(
     node::export(env, exports, "fragmentsBeside", node::entry!(fragments::fragments_beside));
     node::export(env, exports, "newCrc64nvme", node::entry!(checksum::new_crc64nvme));
     node::export(env, exports, "crc64nvme", node::entry!(checksum::crc64nvme));
+    node::export(env, exports, "multipliesWell", node::entry!(galois::multiplies_well));
+    node::export(env, exports, "multiply", node::entry!(galois::multiply));
     node::export(env, exports, "frontOpen", node::entry!(front::open));
     node::export(env, exports, "frontPort", node::entry!(front::port));
     node::export(env, exports, "frontSecure", node::entry!(front::secure));

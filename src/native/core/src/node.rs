@@ -132,6 +132,21 @@ impl Call {
         Ok(unsafe { std::slice::from_raw_parts_mut(start, length) })
     }
 
+    /// The bytes of two Buffers that lie apart, the first to be written.
+    pub fn memories(&mut self, written: usize, read: usize) -> Result<(&mut [u8], &[u8]), Refusal> {
+        let ((target, room), (source, length)) = (self.place(written)?, self.place(read)?);
+        if room == 0 || length == 0 {
+            return Ok((self.memory(written)?, &[]));
+        }
+        if (target as usize) < source as usize + length && (source as usize) < target as usize + room {
+            return Err("two buffers overlap".into());
+        }
+        // SAFETY: as in `memory`, and no byte is in both.
+        Ok(unsafe {
+            (std::slice::from_raw_parts_mut(target, room), std::slice::from_raw_parts(source, length))
+        })
+    }
+
     /// A copy of a Buffer that has exactly as many bytes.
     pub fn copy<const BYTES: usize>(&mut self, at: usize) -> Result<[u8; BYTES], Refusal> {
         (&*self.memory(at)?).try_into().map_err(|_| "a buffer has another length than expected".into())
