@@ -22,6 +22,12 @@ const ROUND_MS = 500;
 const ALONE_MS = 5;
 /** How much of the usual time is that of the last round. */
 const LAST_ROUND_SHARE = 1 / 8;
+/**
+ * One slow answer of a near server would leave us with a far one for ever: after so many rounds all are asked. Sooner where our own server is
+ * not among them, which is the cheapest to ask.
+ */
+const ALONE_ROUNDS = 256;
+const ALONE_ROUNDS_WITHOUT_OURS = 16;
 const ACCOUNT_PATIENCE_MS = 5_000;
 const EVERY_SERVER = 'PING';
 
@@ -84,7 +90,9 @@ export class LeaderProof {
     if (!this.#connection.connected) return Promise.resolve(undefined);
     this.#asked += 1;
     const name = String(this.#asked);
-    const wanted = this.#quorum;
+    const hasOurs = this.#quorum.includes(this.#connection.nats.info?.server_id ?? '');
+    const wanted =
+      this.#asked % (hasOurs ? ALONE_ROUNDS : ALONE_ROUNDS_WITHOUT_OURS) === 0 ? [] : this.#quorum;
     const askedMs = this.#clock.monotonicMs();
     return new Promise((resolve) => {
       const finish = (leadership: Leadership | undefined): void => {

@@ -64,3 +64,30 @@ test('a question without an answer is put again, less and less often', async () 
   expect(await asking).toBeUndefined();
   expect(askedMs.map((atMs) => atMs - askedMs[0])).toEqual([0, 45, 135, 315]);
 });
+
+test('our own server is asked again after it was slow once', async () => {
+  let hear;
+  let order = ['leader', 'far', 'ours'];
+  const asked = [];
+  const publish = (subject, _question, { reply }) => {
+    const wanted = subject.split('.')[3];
+    asked.push(wanted);
+    for (const name of wanted === 'PING' ? order : [wanted]) {
+      const G = server(name === 'leader' ? 'LEADER' : 'FOLLOWER', 3);
+      const data = Buffer.from(JSON.stringify({ server: { name, id: name }, data: { A: { G } } }));
+      queueMicrotask(() => hear({ subject: reply, data }));
+    }
+  };
+  const subscribe = (_subject, { onMessage }) => (hear = onMessage);
+  const nats = { publish, info: { server_id: 'ours' } };
+  const proof = new LeaderProof(
+    { connected: true, inboxPrefix: '_INBOX', subscribe, nats },
+    'A',
+    new HandClock(),
+  );
+  await proof.ask('G');
+  order = ['ours', 'leader', 'far'];
+  for (let round = 0; round < 100; round += 1) expect(await proof.ask('G')).toEqual(led('leader', 3));
+  expect(asked.slice(0, 3)).toEqual(['PING', 'leader', 'far']);
+  expect(new Set(asked.slice(-100))).toEqual(new Set(['leader', 'ours']));
+});
