@@ -12,7 +12,8 @@ import { shardKeyText, type ShardKey } from '../core/shard-key.ts';
 import type { Logger } from '../platform/log.ts';
 import { Company } from '../platform/company.ts';
 import { CacheAllowance } from './write/cache-allowance.ts';
-import { Committer, type CommitRequest, type Expectation } from './write/committer.ts';
+import { Committer, type CommitRequest } from './write/committer.ts';
+import type { Expectation } from './write/publisher.ts';
 import { Compactor } from './compaction/compactor.ts';
 import {
   KEY_BYTES,
@@ -34,7 +35,8 @@ import type { Segment } from './write/segment.ts';
 import { FragmentRuns } from './sealing/fragment-runs.ts';
 import { SegmentSet, type Reservation } from './write/segment-set.ts';
 import { ShardAccess, statOf } from './read/shard-access.ts';
-import { ShardIndex } from './index/shard-index.ts';
+import { findLateRows } from './index/late-rows.ts';
+import { NO_CHANGE, ShardIndex } from './index/shard-index.ts';
 import { ShardMover } from './compaction/shard-mover.ts';
 import type {
   AppendRequest,
@@ -140,6 +142,13 @@ async function assemble(
   const { sequence } = await state.updateWitnessed(() => ({}));
   await index.setStateSequence(sequence);
   if (!isCurrent) await wrapAnew(options.masterKey, options, state, keys);
+  if (index.marks.size > 0) {
+    const shards = await findLateRows({ files, directory: segmentsDirectory, keys, index, syncs: true });
+    await index.apply(NO_CHANGE);
+    logger.info('the store was not closed: the index has taken the last shards from the sidecars', {
+      shards,
+    });
+  }
   const cache = new FileCache(files, options.openFilesMax, logger);
   const segments = await SegmentSet.open(
     {
@@ -260,6 +269,7 @@ class SegmentStore implements ShardStore {
       logger,
       clock,
       company,
+      lateness: options.lateness,
       onBatch,
     });
     this.#compactor = this.#createCompactor();
@@ -448,7 +458,7 @@ class SegmentStore implements ShardStore {
   async #close(): Promise<void> {
     const { segments, cache, index, lock, options } = this.#parts;
     await this.#compactor.stop();
-    await this.#committer.drain();
+    await this.#committer.close();
     await segments.close();
     await cache.close();
     await letGo(lock, options.logger);

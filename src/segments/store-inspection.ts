@@ -10,6 +10,7 @@ import { unwrapWith, type KeyRing } from './format/data-key.ts';
 import { onDisk } from './disk-errors.ts';
 import type { OpenIndexTables } from './index/index-tables.ts';
 import { parseSegmentFileName, segmentFileName } from './write/segment.ts';
+import { findLateRows } from './index/late-rows.ts';
 import { ShardIndex } from './index/shard-index.ts';
 import { StateFile } from './format/state-file.ts';
 import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from './store-directory.ts';
@@ -47,7 +48,14 @@ export class StoreInspection {
     if (state === undefined) throw new PredastoreError('store-damaged', `${directory} has no state file`);
     const { storeId, keySlots } = state.current;
     const { keys } = unwrapWith(masterKeysOf(options), storeId, keySlots);
-    return new StoreInspection(options, { storeId, keys });
+    const store = new StoreInspection(options, { storeId, keys });
+    try {
+      await findLateRows({ files, directory: store.#segments, keys, index: store.index, syncs: false });
+      return store;
+    } catch (error) {
+      await store.close();
+      throw error;
+    }
   }
 
   /** Numbers of the segments, ascending. */

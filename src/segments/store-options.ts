@@ -15,6 +15,7 @@ import { FILE_HEADER_BYTES, FRAGMENT_BYTES } from './format/extent.ts';
 import { DEFAULT_WATERMARKS, type Watermarks } from './free-space.ts';
 import type { OpenIndexTables } from './index/index-tables.ts';
 import { openLmdbTables } from './index/lmdb-tables.ts';
+import type { Lateness } from './write/publisher.ts';
 
 export interface SegmentStoreOptions {
   /** Data directory of its own; created when absent. */
@@ -45,6 +46,7 @@ export interface SegmentStoreOptions {
   readonly cachedBurstBytes?: number;
   /** How busy the processors are: commits wait for company then (platform/company.ts), and no burst is cached. Absent: they idle. */
   readonly busyShare?: () => number;
+  readonly lateness?: Lateness;
   /** Reclaiming by itself; absent: only when `compact` is called. */
   readonly compaction?: CompactionSettings;
   /** Remembers outside the machine how far the counters went; absent: copies of the directory are not noticed. */
@@ -57,6 +59,7 @@ export type CheckedOptions = Required<Omit<SegmentStoreOptions, Optional>> &
   Pick<SegmentStoreOptions, Optional>;
 
 const OPEN_FILES_MAX = 256;
+const LATENESS: Lateness = { msMax: 1000, rowsMax: 512 };
 /** Shorter shards share writes, and would waste more than a hundredth of the disk on whole pages. */
 const DIRECT_BYTES_MIN = 256 * 1024;
 /** A range of one cell, wherever it begins. */
@@ -86,6 +89,7 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
     directBytesMin: DIRECT_BYTES_MIN,
     cachedBurstBytes: 0,
     busyShare: () => 0,
+    lateness: LATENESS,
     ...options,
   };
   for (const { length } of masterKeysOf(checked)) {

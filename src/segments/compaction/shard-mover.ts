@@ -12,7 +12,8 @@ import { PredastoreError, isPredastoreError, messageOf } from '../../core/errors
 import { shardKeyText } from '../../core/shard-key.ts';
 import type { Files } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
-import type { CommitOutcome, Committer } from '../write/committer.ts';
+import type { Committer } from '../write/committer.ts';
+import type { CommitOutcome } from '../write/publisher.ts';
 import type { KeyRing } from '../format/data-key.ts';
 import { diskError, onDisk } from '../disk-errors.ts';
 import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, extentBytes, fragmentsOf, type Extent } from '../format/extent.ts';

@@ -20,8 +20,9 @@ import { unwrapWith, type KeyRing } from '../format/data-key.ts';
 import { onDisk } from '../disk-errors.ts';
 import { extentBytes } from '../format/extent.ts';
 import type { OpenIndexTables } from './index-tables.ts';
+import { findLateRows } from './late-rows.ts';
 import { parseSegmentFileName, segmentFileName } from '../write/segment.ts';
-import { ShardIndex, type IndexEntry } from './shard-index.ts';
+import { ShardIndex, entryOf, type IndexEntry } from './shard-index.ts';
 import { ROW_NUMBER_AT, scanSidecar, type SidecarItem } from '../format/sidecar.ts';
 import { StateFile, removeIfPresent } from '../format/state-file.ts';
 import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from '../store-directory.ts';
@@ -87,7 +88,7 @@ export async function rebuildIndex(options: RebuildOptions): Promise<RebuildRepo
     const { totals } = index.recount();
     await index.apply({ put: [], remove: [], totals });
     await index.setStateSequence(sequence);
-    const comparison = options.compare === true ? await compare(options, index) : undefined;
+    const comparison = options.compare === true ? await compare(options, keys, index) : undefined;
     const counted = [...totals.values()];
     await index.close();
     return {
@@ -159,16 +160,14 @@ class IndexBuilder {
   async #addRows(rows: readonly Row[]): Promise<void> {
     const put = new Map<string, IndexEntry>();
     for (const item of rows) {
-      const { identity, extent } = item.row;
+      const { identity } = item.row;
       const name = `${identity.key.writeId}/${identity.key.index}`;
       const known = put.get(name) ?? this.#index.get(identity.key);
       if (known !== undefined) {
         this.report.supersededRows += 1;
         if (!(await this.#isLater(item, known))) continue;
       }
-      const objectHash = Buffer.from(identity.objectHash);
-      const place = { rowOffset: item.offset, rowBytes: item.bytes };
-      put.set(name, { key: identity.key, objectHash, extent, ...place });
+      put.set(name, entryOf(item.row, item.offset, item.bytes));
     }
     if (put.size > 0) await this.#index.apply({ put: [...put.values()], remove: [], totals: new Map() });
   }
@@ -215,11 +214,19 @@ async function place(files: Files, directory: string, sequence: number): Promise
 }
 
 async function compare(
-  { directory, openIndexTables }: RebuildOptions,
+  { directory, files, openIndexTables }: RebuildOptions,
+  keys: KeyRing,
   made: ShardIndex,
 ): Promise<IndexComparison> {
   const old = ShardIndex.open(join(directory, INDEX_DIRECTORY), openIndexTables);
   try {
+    await findLateRows({
+      files,
+      directory: join(directory, SEGMENTS_DIRECTORY),
+      keys,
+      index: old,
+      syncs: false,
+    });
     const result = { same: 0, moved: 0, added: 0, missing: 0 };
     for (const entry of everyEntry(made)) {
       const before = old.get(entry.key);

@@ -5,15 +5,17 @@
 // Invariants:
 //   X1. `apply` is all or nothing, and durable when it resolves.
 //   X2. The totals of a segment change in the same transaction as its rows.
+//   X3. Late rows are new ones that are in memory only. Lookups and lists have them, counts do not; every `apply` writes them.
 
 import { crc32 } from 'node:zlib';
+import { assert } from '../../core/assert.ts';
 import { zeros } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { parseWriteId, writeIdBytes } from '../../core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../core/shard-key.ts';
 import { readUint64, writeUint64 } from '../format/big-endian.ts';
 import { diskError } from '../disk-errors.ts';
-import { extentBytes, type Extent } from '../format/extent.ts';
+import { extentBytes, type Extent, type ShardIdentity } from '../format/extent.ts';
 import type { IndexTables, OpenIndexTables } from './index-tables.ts';
 
 export interface IndexEntry {
@@ -54,16 +56,35 @@ export interface IndexChange {
   readonly totals: ReadonlyMap<number, SegmentTotals>;
 }
 
+export const NO_CHANGE: IndexChange = { put: [], remove: [], totals: new Map() };
+
+/** By segment: from where its sidecar may have rows of shards that the index lacks. */
+export type SidecarMarks = ReadonlyMap<number, number>;
+
+export function entryOf(
+  { identity, extent }: { readonly identity: ShardIdentity; readonly extent: Extent },
+  rowOffset: number,
+  rowBytes: number,
+): IndexEntry {
+  return { key: identity.key, objectHash: Buffer.from(identity.objectHash), extent, rowOffset, rowBytes };
+}
+
 const KEY_BYTES = 18;
 const ROW_BYTES = 92;
 const ROW_VERSION = 1;
 const TOTALS_BYTES = 24;
 const TOTALS_VERSION = 1;
+const MARK_BYTES = 16;
+const MARKS_VERSION = 1;
+const MARKS_KEY = Buffer.from('sidecar marks');
 const SEQUENCE_KEY = Buffer.from('state sequence');
 const OWNER_KEY = Buffer.from('owner');
 
 export class ShardIndex {
   readonly #tables: IndexTables;
+  /** By the text of their keys. */
+  readonly #late = new Map<string, IndexEntry>();
+  readonly #lateTotals = new Map<number, SegmentTotals>();
 
   private constructor(tables: IndexTables) {
     this.#tables = tables;
@@ -78,13 +99,15 @@ export class ShardIndex {
   }
 
   get(key: ShardKey): IndexEntry | undefined {
+    const late = this.#late.size === 0 ? undefined : this.#late.get(shardKeyText(key));
+    if (late !== undefined) return late;
     const keyBytes = encodeKey(key);
     const row = this.#tables.shards.get(keyBytes);
     return row === undefined ? undefined : decodeEntry(keyBytes, row);
   }
 
   has(key: ShardKey): boolean {
-    return this.#tables.shards.has(encodeKey(key));
+    return this.#late.has(shardKeyText(key)) || this.#tables.shards.has(encodeKey(key));
   }
 
   /** Keys behind `after` in key order, of damaged rows too. */
@@ -94,7 +117,8 @@ export class ShardIndex {
     for (const key of this.#tables.shards.keys(startBehind(after))) {
       if (keys.push(decodeKey(key)) === limit) break;
     }
-    return keys;
+    const late = this.#lateBehind(after).map(({ key }) => key);
+    return joined(keys, late, (key) => key, limit);
   }
 
   /** Entries behind `after` in key order, at most `limit`; damaged ones are left out. */
@@ -104,7 +128,11 @@ export class ShardIndex {
     for (const { key, value } of this.#tables.shards.range(startBehind(after))) {
       if (isWhole(key, value) && entries.push(decodeEntry(key, value)) === limit) break;
     }
-    return entries;
+    return joined(entries, this.#lateBehind(after), ({ key }) => key, limit);
+  }
+
+  #lateBehind(after: ShardKey | undefined): readonly IndexEntry[] {
+    return [...this.#late.values()].filter(({ key }) => after === undefined || compareKeys(key, after) > 0);
   }
 
   /** By the totals; where those are damaged, by every row. */
@@ -146,15 +174,33 @@ export class ShardIndex {
     return { totals, damagedRows };
   }
 
-  async apply(change: IndexChange): Promise<void> {
-    const { shards, segments } = this.#tables;
+  get lateRows(): number {
+    return this.#late.size;
+  }
+
+  /** A change that only puts rows of new keys. */
+  applyLate({ put, remove, totals }: IndexChange): void {
+    assert(remove.length === 0, 'no row is removed late');
+    for (const entry of put) this.#late.set(shardKeyText(entry.key), entry);
+    for (const [segment, alive] of totals) this.#lateTotals.set(segment, alive);
+  }
+
+  get marks(): SidecarMarks {
+    const row = this.#tables.about.get(MARKS_KEY);
+    return row === undefined ? new Map() : decodeMarks(row);
+  }
+
+  /** The late rows, then `change`; `marks` take the place of those there were. Nothing else is applied meanwhile. */
+  async apply(change: IndexChange, marks: SidecarMarks = new Map()): Promise<void> {
+    const { shards, segments, about } = this.#tables;
     // What could throw comes first: the work of a write may not.
-    const put = change.put.map((entry) => {
+    const marksRow = marks.size === 0 ? undefined : encodeMarks(marks);
+    const put = [...this.#late.values(), ...change.put].map((entry) => {
       const key = encodeKey(entry.key);
       return { key, value: encodeEntry(key, entry) };
     });
     const removed = change.remove.map(encodeKey);
-    const totals = Array.from(change.totals, ([segment, alive]) => ({
+    const totals = [...this.#lateTotals, ...change.totals].map(([segment, alive]) => ({
       key: segmentKey(segment),
       value: alive.liveShards === 0 ? undefined : encodeTotals(alive),
     }));
@@ -165,8 +211,12 @@ export class ShardIndex {
         for (const { key, value } of totals)
           if (value === undefined) segments.remove(key);
           else segments.put(key, value);
+        if (marksRow === undefined) about.remove(MARKS_KEY);
+        else about.put(MARKS_KEY, marksRow);
       }),
     );
+    this.#late.clear();
+    this.#lateTotals.clear();
   }
 
   /** The sequence of the state file that was in force when this index was last opened. */
@@ -215,6 +265,25 @@ async function committed(transaction: Promise<void>): Promise<void> {
   } catch (error) {
     throw diskError('committing the index', error);
   }
+}
+
+function compareKeys(one: ShardKey, other: ShardKey): number {
+  if (one.writeId === other.writeId) return one.index - other.index;
+  return one.writeId < other.writeId ? -1 : 1;
+}
+
+/** The first of both in key order. A row is in both while its transaction ends, and after one that failed. */
+function joined<T>(
+  written: readonly T[],
+  late: readonly T[],
+  keyOf: (item: T) => ShardKey,
+  limit: number,
+): readonly T[] {
+  if (late.length === 0) return written;
+  const all = [...written, ...late].sort((one, other) => compareKeys(keyOf(one), keyOf(other)));
+  const isFirst = (item: T, before: T | undefined): boolean =>
+    before === undefined || compareKeys(keyOf(before), keyOf(item)) !== 0;
+  return all.filter((item, at) => isFirst(item, all[at - 1])).slice(0, limit);
 }
 
 function segmentKey(segment: number): Buffer {
@@ -299,4 +368,26 @@ function decodeTotals(row: Buffer): SegmentTotals | undefined {
   const whole = row.length === TOTALS_BYTES && row.readUInt32BE(20) === crc32(row.subarray(0, 20));
   if (!whole || row.readUInt32BE(0) !== TOTALS_VERSION) return undefined;
   return { liveShards: readUint64(row, 4), liveBytes: readUint64(row, 12) };
+}
+
+function encodeMarks(marks: SidecarMarks): Buffer {
+  const row = zeros(4 + marks.size * MARK_BYTES + 4);
+  let at = row.writeUInt32BE(MARKS_VERSION, 0);
+  for (const [segment, offset] of marks) {
+    writeUint64(row, segment, at);
+    writeUint64(row, offset, at + 8);
+    at += MARK_BYTES;
+  }
+  row.writeUInt32BE(crc32(row.subarray(0, at)), at);
+  return row;
+}
+
+function decodeMarks(row: Buffer): SidecarMarks {
+  const end = row.length - 4;
+  const whole = end % MARK_BYTES === 4 && row.readUInt32BE(end) === crc32(row.subarray(0, end));
+  if (!whole || row.readUInt32BE(0) !== MARKS_VERSION)
+    throw new PredastoreError('store-damaged', 'the marks of the sidecars in the index are damaged');
+  const marks = new Map<number, number>();
+  for (let at = 4; at < end; at += MARK_BYTES) marks.set(readUint64(row, at), readUint64(row, at + 8));
+  return marks;
 }

@@ -1,26 +1,29 @@
-// Group commit: the one place where shards become visible, move or vanish.
+// Group commit: the one way by which shards become visible, move or vanish.
 //
-// Owns: the order of the steps, sharing them between concurrent callers. Refuses: writing fragments.
+// Owns: the order of the steps, sharing them between concurrent callers. Refuses: writing fragments, and the index (publisher.ts).
 // Invariants:
-//   C1. Per shard: fsync of the segment, then its sidecar row and fsync, then the index row. No step begins before the one
+//   C1. Per shard: fsync of the segment, then its sidecar row and fsync, then its publication. No step begins before the one
 //       before it is durable.
-//   C2. One publication at a time, in the order of the batches: what it looks up in the index is still true when it is applied.
-//       The steps before may run side by side, each for one batch at a time.
+//   C2. Batches keep their order. The steps may run side by side, each for one batch at a time.
 //   C3. A failed fsync is never asked again on the same file: its segment is poisoned, the commits in it fail.
-//   C4. A move takes the place of exactly the row it was read from; a shard that was deleted, replaced or moved meanwhile stays so.
 
-import { PredastoreError, messageOf } from '../../core/errors.ts';
+import { present } from '../../core/assert.ts';
+import { PredastoreError } from '../../core/errors.ts';
 import type { ShardKey } from '../../core/shard-key.ts';
-import type { Logger } from '../../platform/log.ts';
-import { afterTurn, type Clock } from '../../platform/clock.ts';
+import { afterTurn } from '../../platform/clock.ts';
 import type { Company } from '../../platform/company.ts';
 import type { KeyRing } from '../format/data-key.ts';
 import { diskError } from '../disk-errors.ts';
 import type { Extent, ShardIdentity } from '../format/extent.ts';
-import { IndexPlan, type Planned } from '../index/index-plan.ts';
+import {
+  Publisher,
+  type CommitOutcome,
+  type DurableShard,
+  type Expectation,
+  type PublisherParts,
+} from './publisher.ts';
 import type { Segment, SegmentHandles } from './segment.ts';
-import type { SegmentSet } from './segment-set.ts';
-import { totalsIn, type IndexEntry, type SegmentTotals, type ShardIndex } from '../index/shard-index.ts';
+import { entryOf } from '../index/shard-index.ts';
 import { encodeRow } from '../format/sidecar.ts';
 import { writeTails, type Tail } from './tail-writer.ts';
 
@@ -28,12 +31,6 @@ import { writeTails, type Tail } from './tail-writer.ts';
 const BATCH_MAX = 1024;
 /** So many wait for nobody else: what their batch costs is little for each of them. */
 const CROWD = 8;
-
-/** What the index has to say of a key for its new row to be put: nothing, whatever it says, or exactly this extent. */
-export type Expectation =
-  | { readonly kind: 'absent' }
-  | { readonly kind: 'anything' }
-  | { readonly kind: 'extent'; readonly extent: Extent };
 
 export interface CommitRequest {
   readonly segment: Segment;
@@ -51,9 +48,6 @@ export interface CommitRequest {
   readonly isSynced: boolean;
 }
 
-/** `refused`: the index did not say what was expected; the extent is dead space. */
-export type CommitOutcome = 'committed' | 'refused';
-
 interface Waiting<R, V> {
   readonly request: R;
   readonly resolve: (value: V) => void;
@@ -62,25 +56,21 @@ interface Waiting<R, V> {
 type CommitTask = Waiting<CommitRequest, CommitOutcome>;
 type DeleteTask = Waiting<readonly ShardKey[], number>;
 
-export interface CommitterParts {
-  readonly index: ShardIndex;
-  readonly segments: SegmentSet;
+export interface CommitterParts extends PublisherParts {
   readonly keys: KeyRing;
-  readonly logger: Logger;
-  readonly clock: Clock;
   readonly company: Company;
   /** Told about every batch: how many operations shared it. */
   readonly onBatch: (operations: number) => void;
 }
 
 /** A commit that got through to the index step. */
-interface Persisted {
+interface Persisted extends DurableShard {
   readonly task: CommitTask;
-  readonly entry: IndexEntry;
 }
 
 export class Committer {
   readonly #parts: CommitterParts;
+  readonly #publisher: Publisher;
   #commits: CommitTask[] = [];
   #deletes: DeleteTask[] = [];
   #busy = false;
@@ -91,6 +81,7 @@ export class Committer {
 
   constructor(parts: CommitterParts) {
     this.#parts = parts;
+    this.#publisher = new Publisher(parts);
   }
 
   /** Resolves when the shard is durable and visible, or refused. */
@@ -117,11 +108,12 @@ export class Committer {
     });
   }
 
-  /** Waits until nothing is left to do. */
-  async drain(): Promise<void> {
+  /** Waits until nothing is left to do, and the index has everything. */
+  async close(): Promise<void> {
     while (this.#busy) await this.#running;
     await this.#rowsFree;
     await this.#indexFree;
+    await this.#publisher.close();
   }
 
   #kick(): void {
@@ -158,11 +150,7 @@ export class Committer {
   async #finish(written: readonly CommitTask[], deletes: readonly DeleteTask[]): Promise<void> {
     const persisted = await this.#inSegments(written, (segment, tasks) => this.#syncRows(segment, tasks));
     await this.#indexFree;
-    this.#indexFree = this.#publish(persisted, deletes).catch((error: unknown) => {
-      // What was answered already stays answered.
-      for (const { task } of persisted) task.reject(error);
-      for (const task of deletes) task.reject(error);
-    });
+    this.#indexFree = this.#publish(persisted, deletes);
   }
 
   /** Spares hopeless commits the trouble; the publication decides. */
@@ -236,14 +224,13 @@ export class Committer {
     let rowOffset = segment.sidecarEnd;
     const rows: Buffer[] = [];
     const persisted = tasks.map((task) => {
-      const { identity, extent, record, rowNumber } = task.request;
+      const { identity, extent, record, rowNumber, expects } = task.request;
       const key = this.#parts.keys.current;
       const row = encodeRow({ identity, extent, record }, { key, number: rowNumber });
-      const objectHash = Buffer.from(identity.objectHash);
-      const entry = { key: identity.key, objectHash, extent, rowOffset, rowBytes: row.length };
+      const entry = entryOf(task.request, rowOffset, row.length);
       rows.push(row);
       rowOffset += row.length;
-      return { task, entry };
+      return { task, entry, expects };
     });
     try {
       await handles.sidecar.pwrite(Buffer.concat(rows), segment.sidecarEnd);
@@ -267,48 +254,14 @@ export class Committer {
   }
 
   async #publish(persisted: readonly Persisted[], deletes: readonly DeleteTask[]): Promise<void> {
-    const { index, segments } = this.#parts;
-    const plan = new IndexPlan({
-      find: (key) => index.get(key),
-      totalsOf: (number) => segments.find(number)?.totals,
-    });
-    const outcomes = persisted.map(({ task, entry }) => planPut(plan, entry, task.request.expects));
-    const counts = deletes.map(({ request }) => request.filter((key) => plan.remove(key)).length);
+    const keys = deletes.map(({ request }) => request);
     try {
-      if (!plan.isEmpty) await index.apply(plan.change());
+      const { outcomes, removed } = await this.#publisher.publish(persisted, keys);
+      for (const [at, { task }] of persisted.entries()) task.resolve(present(outcomes[at], 'an outcome'));
+      for (const [at, task] of deletes.entries()) task.resolve(present(removed[at], 'a count'));
     } catch (error) {
       for (const { task } of persisted) task.reject(error);
       for (const task of deletes) task.reject(error);
-      // Nobody knows how it ended; the index does.
-      segments.adopt(index.count());
-      return;
-    }
-    this.#adopt(plan.totals);
-    for (const [at, { task }] of persisted.entries()) task.resolve(outcomes[at] ?? 'refused');
-    for (const [at, task] of deletes.entries()) task.resolve(counts[at] ?? 0);
-    if (plan.lostCount) await this.#recount();
-  }
-
-  #adopt(totals: ReadonlyMap<number, SegmentTotals>): void {
-    for (const [number, alive] of totals) {
-      const segment = this.#parts.segments.find(number);
-      if (segment === undefined) continue;
-      segment.totals = alive;
-      this.#parts.segments.settle(segment);
-    }
-  }
-
-  /** A damaged row did not say whose bytes died with it: without a new count its segment would be kept for ever. */
-  async #recount(): Promise<void> {
-    const { index, segments, logger } = this.#parts;
-    logger.warn('a damaged index row was removed, the segments are counted anew');
-    try {
-      const counted = index.recount();
-      const totals = new Map([...segments.all()].map(({ number }) => [number, totalsIn(counted, number)]));
-      await index.apply({ put: [], remove: [], totals });
-      this.#adopt(totals);
-    } catch (error) {
-      logger.error('the segments cannot be counted', { reason: messageOf(error) });
     }
   }
 }
@@ -322,19 +275,4 @@ function handlesOf({ handles, poison }: Segment): SegmentHandles {
 
 function endOfTurn(): Promise<void> {
   return new Promise(afterTurn);
-}
-
-function planPut(plan: IndexPlan, entry: IndexEntry, expects: Expectation): CommitOutcome {
-  if (!isExpected(plan.find(entry.key), expects)) return 'refused';
-  plan.put(entry);
-  return 'committed';
-}
-
-function isExpected(found: Planned, expects: Expectation): boolean {
-  if (expects.kind === 'anything') return true;
-  if (expects.kind === 'absent') return found === undefined;
-  if (found === undefined || found === 'damaged') return false;
-  const { segment, offset, shardNumber } = expects.extent;
-  const { extent } = found;
-  return extent.segment === segment && extent.offset === offset && extent.shardNumber === shardNumber;
 }

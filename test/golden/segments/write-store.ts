@@ -3,11 +3,13 @@
 //   node --import ./test/support/typescript-hooks.js test/golden/segments/write-store.ts test/golden/segments/<name>
 //
 // Run once for a version of the format or of LMDB, then kept for ever; a golden store is never written again. Everything of the format
-// occurs: shards of all shapes, a row without a shard, dead extents, moved extents, a replaced shard, a master key that was changed.
+// occurs: shards of all shapes, a row without a shard, dead extents, moved extents, a replaced shard, a master key that was changed,
+// shards behind the mark of their sidecar.
 
 import { createHash } from 'node:crypto';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { openLmdbTables } from '../../../src/segments/index/lmdb-tables.ts';
 import type { ShardStore } from '../../../src/segments/shard-store.ts';
 import { bytesOf, hashOf, keyOf, openStore, recordOf, store } from '../../support/segment-stores.ts';
 
@@ -31,9 +33,25 @@ await first.delete([keyOf(3, 0), keyOf(4, 1), keyOf(7, 1)]);
 await first.compact();
 await first.rotateMasterKey(MASTER_KEY);
 await first.close();
-const second = await openStore(directory, { ...OPTIONS, masterKey: MASTER_KEY });
+let failsOnce = false;
+const second = await openStore(directory, {
+  ...OPTIONS,
+  masterKey: MASTER_KEY,
+  openIndexTables: (path) => {
+    const tables = openLmdbTables(path);
+    const write = tables.write.bind(tables);
+    tables.write = (work) => {
+      if (!failsOnce) return write(work);
+      failsOnce = false;
+      return Promise.reject(new Error('the last shards stay out of the index'));
+    };
+    return tables;
+  },
+});
 await store(second, keyOf(20), 300);
 await replace(second, 20, 300);
+await store(second, keyOf(21), 9000);
+await store(second, keyOf(22), 1);
 const shards = await Promise.all(
   (await second.list(undefined, 100)).map(async ({ key, lengthBytes }) => {
     const record = Buffer.from((await second.record(key)) ?? []).toString();
@@ -41,6 +59,7 @@ const shards = await Promise.all(
     return { ...key, lengthBytes, sha256, record };
   }),
 );
+failsOnce = true;
 await second.close();
 await rm(join(directory, 'index', 'lock.mdb'), { force: true });
 const manifest = {

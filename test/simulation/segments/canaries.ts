@@ -53,9 +53,37 @@ export const CANARIES: readonly Canary[] = [
   },
   {
     bug: 'a commit is acknowledged before its index row is durable',
-    file: 'write/committer.ts',
-    find: 'if (!plan.isEmpty) await index.apply(plan.change());',
-    replace: 'if (!plan.isEmpty) void index.apply(plan.change()).catch(() => undefined);',
+    file: 'write/publisher.ts',
+    find: 'else await this.#applyNow(plan.change());',
+    replace: 'else void this.#applyNow(plan.change()).catch(() => undefined);',
+    caughtBy: 'crash',
+  },
+  {
+    bug: 'a shard waits for the index although its sidecar has no mark',
+    file: 'write/publisher.ts',
+    find: ' && this.#marked.has(entry.extent.segment)',
+    replace: '',
+    caughtBy: 'crash',
+  },
+  {
+    bug: 'a sidecar counts as marked when its mark is gone',
+    file: 'write/publisher.ts',
+    find: 'await index.apply(change, this.#marks);',
+    replace: 'await index.apply(change);',
+    caughtBy: 'crash',
+  },
+  {
+    bug: 'a mark stays where it was put first, and a start brings deleted shards back',
+    file: 'write/publisher.ts',
+    find: "if (expects.kind !== 'extent')",
+    replace: "if (expects.kind !== 'extent' && !this.#marks.has(entry.extent.segment))",
+    caughtBy: 'crash',
+  },
+  {
+    bug: 'a start passes over the rows behind the marks',
+    file: 'index/late-rows.ts',
+    find: 'index.applyLate(plan.change());',
+    replace: '',
     caughtBy: 'crash',
   },
   {
@@ -74,9 +102,9 @@ export const CANARIES: readonly Canary[] = [
   },
   {
     bug: 'a segment is unlinked before the index that empties it is durable',
-    file: 'write/committer.ts',
-    find: 'if (!plan.isEmpty) await index.apply(plan.change());',
-    replace: 'this.#adopt(plan.totals); if (!plan.isEmpty) await index.apply(plan.change());',
+    file: 'write/publisher.ts',
+    find: 'if (mayBeLate) this.#applyLate(',
+    replace: 'this.#adopt(plan.totals); if (mayBeLate) this.#applyLate(',
     caughtBy: 'crash',
   },
   {
@@ -95,7 +123,7 @@ export const CANARIES: readonly Canary[] = [
   },
   {
     bug: 'compaction brings a shard back that was deleted meanwhile',
-    file: 'write/committer.ts',
+    file: 'write/publisher.ts',
     find: "if (found === undefined || found === 'damaged') return false;",
     replace: "if (found === undefined || found === 'damaged') return true;",
     caughtBy: 'crash',
@@ -116,7 +144,7 @@ export const CANARIES: readonly Canary[] = [
   },
   {
     bug: 'two writers of one key both win',
-    file: 'write/committer.ts',
+    file: 'write/publisher.ts',
     find: "if (expects.kind === 'absent') return found === undefined;",
     replace: "if (expects.kind === 'absent') return true;",
     caughtBy: 'crash',
@@ -172,9 +200,9 @@ export const CANARIES: readonly Canary[] = [
   },
   {
     bug: 'segments are counted as if a failed transaction had happened',
-    file: 'write/committer.ts',
+    file: 'write/publisher.ts',
     find: 'segments.adopt(index.count());',
-    replace: 'this.#adopt(plan.totals);',
+    replace: 'this.#adopt(change.totals);',
     caughtBy: 'faults',
   },
   {

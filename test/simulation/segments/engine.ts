@@ -22,6 +22,8 @@ export const DIRECTORY = '/data';
 export const MASTER_KEY = Buffer.alloc(32, 7);
 /** Room for seven fragments, so that segments roll often. */
 export const SEGMENT_BYTES_MAX = 62_000;
+/** So little that histories meet both bounds. */
+const LATENESS = { msMax: 2, rowsMax: 2 };
 
 /** How a store reaches its simulated disk. */
 export interface Bench {
@@ -56,6 +58,7 @@ export function openOn(
     random: new Chance(world.chance.below(2 ** 31)),
     segmentBytesMax: SEGMENT_BYTES_MAX,
     directBytesMin: Infinity,
+    lateness: LATENESS,
     watermarks: { nearFull: 0, full: 0 },
     ...options,
   });

@@ -14,7 +14,14 @@ test('an index that cannot be read fails the commits it is asked about, and the 
   };
   const poison = new PredastoreError('shards-unavailable', 'the segment is given up');
   const company = { waitMs: () => 0, begin: () => undefined };
-  const parts = { company, index, segments: {}, logger: silentLogger, onBatch: () => undefined };
+  const parts = {
+    company,
+    index,
+    lateness: {},
+    segments: {},
+    logger: silentLogger,
+    onBatch: () => undefined,
+  };
   const committer = new Committer(parts as unknown as CommitterParts);
   const request = {
     segment: { poison },
@@ -24,5 +31,5 @@ test('an index that cannot be read fails the commits it is asked about, and the 
   } as unknown as CommitRequest;
   await expect(committer.commit(request)).rejects.toBe(poison);
   await expect(committer.commit(request)).rejects.toBe(poison);
-  await committer.drain();
+  await committer.close();
 });

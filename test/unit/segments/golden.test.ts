@@ -63,7 +63,7 @@ const names = (await readdir(GOLDEN, { withFileTypes: true }))
   .map(({ name }) => name);
 
 test('there is a golden store', () => {
-  expect(names).toContain('v1-2026-11');
+  expect(names).toEqual(expect.arrayContaining(['v1-2026-11', 'v1-marks-2026-12']));
 });
 
 describe.each(names)('the golden store %s', (name) => {

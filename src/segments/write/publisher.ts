@@ -1,0 +1,215 @@
+// The last step of a commit: shards become visible, move or vanish in the index (docs/decisions/late-index.md).
+//
+// Owns: when the index is written, and the marks of the sidecars. Refuses: making fragments and rows durable (committer.ts).
+// Invariants:
+//   U1. One publication at a time, in the order of the calls: what it looks up in the index is still true when it is applied.
+//   U2. Only a new shard is acknowledged before the index on the disk has it, and only when its row lies behind a mark that is
+//       on the disk: a start finds it there (index/late-rows.ts).
+//   U3. Every other change waits until those shards are in the index, and moves the marks behind all rows that were published: no
+//       start brings back what was deleted.
+//   U4. A move takes the place of exactly the row it was read from; a shard that was deleted, replaced or moved meanwhile stays so.
+
+import { messageOf } from '../../core/errors.ts';
+import type { ShardKey } from '../../core/shard-key.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/log.ts';
+import type { Extent } from '../format/extent.ts';
+import { IndexPlan, type Planned } from '../index/index-plan.ts';
+import {
+  NO_CHANGE,
+  totalsIn,
+  type IndexChange,
+  type IndexEntry,
+  type SegmentTotals,
+  type ShardIndex,
+} from '../index/shard-index.ts';
+import type { SegmentSet } from './segment-set.ts';
+
+/** The index is written when new shards have waited so long for it, or so many of them: a start reads that much of the sidecars. */
+export interface Lateness {
+  readonly msMax: number;
+  readonly rowsMax: number;
+}
+
+/** What the index has to say of a key for its new row to be put: nothing, whatever it says, or exactly this extent. */
+export type Expectation =
+  | { readonly kind: 'absent' }
+  | { readonly kind: 'anything' }
+  | { readonly kind: 'extent'; readonly extent: Extent };
+
+/** `refused`: the index did not say what was expected; the extent is dead space. */
+export type CommitOutcome = 'committed' | 'refused';
+
+/** A shard whose fragments and sidecar row are durable. */
+export interface DurableShard {
+  readonly entry: IndexEntry;
+  readonly expects: Expectation;
+}
+
+/** In the order of what was handed in. */
+export interface Publication {
+  readonly outcomes: readonly CommitOutcome[];
+  /** How many of each list of keys there were. */
+  readonly removed: readonly number[];
+}
+
+export interface PublisherParts {
+  readonly index: ShardIndex;
+  readonly segments: SegmentSet;
+  readonly logger: Logger;
+  readonly clock: Clock;
+  readonly lateness: Lateness;
+}
+
+export class Publisher {
+  readonly #parts: PublisherParts;
+  /** By segment that takes new shards: where the rows end that were published. */
+  readonly #marks = new Map<number, number>();
+  /** Segments that surely have a mark on the disk. */
+  #marked: ReadonlySet<number> = new Set();
+  /** Ends when the index is free for the next one; never rejects. */
+  #free: Promise<unknown> = Promise.resolve();
+  #timer: Timer | undefined;
+
+  constructor(parts: PublisherParts) {
+    this.#parts = parts;
+  }
+
+  /** The shards first, then the deletes. Where it rejects, nobody knows what became of them. */
+  publish(shards: readonly DurableShard[], deletes: readonly (readonly ShardKey[])[]): Promise<Publication> {
+    return this.#inTurn(() => this.#publish(shards, deletes));
+  }
+
+  /** After the last publication: the index has everything, and no marks. Never rejects. */
+  close(): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.#marks.size === 0 && this.#marked.size === 0) return;
+      this.#marks.clear();
+      await this.#catchUpOrTell();
+    });
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#free.then(work);
+    this.#free = Promise.allSettled([result]);
+    return result;
+  }
+
+  async #publish(
+    shards: readonly DurableShard[],
+    deletes: readonly (readonly ShardKey[])[],
+  ): Promise<Publication> {
+    const { index, segments, lateness } = this.#parts;
+    // Before anything is decided: it takes the marks of full segments away.
+    if (index.lateRows >= lateness.rowsMax) await this.#catchUp();
+    const plan = new IndexPlan({
+      find: (key) => index.get(key),
+      totalsOf: (number) => segments.find(number)?.totals,
+    });
+    const outcomes = shards.map((shard) => planPut(plan, shard));
+    const removed = deletes.map((keys) => keys.filter((key) => plan.remove(key)).length);
+    const mayBeLate = removed.every((count) => count === 0) && shards.every((shard) => this.#isFound(shard));
+    if (!plan.isEmpty && !mayBeLate && index.lateRows > 0) await this.#catchUp();
+    for (const shard of shards) this.#moveMark(shard);
+    if (plan.isEmpty) return { outcomes, removed };
+    if (mayBeLate) this.#applyLate(plan.change());
+    else await this.#applyNow(plan.change());
+    this.#adopt(plan.totals);
+    if (plan.lostCount) await this.#recount();
+    return { outcomes, removed };
+  }
+
+  /** Whether a start would find the shard in its sidecar. */
+  #isFound({ entry, expects }: DurableShard): boolean {
+    return expects.kind === 'absent' && this.#marked.has(entry.extent.segment);
+  }
+
+  #moveMark({ entry, expects }: DurableShard): void {
+    // Segments of compaction get none: a start would take a copy of a deleted shard for a new one.
+    if (expects.kind !== 'extent') this.#marks.set(entry.extent.segment, entry.rowOffset + entry.rowBytes);
+  }
+
+  #applyLate(change: IndexChange): void {
+    this.#parts.index.applyLate(change);
+    this.#timer ??= this.#parts.clock.after(
+      this.#parts.lateness.msMax,
+      () => void this.#inTurn(() => this.#catchUpOrTell()),
+    );
+  }
+
+  async #applyNow(change: IndexChange): Promise<void> {
+    const { index, segments } = this.#parts;
+    try {
+      await this.#write(change);
+    } catch (error) {
+      // Nobody knows how it ended; the index does.
+      segments.adopt(index.count());
+      throw error;
+    }
+  }
+
+  /** A transaction of its own: however it fails, it can be repeated. */
+  async #catchUp(): Promise<void> {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    await this.#write(NO_CHANGE);
+  }
+
+  async #catchUpOrTell(): Promise<void> {
+    try {
+      await this.#catchUp();
+    } catch (error) {
+      this.#parts.logger.error('the index lacks new shards: the next commit or start puts them in', {
+        reason: messageOf(error),
+      });
+    }
+  }
+
+  async #write(change: IndexChange): Promise<void> {
+    const { index, segments } = this.#parts;
+    for (const number of this.#marks.keys()) {
+      if (segments.find(number)?.retired !== false) this.#marks.delete(number);
+    }
+    this.#marked = new Set([...this.#marked].filter((number) => this.#marks.has(number)));
+    await index.apply(change, this.#marks);
+    this.#marked = new Set(this.#marks.keys());
+  }
+
+  #adopt(totals: ReadonlyMap<number, SegmentTotals>): void {
+    for (const [number, alive] of totals) {
+      const segment = this.#parts.segments.find(number);
+      if (segment === undefined) continue;
+      segment.totals = alive;
+      this.#parts.segments.settle(segment);
+    }
+  }
+
+  /** A damaged row did not say whose bytes died with it: without a new count its segment would be kept for ever. */
+  async #recount(): Promise<void> {
+    const { index, segments, logger } = this.#parts;
+    logger.warn('a damaged index row was removed, the segments are counted anew');
+    try {
+      const counted = index.recount();
+      const totals = new Map([...segments.all()].map(({ number }) => [number, totalsIn(counted, number)]));
+      await this.#write({ ...NO_CHANGE, totals });
+      this.#adopt(totals);
+    } catch (error) {
+      logger.error('the segments cannot be counted', { reason: messageOf(error) });
+    }
+  }
+}
+
+function planPut(plan: IndexPlan, { entry, expects }: DurableShard): CommitOutcome {
+  if (!isExpected(plan.find(entry.key), expects)) return 'refused';
+  plan.put(entry);
+  return 'committed';
+}
+
+function isExpected(found: Planned, expects: Expectation): boolean {
+  if (expects.kind === 'anything') return true;
+  if (expects.kind === 'absent') return found === undefined;
+  if (found === undefined || found === 'damaged') return false;
+  const { segment, offset, shardNumber } = expects.extent;
+  const { extent } = found;
+  return extent.segment === segment && extent.offset === offset && extent.shardNumber === shardNumber;
+}
