@@ -23,8 +23,8 @@ export type Deed =
   | { readonly do: 'compact' }
   | { readonly do: 'reopen' };
 
-/** One for new shards, one for moved ones. */
-const ACTIVE_SEGMENTS_MAX = 2;
+/** One for new shards, one for those that go past the page cache, one for moved ones. */
+const ACTIVE_SEGMENTS_MAX = 3;
 
 interface HeldReader {
   readonly key: number;
