@@ -20,6 +20,7 @@ const GUEST: Work = { ...RANGES, connections: 1 };
 
 const ROWS: Readonly<Record<string, Work>> = {
   'PUT 4 KiB': SMALL_PUTS,
+  'PUT 4 KiB, alone': { ...SMALL_PUTS, connections: 1 },
   'GET 4 KiB': { operation: 'get', sizeBytes: 4 * KIB, objects: 500 },
   'GET 4 KiB, alone': { operation: 'get', sizeBytes: 4 * KIB, objects: 500, connections: 1 },
   'list 1000 keys': { operation: 'list', sizeBytes: KIB, objects: 1000 },
@@ -32,6 +33,7 @@ const ROWS: Readonly<Record<string, Work>> = {
   'GET 1 MiB': { operation: 'get', sizeBytes: MIB, objects: 200 },
   'GET 1 MiB, alone': { operation: 'get', sizeBytes: MIB, objects: 200, connections: 1 },
   'PUT 4 MiB': LARGE_PUTS,
+  'PUT 4 MiB, alone': { ...LARGE_PUTS, connections: 1 },
   'GET 4 MiB': LARGE_GETS,
 };
 
