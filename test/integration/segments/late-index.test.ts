@@ -4,7 +4,9 @@ import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { systemFiles } from '../../../src/platform/files.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
 import { openLmdbTables } from '../../../src/segments/index/lmdb-tables.ts';
+import { rebuildIndex } from '../../../src/segments/index/rebuild-index.ts';
 import { liveRows } from '../../../src/segments/read/live-rows.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import {
@@ -142,4 +144,21 @@ test('who makes lost metadata anew from a killed node finds its last shards', ()
     const keys = [];
     for await (const { key } of liveRows({ ...options, directory: await killed() })) keys.push(key);
     expect(keys).toEqual([0, 1, 2].map((number) => keyOf(number)));
+  }));
+
+test('marks that rotted refuse the start, and a new index has every shard', () =>
+  withStore({}, async ({ shards, killed }) => {
+    await storeAll(shards, [1, 2]);
+    const directory = await killed();
+    const tables = openLmdbTables(join(directory, 'index'));
+    const name = Buffer.from('sidecar marks');
+    const row = tables.about.get(name);
+    const marks = Buffer.from(row.subarray(0, row.length));
+    marks[marks.length - 7] ^= 1;
+    await tables.write(() => tables.about.put(name, marks));
+    await tables.close();
+    await expect(openStore(directory)).rejects.toMatchObject({ code: 'store-damaged' });
+    const parts = { files: systemFiles, openIndexTables: openLmdbTables, logger: silentLogger };
+    await rebuildIndex({ ...parts, directory, masterKey: MASTER_KEY });
+    expect(await numbersIn(directory)).toEqual([0, 1, 2]);
   }));
