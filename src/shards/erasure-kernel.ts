@@ -10,7 +10,7 @@
 
 import { assert, present } from '../core/assert.ts';
 import { SHARDS_MAX } from '../core/limits.ts';
-import { nativeCore, type NativeCore } from '../native/addon.ts';
+import { nativeCore } from '../native/addon.ts';
 import { ERASURE_KERNEL_BASE64 } from './erasure-kernel-wasm.ts';
 import { multiply, type Matrix } from './galois-field.ts';
 
@@ -162,7 +162,8 @@ function nibbleProductsOf(coefficient: number): Uint8Array {
 }
 
 /** The kernel that copies nothing, or `undefined` where there is no core or it has no wide loop for this processor. */
-export function createNativeKernel(core: NativeCore | null = nativeCore): ErasureKernel | undefined {
+export function createNativeKernel(): ErasureKernel | undefined {
+  const core = nativeCore;
   if (core?.multipliesWell() !== 1) return undefined;
   return {
     name: 'native',

@@ -22,7 +22,7 @@ import { extentBytes } from '../format/extent.ts';
 import type { OpenIndexTables } from './index-tables.ts';
 import { findLateRows } from './late-rows.ts';
 import { parseSegmentFileName, segmentFileName } from '../write/segment.ts';
-import { ShardIndex, entryOf, type IndexEntry } from './shard-index.ts';
+import { NO_CHANGE, ShardIndex, entryOf, type IndexEntry } from './shard-index.ts';
 import { ROW_NUMBER_AT, scanSidecar, type SidecarItem } from '../format/sidecar.ts';
 import { StateFile, removeIfPresent } from '../format/state-file.ts';
 import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from '../store-directory.ts';
@@ -86,7 +86,7 @@ export async function rebuildIndex(options: RebuildOptions): Promise<RebuildRepo
     const builder = new IndexBuilder(options, keys, index);
     await builder.addAll();
     const { totals } = index.recount();
-    await index.apply({ put: [], remove: [], totals });
+    await index.apply({ ...NO_CHANGE, totals });
     await index.setStateSequence(sequence);
     const comparison = options.compare === true ? await compare(options, keys, index) : undefined;
     const counted = [...totals.values()];
@@ -169,7 +169,7 @@ class IndexBuilder {
       }
       put.set(name, entryOf(item.row, item.offset, item.bytes));
     }
-    if (put.size > 0) await this.#index.apply({ put: [...put.values()], remove: [], totals: new Map() });
+    if (put.size > 0) await this.#index.apply({ ...NO_CHANGE, put: [...put.values()] });
   }
 
   async #isLater(item: Row, known: IndexEntry): Promise<boolean> {

@@ -5,7 +5,7 @@ import type { Clock } from '../../platform/clock.ts';
 
 /** All of it is there again after so long. */
 const REFILL_MS = 5 * 60_000;
-/** One upload alone keeps a small machine less busy than this. */
+/** Of the processors' time: from here on writers wait for them. */
 const BUSY_SHARE_MAX = 0.7;
 
 export class CacheAllowance {

@@ -12,6 +12,7 @@
 import { messageOf } from '../../core/errors.ts';
 import type { ShardKey } from '../../core/shard-key.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
+import { Limiter } from '../../platform/limiter.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { Extent } from '../format/extent.ts';
 import { IndexPlan, type Planned } from '../index/index-plan.ts';
@@ -67,8 +68,8 @@ export class Publisher {
   readonly #marks = new Map<number, number>();
   /** Segments that surely have a mark on the disk. */
   #marked: ReadonlySet<number> = new Set();
-  /** Ends when the index is free for the next one; never rejects. */
-  #free: Promise<unknown> = Promise.resolve();
+  /** The line is short: the committer hands in one batch at a time. */
+  readonly #turns = new Limiter(1, Infinity);
   #timer: Timer | undefined;
 
   constructor(parts: PublisherParts) {
@@ -77,22 +78,16 @@ export class Publisher {
 
   /** The shards first, then the deletes. Where it rejects, nobody knows what became of them. */
   publish(shards: readonly DurableShard[], deletes: readonly (readonly ShardKey[])[]): Promise<Publication> {
-    return this.#inTurn(() => this.#publish(shards, deletes));
+    return this.#turns.run(() => this.#publish(shards, deletes));
   }
 
   /** After the last publication: the index has everything, and no marks. Never rejects. */
   close(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#turns.run(async () => {
       if (this.#marks.size === 0 && this.#marked.size === 0) return;
       this.#marks.clear();
       await this.#catchUpOrTell();
     });
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#free.then(work);
-    this.#free = Promise.allSettled([result]);
-    return result;
   }
 
   async #publish(
@@ -133,7 +128,7 @@ export class Publisher {
     this.#parts.index.applyLate(change);
     this.#timer ??= this.#parts.clock.after(
       this.#parts.lateness.msMax,
-      () => void this.#inTurn(() => this.#catchUpOrTell()),
+      () => void this.#turns.run(() => this.#catchUpOrTell()),
     );
   }
 
