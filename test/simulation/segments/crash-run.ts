@@ -116,7 +116,7 @@ class PartRun {
         expected.settle(key, lengthBytes);
       for (const key of expected.keys()) if (!expected.isPresent(key)) expected.settle(key, 'absent');
       await history.run(steps);
-      if (endsEmpty) await history.expectBaseline();
+      if (endsEmpty) await history.expectBaseline(engine.directSegments);
       await history.end();
     };
     try {

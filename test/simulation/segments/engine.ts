@@ -11,11 +11,16 @@ import { World, atOnce } from '../world.ts';
 
 export interface Engine {
   readonly openSegmentStore: typeof openSegmentStore;
+  /** Active segments of shards that go past the page cache; absent: none. */
+  readonly directSegments?: number;
 }
 
 /** The same with all but the shortest shards written past the page cache. */
 export function writingDirectly(engine: Engine): Engine {
-  return { openSegmentStore: (options) => engine.openSegmentStore({ ...options, directBytesMin: 8192 }) };
+  return {
+    openSegmentStore: (options) => engine.openSegmentStore({ ...options, directBytesMin: 8192 }),
+    directSegments: 1,
+  };
 }
 
 export const DIRECTORY = '/data';

@@ -23,8 +23,8 @@ export type Deed =
   | { readonly do: 'compact' }
   | { readonly do: 'reopen' };
 
-/** One for new shards, one for those that go past the page cache, one for moved ones. */
-const ACTIVE_SEGMENTS_MAX = 3;
+/** One for new shards, one for moved ones. */
+const ACTIVE_SEGMENTS_MAX = 2;
 
 interface HeldReader {
   readonly key: number;
@@ -295,7 +295,7 @@ export class History {
   }
 
   /** Everything is deleted and nobody holds anything: only segments that take extents are left, and little in them. */
-  async expectBaseline(): Promise<void> {
+  async expectBaseline(directSegments = 0): Promise<void> {
     const { expected } = this.#parts;
     for (const { key, reader } of this.#held.splice(0)) await drain(key, reader);
     for (const writer of this.#left.splice(0)) await writer.abort();
@@ -304,7 +304,7 @@ export class History {
     const { segments, liveBytes, shards } = await this.#shards.status();
     demand(shards === 0 && liveBytes === 0, 'nothing is alive after everything was deleted');
     demand(
-      segments <= ACTIVE_SEGMENTS_MAX,
+      segments <= ACTIVE_SEGMENTS_MAX + directSegments,
       `disk use returns to its baseline, ${segments} segments are left`,
     );
   }
