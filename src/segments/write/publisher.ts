@@ -84,7 +84,7 @@ export class Publisher {
   /** After the last publication: the index has everything, and no marks. Never rejects. */
   close(): Promise<void> {
     return this.#turns.run(async () => {
-      if (this.#marks.size === 0 && this.#marked.size === 0) return;
+      if (this.#marks.size + this.#marked.size + this.#parts.index.lateRows === 0) return;
       this.#marks.clear();
       await this.#catchUpOrTell();
     });

@@ -162,3 +162,16 @@ test('marks that rotted refuse the start, and a new index has every shard', () =
     await rebuildIndex({ ...parts, directory, masterKey: MASTER_KEY });
     expect(await numbersIn(directory)).toEqual([0, 1, 2]);
   }));
+
+test('a store that is closed has all shards in its index, also after a full segment met a full disk', () =>
+  withStore({ segmentBytesMax: 4096 + 2 * 8240 }, async ({ shards, index, clock, killed }) => {
+    await storeAll(shards, [1]);
+    await (await shards.append({ key: keyOf(2), objectHash: Buffer.alloc(32), lengthBytes: 100 })).abort();
+    index.isFull = true;
+    await clock.advance(1000);
+    index.isFull = false;
+    await shards.close();
+    const tables = openLmdbTables(join(await killed(), 'index'));
+    expect([...tables.shards.keys(undefined)]).toHaveLength(2);
+    await tables.close();
+  }));

@@ -8,6 +8,7 @@ import { keyOf } from '../../support/segment-stores.ts';
 test('an index that cannot be read fails the commits it is asked about, and the committer goes on', async () => {
   const damaged = new PredastoreError('shard-corrupt', 'the index is damaged');
   const index = {
+    lateRows: 0,
     has: () => {
       throw damaged;
     },
