@@ -76,6 +76,8 @@ export interface PlaneStatus {
   readonly leader: string;
   /** Copies of the stream, and how many of them keep up; absent: nobody says. */
   readonly replicas?: { readonly configured: number; readonly following: number };
+  /** Names of the NATS servers that hold a replica of the stream; absent if the stream did not answer. */
+  readonly servers?: readonly string[];
   readonly appliedRevision: number;
   readonly safeRevision: number;
   readonly lastRevision: number;
@@ -210,6 +212,12 @@ export class StreamMetadata {
     }
   }
 
+  /** Why this node cannot answer reads from its view right now, as a full sentence; undefined if it can. */
+  get viewProblem(): string | undefined {
+    const { trust, view } = this.#parts;
+    return trust.fenced ? `The metadata is fenced: ${view.fence}.` : undefined;
+  }
+
   /** Durable once resolved. */
   async oweRepair(entry: RepairEntry): Promise<void> {
     // The journal lies in the same store, and only reminds of what the records say.
@@ -289,7 +297,7 @@ export class StreamMetadata {
       safeRevision: view.position.safe,
       lastRevision: state?.lastSequence ?? view.position.applied,
       leader: state?.leader ?? '',
-      ...(state !== undefined && { replicas: state.replicas }),
+      ...(state !== undefined && { replicas: state.replicas, servers: state.servers }),
       objects: view.objectCount,
       buckets: view.buckets.list().length,
       reclaimQueue: view.reclaim.length,

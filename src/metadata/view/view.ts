@@ -506,9 +506,9 @@ export class View {
     await dropFetched(path);
   }
 
-  /** Binds the view to a stream. */
+  /** Binds the view to a stream that continues at its position. The rows stay, and a fence is lifted. */
   async adopt(stream: string): Promise<void> {
-    await this.#saveState({ ...this.#state, stream });
+    await this.#saveState({ ...this.#state, stream, fence: '' });
   }
 
   get knowsAccessKeys(): boolean {
