@@ -119,6 +119,8 @@ export class SimMetadata {
         return this.journal.next(life, limitMs);
       },
       blobs: this.#ledger(life, view),
+      // There is one truth here, so the views of a quorum cannot disagree.
+      confirmUnused: (keys) => this.#ask(life, () => keys),
       reclaimable: async (graceMs, limit) => {
         await this.#barrier(life, view);
         return view.ripe(this.#time.nowMs - graceMs, limit);
