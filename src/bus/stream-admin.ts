@@ -55,6 +55,8 @@ export interface StreamSettings {
   readonly messagesMax?: number;
   /** `refuse` the next message, unless it is a journal that may `forget` its oldest. */
   readonly whenFull?: 'refuse' | 'forget';
+  /** The sequence of the first message of a stream that has to be created. Default: 1. */
+  readonly startSequence?: number;
 }
 
 export interface StreamState {
@@ -63,6 +65,8 @@ export interface StreamState {
   /** Of the first message that is there. */
   readonly firstSequence: number;
   readonly lastSequence: number;
+  /** Present if the stream was created with a `startSequence`. */
+  readonly startSequence?: number;
   readonly leader: string;
   readonly replicas: { readonly configured: number; readonly following: number };
   /** Names of the servers that have a copy. */
@@ -175,6 +179,11 @@ export class StreamAdmin {
     await this.#manager.streams.purge(stream, { filter: subject, seq: sequence + 1 });
   }
 
+  /** Deletes the stream with all its messages. */
+  async remove(stream: string): Promise<void> {
+    await this.#manager.streams.delete(stream);
+  }
+
   /** Removes every message up to and including `sequence`, whatever it names. */
   async truncate(stream: string, sequence: number): Promise<void> {
     const query = JSON.stringify({ seq: sequence + 1 });
@@ -282,6 +291,7 @@ function stateOf(info: StreamInfo): StreamState {
     created: info.created,
     firstSequence: info.state.first_seq,
     lastSequence: info.state.last_seq,
+    ...(info.config.first_seq > 0 && { startSequence: info.config.first_seq }),
     leader,
     servers: [leader, ...replicas.map(({ name }) => name)],
     replicas: {
@@ -318,6 +328,7 @@ function configOf(settings: StreamSettings): Partial<StreamConfig> & { name: str
     allow_direct: false,
     deny_delete: false,
     deny_purge: false,
+    ...(settings.startSequence !== undefined && { first_seq: settings.startSequence }),
   };
 }
 
@@ -367,7 +378,7 @@ function refuseIncoherent(settings: StreamSettings, config: StreamConfig): void 
       config.max_msgs_per_subject >= (settings.historyMin ?? settings.history),
       `max_msgs_per_subject must be ${settings.historyMin ?? settings.history} or more`,
     );
-    expect(!config.deny_purge, 'deny_purge must be false: tombstones are collected');
+    expect(!config.deny_purge, 'deny_purge must be false: old records are purged');
   }
   if (problems.length > 0) {
     throw new PredastoreError('server-unsuitable', `stream ${settings.name}: ${problems.join('; ')}`);

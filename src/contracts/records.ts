@@ -271,15 +271,25 @@ export interface LifecyclePosition {
 }
 
 /** In a restored metadata stream: which one it succeeds. */
-export interface SuccessionRecord {
-  readonly v: 1;
-  /** When the lost stream was made: views that picture it may follow this one. */
+export type SuccessionRecord = {
+  /** When the lost stream was made. Views of that stream may follow this one. */
   readonly from: string;
-  /** How far the view went that this stream was restored from. */
+  /** The last change of the lost stream that the restored metadata includes. */
   readonly applied: number;
-  /** Every record is in the stream. */
-  readonly done: boolean;
-}
+} & (
+  | {
+      /** The records were written into the stream again. Only earlier versions restore in this way. */
+      readonly v: 1;
+      /** Every record is in the stream. */
+      readonly done: boolean;
+    }
+  | {
+      /** The records stay in the views. */
+      readonly v: 2;
+      /** The position of the view that the stream continues. */
+      readonly upTo: number;
+    }
+);
 
 /** Up to where records may have left the metadata stream. 0: none has, and all nodes have to reckon with it. */
 export interface TruncationRecord {

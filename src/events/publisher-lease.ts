@@ -8,6 +8,7 @@
 
 import type { StreamSettings } from '../bus/stream-admin.ts';
 import type { KvBucket } from '../bus/kv-bucket.ts';
+import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';
 import { LeaseWatch } from '../platform/lease-watch.ts';
 
@@ -97,6 +98,21 @@ export class PublisherLease {
 export async function publishedTo(values: KvBucket): Promise<number> {
   const { active, sequence } = recordIn((await values.read(PUBLISHER))?.payload);
   return active ? sequence : Infinity;
+}
+
+/**
+ * Fits the position to a restored metadata stream that begins after `upTo`. A later position would skip new
+ * commits. An inactive one would wait for bucket records that are no longer in the stream.
+ */
+export async function resumePublisherAt(values: KvBucket, self: NodeId, upTo: number): Promise<void> {
+  for (;;) {
+    const last = await values.read(PUBLISHER);
+    const { active, sequence } = recordIn(last?.payload);
+    const position = { active: true, sequence: active ? Math.min(sequence, upTo) : upTo };
+    const value = Buffer.from(JSON.stringify({ v: VERSION, holder: `${self}.restore`, ...position }));
+    const outcome = await values.write({ key: PUBLISHER, value, expectedSequence: last?.sequence ?? 0 });
+    if (outcome.kind === 'written') return;
+  }
 }
 
 function nodeOf(holder: string): string {

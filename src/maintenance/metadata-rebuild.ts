@@ -1,6 +1,6 @@
 // Makes metadata anew from what lies sealed beside the shards, when JetStream and every view are lost.
 //
-// Owns: deciding what each key was. Refuses: reading shards (it is told of each), filling the stream (metadata/recovery/stream-succession.ts does
+// Owns: deciding what each key was. Refuses: reading shards (it is told of each), creating the stream (metadata/recovery/stream-succession.ts does
 // that from the view that is made here).
 //
 // Shards know what was written, not what happened to it later. The rules:
@@ -175,8 +175,8 @@ class MetadataRebuild {
     if (this.#copied === undefined || copy === undefined) return this.#counts;
     const { path, summary } = copy;
     const { node, takenMs, stream, applied, records } = summary;
-    // As far as the lost stream went in the copy: nodes whose views go further refuse to give that up.
-    await this.#filler.reach(applied);
+    // Beyond every view that the copy includes: their revisions differ, so their nodes have to fetch this one.
+    await this.#filler.reach(applied + 1);
     const { deleted, replaced: replacedSince } = this.#copied.fates();
     const { droppedParts, droppedVersions, unreadable, unproven } = this.#copied;
     const told = { deleted, unreadable, unproven, undecided: this.#undecided, early: this.#early };

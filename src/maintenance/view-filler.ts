@@ -32,7 +32,7 @@ export class ViewFiller {
     if (messages.length > 0) await this.#apply(messages, this.#sequence);
   }
 
-  /** Has the view say that it goes as far as the lost stream did: `revision`. */
+  /** Moves the position of the view forward to `revision`, unless it is further already. */
   async reach(revision: number): Promise<void> {
     await this.flush();
     await this.#apply([], Math.max(revision, this.#sequence));

@@ -25,9 +25,11 @@ import { withStartPatience, wordOf } from '../platform/start-patience.ts';
 import { supervise } from '../platform/supervise.ts';
 import { repairStreamSettings } from './blobs/repair-journal.ts';
 import { MetadataLog } from './log/metadata-log.ts';
+import { answerPeers, askPeers, type Peer } from './recovery/peer-data.ts';
 import {
   follow,
   isBeingRestored,
+  originOf,
   restore,
   type Standing,
   type SuccessionParts,
@@ -41,7 +43,7 @@ const REPLICAS_MAX = 3;
 const DUPLICATE_WINDOW_MS = 30_000;
 /** Pause between two looks at a stream that is being restored. */
 const RESTORATION_LOOK_MS = 1_000;
-/** An empty stream in the place of the one we know may be about to be filled; past this it is a loss. */
+/** An empty stream in the place of the one we know may be about to be replaced by a restore; past this it is a loss. */
 const EMPTY_STREAM_MS = 3_000;
 const JOURNAL_PATIENCE_MS = 100;
 const UNLIMITED = -1;
@@ -56,6 +58,10 @@ export interface StreamsOptions {
   readonly startPatienceMs?: number;
   /** Makes the lost stream anew from this node's view. An operator says so, once. Default false. */
   readonly restores?: boolean;
+  /** Called during a restore, before any node follows the new stream, which begins after `upTo`. */
+  readonly onRestore?: (upTo: number) => Promise<void>;
+  /** The other nodes. They are asked what they have stored before a stream is created. Default: none. */
+  readonly peers?: readonly Peer[];
   /** This node has shards. Then a cluster without metadata is one that lost it, and none is begun anew. Default false. */
   readonly holdsShards?: boolean;
   readonly clock: Clock;
@@ -65,6 +71,8 @@ export interface StreamsOptions {
 
 /** Afterwards the streams are there, and the view is of them, or fenced, or empty. */
 export async function openStreams(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
+  const { connection, self, peers, holdsShards = false } = options;
+  if (peers !== undefined) answerPeers(connection, self, () => ({ ...originOf(view), holdsShards }));
   await succeed(options, admin, view);
   await prepareStreams(options, admin, view);
 }
@@ -124,7 +132,6 @@ async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View):
   const log = new MetadataLog({ ...options, ...trusted, client, metrics: noMetrics });
   const parts = { log, view, logger };
   try {
-    // Whoever restores has just made it, perhaps: its first record will say so.
     const emptyUntilMs = clock.monotonicMs() + EMPTY_STREAM_MS;
     for (;;) {
       const standing = await patiently<Standing>(options, async () => {
@@ -132,7 +139,8 @@ async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View):
         const seen = await judge(options, parts, state);
         if (seen !== 'lost') return seen;
         if (options.restores === true) {
-          await restore(parts, state ?? (await admin.ensure(settings)));
+          await requireFurthestView(options, view);
+          await restore({ ...parts, admin, settings, onRestore: options.onRestore }, state);
           return 'followed';
         }
         return state?.messages === 0 && clock.monotonicMs() < emptyUntilMs ? 'underway' : 'unrelated';
@@ -163,20 +171,50 @@ async function judge(
 
 /** What a node without a view may do: follow what is there, or begin where nothing was; never see a loss as a beginning. */
 async function begin(
-  { holdsShards }: StreamsOptions,
+  options: StreamsOptions,
   parts: SuccessionParts,
   state: StreamState | undefined,
 ): Promise<Standing> {
-  if (holdsShards === true && (state === undefined || state.messages === 0)) throw lostMetadata();
-  return state !== undefined && (await isBeingRestored(parts)) ? 'underway' : 'unrelated';
+  if (state !== undefined && (await isBeingRestored(parts, state))) return 'underway';
+  if (state !== undefined && state.messages > 0) return 'unrelated';
+  if (options.holdsShards === true) throw lostMetadata();
+  await requireEmptyPeers(options);
+  return 'unrelated';
+}
+
+/** An empty store must not begin next to a node that has data: it would answer 404 for acknowledged objects. */
+async function requireEmptyPeers({ connection, peers = [] }: StreamsOptions): Promise<void> {
+  const answers = await askPeers(connection, peers);
+  const used = answers.find(
+    ({ stored }) => stored !== undefined && (stored.applied > 0 || stored.holdsShards),
+  );
+  if (used !== undefined) throw new MetadataLoss(`the cluster has no metadata, but node ${used.id} has data`);
+  const silent = answers.filter(({ isRequired, stored }) => isRequired && stored === undefined);
+  if (silent.length === 0) return;
+  throw new PredastoreError(
+    'peer-unreachable',
+    `a new cluster is created only when every node with a [[db]] entry has confirmed that it is empty: start node ${silent.map(({ id }) => id).join(', ')}`,
+  );
+}
+
+/** Waits for the operator or for that node. A node that does not answer now is checked when it starts (S3 in stream-succession.ts). */
+async function requireFurthestView({ connection, peers = [] }: StreamsOptions, view: View): Promise<void> {
+  const ours = originOf(view);
+  for (const { id, stored } of await askPeers(connection, peers)) {
+    if (stored?.stream !== ours.stream || stored.applied <= ours.applied) continue;
+    throw new PredastoreError(
+      'metadata-unavailable',
+      `this node would restore the metadata up to change ${ours.applied}, but the view of node ${id} goes to ${stored.applied}. ` +
+        `Run "s3d rebuild-metadata --apply" on node ${id}, or move its view/ aside to do without the later changes.`,
+    );
+  }
 }
 
 /** JetStream answers, and what this node knows is not there. It may just be about to be restored. */
 class MetadataLoss extends PredastoreError {
   constructor(what: string) {
-    const mend =
-      'restore it (docs/operate.md, "Restore lost metadata"), or remove the data directory of every node to begin anew';
-    super('metadata-unavailable', `${what}: ${mend}`);
+    const remedy = 'keep every data directory, and follow "Restore lost metadata" in docs/operate.md';
+    super('metadata-unavailable', `${what}: ${remedy}`);
   }
 }
 
@@ -186,14 +224,14 @@ function lostMetadata(): PredastoreError {
   );
 }
 
-/** A stream that is being restored has sequences of its own, and nothing is read from it that would have to be proven. */
+/** The view is not bound to the stream yet, so its position proves nothing about that stream. */
 const UNJUDGED = {
   applied: 0,
   check: () => Promise.resolve(),
   pictures: () => false,
   refuseFenced: () => undefined,
 };
-/** What is restored was there before. */
+/** A restore writes two small records. */
 const ANY_ROOM = { refuses: () => false, require: () => undefined, refused: () => undefined };
 
 function missingStream(): PredastoreError {

@@ -15,6 +15,7 @@ import {
   releaseDataDirectory,
   type DataDirectory,
 } from '../../host/data/data-directory.ts';
+import { moveAside } from '../../host/data/move-aside.ts';
 import type { StoreKeys } from '../../host/data/node-keys.ts';
 import { checkCopy, type CheckedCopy } from '../../maintenance/copied-metadata.ts';
 import {
@@ -25,6 +26,7 @@ import {
 import type { NamedKeys } from '../../maintenance/name-list.ts';
 import { CopyDirectory, type ShelvedCopy } from '../../maintenance/copy-directory.ts';
 import { GatheredSeals, type FoundShard } from '../../maintenance/gathered-seals.ts';
+import { rebuiltStreamName } from '../../metadata/recovery/stream-succession.ts';
 import { View } from '../../metadata/view/view.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
@@ -112,11 +114,14 @@ async function rebuild(plan: ShardMetadataPlan): Promise<ShardMetadataReport> {
     const { completesUploads } = plan;
     const report = await rebuildMetadata({ seals, view, nodes, completesUploads, ...(copy && { copy }) });
     await view.adopt(
-      copy?.summary.stream ?? `sealed records, ${new Date(systemClock.nowMs()).toISOString()}`,
+      copy === undefined
+        ? `sealed records, ${new Date(systemClock.nowMs()).toISOString()}`
+        : rebuiltStreamName(copy.summary),
     );
     await view.close();
     if (plan.applies) {
-      await rm(directory.view, { recursive: true, force: true });
+      // It may hold a damaged view, or one of a later version, with records that exist nowhere else.
+      if (existsSync(directory.view)) await moveAside(directory.view, systemClock);
       await rename(made, directory.view);
       await markForRestoring(directory);
     }
@@ -210,7 +215,7 @@ async function refuseKnownView({ id, directory }: StoppedNode): Promise<void> {
   if (stream === '' && position.applied === 0) return;
   throw new PredastoreError(
     'invalid-config',
-    `node ${id} has a view of the metadata, which knows more than shards and copies: restore from it (without --from-shards, --from-copies), or remove ${directory.view}`,
+    `node ${id} has a view of the metadata, which knows more than shards and copies: restore from it (without --from-shards, --from-copies), or move ${directory.view} aside`,
   );
 }
 

@@ -1,7 +1,6 @@
 // What the view of a stopped node could restore of a lost metadata stream, and the word to do it at the
 // node's next start.
 
-import { writeFile } from 'node:fs/promises';
 import type { NodeId } from '../../core/ids.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import {
@@ -9,11 +8,11 @@ import {
   releaseDataDirectory,
   type DataDirectory,
 } from '../../host/data/data-directory.ts';
-import { parseSubject } from '../../metadata/subjects.ts';
+import { parseSubject, quotaAccount } from '../../metadata/subjects.ts';
 import { View } from '../../metadata/view/view.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { createLogger } from '../../platform/json-logger.ts';
-import { PRIVATE_MODE } from '../../platform/owned-file.ts';
+import { PRIVATE_MODE, replaceFile } from '../../platform/owned-file.ts';
 
 export interface ViewReport {
   /** When the stream was made that the view pictures. */
@@ -39,7 +38,7 @@ export async function reportView(directory: DataDirectory, node: NodeId): Promis
 
 /** Has the next start of the node restore the stream. */
 export function markForRestoring(directory: DataDirectory): Promise<void> {
-  return writeFile(directory.restoreMarker, '', { mode: PRIVATE_MODE });
+  return replaceFile(directory.restoreMarker, '', PRIVATE_MODE);
 }
 
 async function look(directory: string, node: NodeId): Promise<ViewReport> {
@@ -47,7 +46,7 @@ async function look(directory: string, node: NodeId): Promise<ViewReport> {
   try {
     const records: Record<string, number> = {};
     for (const { subject } of view.records()) {
-      const { kind } = parseSubject(subject);
+      const kind = quotaAccount(subject) === undefined ? parseSubject(subject).kind : 'quota';
       records[kind] = (records[kind] ?? 0) + 1;
     }
     return { stream: view.stream, applied: view.position.applied, fence: view.fence, records };

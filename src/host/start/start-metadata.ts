@@ -3,11 +3,12 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Bus } from '../../bus/connection.ts';
-import type { Config } from '../../config/config.ts';
+import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { publishedTo } from '../../events/publisher-lease.ts';
+import { publishedTo, resumePublisherAt } from '../../events/publisher-lease.ts';
 import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
 import { openMetadata } from '../../metadata/open-metadata.ts';
+import type { Peer } from '../../metadata/recovery/peer-data.ts';
 import type { ViewLines } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
@@ -42,6 +43,8 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   const leases = leaseBucket(plan, runtime);
   const plane = await openMetadata({
     restores,
+    onRestore: (upTo) => resumePublisherAt(leases, self, upTo),
+    peers: peersOf(config, self),
     holdsShards: await holdsSegments(systemFiles, segments),
     connection: bus.control,
     ...(system !== undefined && { system: system.control }),
@@ -69,6 +72,13 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   });
   if (restores) await rm(restoreMarker, { force: true });
   return plane;
+}
+
+/** A cluster that grows keeps the `[[db]]` entries it had, so any metadata from before is on one of those nodes. */
+function peersOf(config: Config, self: NodeId): readonly Peer[] {
+  const servers = new Set(natsNodes(config).map(({ id }) => id));
+  const others = storageNodes(config).filter(({ id }) => id !== self);
+  return others.map(({ id }) => ({ id, isRequired: servers.has(id) }));
 }
 
 async function durabilityOf({ nats }: Config, log: Logger): Promise<Durability> {

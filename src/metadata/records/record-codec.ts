@@ -200,7 +200,8 @@ const lifecycle = fields(
   },
 );
 
-const succession = fields({ from: text, applied: count, done: flag }, {});
+const successionV1 = fields({ from: text, applied: count, done: flag }, {});
+const successionV2 = fields({ from: text, applied: count, upTo: count }, {});
 
 export function decodeObject(bytes: Uint8Array): ObjectRecord {
   return decode('object', summary, bytes, (record) => {
@@ -227,7 +228,11 @@ export const decodeWitness = (bytes: Uint8Array) =>
 export const decodeLifecycle = (bytes: Uint8Array) =>
   decode('lifecycle', lifecycle, bytes) as LifecycleRecord;
 export const decodeSuccession = (bytes: Uint8Array) =>
-  decode('succession', succession, bytes) as SuccessionRecord;
+  parse('succession', bytes, (record) => {
+    if (record['v'] === 2) return checked(successionV2, record, 'succession');
+    requireFirstVersion(record);
+    return checked(successionV1, record, 'succession');
+  }) as SuccessionRecord;
 export const decodeTruncation = (bytes: Uint8Array) =>
   (decode('truncation', fields({ upTo: count }, {}), bytes) as TruncationRecord).upTo;
 export const decodeFloor = (bytes: Uint8Array) =>
@@ -242,13 +247,21 @@ export function decode(
   bytes: Uint8Array,
   read: (record: Fields) => unknown = (record) => record,
 ): unknown {
-  try {
-    const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8');
-    const record = checked(anyFields, JSON.parse(text), 'record');
-    if (record['v'] !== 1)
-      throw new PredastoreError('metadata-corrupt', `unknown version ${String(record['v'])}`);
+  return parse(what, bytes, (record) => {
+    requireFirstVersion(record);
     checked(check, record, what);
     return read(record);
+  });
+}
+
+function requireFirstVersion({ v }: Fields): void {
+  if (v !== 1) throw new PredastoreError('metadata-corrupt', `unknown version ${String(v)}`);
+}
+
+function parse(what: string, bytes: Uint8Array, read: (record: Fields) => unknown): unknown {
+  try {
+    const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8');
+    return read(checked(anyFields, JSON.parse(text), 'record'));
   } catch (error) {
     throw new PredastoreError('metadata-corrupt', `${what} record: ${messageOf(error)}`, error);
   }

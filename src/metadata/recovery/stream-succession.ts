@@ -1,123 +1,167 @@
-// A lost stream and the one that takes its place: made anew from the view of one node, followed by the others.
+// Replaces a lost metadata stream with a successor, and moves views over to it.
 //
-// JetStream can be lost as a whole (its disks, a mistaken `nats stream rm`), while every node still has all records in its view.
-// An operator chooses the node whose view goes furthest and marks it; that node fills a new stream at its next start. A record in the new
-// stream says which one it succeeds. Views of that one are then emptied and filled from the new stream.
+// JetStream can be lost as a whole while every node still has all records in its view. An operator marks the
+// node whose view goes furthest. At its next start that node creates an empty stream whose first sequence
+// follows its view, and writes two records: a truncation note (everything earlier has left the stream) and a
+// succession record (which stream this one continues). No other record is copied, so the time and the stream
+// space do not depend on the number of objects. A view at the same position keeps its rows. A view that is
+// behind fetches another one, as it does after any truncation.
 //
 // Invariants:
-//   S1. A stream that holds records of anybody else is never written to: it would have to be removed first, by hand.
-//   S2. Nobody follows the new stream before every record is in it (`done`). A restoration that was interrupted is gone on with.
-//   S3. A view that knows more than the one the stream was restored from does not give that up: its node refuses to start.
+//   S1. A stream is replaced only if it is empty or holds nothing but an unfinished restore.
+//   S2. No node follows the successor before its succession record exists. Every step can be repeated.
+//   S3. A view that goes further than the restored one is never given up: its node refuses to start.
+//   S4. Earlier versions refuse the successor, by its history limit or by version 2 of the succession record.
 
-import type { StreamState } from '../../bus/stream-admin.ts';
+import type { StreamAdmin, StreamSettings, StreamState } from '../../bus/stream-admin.ts';
 import type { SuccessionRecord } from '../../contracts/records.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { messageOf, PredastoreError } from '../../core/errors.ts';
+import { METADATA_HISTORY } from '../../core/limits.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { decodeSuccession, encodeRecord } from '../records/record-codec.ts';
-import { SUCCESSION_SUBJECT } from '../subjects.ts';
-import type { ViewRecord } from '../view/stored-row.ts';
+import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 
-/** Appends under way at a time: a stream of three replicas is then busy, and memory stays small. */
-const APPENDS_AT_ONCE = 64;
-const PROGRESS_RECORDS = 10_000;
+const REBUILT_FROM_COPY = /^(?<stream>.+), rebuilt from a copy at change (?<applied>\d+)$/;
 
 export interface SuccessionParts {
-  /** Of the new stream; it must not judge by the position of the view. */
+  /** The log of the new stream. It must not compare sequences with the position of the view. */
   readonly log: Pick<MetadataLog, 'commit' | 'last'>;
   readonly view: View;
   readonly logger: Logger;
 }
 
+export interface RestoreParts extends SuccessionParts {
+  readonly admin: Pick<StreamAdmin, 'ensure' | 'remove'>;
+  readonly settings: StreamSettings;
+  /** Called before any node follows the successor, which begins after `upTo`. It may be called again. */
+  readonly onRestore?: ((upTo: number) => Promise<void>) | undefined;
+}
+
 export type Standing =
-  /** The stream is the one that the view pictures, or a stranger: StreamTrust judges. */
+  /** The stream is the one that the view follows, or a foreign one. StreamTrust decides which. */
   | 'unrelated'
-  /** It is being filled by another node. */
+  /** Another node is restoring the stream. */
   | 'underway'
-  /** The view was emptied and follows the new stream from now on. */
+  /** The view follows the successor from now on. */
   | 'followed';
 
-/** What a stream is to our view that pictures another one. */
+/** The stream that the records of a view come from, and the last change of it that the view includes. */
+export interface ViewOrigin {
+  readonly stream: string;
+  readonly applied: number;
+}
+
+/**
+ * The stream name for a view that was rebuilt from a metadata copy. Its revisions are not those of the
+ * original stream, so it must never be taken for a view of that stream.
+ */
+export function rebuiltStreamName({ stream, applied }: ViewOrigin): string {
+  return `${stream}, rebuilt from a copy at change ${applied}`;
+}
+
+export function originOf({ stream, position }: Pick<View, 'stream' | 'position'>): ViewOrigin {
+  const { stream: copied, applied } = REBUILT_FROM_COPY.exec(stream)?.groups ?? {};
+  if (copied === undefined) return { stream, applied: position.applied };
+  return { stream: copied, applied: Number(applied) };
+}
+
+/** Moves the view over to the stream if that is the successor of the one it has followed. */
 export async function follow(parts: SuccessionParts, state: StreamState | undefined): Promise<Standing> {
   const { view, logger } = parts;
   if (state === undefined || view.stream === '' || state.created === view.stream) return 'unrelated';
   const found = await successionIn(parts);
-  if (found?.from !== view.stream) return 'unrelated';
-  if (!found.done) return 'underway';
-  const { applied } = view.position;
+  if (found === undefined) return isUnfinishedSuccessor(state) ? 'underway' : 'unrelated';
+  if (!continuesView(found, view)) return 'unrelated';
+  if (found.v === 1 && !found.done) return 'underway';
+  const { stream: lost, applied } = originOf(view);
   if (applied > found.applied) {
     throw new PredastoreError(
       'server-unsuitable',
-      `the stream was restored up to change ${found.applied} of the lost one, the view of this node goes to ${applied}. ` +
-        'Remove the stream and restore it from this node, or remove the view of this node to give up what came later.',
+      `the metadata was restored up to change ${found.applied}, but the view of this node goes to ${applied}. ` +
+        'To keep the later changes, restore again from this node (docs/operate.md, "Restore lost metadata"). ' +
+        'To do without them, move view/ of this node aside.',
     );
   }
-  logger.warn('the metadata stream was restored: filling the view from it', { lost: view.stream, applied });
-  await view.beginAnew();
+  logger.warn('the metadata stream was restored: following the new one', { lost, applied });
+  // Version 1 wrote every record into the new stream, under new revisions.
+  await (found.v === 1 ? view.beginAnew() : view.adopt(state.created));
   return 'followed';
 }
 
-/** Whether the stream is being filled in the place of a lost one: nobody may read it yet. */
-export async function isBeingRestored(parts: SuccessionParts): Promise<boolean> {
-  return (await successionIn(parts))?.done === false;
+/** A view that was rebuilt from a copy is continued only by the stream that was restored from it. */
+function continuesView(found: SuccessionRecord, view: View): boolean {
+  const { stream, applied } = originOf(view);
+  if (stream === view.stream) return found.from === stream;
+  const isSameRebuild = found.v === 2 && found.applied === applied && found.upTo === view.position.applied;
+  return found.from === stream && isSameRebuild;
 }
 
-/** Writes every record of the view into a new stream; the view itself is then empty. Number of records. */
-export async function restore(parts: SuccessionParts, state: StreamState): Promise<number> {
-  const { view, logger, log } = parts;
-  const { applied } = view.position;
+/** Whether a restore of this stream has begun and not ended. No node may read the stream yet. */
+export async function isBeingRestored(parts: SuccessionParts, state: StreamState): Promise<boolean> {
   const found = await successionIn(parts);
-  if (found === undefined && state.messages > 0) {
-    throw new PredastoreError(
-      'server-unsuitable',
-      `the metadata stream made at ${state.created} holds records already. Remove it first (nats stream rm KV_s3), if they can go.`,
-    );
-  }
-  if (found !== undefined && (found.from !== view.stream || found.done)) {
-    throw new PredastoreError(
-      'server-unsuitable',
-      `the stream was restored already, from that of ${found.from}`,
-    );
-  }
-  const ours: SuccessionRecord = { v: 1, from: view.stream, applied, done: false };
-  if (found === undefined) await mark(parts, ours);
-  logger.warn('restoring the metadata stream from the view', { lost: view.stream, applied });
-  let records = 0;
-  let waiting: Promise<void>[] = [];
-  for (const record of view.records()) {
-    waiting.push(put(log, record));
-    records += 1;
-    if (records % PROGRESS_RECORDS === 0) logger.info('restoring', { records });
-    if (waiting.length < APPENDS_AT_ONCE) continue;
-    await Promise.all(waiting);
-    waiting = [];
-  }
-  await Promise.all(waiting);
-  await mark(parts, { ...ours, done: true });
-  await view.beginAnew();
-  logger.warn('the metadata stream is restored', { records });
-  return records;
+  return found === undefined ? isUnfinishedSuccessor(state) : found.v === 1 && !found.done;
 }
 
-async function put(log: SuccessionParts['log'], { subject, payload }: ViewRecord): Promise<void> {
-  for (;;) {
-    const outcome = await log.commit({ subject, record: payload, expected: 'absent' });
-    if (outcome.kind === 'committed') return;
-    // Written before a restoration was interrupted, or by a node that introduced itself anew.
-    const last = await log.last(subject);
-    if (last?.payload.equals(payload) === true || (last && subject.startsWith('$KV.s3.n.'))) return;
-    if (last !== undefined)
-      throw new PredastoreError('server-unsuitable', `the stream has another record at ${subject}`);
-  }
+/** For a stream without a succession record: it was created by a restore and has at most the truncation note. */
+function isUnfinishedSuccessor({ startSequence, lastSequence }: StreamState): boolean {
+  return startSequence !== undefined && lastSequence <= startSequence;
 }
 
-async function mark({ log }: SuccessionParts, succession: SuccessionRecord): Promise<void> {
+/** Creates the successor of the stream that the view has followed, and binds the view to it. */
+export async function restore(parts: RestoreParts, existing: StreamState | undefined): Promise<void> {
+  const { view, logger, log, admin, settings } = parts;
+  const upTo = view.position.applied;
+  const { stream: from, applied } = originOf(view);
+  const startSequence = upTo + 1;
+  if (existing !== undefined) await clearWay(parts, existing, startSequence);
+  logger.warn('restoring the metadata stream from the view', { lost: from, applied });
+  const state = await admin.ensure({ ...settings, history: METADATA_HISTORY, startSequence });
+  if (state.startSequence !== startSequence)
+    throw new PredastoreError(
+      'metadata-unavailable',
+      'another node has created the metadata stream meanwhile',
+    );
+  // A conflict means that an interrupted attempt has written the record already.
+  const expected = 'absent';
+  await log.commit({ subject: TRUNCATION_SUBJECT, record: encodeRecord({ v: 1, upTo }), expected });
+  await parts.onRestore?.(upTo);
   await log.commit({
     subject: SUCCESSION_SUBJECT,
-    record: encodeRecord(succession),
-    expected: 'any',
+    record: encodeRecord({ v: 2, from, applied, upTo }),
+    expected,
   });
+  if ((await follow(parts, state)) !== 'followed')
+    throw new PredastoreError(
+      'metadata-unavailable',
+      'another node has restored the metadata stream meanwhile',
+    );
+  logger.warn('the metadata stream is restored', { upTo });
+}
+
+/** The first sequence of a stream cannot be changed, so a stream that begins elsewhere has to be removed (S1). */
+async function clearWay(parts: RestoreParts, state: StreamState, startSequence: number): Promise<void> {
+  const found = await successionIn(parts);
+  const isUnfinished = found === undefined && isUnfinishedSuccessor(state);
+  if (isUnfinished && state.startSequence === startSequence) return;
+  const { stream, applied } = originOf(parts.view);
+  // Version 1 copied the records one by one. An interrupted copy holds nothing that the view lacks.
+  const isPartialCopy = found?.v === 1 && !found.done && found.from === stream && found.applied <= applied;
+  if (state.messages > 0 && !isUnfinished && !isPartialCopy) {
+    throw new PredastoreError(
+      'server-unsuitable',
+      `the metadata stream made at ${state.created} holds records already, and they may exist nowhere else. ` +
+        'Move it aside first (docs/operate.md, "Restore lost metadata").',
+    );
+  }
+  try {
+    await parts.admin.remove(METADATA_STREAM);
+  } catch (error) {
+    const problem = `the stream ${METADATA_STREAM} has no records of its own and has to be replaced`;
+    const remedy = `If this node may not delete streams, run: nats stream rm ${METADATA_STREAM}`;
+    throw new PredastoreError('metadata-unavailable', `${problem} (${messageOf(error)}). ${remedy}`, error);
+  }
 }
 
 async function successionIn({ log }: SuccessionParts): Promise<SuccessionRecord | undefined> {

@@ -5,9 +5,14 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { jetstreamManager } from '@nats-io/jetstream';
+import { connect } from '@nats-io/transport-node';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 
-import { composeVersionId } from '../../../src/core/ids.ts';
+import { composeVersionId, nodeId } from '../../../src/core/ids.ts';
+import { SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
+import { View } from '../../../src/metadata/view/view.ts';
+import { systemClock } from '../../../src/platform/clock.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
 import {
   keysOf,
@@ -20,6 +25,7 @@ import {
   type TestPlane,
 } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
+import { until } from '../../support/until.ts';
 
 let nats: TestNats;
 const planes = new MetadataPlanes();
@@ -186,6 +192,7 @@ describe('a stream that was lost as a whole', () => {
     });
     const expected = { revision: first.revision };
     await plane.objects.change(versioned, { head, expected, archived: archived!.record });
+    await plane.usage.setQuota(bucket.account, { objects: 7 });
     await plane.uploads.create('b', upload);
     await plane.uploads.putPart({ bucketId: 'b', key: 'k', uploadId: upload.id }, somePart({ etag: 'part' }));
   }
@@ -198,6 +205,7 @@ describe('a stream that was lost as a whole', () => {
     expect((await plane.objects.get(versioned))?.record.etag).toBe('second');
     expect((await plane.versions.get({ ...versioned, version: 'null' }))?.record.etag).toBe('first');
     expect((await plane.buckets.get('b'))?.record).toEqual(bucket);
+    expect(plane.usage.quotaOf(bucket.account)).toEqual({ objects: 7 });
     const { parts } = await plane.uploads.parts({ bucketId: 'b', key: 'k', uploadId: upload.id }, 0, 10);
     expect(parts.map(({ record }) => record.etag)).toEqual(['part']);
   }
@@ -213,6 +221,13 @@ describe('a stream that was lost as a whole', () => {
     await expectFilled(restored);
     const followed = await waiting;
     await expectFilled(followed);
+    const { config, state } = await (
+      await jetstreamManager(restored.bus.control.nats)
+    ).streams.info('KV_s3', {
+      subjects_filter: '>',
+    });
+    expect(Object.keys(state.subjects!).filter((subject) => !subject.startsWith('$KV.s3._'))).toEqual([]);
+    expect(config.max_msgs_per_subject).toBe(7);
     // Everything works again, at once and after another start.
     await restored.plane.objects.put(
       { bucketId: 'b', key: 'later' },
@@ -258,9 +273,105 @@ describe('a stream that was lost as a whole', () => {
     await expect(planes.open(nats.urls, 1, one.directory)).rejects.toThrow(/the view of this node goes to/);
   }, 30_000);
 
+  test('a view that is behind fetches the restored one, and conditions on old records still hold', async () => {
+    const [one, two] = [await planes.open(nats.urls, 1), await planes.open(nats.urls, 2)];
+    await planes.close(two);
+    await fill(one);
+    await expectFilled(one);
+    await planes.close(one);
+    await removeStream();
+    await planes.open(nats.urls, 1, one.directory, { restores: true });
+    const followed = await planes.open(nats.urls, 2, two.directory);
+    await expectFilled(followed);
+    const { objects } = followed.plane;
+    const { revision } = (await objects.get(address))!;
+    expect((await objects.put(address, someObject(), 'absent')).kind).toBe('conflict');
+    expect((await objects.put(address, someObject(), { revision })).kind).toBe('committed');
+  }, 30_000);
+
+  test('an interrupted restore makes the other nodes wait, and is finished by the next start', async () => {
+    const one = await lostUnder();
+    const dying = {
+      restores: true,
+      startPatienceMs: 0,
+      onRestore: () => Promise.reject(new Error('power cut')),
+    };
+    await expect(planes.open(nats.urls, 1, one, dying)).rejects.toThrow();
+    const { logger, hasSaid } = recordingLogger();
+    const empty = planes.open(nats.urls, 2, undefined, { logger });
+    await until(() => hasSaid('is being restored'));
+    await expectFilled(await planes.open(nats.urls, 1, one, { restores: true }));
+    await expectFilled(await empty);
+  }, 30_000);
+
+  test.each([true, false])('a restore by an earlier version (finished: %s) is taken over', async (done) => {
+    const directory = await lostUnder();
+    const view = await View.open({ directory, clock: systemClock, logger: silentLogger });
+    const succession = { v: 1, from: view.stream, applied: view.position.applied, done };
+    const records = [...view.records()];
+    await view.close();
+    const maker = await planes.open(nats.urls, 9);
+    const publisher = maker.bus.control.nats;
+    await publisher.request(SUCCESSION_SUBJECT, JSON.stringify(succession));
+    for (const { subject, payload } of done ? records : records.slice(0, 2))
+      await publisher.request(subject, payload);
+    // That version restored no quotas; an operator set them again.
+    if (done) await maker.plane.usage.setQuota(bucket.account, { objects: 7 });
+    await planes.close(maker);
+    await expectFilled(await planes.open(nats.urls, 1, directory, { restores: !done }));
+  });
+
+  test('a node without data creates no stream next to a node that has data, or has not answered', async () => {
+    const one = await lostUnder();
+    const { logger, hasSaid } = recordingLogger();
+    const newcomer = { logger, peers: [{ id: nodeId(1), isRequired: true }], startPatienceMs: 300 };
+    const refused = planes.open(nats.urls, 2, undefined, newcomer).catch((error: unknown) => error);
+    await until(() => hasSaid('start node 1'));
+    const holder = { peers: [], startPatienceMs: 2_000 };
+    await expect(planes.open(nats.urls, 1, one, holder)).rejects.toThrow(/is missing/);
+    expect(await refused).toMatchObject({ message: expect.stringContaining('node 1 has data') });
+  }, 30_000);
+
+  test('a marked node leaves the restore to a node whose view goes further', async () => {
+    const behind = await planes.open(nats.urls, 2);
+    await planes.close(behind);
+    const one = await lostUnder();
+    const { logger, hasSaid } = recordingLogger();
+    const unmarked = { peers: [], logger };
+    const ahead = planes.open(nats.urls, 1, one, unmarked);
+    await until(() => hasSaid('is missing'));
+    const marked = { restores: true, logger, peers: [{ id: nodeId(1), isRequired: true }] };
+    const waiting = planes.open(nats.urls, 2, behind.directory, marked);
+    await until(() => hasSaid('the view of node 1 goes to'));
+    // Stands in for marking node 1 and starting it again.
+    const copy = await planes.directory();
+    await cp(one, copy, { recursive: true, filter: (name) => !name.endsWith('-lock') });
+    await planes.open(nats.urls, 3, copy, { restores: true });
+    for (const opening of [ahead, waiting]) await expectFilled(await opening);
+  }, 30_000);
+
+  /** Fills a stream through node 1 and loses it. Returns the directory of the view. */
+  async function lostUnder(): Promise<string> {
+    const one = await planes.open(nats.urls, 1);
+    await fill(one);
+    await expectFilled(one);
+    await planes.close(one);
+    await removeStream();
+    return one.directory;
+  }
+
   async function removeStream(): Promise<void> {
-    const admin = await planes.open(nats.urls, 9);
-    await (await jetstreamManager(admin.bus.control.nats)).streams.delete('KV_s3');
-    await planes.close(admin);
+    const connection = await connect({ servers: [...nats.urls] });
+    await (await jetstreamManager(connection)).streams.delete('KV_s3');
+    await connection.close();
   }
 });
+
+function recordingLogger() {
+  const lines: string[] = [];
+  const warn = (...words: unknown[]): void => void lines.push(JSON.stringify(words));
+  return {
+    logger: { ...silentLogger, warn },
+    hasSaid: (text: string) => Promise.resolve(lines.some((line) => line.includes(text))),
+  };
+}

@@ -7,10 +7,15 @@ import { KvBucket } from '../../../src/bus/kv-bucket.ts';
 import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
 import { validateMessage } from '../../support/validate-message.ts';
 import type { BucketRecord } from '../../../src/contracts/records.ts';
-import { NULL_VERSION } from '../../../src/core/ids.ts';
+import { nodeId, NULL_VERSION } from '../../../src/core/ids.ts';
 import { EVENT_STREAM, EventLog, type OutgoingEvent } from '../../../src/events/event-log.ts';
 import { EventPublisher } from '../../../src/events/event-publisher.ts';
-import { PublisherLease, LEASE_PREFIX, leaseSettings } from '../../../src/events/publisher-lease.ts';
+import {
+  PublisherLease,
+  LEASE_PREFIX,
+  leaseSettings,
+  resumePublisherAt,
+} from '../../../src/events/publisher-lease.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -248,3 +253,35 @@ function revisionOf(outcome: { readonly kind: string; readonly revision?: number
   if (outcome.revision === undefined) throw new Error(outcome.kind);
   return outcome.revision;
 }
+
+test.each([
+  ['none', undefined],
+  ['ahead', { v: 1, holder: '2.old', active: true, sequence: 1_000_000 }],
+])(
+  'after a restore events go on, with no bucket record in the stream (position: %s)',
+  async (name, position) => {
+    const bucket = notified(`restored-${name}`, ['s3:ObjectCreated:*']);
+    await plane.buckets.put(bucket, 'absent');
+    await plane.buckets.get(bucket.name);
+    const admin = await StreamAdmin.open(bus.control);
+    const upTo = (await admin.state('KV_s3'))!.lastSequence;
+    await admin.forget('KV_s3', `$KV.s3.b.${bucket.name}`, upTo);
+    const parts = { connection: bus.control, clock, random: systemRandom };
+    const values = new KvBucket({ ...parts, settings: leaseSettings(1), prefix: LEASE_PREFIX });
+    const expectedSequence = (await values.read('publisher'))?.sequence ?? 0;
+    await values.write({
+      key: 'publisher',
+      value: position && Buffer.from(JSON.stringify(position)),
+      expectedSequence,
+    });
+    await resumePublisherAt(values, nodeId(1), upTo);
+    await write(bucket.id, 'later');
+    const running = publisher('1.new');
+    running.start();
+    try {
+      expect(await told(`s3.events.${bucket.name}.`, 1)).toMatchObject([{ key: 'later' }]);
+    } finally {
+      await running.stop();
+    }
+  },
+);
