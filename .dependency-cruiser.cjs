@@ -20,6 +20,7 @@ const MAY_IMPORT = {
   service: [...GROUND, 'objects', 'buckets', 'auth', 'bus'],
   events: [...GROUND, 'bus', 'metadata'],
   maintenance: [...GROUND, 'objects', 'metadata', 'shards', 'segments'],
+  health: [...GROUND, 'bus', 'client', 'metadata'],
   gateway: [...GROUND, 'client', 'auth'],
   // Runs in browsers: of everything else it knows types.
   console: ['contracts'],

@@ -28,13 +28,14 @@ import { ShardViewLines } from './cluster/view-lines.ts';
 import { ClusterRing } from './cluster/cluster-ring.ts';
 import { onFarewell, sayFarewell } from './cluster/farewells.ts';
 import { ClusterMembership, requirePinnedKey } from './cluster/membership.ts';
-import { adminStatusOf, readinessOf } from './cluster/node-status.ts';
+import { adminStatusOf, readinessOf, type StatusSources } from './cluster/node-status.ts';
 import type { NodeKeys } from './data/node-keys.ts';
 import type { NodeSettings, Runtime } from './node-settings.ts';
 import type { ServedCertificate } from './certificates/served-certificate.ts';
 import { startBus } from './start/start-bus.ts';
 import { startEvents } from './start/start-events.ts';
 import { startGateway } from './start/start-gateway.ts';
+import { startHealthMonitor, startSweepCoverage } from './start/start-health.ts';
 import { startIdentities, type Identities, type IdentityPlan } from './start/start-identities.ts';
 import { startKeys, type ClusterKeys } from './start/start-keys.ts';
 import { startMetadata } from './start/start-metadata.ts';
@@ -154,10 +155,10 @@ export class NodeParts {
     log.error('metadata is fenced: this node serves nothing until the stream is restored (docs/operate.md)');
     const membership = new ClusterMembership(config, metadata.members);
     const sources = { config, self, metadata, membership, certificate: this.#certificate };
-    const adminStatus = (): Promise<ReplyOf<'AdminStatus'>> => adminStatusOf(sources);
+    const reports = await this.#startReports(bus, new ClusterRing(config, metadata.members), sources);
     const localBodies = new LocalBodies(clock, random);
     const pressure = this.#pressure.reason;
-    const plan = { config, self, bus, localBodies, identities, pressure, adminStatus, metadata };
+    const plan = { config, self, bus, localBodies, identities, pressure, metadata, ...reports };
     await this.#parts.start(
       'service',
       () => startFencedService(plan, this.#runtime),
@@ -332,11 +333,15 @@ export class NodeParts {
     const stores = createStores(objects);
     await withStartPatience(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
     const maintenance = await this.#startMaintenance({ metadata, store, objects, ring, stores });
-    // What belongs elsewhere under a new ring begins to move at once.
-    ring.onEpoch(() => maintenance.ask('repair'));
+    const coverage = await this.#parts.start(
+      'sweep coverage',
+      () => startSweepCoverage({ config, bus, metadata, ring, maintenance }, this.#runtime),
+      (started) => started.stop(),
+    );
+    const sweeps = { coverage, report: () => maintenance.report.repair };
     const localBodies = new LocalBodies(clock, random);
-    const sources = { config, self, metadata, membership, store, certificate: this.#certificate };
-    const adminStatus = (): Promise<ReplyOf<'AdminStatus'>> => adminStatusOf(sources);
+    const sources = { config, self, metadata, membership, store, sweeps, certificate: this.#certificate };
+    const reports = await this.#startReports(bus, ring, sources);
     const adminMaintenance = maintenanceAnswers(self, maintenance);
     const { dataShards, parityShards } = config.erasure;
     const width = dataShards + parityShards;
@@ -345,7 +350,7 @@ export class NodeParts {
     const traffic = present(this.#traffic, 'samples of the last hour');
     traffic.repairs = () => maintenance.report.repair;
     const adminTraffic = (): ReplyOf<'AdminTraffic'> => traffic.answer();
-    const admin = { adminStatus, adminMaintenance, adminMembership, adminTraffic, usage: metadata.usage };
+    const admin = { adminMaintenance, adminMembership, adminTraffic, usage: metadata.usage, ...reports };
     const pressure = this.#pressure.reason;
     const tickets = await this.#startTickets();
     const edges = { config, self, bus, localBodies, stores, identities, pressure, room: metadata.room };
@@ -386,6 +391,21 @@ export class NodeParts {
       () => startReclaimer({ self, metadata, shards, graceMs, intervalMs, clock, logger, metrics }),
       (reclaimer) => reclaimer.stop(),
     );
+  }
+
+  /** The answers to `s3.admin.status` and `s3.admin.health`. */
+  async #startReports(
+    bus: Bus,
+    ring: ClusterRing,
+    sources: StatusSources,
+  ): Promise<Pick<ServicePlan, 'adminStatus' | 'adminHealth'>> {
+    const { config, metadata } = sources;
+    const monitor = await this.#parts.start(
+      'health monitor',
+      () => startHealthMonitor({ config, bus, metadata, ring }, this.#runtime),
+      (started) => started.stop(),
+    );
+    return { adminStatus: () => adminStatusOf(sources), adminHealth: () => monitor.health() };
   }
 
   #startMaintenance(

@@ -16,6 +16,7 @@ import { Limiter } from '../platform/limiter.ts';
 import type { GaugeMetric } from '../platform/metrics.ts';
 import type { BlobNames } from '../metadata/metadata-store.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
+import { ProtectionCensus, type Protection } from './repair-census.ts';
 import type { ShardMender } from './shard-mender.ts';
 import { rowStateOf } from './shard-state.ts';
 import { ThreadShare } from './thread-share.ts';
@@ -38,6 +39,15 @@ export interface SweepReport {
   readonly etaMs: number;
   /** Milliseconds since 1970; 0: never. */
   readonly completedMs: number;
+  /** Sweeps are numbered from 1 in each process; 0: none. */
+  readonly startedPass: number;
+  readonly completedPass: number;
+  /** Shards that this node is known to lack: left by the last sweep, or found and not yet rebuilt. */
+  readonly missing: number;
+  /** How long the last sweep took without the time it waited for repairs. */
+  readonly walkMs: number;
+  /** As of the last completed sweep; undefined before the first. */
+  readonly protection: Protection | undefined;
 }
 
 interface Finding {
@@ -45,6 +55,8 @@ interface Finding {
   readonly index: number;
   /** The shard comes from another node, because the set of nodes changed. */
   readonly move?: ShardMove;
+  /** No member has the shard. False for one that only moves between members. */
+  readonly isMissing: boolean;
 }
 
 const NOTHING_FOUND = { blobs: 0, lost: 0, owed: 0, failed: 0, moving: 0, total: 0, etaMs: 0 };
@@ -57,7 +69,19 @@ export class RepairSweep {
   readonly #unhealthy: GaugeMetric;
   readonly #share: ThreadShare;
   #startedMs = 0;
-  #report: SweepReport = { ...NOTHING_FOUND, running: false, completedMs: 0 };
+  #report: Omit<SweepReport, 'missing'> = {
+    ...NOTHING_FOUND,
+    running: false,
+    completedMs: 0,
+    startedPass: 0,
+    completedPass: 0,
+    walkMs: 0,
+    protection: undefined,
+  };
+  /** Missing shards that the current sweep has found and not rebuilt. */
+  #missingNow = 0;
+  /** The same at the end of the last completed sweep. */
+  #missingBefore = 0;
 
   constructor(
     context: MaintenanceContext,
@@ -76,7 +100,7 @@ export class RepairSweep {
   }
 
   get report(): SweepReport {
-    return this.#report;
+    return { ...this.#report, missing: Math.max(this.#missingBefore, this.#missingNow) };
   }
 
   /** Somebody waits for the next pass. */
@@ -86,61 +110,78 @@ export class RepairSweep {
 
   async pass(): Promise<void> {
     const { metadata, clock } = this.#context;
-    const { completedMs } = this.#report;
-    this.#report = { ...NOTHING_FOUND, running: true, completedMs, total: metadata.blobs.count };
+    const startedPass = this.#report.startedPass + 1;
+    const total = metadata.blobs.count;
+    this.#report = { ...this.#report, ...NOTHING_FOUND, running: true, startedPass, total, walkMs: 0 };
+    this.#missingBefore = this.report.missing;
+    this.#missingNow = 0;
     this.#startedMs = clock.monotonicMs();
     try {
       await metadata.blobs.catchUp();
-      await this.#sweep();
+      const protection = await this.#sweep();
+      if (this.#stopping.aborted) return;
+      this.#missingBefore = this.#missingNow;
       this.#unhealthy.set(this.#report.failed);
-      this.#report = { ...this.#report, completedMs: clock.nowMs() };
+      this.#report = { ...this.#report, completedMs: clock.nowMs(), completedPass: startedPass, protection };
     } finally {
       this.#report = { ...this.#report, running: false, etaMs: 0 };
     }
   }
 
-  async #sweep(): Promise<void> {
-    const { metadata } = this.#context;
+  async #sweep(): Promise<Protection> {
+    const { metadata, clock } = this.#context;
+    const census = new ProtectionCensus();
+    let waitedMs = 0;
     this.#share.begin();
     const line = new Limiter(this.#workers, LINE_MAX);
     const running = new Set<Promise<void>>();
     for (const page of metadata.blobs.pages()) {
-      const findings = await this.#findingsOf(page);
+      const findings = await this.#findingsOf(page, census);
+      const foundMs = clock.monotonicMs();
+      this.#missingNow += findings.filter(({ isMissing }) => isMissing).length;
       for (const finding of findings) {
         while (line.waiting >= LINE_MAX - 1) await Promise.race(running);
         if (this.#stopping.aborted) break;
         const work = line.run(() => this.#mend(finding)).finally(() => running.delete(work));
         running.add(work);
       }
-      this.#progress(page.length);
+      waitedMs += clock.monotonicMs() - foundMs;
+      this.#progress(page.length, waitedMs);
       await (findings.length > 0 ? this.#share.found() : this.#share.rest());
       if (this.#stopping.aborted) break;
     }
     await Promise.all(running);
+    return census.result;
   }
 
-  #progress(blobs: number): void {
+  #progress(blobs: number, waitedMs: number): void {
     const seen = this.#report.blobs + blobs;
     const tookMs = this.#context.clock.monotonicMs() - this.#startedMs;
     const left = Math.max(0, this.#report.total - seen);
-    this.#report = { ...this.#report, blobs: seen, etaMs: (tookMs / seen) * left };
+    this.#report = { ...this.#report, blobs: seen, etaMs: (tookMs / seen) * left, walkMs: tookMs - waitedMs };
   }
 
   /** What other nodes have and this one should: computed alike everywhere, so that each node does its own. */
-  #movesTo(blobs: BlobNames['blobs'], write: WriteId): readonly Finding[] {
+  #movesTo({ blobs, write }: BlobNames, census: ProtectionCensus): readonly Finding[] {
     const { ring, self } = this.#context;
     const [blob] = blobs;
     if (blob === undefined) return [];
-    const moves = movesOf(blob, ring).filter(({ to }) => to === self);
+    const all = movesOf(blob, ring);
+    census.add(blob, ring, all);
+    const moves = all.filter(({ to }) => to === self);
     if (moves.length > 0) this.#report = { ...this.#report, moving: this.#report.moving + moves.length };
-    return moves.map((move) => ({ write, index: move.index, move }));
+    return moves.map((move) => {
+      const { index, from } = move;
+      const isGone = !ring.members.has(from) || blob.missing?.includes(index) === true;
+      return { write, index, move, isMissing: isGone && shardBytes(shapeOf(blob), index) > 0 };
+    });
   }
 
-  async #findingsOf(page: readonly BlobNames[]): Promise<readonly Finding[]> {
+  async #findingsOf(page: readonly BlobNames[], census: ProtectionCensus): Promise<readonly Finding[]> {
     const { self, store } = this.#context;
     const findings: Finding[] = [];
     for (const { write, blobs } of page) {
-      findings.push(...this.#movesTo(blobs, write));
+      findings.push(...this.#movesTo({ write, blobs }, census));
       const indices = new Set<number>();
       const owed = new Set<number>();
       for (const blob of blobs) {
@@ -153,10 +194,10 @@ export class RepairSweep {
       for (const index of indices) {
         if (owed.has(index)) {
           this.#report = { ...this.#report, owed: this.#report.owed + 1 };
-          findings.push({ write, index });
+          findings.push({ write, index, isMissing: true });
         } else if ((await rowStateOf(store, { writeId: write, index })) !== 'stored') {
           this.#report = { ...this.#report, lost: this.#report.lost + 1 };
-          findings.push({ write, index });
+          findings.push({ write, index, isMissing: true });
         }
       }
     }
@@ -169,6 +210,7 @@ export class RepairSweep {
       const { write, index, move } = finding;
       if (move === undefined) await this.#mender.mend({ write, index, suspect: false });
       else await this.#mender.adopt(write, move);
+      if (finding.isMissing) this.#missingNow -= 1;
     } catch (error) {
       this.#report = { ...this.#report, failed: this.#report.failed + 1 };
       const { write, index } = finding;

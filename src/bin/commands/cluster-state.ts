@@ -1,22 +1,24 @@
 // What the nodes of a cluster say of themselves, and how their S3 endpoints look from here, put together.
 
 import { rootCertificates } from 'node:tls';
-import type { NodeConfig } from '../../config/config.ts';
+import { storageNodes, type NodeConfig } from '../../config/config.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { isPredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { METADATA_LOW_FRACTION } from '../../core/limits.ts';
+import { membersOf, observeNode } from '../../health/observe.ts';
+import { isReady, type NodeObservation } from '../../health/shard-state.ts';
+import { healthOf, type Health } from '../../health/verdict.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeOutcome } from '../../host/local/endpoint-probe.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls } from './node-calls.ts';
 import { sumOf, trafficIn, type Traffic } from './traffic.ts';
 
 const METRICS_PATH = '/-/metrics';
-/** A node that does not answer by then is shown as it is seen from outside. */
-const STATUS_TIMEOUT_MS = 2_000;
+const TRAFFIC_TIMEOUT_MS = 2_000;
 const CONNECT_TIMEOUT_MS = 1_000;
 
-export interface NodeState {
+export interface NodeState extends NodeObservation {
   readonly id: NodeId;
   readonly ready: boolean;
   readonly condition: string;
@@ -25,8 +27,6 @@ export interface NodeState {
   readonly unseen?: string;
   /** Of a process that was started on this machine. */
   readonly pid: number | undefined;
-  /** What it says over NATS. */
-  readonly status: ReplyOf<'AdminStatus'> | undefined;
   /** Undefined when its metrics cannot be read from here. */
   readonly traffic: Traffic | undefined;
   readonly freeFraction: number | undefined;
@@ -49,19 +49,29 @@ export class ClusterWatcher {
   }
 
   async look(): Promise<readonly NodeState[]> {
+    return (await this.assess()).nodes;
+  }
+
+  /** The state of every node of the file and of the metadata, and the health verdict computed from them. */
+  async assess(): Promise<{ readonly nodes: readonly NodeState[]; readonly health: Health }> {
+    const { config } = this.#access;
     const calls = await this.#connected();
-    const configured = this.#access.config?.nodes;
-    if (configured !== undefined)
-      return Promise.all(configured.map((node) => this.#readNode(calls, node.id, node)));
-    const ids = (await calls?.storageNodes()) ?? [];
-    return Promise.all(ids.map((id) => this.#readNode(calls, id)));
+    const membership = (await calls?.members())?.membership;
+    const configured = new Map(config?.nodes.map((node) => [node.id, node]));
+    const ids = membersOf([...configured.keys()], membership);
+    const nodes = await Promise.all(ids.map((id) => this.#readNode(calls, id, configured.get(id))));
+    const storing = membersOf(
+      config === undefined ? [] : storageNodes(config).map(({ id }) => id),
+      membership,
+    );
+    return { nodes, health: healthOf({ membership, nodes: nodes.filter(({ id }) => storing.includes(id)) }) };
   }
 
   /** What all nodes did in the last hour; undefined where no node tells. */
   async lookBack(): Promise<ReplyOf<'AdminTraffic'> | undefined> {
     const calls = await this.#connected();
     // Nodes of an earlier version do not count, and a frozen one may have been asked.
-    return calls?.askAny('AdminTraffic', {}, STATUS_TIMEOUT_MS).catch(() => undefined);
+    return calls?.askAny('AdminTraffic', {}, TRAFFIC_TIMEOUT_MS).catch(() => undefined);
   }
 
   /** Why NATS could not be asked at the last look. */
@@ -89,13 +99,13 @@ export class ClusterWatcher {
   async #readNode(calls: NodeCalls | undefined, id: NodeId, node?: NodeConfig): Promise<NodeState> {
     const { config, local } = this.#access;
     const endpoint = config && node && endpointOf(config, node);
-    const [pid, ready, metrics, answer] = await Promise.all([
+    const [pid, ready, metrics, observed] = await Promise.all([
       local?.pidOf(id),
       this.#probe(endpoint, READY_PATH),
       this.#probe(endpoint, METRICS_PATH),
-      calls?.ask<ReplyOf<'AdminStatus'>>(id, 'AdminStatus', {}, STATUS_TIMEOUT_MS),
+      calls && observeNode(id, calls.report),
     ]);
-    const status = answer?.kind === 'answer' ? answer.result : undefined;
+    const status = observed?.status;
     const samples = samplesIn(metrics);
     return {
       id,
@@ -103,6 +113,7 @@ export class ClusterWatcher {
       endpoint,
       pid,
       status,
+      repair: observed?.repair,
       traffic: samples === undefined ? undefined : trafficIn(samples),
       freeFraction: status?.free_fraction ?? sumOf(samples ?? '', 'predastore_segments_free_fraction'),
       owedShards: sumOf(samples ?? '', 'predastore_repair_outstanding_shards'),
@@ -139,13 +150,11 @@ function judge({ status, ready, pid }: Findings): Judgement {
     return { ready: false, condition: pid === undefined ? 'down' : 'starting' };
   }
   if (ready?.kind === 'silent') return { ready: false, condition: 'without S3', ...unseen };
-  // Versions before 0.2 say no more than their state.
-  const isReady = status.ready ?? ['Leader', 'Follower'].includes(status.state);
-  return { ...judged(isReady, status.not_ready ?? status.state), ...unseen };
+  return { ...judged(isReady(status), status.not_ready ?? status.state), ...unseen };
 }
 
-function judged(isReady: boolean, reason: string): Judgement {
-  return { ready: isReady, condition: isReady ? 'ready' : `not ready (${reason})` };
+function judged(ready: boolean, reason: string): Judgement {
+  return { ready, condition: ready ? 'ready' : `not ready (${reason})` };
 }
 
 function samplesIn(metrics: ProbeOutcome | undefined): string | undefined {
@@ -170,11 +179,13 @@ export function describeNode({ id, condition, pid, status, freeFraction }: NodeS
 function arrearsOf(status: NodeState['status']): readonly string[] {
   const {
     repairs_owed: owed = 0,
+    shards_missing: missing = 0,
     metadata_replicas: all = 0,
     metadata_replicas_following: following = 0,
   } = status ?? {};
   return [
     ...(owed > 0 ? [`repairs owed: ${owed}`] : []),
+    ...(missing > 0 ? [`shards missing: ${missing}`] : []),
     ...(following < all ? [`${following} of ${all} metadata replicas follow`] : []),
   ];
 }

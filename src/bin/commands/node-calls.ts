@@ -6,7 +6,9 @@ import { storageNodes } from '../../config/config.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
-import { nodeId, type NodeId } from '../../core/ids.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { askOverBus, firstAnswer, membersOf, type AskNode } from '../../health/observe.ts';
+import type { Membership } from '../../health/verdict.ts';
 import { systemRandom } from '../../platform/random.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { connectOperator } from './operator-bus.ts';
@@ -18,26 +20,35 @@ export type NodeAnswer<T> =
   | { readonly node: NodeId; readonly kind: 'silent'; readonly reason: string };
 
 export class NodeCalls {
+  /** Asks one node for a report, with a short timeout. */
+  readonly report: AskNode;
   readonly #bus: Bus;
   readonly #access: ClusterAccess;
 
   private constructor(bus: Bus, access: ClusterAccess) {
     this.#bus = bus;
     this.#access = access;
+    this.report = askOverBus(bus);
   }
 
   static async connect(access: ClusterAccess, timeoutMs = CONNECT_TIMEOUT_MS): Promise<NodeCalls> {
     return new NodeCalls(await connectOperator(access, timeoutMs), access);
   }
 
-  /**
-   * Nodes that store shards: those of the configuration, or of the cluster's own list where there is none.
-   */
+  /** Nodes that store shards: those of the configuration file and those that the cluster lists. */
   async storageNodes(): Promise<readonly NodeId[]> {
+    return (await this.members()).ids;
+  }
+
+  /** The same, with the cluster's list. That is undefined if there is a file and none of its nodes answers. */
+  async members(): Promise<{ readonly ids: readonly NodeId[]; readonly membership: Membership | undefined }> {
     const { config } = this.#access;
-    if (config !== undefined) return storageNodes(config).map(({ id }) => id);
-    const reply = (await this.#call(undefined, 'AdminMembership', {})) as ReplyOf<'AdminMembership'>;
-    return reply.nodes.map(({ node }) => nodeId(node));
+    const configured = config === undefined ? [] : storageNodes(config).map(({ id }) => id);
+    const membership =
+      config === undefined
+        ? ((await this.#call(undefined, 'AdminMembership', {})) as Membership)
+        : await firstAnswer(configured.map((id) => this.report(id, 'AdminMembership')));
+    return { ids: membersOf(configured, membership), membership };
   }
 
   /** Asks one node; a node that does not answer, or refuses, is told with its reason. */

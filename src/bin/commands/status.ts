@@ -1,15 +1,18 @@
-// predastore status [CLUSTER]: how every node is.
+// predastore status [CLUSTER]: the state of every node, and the health verdict of the cluster.
 
-import { storageNodes, type Config } from '../../config/config.ts';
+import type { Config } from '../../config/config.ts';
+import { counted, nodeList } from '../../health/phrases.ts';
+import type { Health } from '../../health/verdict.ts';
 import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeNode, type NodeState } from './cluster-state.ts';
 import { parseLine, say, type Command } from './command.ts';
 
 export const status: Command = {
   parameters: '[--json] [--caught-up] [CLUSTER]',
-  summary: 'show how every node of a cluster is',
-  details: `Ends with 1 while a node is not ready. With --caught-up also while one lacks shards or metadata
-of the time that it was away: wait for that before you stop the next one.
+  summary: 'show every node and how many failures the cluster tolerates',
+  details: `Exits with 1 while a node is not ready. With --caught-up it also exits with 1 while a shard or a
+metadata replica is missing, or a node has not checked its shards yet. Wait for 0 before you stop
+the next node.
 
 ${ACCESS_HELP}`,
   run: async (args) => {
@@ -21,11 +24,11 @@ ${ACCESS_HELP}`,
     const access = clusterAccess(values, positionals);
     const watcher = new ClusterWatcher(access);
     try {
-      const nodes = await watcher.look();
-      const findings = { nodes, natsProblem: watcher.natsProblem, config: access.config };
+      const { nodes, health } = await watcher.assess();
+      const findings = { nodes, health, natsProblem: watcher.natsProblem, config: access.config };
       if (values.json === true) say(JSON.stringify(documentOf(findings), undefined, 2));
       else for (const line of describe(findings)) say(line);
-      const isBehind = values['caught-up'] === true && !hasCaughtUp(findings);
+      const isBehind = values['caught-up'] === true && !health.caught_up;
       return nodes.every((node) => node.ready) && !isBehind ? 0 : 1;
     } finally {
       await watcher.close();
@@ -35,20 +38,23 @@ ${ACCESS_HELP}`,
 
 interface Findings {
   readonly nodes: readonly NodeState[];
+  readonly health: Health;
   readonly natsProblem: string | undefined;
   readonly config: Config | undefined;
 }
 
-/** Nodes of earlier versions do not say. In an upgrade they are those that have not been away yet. */
-function hasCaughtUp({ nodes, config }: Findings): boolean {
-  const hasShards = ({ id }: NodeState): boolean =>
-    config === undefined || storageNodes(config).some((node) => node.id === id);
-  return nodes
-    .filter(hasShards)
-    .every(({ status: reply }) => reply !== undefined && reply.caught_up !== false);
+function layoutOf(health: Health): readonly string[] {
+  const { metadata_nodes: ids = [], metadata_servers: servers = [], failures_tolerated_max: best } = health;
+  const holders = ids.length === servers.length ? nodeList(ids) : `NATS servers ${servers.join(', ')}`;
+  return [
+    ...(servers.length === 0 ? [] : [`The metadata replicas are on ${holders}.`]),
+    ...(best === undefined || health.caught_up
+      ? []
+      : [`With nothing missing, this layout tolerates ${counted(best, 'node failure')}.`]),
+  ];
 }
 
-function describe({ nodes, natsProblem, config }: Findings): readonly string[] {
+function describe({ nodes, health, natsProblem, config }: Findings): readonly string[] {
   const unseen = nodes.filter((node) => node.unseen !== undefined);
   const isUnproven = unseen.some((node) => node.ready);
   return [
@@ -57,19 +63,23 @@ function describe({ nodes, natsProblem, config }: Findings): readonly string[] {
     ...(isUnproven ? ['--ca FILE names the authority of S3 certificates that are not its own'] : []),
     ...(natsProblem === undefined ? [] : [`not asked: ${natsProblem}`]),
     ...(config === undefined ? ['not looked at: S3 endpoints, which the configuration names'] : []),
+    ...layoutOf(health),
+    health.summary,
+    ...health.reasons.map((reason) => `  ${reason}`),
   ];
 }
 
 /**
  * For scripts: names stay, more may come; what is not known is absent. `status` is the reply of
- * `s3.admin.status`.
+ * `s3.admin.status`, and `health` has the form of the reply of `s3.admin.health`.
  */
-function documentOf({ nodes, natsProblem }: Findings): object {
+function documentOf({ nodes, health, natsProblem }: Findings): object {
   return {
     ready: nodes.every((node) => node.ready),
     nodes: nodes.map(({ id, ready, condition, endpoint, unseen, pid, status: reply }) => {
       return { node: id, ready, condition, endpoint, endpoint_problem: unseen, pid, status: reply };
     }),
+    health,
     nats_problem: natsProblem,
   };
 }

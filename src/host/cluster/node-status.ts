@@ -5,6 +5,8 @@ import type { Config } from '../../config/config.ts';
 import { natsNodes } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Readiness } from '../../gateway/probes.ts';
+import type { SweepCoverage } from '../../maintenance/repair-coverage.ts';
+import type { SweepReport } from '../../maintenance/repair-sweep.ts';
 import type { RoomReport } from '../../metadata/space/metadata-room.ts';
 import type { MetadataPlane, PlaneStatus } from '../../metadata/metadata-store.ts';
 import type { ShardStore } from '../../segments/shard-store.ts';
@@ -20,6 +22,8 @@ export interface StatusSources {
   readonly membership: ClusterMembership;
   /** Absent: the node is fenced and has not opened it. */
   readonly store?: ShardStore;
+  /** Absent: the node is fenced and runs no sweeps. */
+  readonly sweeps?: { readonly report: () => SweepReport; readonly coverage: Pick<SweepCoverage, 'gap'> };
   /** Of the S3 endpoint; absent: it has none. */
   readonly certificate: Pick<ServedCertificate, 'expiresMs'> | undefined;
 }
@@ -32,6 +36,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
   const freeFraction = (await space)?.freeFraction;
   const { ready, reason } = judge(status, sources);
   const leader = natsNodes(config).find((node) => natsServerName(node) === status.leader);
+  const { viewProblem } = metadata;
   const isLeader = leader?.id === self;
   return {
     node_id: String(self),
@@ -52,21 +57,48 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     ...(freeFraction === undefined ? {} : { free_fraction: freeFraction }),
     data_shards: config.erasure.dataShards,
     parity_shards: config.erasure.parityShards,
-    ...redundancyOf(status, owed),
+    ...redundancyOf(status, owed, sources),
+    ...(viewProblem !== undefined && { view_problem: viewProblem }),
     ...(certificate === undefined
       ? {}
       : { certificate_expires: new Date(certificate.expiresMs).toISOString() }),
   };
 }
 
-function redundancyOf({ replicas }: PlaneStatus, owed: number | undefined) {
+type StatusFields = Partial<ReplyOf<'AdminStatus'>>;
+
+function redundancyOf(status: PlaneStatus, owed: number | undefined, sources: StatusSources): StatusFields {
+  const { replicas, servers } = status;
+  const shards = shardsOf(sources);
+  const hasShards = owed === 0 && shards.shards_missing === 0 && shards.shards_unchecked === undefined;
+  const holders = natsNodes(sources.config).filter((node) => servers?.includes(natsServerName(node)));
   return {
     ...(replicas && {
       metadata_replicas: replicas.configured,
       metadata_replicas_following: replicas.following,
     }),
+    ...(servers && { metadata_servers: [...servers].sort(), metadata_nodes: holders.map(({ id }) => id) }),
     ...(owed !== undefined && { repairs_owed: owed }),
-    caught_up: owed === 0 && replicas !== undefined && replicas.following >= replicas.configured,
+    ...shards,
+    caught_up: hasShards && replicas !== undefined && replicas.following >= replicas.configured,
+  };
+}
+
+function shardsOf({ config, metadata, sweeps }: StatusSources): StatusFields {
+  if (sweeps === undefined) return { shards_missing: 0, shards_unchecked: 'it has not opened its store' };
+  const { gap } = sweeps.coverage;
+  const { missing, protection } = sweeps.report();
+  const { ring } = metadata.members;
+  return {
+    shards_missing: missing,
+    ...(gap !== undefined && { shards_unchecked: gap }),
+    ...(ring && { ring_epoch: ring.record.epoch }),
+    ...(protection && {
+      // Objects written since the sweep have the configured parity.
+      lowest_parity: Math.min(config.erasure.parityShards, protection.lowestParity ?? Infinity),
+      shards_unplaced: protection.unplaced,
+      critical_domains: [...protection.criticalDomains],
+    }),
   };
 }
 
@@ -81,11 +113,18 @@ export async function readinessOf(sources: StatusSources): Promise<Readiness> {
   return judge(await sources.metadata.status(), sources);
 }
 
-function judge(status: PlaneStatus, { config, membership }: StatusSources): Readiness {
-  const { room } = status;
+function judge(status: PlaneStatus, { config, membership, metadata }: StatusSources): Readiness {
+  const { room, replicas } = status;
   if (status.fenced) return { ready: false, reason: 'metadata is fenced' };
+  const { viewProblem } = metadata;
+  if (viewProblem !== undefined) return { ready: false, reason: viewProblem };
   if (!status.reachable)
     return { ready: false, reason: `metadata does not answer${room.isLow ? `: ${describeRoom(room)}` : ''}` };
+  // A leader that has lost its followers still answers until it steps down.
+  if (replicas !== undefined && replicas.following <= replicas.configured / 2) {
+    const reason = `metadata has no quorum: ${replicas.following} of ${replicas.configured} replicas follow`;
+    return { ready: false, reason };
+  }
   const { writeFloor } = config.erasure;
   if (membership.knownNodes < writeFloor) {
     return {

@@ -45,11 +45,11 @@ export class RingChanges {
   async answer(request: RequestOf<'AdminMembership'>): Promise<ReplyOf<'AdminMembership'>> {
     const { action, node } = request;
     if (action === undefined)
-      return this.#describe(request.count === true ? await this.#walks.pass() : undefined);
+      return describeMembers(this.#parts, request.count === true ? await this.#walks.pass() : undefined);
     if (node === undefined) throw refusal('name the node');
     if (action === 'remove' && request.force !== true) await this.#requireEmpty(nodeId(node));
     await this.#act(action, nodeId(node), request);
-    return this.#describe(undefined);
+    return describeMembers(this.#parts);
   }
 
   async #requireEmpty(id: NodeId): Promise<void> {
@@ -115,32 +115,6 @@ export class RingChanges {
     if (outcome.kind !== 'committed') throw refusal(CHANGED_MEANWHILE);
   }
 
-  #describe(counts: Counts | undefined): ReplyOf<'AdminMembership'> {
-    const { metadata, ring } = this.#parts;
-    const members = new Map(metadata.members.list().map((member) => [member.id, member]));
-    const { epoch, nodes, changed } = ring.record;
-    const ids = [...new Set([...nodes.map(({ id }) => id), ...members.keys()])].sort((a, b) => a - b);
-    return {
-      epoch,
-      source: metadata.members.ring === undefined ? 'configuration' : 'metadata',
-      changed,
-      nodes: ids.map((id) => {
-        const member = members.get(id);
-        const inRing = ring.members.get(id);
-        const shards = counts === undefined ? {} : { shards: counts.get(id) ?? 0 };
-        return {
-          node: id,
-          state: inRing?.state ?? 'outside',
-          weight: inRing?.weight ?? 0,
-          domain: inRing?.domain ?? '',
-          since: inRing?.since ?? 0,
-          address: member === undefined ? '' : `${member.host}:${member.port}`,
-          ...shards,
-        };
-      }),
-    };
-  }
-
   /** In a view that has caught up. */
   async #walk(): Promise<Counts> {
     const { metadata, clock } = this.#parts;
@@ -160,6 +134,35 @@ export class RingChanges {
     }
     return counts;
   }
+}
+
+/** The ring in force and every node that has introduced itself, from the local view. */
+export function describeMembers(
+  { metadata, ring }: Pick<RingChangeParts, 'metadata' | 'ring'>,
+  counts?: Counts,
+): ReplyOf<'AdminMembership'> {
+  const members = new Map(metadata.members.list().map((member) => [member.id, member]));
+  const { epoch, nodes, changed } = ring.record;
+  const ids = [...new Set([...nodes.map(({ id }) => id), ...members.keys()])].sort((a, b) => a - b);
+  return {
+    epoch,
+    source: metadata.members.ring === undefined ? 'configuration' : 'metadata',
+    changed,
+    nodes: ids.map((id) => {
+      const member = members.get(id);
+      const inRing = ring.members.get(id);
+      const shards = counts === undefined ? {} : { shards: counts.get(id) ?? 0 };
+      return {
+        node: id,
+        state: inRing?.state ?? 'outside',
+        weight: inRing?.weight ?? 0,
+        domain: inRing?.domain ?? '',
+        since: inRing?.since ?? 0,
+        address: member === undefined ? '' : `${member.host}:${member.port}`,
+        ...shards,
+      };
+    }),
+  };
 }
 
 function refusal(message: string): S3Error {

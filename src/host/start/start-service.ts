@@ -15,6 +15,7 @@ import type { NodeId } from '../../core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { PressureGauge } from '../../platform/pressure.ts';
 import { BusCallers } from '../../service/access/bus-callers.ts';
+import type { HealthSource } from '../../service/admin/operations.ts';
 import { AnswerBook } from '../../service/idempotency/answer-book.ts';
 import { answerStream } from '../../service/idempotency/answer-stream.ts';
 import { withIdempotency } from '../../service/idempotency/idempotent.ts';
@@ -28,7 +29,7 @@ import type { Identities } from './start-identities.ts';
 import type { Stores } from './start-objects.ts';
 import { predastoreVersion } from '../version.ts';
 
-interface ServerPlan {
+interface ServerPlan extends Required<HealthSource> {
   readonly config: Config;
   readonly self: NodeId;
   readonly bus: Bus;
@@ -53,7 +54,7 @@ export interface ServicePlan extends ServerPlan {
 
 export function startService(plan: ServicePlan, runtime: Runtime): Promise<OperationServer> {
   const { config, stores } = plan;
-  const table = createService({
+  const parts: ServiceParts & HealthSource = {
     ...stores,
     identities: plan.identities.identities,
     accounts: plan.identities.accounts,
@@ -70,6 +71,7 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
       'Listings that gave more than 1000 entries because of unlimited_list_accounts or unlimited_list.',
     ),
     adminStatus: plan.adminStatus,
+    adminHealth: plan.adminHealth,
     adminMaintenance: plan.adminMaintenance,
     adminMembership: plan.adminMembership,
     adminTraffic: plan.adminTraffic,
@@ -78,7 +80,8 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
     adminReplication: plan.adminReplication,
     replicationSites: config.sites.map(({ name }) => name),
     usage: plan.usage,
-  });
+  };
+  const table = createService(parts);
   // What was done while there was room is answered again without any.
   const answered = withIdempotency(withRoom(table, plan.room), startAnswerBook(plan, runtime));
   return serve(plan, answered, runtime);
@@ -97,8 +100,9 @@ export function startFencedService(
     throw new PredastoreError('metadata-fenced', `metadata is fenced: ${fenceReason}`);
   };
   const state: OperationHandler = async () => ({ result: { ...(await plan.adminStatus()) } });
-  const handlers = operationNames.map((name) => [name, name === 'AdminStatus' ? state : refuse] as const);
-  return serve(plan, Object.fromEntries(handlers) as OperationTable, runtime);
+  const health: OperationHandler = async () => ({ result: { ...(await plan.adminHealth()) } });
+  const refusals = Object.fromEntries(operationNames.map((name) => [name, refuse])) as OperationTable;
+  return serve(plan, { ...refusals, AdminStatus: state, AdminHealth: health }, runtime);
 }
 
 function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Promise<OperationServer> {

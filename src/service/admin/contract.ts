@@ -61,6 +61,17 @@ const repair = object(
   'Rebuilding of shards.',
 );
 
+const metadataServers = list(
+  65_535,
+  text(255),
+  'Names of the NATS servers that hold a replica of the metadata.',
+).optional();
+const metadataNodes = list(
+  65_535,
+  integer([1, 65_535]),
+  'The nodes that run those servers; empty with NATS servers of your own.',
+).optional();
+
 export const adminStatus = operation('AdminStatus', {
   about:
     'Says how a node is; the field names are the status contract of Spinifex. Every node answers: gather the replies.',
@@ -103,7 +114,67 @@ export const adminStatus = operation('AdminStatus', {
       Number.MAX_SAFE_INTEGER,
       'Entries of the repair journal for this node; absent where the journal does not answer.',
     ).optional(),
-    caught_up: flag('It owes no repairs, and all copies of the metadata keep up.').optional(),
+    caught_up: flag(
+      'This node is known to have all its shards, and all metadata replicas are up to date. `s3.admin.health` answers for the cluster.',
+    ).optional(),
+    metadata_servers: metadataServers,
+    metadata_nodes: metadataNodes,
+    view_problem: text(1024, 'Why the node cannot read from its metadata view; absent if it can.').optional(),
+    ring_epoch: integer(
+      Number.MAX_SAFE_INTEGER,
+      'Epoch of the ring in its view; absent while the ring comes from the configuration.',
+    ).optional(),
+    shards_missing: integer(
+      Number.MAX_SAFE_INTEGER,
+      'Shards that its repair sweep found missing and has not rebuilt yet.',
+    ).optional(),
+    shards_unchecked: text(
+      1024,
+      'Why more shards may be missing; absent once a sweep has checked all of them.',
+    ).optional(),
+    shards_unplaced: integer(
+      Number.MAX_SAFE_INTEGER,
+      'Shards of removed nodes that no node of the cluster is free to take, as of its last sweep.',
+    ).optional(),
+    lowest_parity: integer(
+      SHARDS_MAX,
+      'The fewest parity shards of any object that its last sweep saw, or that it writes now; absent before the first sweep.',
+    ).optional(),
+    critical_domains: list(
+      65_535,
+      text(255),
+      'Failure domains whose loss makes some object unreadable, as of its last sweep.',
+    ).optional(),
+  },
+});
+
+export const adminHealth = operation('AdminHealth', {
+  about:
+    'Says how many more node failures the cluster tolerates right now, and why. Any node answers, after asking all the others.',
+  subject: 's3.admin.health',
+  readOnly: true,
+  errors: ['ServiceUnavailable'],
+  request: {},
+  reply: {
+    state: oneOf(
+      ['healthy', 'degraded', 'unknown', 'unavailable'],
+      '`degraded`: a node, a shard or a metadata replica is missing. `unavailable`: requests may fail already.',
+    ),
+    caught_up: flag(
+      'All nodes are ready and have all their shards, and all metadata replicas are up to date.',
+    ),
+    failures_tolerated: integer(
+      SHARDS_MAX,
+      'Nodes that may fail now, at least, with every object readable and the metadata in quorum; absent while it is not known.',
+    ).optional(),
+    failures_tolerated_max: integer(
+      SHARDS_MAX,
+      'The same with all nodes up and nothing missing; absent while it is not known.',
+    ).optional(),
+    summary: text(1024, 'The verdict, for people.'),
+    reasons: list(100, text(2048), 'What is missing, what is not known yet, and what limits the layout.'),
+    metadata_servers: metadataServers,
+    metadata_nodes: metadataNodes,
   },
 });
 

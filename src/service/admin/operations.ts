@@ -1,12 +1,23 @@
 // What operators ask of nodes. Who may ask is a matter of NATS permissions.
 
+import type { ReplyOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { untyped, type ServiceParts } from '../handler.ts';
 
-export const adminOperations = (parts: ServiceParts) => {
+export interface HealthSource {
+  /** The verdict for `s3.admin.health`; absent in a service that is not part of a cluster. */
+  readonly adminHealth?: () => Promise<ReplyOf<'AdminHealth'>>;
+}
+
+export const adminOperations = (parts: ServiceParts & HealthSource) => {
   const { adminKeys } = parts;
   return {
     AdminStatus: untyped<'AdminStatus'>(async () => ({ result: await parts.adminStatus() })),
+    AdminHealth: untyped<'AdminHealth'>(async () => {
+      if (parts.adminHealth === undefined)
+        throw new S3Error('ServiceUnavailable', 'This service does not monitor a cluster.');
+      return { result: await parts.adminHealth() };
+    }),
     AdminTraffic: untyped<'AdminTraffic'>(() => Promise.resolve({ result: parts.adminTraffic() })),
     AdminMaintenance: untyped<'AdminMaintenance'>(async (request) => ({
       result: await parts.adminMaintenance(request),

@@ -204,6 +204,7 @@ const ELSEWHERE: readonly OperationName[] = [
   'DeleteObjects',
   'OptionsObject',
   'AdminStatus',
+  'AdminHealth',
   'AdminTraffic',
   'AdminMaintenance',
   'AdminMembership',

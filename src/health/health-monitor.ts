@@ -1,0 +1,93 @@
+// Computes the health verdict on a node: periodically for the metrics, and on request for `s3.admin.health`.
+
+import type { NodeId } from '../core/ids.ts';
+import { Barrier } from '../metadata/log/barrier.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import type { GaugeMetric, Metrics } from '../platform/metrics.ts';
+import { supervise } from '../platform/supervise.ts';
+import { membersOf, observeNode, type AskNode } from './observe.ts';
+import { healthOf, type Health, type Membership } from './verdict.ts';
+
+const INTERVAL_MIN_MS = 15_000;
+/** Every node asks every other one. A longer interval in large clusters keeps the load per node constant. */
+const INTERVAL_PER_NODE_MS = 3_000;
+/** The value of a gauge whose number is not known. */
+const UNKNOWN = -1;
+
+export interface MonitorParts {
+  /** The storage nodes in this node's configuration file. */
+  readonly configured: readonly NodeId[];
+  readonly membership: () => Membership;
+  readonly ask: AskNode;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+export class HealthMonitor {
+  readonly #parts: MonitorParts;
+  /** Concurrent callers share one round of questions. */
+  readonly #rounds = new Barrier(() => this.#round());
+  readonly #stopping = new AbortController();
+  readonly #tolerated: GaugeMetric;
+  readonly #toleratedMax: GaugeMetric;
+  readonly #caughtUp: GaugeMetric;
+  readonly #running: Promise<void>;
+
+  constructor(parts: MonitorParts) {
+    const { metrics, logger } = parts;
+    this.#parts = parts;
+    this.#tolerated = metrics.gauge(
+      'predastore_cluster_failures_tolerated',
+      'Further node failures that the cluster tolerates right now; -1 while that is not known',
+    );
+    this.#toleratedMax = metrics.gauge(
+      'predastore_cluster_failures_tolerated_max',
+      'Node failures that the cluster tolerates when all nodes are up and nothing is missing; -1 while that is not known',
+    );
+    this.#caughtUp = metrics.gauge(
+      'predastore_cluster_caught_up',
+      '1 while all nodes are ready, have all their shards, and all metadata replicas are up to date',
+    );
+    this.#publish({ caught_up: false });
+    this.#running = this.#run();
+    supervise(this.#running, logger, 'monitoring the health of the cluster');
+  }
+
+  /** The verdict from reports that were requested after this call. */
+  health(): Promise<Health> {
+    return this.#rounds.pass();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const { clock, configured, membership } = this.#parts;
+    const { signal } = this.#stopping;
+    for (;;) {
+      const nodes = membersOf(configured, membership()).length;
+      await clock.sleep(Math.max(INTERVAL_MIN_MS, nodes * INTERVAL_PER_NODE_MS), signal);
+      if (signal.aborted) return;
+      await this.health();
+    }
+  }
+
+  async #round(): Promise<Health> {
+    const { configured, ask } = this.#parts;
+    const membership = this.#parts.membership();
+    const nodes = await Promise.all(membersOf(configured, membership).map((id) => observeNode(id, ask)));
+    const health = healthOf({ membership, nodes });
+    this.#publish(health);
+    return health;
+  }
+
+  #publish(health: Pick<Health, 'caught_up' | 'failures_tolerated' | 'failures_tolerated_max'>): void {
+    this.#tolerated.set(health.failures_tolerated ?? UNKNOWN);
+    this.#toleratedMax.set(health.failures_tolerated_max ?? UNKNOWN);
+    this.#caughtUp.set(health.caught_up ? 1 : 0);
+  }
+}

@@ -1,0 +1,227 @@
+// Computes how many more node failures the cluster tolerates right now, from what its nodes report.
+// `predastore status`, the console and the metrics all show the result of `healthOf`.
+//
+// A failure is tolerated if every stored object stays readable and the metadata keeps its quorum. The
+// result is a lower bound: a node that lacks any shard counts as failed, because the reports do not say
+// which objects are affected.
+
+import type { ReplyOf } from '../contracts/operations.ts';
+import { counted, nodeList } from './phrases.ts';
+import { shardStateOf, type NodeObservation, type ShardState } from './shard-state.ts';
+
+export type Health = ReplyOf<'AdminHealth'>;
+export type Membership = ReplyOf<'AdminMembership'>;
+type Status = ReplyOf<'AdminStatus'>;
+
+export interface Observations {
+  /** The members according to the metadata; undefined if no node could list them. */
+  readonly membership: Membership | undefined;
+  /** Every storage node that the metadata or the configuration file names. */
+  readonly nodes: readonly NodeObservation[];
+}
+
+/** What one aspect of the cluster contributes to the verdict. */
+interface Assessment {
+  /** Further failures tolerated; negative if too many have happened. Undefined if nobody reports it. */
+  readonly margin: number | undefined;
+  /** The margin with every node up and nothing missing. */
+  readonly best: number | undefined;
+  /** Observed faults, as sentences. */
+  readonly faults: readonly string[];
+  /** What has not been observed yet, as sentences. The true margin may be lower while there are any. */
+  readonly unknowns: readonly string[];
+  /** Limits of the layout that waiting does not remove, as sentences. */
+  readonly limits: readonly string[];
+}
+
+/** The limit of the reply's schema. */
+const REASONS_MAX = 100;
+
+export function healthOf(observed: Observations): Health {
+  const statuses = observed.nodes.flatMap(({ status }) => status ?? []);
+  const holders = observed.nodes.filter(({ id }) => mayHoldShards(id, observed.membership));
+  const replicas = replicasOf(statuses);
+  const aspects = [assessShards(holders, observed.membership, statuses), assessQuorum(replicas, observed)];
+  const faults = aspects.flatMap((aspect) => aspect.faults);
+  const unknowns = aspects.flatMap((aspect) => aspect.unknowns);
+  const best = lowestOfAll(aspects.map((aspect) => aspect.best));
+  const outage = outageOf(statuses, holders, aspects[0]?.best);
+  const tolerated = outage === undefined ? toleratedBy(aspects) : 0;
+  const caughtUp = outage === undefined && faults.length + unknowns.length === 0;
+  const state = stateOf({ outage, tolerated, caughtUp });
+  return {
+    state,
+    caught_up: caughtUp,
+    ...(tolerated !== undefined && { failures_tolerated: tolerated }),
+    ...(best !== undefined && { failures_tolerated_max: best }),
+    summary: outage ?? summaryOf(state, tolerated),
+    reasons: [...faults, ...unknowns, ...aspects.flatMap(({ limits }) => limits)].slice(0, REASONS_MAX),
+    ...(replicas && { metadata_servers: [...replicas.servers], metadata_nodes: [...replicas.nodes] }),
+  };
+}
+
+/** Until the metadata has a ring, each node places shards by its own file, so any member may hold some. */
+function mayHoldShards(id: number, membership: Membership | undefined): boolean {
+  if (membership?.source !== 'metadata') return true;
+  return membership.nodes.some(({ node, state }) => node === id && state !== 'outside');
+}
+
+function toleratedBy(aspects: readonly Assessment[]): number | undefined {
+  // What is still unknown cannot lower a margin that known faults have used up.
+  if (aspects.some(({ margin = 1, faults }) => margin <= 0 && faults.length > 0)) return 0;
+  if (aspects.some(({ unknowns }) => unknowns.length > 0)) return undefined;
+  return lowestOfAll(aspects.map(({ margin }) => margin));
+}
+
+/** Says why requests fail already; undefined if nothing shows that they do. */
+function outageOf(
+  statuses: readonly Status[],
+  holders: readonly NodeObservation[],
+  parity: number | undefined,
+): string | undefined {
+  if (statuses.length === 0) return 'Unavailable: no node reports its status.';
+  if (statuses.every(({ state }) => state === 'Fenced'))
+    return 'Unavailable: the metadata is fenced, because its stream lost acknowledged records.';
+  if (statuses.every(({ state }) => state === 'Fenced' || state === 'Unavailable'))
+    return 'Unavailable: the metadata has no leader. More than half of its replicas must be running.';
+  const silent = holders.filter(({ status }) => status === undefined).length;
+  if (parity === undefined || silent <= parity) return undefined;
+  return `Unavailable: some objects may be unreadable with ${counted(silent, 'node')} down.`;
+}
+
+function stateOf(verdict: {
+  readonly outage: string | undefined;
+  readonly tolerated: number | undefined;
+  readonly caughtUp: boolean;
+}): Health['state'] {
+  if (verdict.outage !== undefined) return 'unavailable';
+  if (verdict.tolerated === undefined) return 'unknown';
+  return verdict.caughtUp ? 'healthy' : 'degraded';
+}
+
+function summaryOf(state: Health['state'], tolerated: number | undefined): string {
+  if (tolerated === undefined) return 'It is not known yet how many node failures the cluster tolerates.';
+  if (state === 'healthy')
+    return tolerated === 0
+      ? 'Nothing is missing, but the cluster tolerates no node failure.'
+      : `Healthy: the cluster tolerates ${counted(tolerated, 'node failure')}.`;
+  return tolerated === 0
+    ? 'Degraded: the cluster tolerates no further node failure. Do not stop a node now.'
+    : `Degraded: the cluster tolerates ${counted(tolerated, 'more node failure')}.`;
+}
+
+function assessShards(
+  holders: readonly NodeObservation[],
+  membership: Membership | undefined,
+  statuses: readonly Status[],
+): Assessment {
+  const states = holders.map((node) => shardStateOf(node, membership));
+  const unplaced = Math.max(0, ...statuses.map(({ shards_unplaced: count = 0 }) => count));
+  const parity = lowest(statuses.map(({ lowest_parity: shards }) => shards));
+  const failed = states.filter(({ faults }) => faults.length > 0).length;
+  const unlisted = membership === undefined ? ['No node could list the members of the cluster.'] : [];
+  return {
+    margin: parity === undefined ? undefined : parity - failed,
+    best: parity,
+    faults: [...sentencesOf(states, 'faults'), ...(unplaced === 0 ? [] : [unplacedSentence(unplaced)])],
+    unknowns: [...unlisted, ...sentencesOf(states, 'unknowns')],
+    limits: parityLimits(parity, statuses),
+  };
+}
+
+function sentencesOf(states: readonly ShardState[], kind: keyof ShardState): readonly string[] {
+  return states.flatMap((state) => state[kind]);
+}
+
+function unplacedSentence(shards: number): string {
+  return `No node is free to take ${counted(shards, 'shard')} of removed nodes. Add a node.`;
+}
+
+function parityLimits(parity: number | undefined, statuses: readonly Status[]): readonly string[] {
+  if (parity === undefined)
+    return statuses.length === 0 ? [] : ['No node has reported the lowest parity of the stored objects.'];
+  const configured = lowest(statuses.map(({ parity_shards: shards }) => shards)) ?? parity;
+  const domains = new Set(statuses.flatMap(({ critical_domains: names = [] }) => names));
+  const older =
+    `Some stored objects have ${counted(parity, 'parity shard')}, although new ones get ${configured}. ` +
+    'Write them again to protect them equally.';
+  return [
+    ...(parity < configured ? [older] : []),
+    ...[...domains].map((name) => `Some objects become unreadable if all of failure domain ${name} fails.`),
+  ];
+}
+
+interface Replicas {
+  readonly count: number;
+  readonly following: number;
+  readonly servers: readonly string[];
+  /** Empty if the NATS servers do not belong to nodes. */
+  readonly nodes: readonly number[];
+}
+
+/** The most pessimistic report of the metadata stream; undefined if no node reaches its leader. */
+function replicasOf(statuses: readonly Status[]): Replicas | undefined {
+  const following = lowest(statuses.map(({ metadata_replicas_following: count }) => count));
+  if (following === undefined) return undefined;
+  const servers = new Set(statuses.flatMap(({ metadata_servers: names = [] }) => names));
+  const nodes = new Set(statuses.flatMap(({ metadata_nodes: ids = [] }) => ids));
+  return {
+    count: Math.max(...statuses.map(({ metadata_replicas: count = 1 }) => count)),
+    following,
+    servers: [...servers].sort(),
+    nodes: [...nodes].sort((a, b) => a - b),
+  };
+}
+
+function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Observations): Assessment {
+  if (replicas === undefined) {
+    // The oldest nodes report neither `caught_up` nor replicas. Waiting for them would block their upgrade.
+    const isReported = nodes.some(({ status }) => status?.caught_up !== undefined);
+    const unknowns = isReported ? ['No node could read the state of the metadata replicas.'] : [];
+    return { margin: undefined, best: undefined, faults: [], unknowns, limits: [] };
+  }
+  const { count } = replicas;
+  // The stream's leader counts a dead replica as following for several seconds.
+  const silent = nodes.filter(({ id, status }) => status === undefined && replicas.nodes.includes(id));
+  const following = Math.max(0, Math.min(replicas.following, count - silent.length));
+  const quorum = Math.floor(count / 2) + 1;
+  const best = count - quorum;
+  const parity = lowest(nodes.map(({ status }) => status?.parity_shards)) ?? 0;
+  const fewer = `The metadata has ${counted(count, 'replica')} and tolerates ${counted(best, 'failure')}`;
+  return {
+    margin: following - quorum,
+    best,
+    faults: following < count ? [`Only ${following} of ${count} metadata replicas are up to date.`] : [],
+    unknowns: [],
+    limits: [
+      ...(best < parity ? [`${fewer}, although new objects tolerate ${parity}.`] : []),
+      ...domainsWithQuorum(replicas.nodes, membership, best),
+    ],
+  };
+}
+
+function domainsWithQuorum(
+  holders: readonly number[],
+  membership: Membership | undefined,
+  spare: number,
+): readonly string[] {
+  const members = (membership?.nodes ?? []).filter(
+    ({ node, domain }) => domain !== '' && holders.includes(node),
+  );
+  return [...new Set(members.map(({ domain }) => domain))].flatMap((name) => {
+    const ids = members.filter(({ domain }) => domain === name).map(({ node }) => node);
+    if (ids.length <= spare) return [];
+    return `The metadata loses its quorum if all of failure domain ${name} fails (${nodeList(ids)}).`;
+  });
+}
+
+/** The lowest of the values that are known. */
+function lowest(values: readonly (number | undefined)[]): number | undefined {
+  const known = values.filter((value) => value !== undefined);
+  return known.length === 0 ? undefined : Math.min(...known);
+}
+
+/** The lowest value, or undefined if any is unknown. */
+function lowestOfAll(values: readonly (number | undefined)[]): number | undefined {
+  return values.includes(undefined) ? undefined : lowest(values);
+}

@@ -1,0 +1,52 @@
+// Connects the health verdict to the parts of this node.
+
+import type { Bus } from '../../bus/connection.ts';
+import { storageNodes, type Config } from '../../config/config.ts';
+import { HealthMonitor } from '../../health/health-monitor.ts';
+import { askOverBus } from '../../health/observe.ts';
+import type { Maintenance } from '../../maintenance/maintenance.ts';
+import { SweepCoverage } from '../../maintenance/repair-coverage.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { ClusterRing } from '../cluster/cluster-ring.ts';
+import { describeMembers } from '../cluster/ring-changes.ts';
+import type { Runtime } from '../node-settings.ts';
+
+interface HealthPlan {
+  readonly config: Config;
+  readonly bus: Bus;
+  readonly metadata: MetadataPlane;
+  readonly ring: ClusterRing;
+}
+
+export function startHealthMonitor(plan: HealthPlan, { clock, log, metrics }: Runtime): HealthMonitor {
+  return new HealthMonitor({
+    configured: storageNodes(plan.config).map(({ id }) => id),
+    membership: () => describeMembers(plan),
+    ask: askOverBus(plan.bus),
+    clock,
+    logger: log.child({ part: 'health' }),
+    metrics,
+  });
+}
+
+export function startSweepCoverage(
+  { config, bus, metadata, ring, maintenance }: HealthPlan & { readonly maintenance: Maintenance },
+  { clock, log }: Runtime,
+): SweepCoverage {
+  const coverage = new SweepCoverage({
+    isRepairEnabled: config.maintenance.repair.enabled,
+    report: () => maintenance.report.repair,
+    requestSweep: () => maintenance.ask('repair'),
+    obstacle: () => {
+      if (!bus.control.connected) return 'it is not connected to NATS';
+      const isReadable = metadata.viewProblem === undefined && metadata.blobs.complete;
+      return isReadable ? undefined : 'it cannot read every metadata record (see its log)';
+    },
+    clock,
+    logger: log.child({ part: 'maintenance' }),
+  });
+  // The sweep also moves the shards that belong elsewhere under the new ring.
+  ring.onEpoch(() => coverage.invalidate('the last membership change'));
+  metadata.members.onChange(() => coverage.retrySoon());
+  return coverage;
+}

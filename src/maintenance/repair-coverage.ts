@@ -1,0 +1,113 @@
+// Tracks whether the last repair sweep still describes this node, and requests a new sweep when it does not.
+//
+// The repair journal alone cannot show that a node has all its shards: it knows nothing of a replaced disk,
+// and writers drop entries when it is full or slow. So a sweep must have started after the last event that
+// may have cost the node shards: its start, a membership change, a pause, a lost connection to NATS, or a
+// view that could not be read.
+
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import { supervise } from '../platform/supervise.ts';
+import type { SweepReport } from './repair-sweep.ts';
+
+const TICK_MS = 500;
+/** A process that did not run for this long was paused, and other nodes may have written without it. */
+const PAUSE_MS = 5_000;
+const RETRY_MIN_MS = 1_000;
+/** Longer delays are left to the periodic sweep. */
+const RETRY_MAX_MS = 10 * 60_000;
+/** A retry waits this many times the duration of the last walk, which bounds its share of the thread. */
+const RETRY_REST_FACTOR = 5;
+
+export interface CoverageParts {
+  readonly isRepairEnabled: boolean;
+  readonly report: () => SweepReport;
+  readonly requestSweep: () => void;
+  /** Why a sweep could not see every record right now, as a clause; undefined if it could. */
+  readonly obstacle: () => string | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class SweepCoverage {
+  readonly #parts: CoverageParts;
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<void>;
+  /** The number of the first sweep that counts. */
+  #neededPass = 1;
+  #event = 'it started';
+  #tickMs: number;
+  #wasObstructed = false;
+  #retries = 0;
+  /** When the last sweep was first seen to have ended with work left. */
+  #idleSinceMs: number | undefined;
+
+  constructor(parts: CoverageParts) {
+    this.#parts = parts;
+    this.#tickMs = parts.clock.monotonicMs();
+    this.invalidate(this.#event);
+    this.#running = this.#run();
+    supervise(this.#running, parts.logger, 'scheduling repair sweeps');
+  }
+
+  /** Why the sweep's count of missing shards may be too low, as a clause; undefined if it is complete. */
+  get gap(): string | undefined {
+    const { isRepairEnabled, obstacle, report } = this.#parts;
+    if (!isRepairEnabled) return 'repair is disabled in its configuration, so no sweep checks them';
+    // A request may be handled before the first timer after a pause.
+    this.#noticeAbsence();
+    const isCurrent = report().completedPass >= this.#neededPass;
+    return obstacle() ?? (isCurrent ? undefined : `no repair sweep has finished since ${this.#event}`);
+  }
+
+  /** Discards the result of every sweep that has started so far. `event` completes "since …". */
+  invalidate(event: string): void {
+    this.#neededPass = this.#parts.report().startedPass + 1;
+    this.#event = event;
+    this.retrySoon();
+    this.#parts.requestSweep();
+  }
+
+  /** Resets the backoff, because shards that could not be rebuilt may have their sources back. */
+  retrySoon(): void {
+    this.#retries = 0;
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopping;
+    while (this.#parts.isRepairEnabled) {
+      await this.#parts.clock.sleep(TICK_MS, signal);
+      if (signal.aborted) return;
+      this.#noticeAbsence();
+      if (!this.#wasObstructed) this.#retryIfDue();
+    }
+  }
+
+  #noticeAbsence(): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const isObstructed = this.#parts.obstacle() !== undefined;
+    if (nowMs - this.#tickMs > PAUSE_MS) this.invalidate('it was paused');
+    else if (this.#wasObstructed && !isObstructed) this.invalidate('it regained access to the metadata');
+    this.#tickMs = nowMs;
+    this.#wasObstructed = isObstructed;
+  }
+
+  #retryIfDue(): void {
+    const { running, completedPass, missing, walkMs } = this.#parts.report();
+    if (running || (completedPass >= this.#neededPass && missing === 0)) {
+      this.#idleSinceMs = undefined;
+      return;
+    }
+    this.#idleSinceMs ??= this.#tickMs;
+    const delayMs = Math.max(RETRY_MIN_MS * 2 ** this.#retries, walkMs * RETRY_REST_FACTOR);
+    if (delayMs > RETRY_MAX_MS || this.#tickMs - this.#idleSinceMs < delayMs) return;
+    this.#retries += 1;
+    this.#idleSinceMs = undefined;
+    this.#parts.requestSweep();
+  }
+}
