@@ -20,11 +20,11 @@ const SHORT: readonly FaultName[] = [
   'cut-one-way',
   'cut-leader-link-by-link',
   'step-down',
-  'rolling-restart',
   'crowd-stream',
 ];
 const LONG: readonly FaultName[] = [
   ...SHORT,
+  'rolling-restart',
   'kill-s3d',
   'pause-s3d',
   'pause-nats',

@@ -16,6 +16,8 @@ export interface CallLogOptions {
   readonly wires: readonly S3Wire[];
   /** One per gateway. Absent: no request is judged by how long it took. */
   readonly pulses?: readonly Pulse[];
+  /** How long a healed cluster may go without a definite answer to one request. Default: 15 s. */
+  readonly patienceMs?: number;
 }
 
 /**
@@ -23,6 +25,10 @@ export interface CallLogOptions {
  * longest that was seen (20 s).
  */
 export const STALL_LIMIT_MS = 30_000;
+
+const PATIENCE_MS = 15_000;
+const ATTEMPTS_MIN = 8;
+const RETRY_PAUSE_MAX_MS = 4_000;
 
 /** Who asks, through which gateway. */
 export interface Actor {
@@ -40,8 +46,11 @@ export class CallLog {
   readonly violations: string[] = [];
   readonly #wires: readonly S3Wire[];
   readonly #pulses: readonly Pulse[];
+  readonly #patienceMs: number;
+  #hasGivenUp = false;
 
-  constructor({ wires, pulses = [] }: CallLogOptions) {
+  constructor({ wires, pulses = [], patienceMs = PATIENCE_MS }: CallLogOptions) {
+    this.#patienceMs = patienceMs;
     this.#wires = wires;
     this.#pulses = pulses;
   }
@@ -80,17 +89,36 @@ export class CallLog {
 
   /** Asks until the answer is definite; a healed cluster that goes on without one is a violation. */
   async definite(operation: () => Promise<boolean>, what: string): Promise<void> {
-    let last = '';
-    for (let attempt = 0; attempt < 8; attempt += 1) {
+    let last: string;
+    const endsAt = performance.now() + this.#patienceMs;
+    for (let attempt = 1; ; attempt += 1) {
       const before = new Map(this.troubles);
       if (await operation()) return;
       last = [...this.troubles]
         .filter(([name, n]) => before.get(name) !== n)
         .map(([name]) => name)
         .join(', ');
-      await pause(500 * (attempt + 1));
+      // After one violation the run has failed: the other requests only show how much is lost.
+      if (this.#hasGivenUp || (attempt >= ATTEMPTS_MIN && performance.now() > endsAt)) break;
+      await pause(Math.min(500 * attempt, RETRY_PAUSE_MAX_MS));
     }
+    this.#hasGivenUp = true;
     this.violations.push(`${what}: no answer after all was healed (${last})`);
+  }
+
+  /** Sends a request that may be repeated until it succeeds; throws when it is refused or never answered. */
+  async insist(actor: Actor, request: WireRequest): Promise<WireReply> {
+    const endsAt = performance.now() + this.#patienceMs;
+    for (;;) {
+      const reply = await this.send(actor, 'set up', request);
+      const isDefinite = reply !== undefined && reply.status < 500;
+      // An earlier attempt whose answer was lost may have made the bucket.
+      if (isDefinite && (reply.status < 300 || textOf(reply).includes('BucketAlreadyOwnedByYou')))
+        return reply;
+      if (isDefinite || performance.now() > endsAt)
+        throw new Error(`${actor.by}: ${request.method} ${request.path}: ${reply?.status} ${textOf(reply)}`);
+      await pause(1_000);
+    }
   }
 
   figureOf(kind: string): CallFigure {

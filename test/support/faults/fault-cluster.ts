@@ -3,17 +3,22 @@
 // Each node has a configuration of its own, in which the others live at the addresses of `Links`. Needs `npm run build`.
 
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { jetstreamManager } from '@nats-io/jetstream';
 import { ClusterAccess } from '../../../src/bin/commands/cluster-access.ts';
 import { ClusterWatcher, leaderOf } from '../../../src/bin/commands/cluster-state.ts';
 import { loadConfig } from '../../../src/config/load-config.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { LocalCluster } from '../../../src/host/local/local-cluster.ts';
+import {
+  LocalCluster,
+  NODE_PROCESS_FLAGS,
+  type LocalClusterOptions,
+} from '../../../src/host/local/local-cluster.ts';
 import { dataDirectoryOf } from '../../../src/host/data/data-directory.ts';
 import { ensureNatsServer } from '../../../src/host/nats/nats-binary.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
@@ -23,14 +28,21 @@ import { ENTRY, nodeBusOf, TEST_CREDENTIALS, TEST_REGION } from '../cluster.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { until } from '../until.ts';
 import { Links } from './links.ts';
+import { NodeClocks } from './node-clocks.ts';
 import { S3Wire } from './s3-wire.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const READY_LIMIT_MS = 120_000;
 const PORTS = { nats: 4222, routes: 6222, shards: 9991, s3: 8443 };
 const MARKS_AT_ONCE = 250;
+const COMMAND_LIMIT_MS = 120_000;
 const BALLAST = 'ballast';
 const run = promisify(execFile);
+
+/** The smallest `[nats] stream_messages`: most records of a run are then in the views alone. */
+export const STREAM_MESSAGES = 1_000;
+/** The stream keeps this many times as much while a node is away. */
+const KEPT_FOR_ABSENT_NODES = 5;
 
 export interface FaultClusterOptions {
   readonly nodes: number;
@@ -44,13 +56,25 @@ export interface FaultClusterOptions {
   readonly config?: string;
   /** How `node` is started for an s3d. Default: as in production. */
   readonly processFlags?: readonly string[];
+  /** The built `s3d.js` that the nodes run at first. Default: that of this checkout. */
+  readonly entry?: string;
+}
+
+export interface CommandResult {
+  readonly isOk: boolean;
+  /** Standard output and standard error. */
+  readonly text: string;
 }
 
 export class FaultCluster {
   readonly links: Links;
   readonly cluster: LocalCluster;
   readonly nodes: readonly number[];
-  readonly #ca: Buffer;
+  readonly clocks: NodeClocks;
+  readonly #launch: LocalClusterOptions;
+  /** The `s3d.js` of each node that was upgraded. */
+  readonly #upgraded = new Map<number, string>();
+  #isClosed = false;
   readonly #mounts: string[];
   readonly #wires: S3Wire[] = [];
 
@@ -58,13 +82,14 @@ export class FaultCluster {
     cluster: LocalCluster;
     links: Links;
     nodes: readonly number[];
-    ca: Buffer;
+    launch: LocalClusterOptions;
     mounts: string[];
   }) {
     this.cluster = parts.cluster;
     this.links = parts.links;
     this.nodes = parts.nodes;
-    this.#ca = parts.ca;
+    this.clocks = new NodeClocks(parts.cluster.directory);
+    this.#launch = parts.launch;
     this.#mounts = parts.mounts;
   }
 
@@ -73,7 +98,7 @@ export class FaultCluster {
     const natsServer = await ensureNatsServer({ cacheDirectory: join(ROOT, '.cache'), log: silentLogger });
     const directory = await mkdtemp(join(tmpdir(), 'predastore-faults-'));
     const nodes = Array.from({ length: options.nodes }, (_, index) => index + 1);
-    const network = `127.35.${systemRandom.bytes(1)[0]!}`;
+    const network = process.env['FAULTS_NETWORK'] ?? `127.35.${systemRandom.bytes(1)[0]!}`;
     const hostOf = (node: number): string => `${network}.${node}`;
     const proxyOf = (from: number, to: number): string => `${network}.${100 + from * 10 + to}`;
     const fileOf = (node: number): string => join(directory, `cluster-${node}.toml`);
@@ -82,16 +107,17 @@ export class FaultCluster {
       await writeFile(fileOf(self), tomlOf(options, seen));
     }
     await writeFile(fileOf(0), tomlOf(options, hostOf));
-    const cluster = new LocalCluster({
+    const launch: LocalClusterOptions = {
       config: loadConfig(fileOf(0)),
       configFileOf: fileOf,
       directory,
-      entry: ENTRY,
+      entry: options.entry ?? ENTRY,
       ...(options.processFlags === undefined ? {} : { processFlags: options.processFlags }),
       environment: { ...process.env, NATS_SERVER_BIN: natsServer },
       clock: systemClock,
       random: systemRandom,
-    });
+    };
+    const cluster = new LocalCluster(launch);
     const ports = { tcp: [PORTS.nats, PORTS.routes, PORTS.shards], udp: [PORTS.shards] };
     const links = new Links({ nodes, hostOf, proxyOf, ports, chance: options.chance.fork('links') });
     const mounts: string[] = [];
@@ -100,12 +126,12 @@ export class FaultCluster {
       await links.open();
       if (options.diskBytes !== undefined)
         for (const node of nodes) mounts.push(await mountDisk(directory, node, options.diskBytes));
-      for (const node of nodes) await cluster.start(nodeId(node));
-      await cluster.untilReady(nodes.map(nodeId), READY_LIMIT_MS);
-      const ca = await readFile(cluster.certificates.caFile);
-      return new FaultCluster({ cluster, links, nodes, ca, mounts });
+      const started = new FaultCluster({ cluster, links, nodes, launch, mounts });
+      await started.bringUp(nodes);
+      return started;
     } catch (error) {
       await endAll(cluster, links, mounts);
+      await rm(directory, { recursive: true, force: true });
       throw error;
     }
   }
@@ -116,8 +142,10 @@ export class FaultCluster {
       region: TEST_REGION,
       accessKeyId: TEST_CREDENTIALS.accessKeyId,
       secretAccessKey: TEST_CREDENTIALS.secretAccessKey,
-      ca: this.#ca,
+      ca: readFileSync(this.cluster.certificates.caFile),
       silenceMs,
+      // A node refuses a signature whose time is far from its own.
+      nowMs: () => this.clocks.nowMs(node),
     });
     this.#wires.push(wire);
     return wire;
@@ -133,9 +161,55 @@ export class FaultCluster {
     while ((await this.cluster.pidOf(nodeId(node))) !== undefined) await systemClock.sleep(10);
   }
 
+  async isRunning(node: number): Promise<boolean> {
+    return (await this.cluster.pidOf(nodeId(node))) !== undefined;
+  }
+
+  /** Starts a node that is down, and does not wait until it is ready. */
+  async launch(node: number): Promise<void> {
+    if (this.#isClosed) throw new Error(`node ${node} cannot be started: the cluster is closed`);
+    const { processFlags = NODE_PROCESS_FLAGS, entry } = this.#launch;
+    const launcher = new LocalCluster({
+      ...this.#launch,
+      entry: this.#upgraded.get(node) ?? entry,
+      processFlags: [...processFlags, ...this.clocks.processFlags(node)],
+    });
+    await launcher.start(nodeId(node));
+  }
+
+  /** Makes a node run the build of this checkout from its next start on. */
+  upgrade(node: number): void {
+    this.#upgraded.set(node, ENTRY);
+  }
+
+  /** Runs `predastore ARGS` against this cluster, with the newest build that a node has. */
+  predastore(...args: readonly string[]): Promise<CommandResult> {
+    const entry = this.#upgraded.size > 0 ? ENTRY : this.#launch.entry;
+    return this.#command([join(dirname(entry), 'predastore.js'), ...args, this.cluster.config.file]);
+  }
+
+  /** Runs `s3d COMMAND` on the data directory of a node. */
+  s3d(node: number, command: string): Promise<CommandResult> {
+    const { config, directory, encryptionKeyFile } = this.cluster;
+    return this.#command([
+      ...[this.#upgraded.get(node) ?? this.#launch.entry, command],
+      ...['--config', config.file, '--node', String(node)],
+      ...['--base-path', directory, '--encryption-key-file', encryptionKeyFile],
+    ]);
+  }
+
+  #command(args: readonly string[]): Promise<CommandResult> {
+    const env = { ...this.#launch.environment, PREDA_DIR: this.cluster.directory };
+    return new Promise((resolve) => {
+      execFile(process.execPath, args, { env, timeout: COMMAND_LIMIT_MS }, (error, stdout, stderr) =>
+        resolve({ isOk: error === null, text: `${stdout}${stderr}`.trim() }),
+      );
+    });
+  }
+
   /** Starts nodes that are down; resolves when they and all others are ready. */
   async bringUp(nodes: readonly number[]): Promise<void> {
-    for (const node of nodes) await this.cluster.start(nodeId(node));
+    for (const node of nodes) await this.launch(node);
     await this.cluster.untilReady(nodes.map(nodeId), READY_LIMIT_MS);
   }
 
@@ -166,25 +240,34 @@ export class FaultCluster {
     await until(hasAgreed, READY_LIMIT_MS).finally(() => bus.close());
   }
 
-  /** Writes so many messages that name nothing, and waits until records have left the stream for them. */
-  async crowdStream(messages: number): Promise<void> {
-    const truncations = async (): Promise<number> => {
-      const logs = await Promise.all(this.nodes.map((node) => this.log(node)));
-      return logs.join('').split('records left the metadata stream').length;
-    };
-    const before = await truncations();
+  /** Writes messages that name nothing until every message that the metadata stream holds now has been truncated away. */
+  async truncateStream(limitMs = READY_LIMIT_MS, isNodeAway = false): Promise<void> {
     const bus = await nodeBusOf(this.cluster);
+    const name = systemRandom.bytes(4).toString('hex');
+    const wanted = (isNodeAway ? KEPT_FOR_ABSENT_NODES + 1 : 2) * STREAM_MESSAGES;
+    let target: number | undefined;
     let marks = 0;
-    const hasLeft = async (): Promise<boolean> => {
-      // What is sent during an election is lost, and sent again.
-      for (; marks < messages; marks += MARKS_AT_ONCE) {
-        const mark = (_: unknown, at: number): Promise<Buffer> =>
-          bus.control.ask(`$KV.s3._g.crowd-${before}.${marks + at}`, '.', 2_000);
-        await Promise.all(Array.from({ length: MARKS_AT_ONCE }, mark));
+    const isTruncated = async (): Promise<boolean> => {
+      const manager = await jetstreamManager(bus.control.nats, { checkAPI: false });
+      const { state } = await manager.streams.info('KV_s3');
+      target ??= state.last_seq;
+      if (state.first_seq > target) return true;
+      if (state.last_seq - target >= wanted) await systemClock.sleep(1_000);
+      else {
+        // Messages that are lost in an election are made up for by the next look.
+        const mark = (): Promise<Buffer> =>
+          bus.control.ask(`$KV.s3._g.crowd-${name}.${(marks += 1)}`, '.', 2_000);
+        await Promise.allSettled(Array.from({ length: MARKS_AT_ONCE }, mark));
       }
-      return (await truncations()) > before;
+      return false;
     };
-    await until(hasLeft, READY_LIMIT_MS).finally(() => bus.close());
+    try {
+      await until(isTruncated, limitMs);
+    } catch (cause) {
+      throw new Error(`the stream was not truncated past ${target} within ${limitMs / 1000} s`, { cause });
+    } finally {
+      await bus.close();
+    }
   }
 
   dataOf(node: number): ReturnType<typeof dataDirectoryOf> {
@@ -250,9 +333,17 @@ export class FaultCluster {
     return readFile(this.cluster.logFile(nodeId(node)), 'utf8');
   }
 
-  async close(): Promise<void> {
+  /** Kills every process, and leaves the logs and data directories where they are. */
+  async halt(): Promise<void> {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     for (const wire of this.#wires) wire.close();
     await endAll(this.cluster, this.links, this.#mounts);
+  }
+
+  async close(): Promise<void> {
+    await this.halt();
+    await rm(this.cluster.directory, { recursive: true, force: true });
   }
 }
 
@@ -268,7 +359,6 @@ async function endAll(cluster: LocalCluster, links: Links, mounts: readonly stri
   await cluster.stopAll();
   await links.close();
   for (const mount of mounts) await run('umount', ['-l', mount]);
-  await rm(cluster.directory, { recursive: true, force: true });
 }
 
 function tomlOf(options: FaultClusterOptions, hostOf: (node: number) => string): string {

@@ -33,8 +33,6 @@ export type FaultName =
   | 'full-disk'
   | 'kill-everything';
 
-/** So few stay in the stream that most records of a storm are in the views alone. */
-export const STREAM_MESSAGES = 1_000;
 const STEP_DOWNS = 4;
 /** How long a NATS server goes without a leader, at least. */
 const ELECTION_MS_MIN = 4_000;
@@ -141,7 +139,7 @@ const BEGIN: Readonly<Record<FaultName, Begin>> = {
     return async () => undefined;
   },
   'crowd-stream': async (cluster) => {
-    await cluster.crowdStream(2 * STREAM_MESSAGES);
+    await cluster.truncateStream();
     return async () => undefined;
   },
   'isolate-silent': async ({ links }, { node }) => {

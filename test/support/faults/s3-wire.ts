@@ -19,6 +19,8 @@ export interface WireOptions extends WireCredentials {
   readonly silenceMs: number;
   /** Connections at most; further calls wait for one. Default 64. */
   readonly socketsMax?: number;
+  /** The time that requests are signed with. Default: that of this machine. */
+  readonly nowMs?: () => number;
 }
 
 export interface WireReply {
@@ -96,8 +98,8 @@ export class S3Wire {
     { method, headers = {}, body }: WireRequest,
     { host, path, query }: { host: string; path: string; query: string },
   ): Record<string, string> {
-    const { accessKeyId, secretAccessKey, region } = this.#options;
-    const stamp = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+    const { accessKeyId, secretAccessKey, region, nowMs = Date.now } = this.#options;
+    const stamp = new Date(nowMs()).toISOString().replace(/[-:]|\.\d+/g, '');
     const date = stamp.slice(0, 8);
     const all: Record<string, string> = {
       ...headers,

@@ -13,8 +13,8 @@ import { header, PROBE_KEY, WatchedVersions, type Actor } from './watched-versio
 
 const BODY_BYTES_MAX = 150_000;
 const VISIBLE_WITHIN_MS = 30_000;
-/** How long locked versions are kept: longer than any run. */
-const RETENTION_MS = 86_400_000;
+/** How long locked versions are kept: longer than any run, also on a node whose clock is days ahead. */
+const RETENTION_MS = 30 * 86_400_000;
 
 /**
  * What kind of bucket it is. `locked`: made with object lock, and some versions are. `suspended`: every key has versions of earlier,
@@ -88,8 +88,7 @@ export class VersionedWorkload {
   }
 
   async #setUp(request: WireRequest): Promise<void> {
-    const reply = await this.calls.send({ by: 'setup', gateway: 0 }, 'set up', request);
-    if (reply?.status !== 200) throw new Error(`${request.path}: ${reply?.status} ${textOf(reply)}`);
+    await this.calls.insist({ by: 'setup', gateway: 0 }, request);
   }
 
   async #setVersioning(status: 'Enabled' | 'Suspended'): Promise<void> {
@@ -102,7 +101,7 @@ export class VersionedWorkload {
 
   /** Until a gateway writes as the bucket says: what it does before is nobody's promise. */
   async #untilKnown(gateway: number, isSuspended: boolean): Promise<void> {
-    const endsAt = performance.now() + VISIBLE_WITHIN_MS;
+    const endsAt = performance.now() + (this.#options.patienceMs ?? VISIBLE_WITHIN_MS);
     const request = { method: 'PUT', path: `/${this.#options.bucket}/${PROBE_KEY}` } as const;
     for (;;) {
       const reply = await this.calls.send({ by: 'setup', gateway }, 'set up', request);
@@ -137,6 +136,17 @@ export class VersionedWorkload {
   async stop(): Promise<void> {
     this.#stopping = true;
     await this.#running;
+  }
+
+  /** Writes a version of every key through one gateway, all at once. */
+  async overwriteThrough(gateway: number): Promise<void> {
+    const actor = {
+      by: `overwrite via ${gateway + 1}`,
+      gateway,
+      chance: this.#options.chance.fork('overwrite'),
+    };
+    const keys = [...this.#keys.histories.keys()].slice(0, this.#options.keys);
+    await Promise.all(keys.map((key) => this.#put(actor, key)));
   }
 
   /** Every version of every key through every gateway, byte for byte; last the listings, on which the judgement of lost answers stands. */

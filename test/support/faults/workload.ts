@@ -13,6 +13,7 @@ import type { WireReply, WireRequest } from './s3-wire.ts';
 import { WatchedKeys, type Actor, type Expiry } from './watched-keys.ts';
 
 const PART_BYTES = 5 * 1024 * 1024;
+const OVERWRITE_BYTES = 20_000;
 const EXPIRING_KEYS = 4;
 /** A pass is made ten times a day; what takes over from a node that is gone waits half a minute. */
 const EXPIRED_WITHIN_MS = 120_000;
@@ -99,8 +100,7 @@ export class Workload {
   }
 
   async #setUp(request: WireRequest): Promise<void> {
-    const reply = await this.calls.send({ by: 'setup', gateway: 0 }, 'set up', request);
-    if (reply?.status !== 200) throw new Error(`${request.path}: ${reply?.status} ${textOf(reply)}`);
+    await this.calls.insist({ by: 'setup', gateway: 0 }, request);
   }
 
   /** Writes `count` objects of their own keys; every one has to be acknowledged whole, on all K+M nodes. */
@@ -111,6 +111,32 @@ export class Workload {
     }
     if (this.degradedWrites > 0 || this.calls.figureOf('put').unknown > 0)
       throw new Error('a healthy cluster answered a write with less than it should');
+  }
+
+  /** Writes `count` objects that the workers do not overwrite, and one in parts. Unlike `prefill` it accepts a slow cluster. */
+  async populate(count: number): Promise<void> {
+    const chance = this.#options.chance.fork('populate');
+    for (let n = 0; n < count; n += 1) {
+      const bytes = chance.integer(24, this.#options.bodyBytesMax);
+      const put = (): Promise<boolean> =>
+        this.#put({ by: 'populate', gateway: n, chance }, `cold/${n}`, bytes);
+      await this.calls.definite(put, `PUT cold/${n}`);
+    }
+    if (this.#options.multipart > 0)
+      await this.#multipart({ by: 'populate', gateway: 0, chance }, 'cold/parts');
+  }
+
+  /** Overwrites two objects of `populate` through one gateway, one of them with a condition. No worker hides the outcome by a later write. */
+  async overwriteThrough(gateway: number): Promise<void> {
+    const actor = {
+      by: `overwrite via ${gateway + 1}`,
+      gateway,
+      chance: this.#options.chance.fork('overwrite'),
+    };
+    await Promise.all([
+      this.#put(actor, 'cold/0', OVERWRITE_BYTES),
+      this.#conditional(actor, 'cold/1', OVERWRITE_BYTES),
+    ]);
   }
 
   /** Reads every key through every gateway, and lists them through every gateway. Every answer has to be definite. */

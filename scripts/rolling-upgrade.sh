@@ -1,0 +1,9 @@
+#!/bin/sh
+# Upgrades three nodes from an older version to this checkout, one by one, while clients write and verify.
+#
+#   ./scripts/rolling-upgrade.sh OLD_CHECKOUT [--light] [--seed TEXT] [--report FILE]
+#
+# Needs `make build` in both checkouts. Ends with 1, and keeps logs and data, when something was lost or a node did not catch up.
+set -eu
+root="$(cd "$(dirname "$0")/.." && pwd)"
+exec node --import "$root/test/support/typescript-hooks.js" "$root/test/support/soak/rolling-upgrade.ts" "$@"

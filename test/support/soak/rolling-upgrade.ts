@@ -1,0 +1,122 @@
+// The entry point of scripts/rolling-upgrade.sh: the procedure "Upgrade" of docs/deploy.md under load, from an older build to this one.
+
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
+import { md5 } from '../faults/bodies.ts';
+import { CallLog, pause, textOf } from '../faults/call-log.ts';
+import { ClientGroup, LIGHT_LOAD, PATIENCE_MS, USUAL_LOAD } from '../faults/client-group.ts';
+import { FaultCluster } from '../faults/fault-cluster.ts';
+import { field } from '../faults/inventory.ts';
+import { GRACE_S, Operator, SHORTEST_GRACES, WAIT_LIMIT_MS } from '../faults/operator.ts';
+import { SeededChance } from '../seeded-chance.ts';
+import { superviseRun, tell, type RunReport } from './supervised-run.ts';
+
+const SILENCE_MS = 60_000;
+/** How long clients work on each mixture of versions: long enough for shards to be reclaimed and orphans to be collected. */
+const STAGE_MS = 3 * GRACE_S * 1000;
+const PART_BYTES = 5 * 1024 * 1024;
+const UPLOAD_BUCKET = '/open-upload';
+const UPLOAD_PATH = `${UPLOAD_BUCKET}/object`;
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    seed: { type: 'string', default: String(Date.now()) },
+    light: { type: 'boolean', default: false },
+    report: { type: 'string' },
+  },
+});
+const [checkout] = positionals;
+if (checkout === undefined || positionals.length > 1)
+  throw new Error('name one built checkout of an older version');
+const entry = join(resolve(checkout), 'dist/src/bin/s3d.js');
+if (!existsSync(entry)) throw new Error(`${entry} is missing: run \`make build\` in that checkout`);
+
+const { seed } = values;
+const chance = new SeededChance(seed);
+tell(`seed ${seed}`);
+const shape = { nodes: 3, dataShards: 2, parityShards: 1, transport: 'quic' } as const;
+const cluster = await FaultCluster.start({
+  ...shape,
+  entry,
+  config: SHORTEST_GRACES,
+  chance: chance.fork('cluster'),
+});
+const operator = new Operator(cluster, { pollMs: 2_000, tell });
+const wires = cluster.nodes.map((node) => cluster.wire(node, SILENCE_MS));
+const calls = new CallLog({ wires, patienceMs: PATIENCE_MS });
+const load = values.light ? LIGHT_LOAD : USUAL_LOAD;
+/** Written by the old version only, and truncated out of the stream before the upgrade. */
+const archive = new ClientGroup({ name: 'archive', wires, load, chance: chance.fork('archive') });
+const clients = new ClientGroup({ name: 'live', wires, load, chance: chance.fork('live') });
+
+await superviseRun(cluster, upgrade, values.report);
+
+async function upgrade(): Promise<RunReport> {
+  await archive.setUp();
+  await clients.setUp();
+  const completeUpload = await beginUpload();
+  const stages: (readonly [name: string, work: () => Promise<void>])[] = [
+    ['the old version, stream truncated', () => cluster.truncateStream(WAIT_LIMIT_MS)],
+    ...chance
+      .shuffled(cluster.nodes)
+      .map((node) => [`node ${node} upgraded`, () => upgradeNode(node)] as const),
+    ['the new version, stream truncated', () => cluster.truncateStream(WAIT_LIMIT_MS)],
+  ];
+  const problems: string[] = [];
+  for (const [name, work] of stages) {
+    problems.push(...(await underLoad(work)));
+    const counts = JSON.stringify(ClientGroup.countsOf([archive, clients]));
+    tell(`${name}: ${problems.length === 0 ? 'ok' : 'FAILED'} ${counts}`);
+    if (problems.length > 0) break;
+  }
+  if (problems.length === 0) problems.push(...(await completeUpload()));
+  return { seed, ...ClientGroup.countsOf([archive, clients]), problems };
+}
+
+/** Resolves with the violations that the check after the work finds. */
+async function underLoad(work: () => Promise<void>): Promise<readonly string[]> {
+  clients.start();
+  await work();
+  await pause(STAGE_MS);
+  await clients.stop();
+  return [...(await archive.check()), ...(await clients.check())];
+}
+
+async function upgradeNode(node: number): Promise<void> {
+  await operator.untilCaughtUp();
+  await cluster.stop(node);
+  cluster.upgrade(node);
+  await cluster.launch(node);
+  await operator.untilCaughtUp();
+}
+
+/** Uploads the first part of an object. The result uploads the second one, completes the upload and reads it through every node. */
+async function beginUpload(): Promise<() => Promise<readonly string[]>> {
+  const actor = { by: 'open upload', gateway: 0 };
+  const parts = [chance.bytes(PART_BYTES), chance.bytes(1_000)];
+  await calls.insist(actor, { method: 'PUT', path: UPLOAD_BUCKET });
+  const created = await calls.insist(actor, { method: 'POST', path: UPLOAD_PATH, query: { uploads: '' } });
+  const uploadId = field(textOf(created), 'UploadId');
+  const uploadPart = async (number: number): Promise<string> => {
+    const body = parts[number - 1]!;
+    const query = { uploadId, partNumber: String(number) };
+    await calls.insist(actor, { method: 'PUT', path: UPLOAD_PATH, query, body });
+    return `<Part><PartNumber>${number}</PartNumber><ETag>"${md5(body).toString('hex')}"</ETag></Part>`;
+  };
+  const first = await uploadPart(1);
+  return async () => {
+    const body = Buffer.from(
+      `<CompleteMultipartUpload>${first}${await uploadPart(2)}</CompleteMultipartUpload>`,
+    );
+    await calls.insist(actor, { method: 'POST', path: UPLOAD_PATH, query: { uploadId }, body });
+    const problems = [];
+    for (const node of cluster.nodes) {
+      const reply = await calls.insist({ ...actor, gateway: node - 1 }, { method: 'GET', path: UPLOAD_PATH });
+      if (!reply.body.equals(Buffer.concat(parts)))
+        problems.push(`node ${node} returns wrong bytes for the upload that was open during the upgrade`);
+    }
+    return problems;
+  };
+}
