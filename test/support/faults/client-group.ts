@@ -18,7 +18,7 @@ export interface Load {
 
 export const USUAL_LOAD: Load = { workers: 4, pauseMs: 150, bodyBytesMax: 500_000, multipart: 0.005 };
 /** For a machine that is shared with other work. */
-export const LIGHT_LOAD: Load = { workers: 2, pauseMs: 1_200, bodyBytesMax: 200_000, multipart: 0.005 };
+export const LIGHT_LOAD: Load = { workers: 2, pauseMs: 2_000, bodyBytesMax: 200_000, multipart: 0.005 };
 
 /** How long a healthy cluster on a busy machine may take to give a definite answer. */
 export const PATIENCE_MS = 180_000;

@@ -12,7 +12,7 @@ import { superviseRun, tell } from './supervised-run.ts';
 
 const STEPS_PER_ROUND = 3;
 const USUAL_PACE = { load: USUAL_LOAD, calmMs: 3_000, pollMs: 1_000 };
-const LIGHT_PACE = { load: LIGHT_LOAD, calmMs: 15_000, pollMs: 5_000 };
+const LIGHT_PACE = { load: LIGHT_LOAD, calmMs: 50_000, pollMs: 8_000 };
 
 const { values } = parseArgs({
   options: {
