@@ -37,10 +37,19 @@ const md5 = costMs(MIB, () => createHash('md5').update(body).digest());
 const key = { epoch: 1, key: createSecretKey(randomBytes(32)), storeId: randomBytes(16) };
 const writeId = randomBytes(16).toString('hex') as WriteId;
 const lengthBytes = WINDOW_FRAGMENTS * 8192;
-const extent = { segment: 1, offset: 4096, firstFragment: 1, shardNumber: 1, lengthBytes, keyEpoch: 1 };
+const extent = {
+  format: 2,
+  segment: 1,
+  offset: 4096,
+  isInline: false,
+  shardNumber: 1,
+  lengthBytes,
+  keyEpoch: 1,
+  salt: '',
+} as const;
 const runs = new FragmentRuns(key, { key: { writeId, index: 0 }, objectHash: randomBytes(32) }, extent);
 const window = randomBytes(WINDOW_FRAGMENTS * FRAGMENT_BYTES);
-const sealing = costMs(lengthBytes, () => runs.run('seal', 0, WINDOW_FRAGMENTS, window));
+const sealing = costMs(lengthBytes, () => runs.run({ kind: 'seal', nonce }, 0, WINDOW_FRAGMENTS, window));
 
 const code = createErasureCode(2, 1);
 const cells = [body.subarray(0, CELL_BYTES), body.subarray(CELL_BYTES, 2 * CELL_BYTES)];

@@ -6,7 +6,7 @@ import { createCRC64 } from 'hash-wasm';
 import type { WriteId } from '../../src/core/ids.ts';
 import { nativeCore } from '../../src/native/addon.ts';
 import { FRAGMENT_BYTES, WINDOW_BYTES, WINDOW_FRAGMENTS } from '../../src/segments/format/extent.ts';
-import { FragmentRuns, type FragmentTask } from '../../src/segments/sealing/fragment-runs.ts';
+import { FragmentRuns, OPEN, type FragmentTask } from '../../src/segments/sealing/fragment-runs.ts';
 
 const ROUNDS = 30;
 const CALLS = 40;
@@ -18,7 +18,17 @@ const identity = {
   objectHash: randomBytes(32),
 };
 const lengthBytes = WINDOW_FRAGMENTS * 8192;
-const extent = { segment: 1, offset: 4096, firstFragment: 1, shardNumber: 1, lengthBytes, keyEpoch: 1 };
+const extent = {
+  format: 2,
+  segment: 1,
+  offset: 4096,
+  isInline: false,
+  shardNumber: 1,
+  lengthBytes,
+  keyEpoch: 1,
+  salt: '',
+} as const;
+const seal = { kind: 'seal', nonce: randomBytes(12) } as const;
 
 /** Milliseconds for a MiB in the best round: others that use the machine do not count. */
 function costMs(works: readonly (() => unknown)[], bytes: number): string {
@@ -40,17 +50,17 @@ const core = nativeCore;
 const ways = [new FragmentRuns(key, identity, extent), new FragmentRuns(key, identity, extent, null)];
 const bare = randomBytes(WINDOW_BYTES);
 const sealed = Buffer.from(bare);
-ways[0]?.run('seal', 0, WINDOW_FRAGMENTS, sealed);
+ways[0]?.run(seal, 0, WINDOW_FRAGMENTS, sealed);
 const window = Buffer.alloc(WINDOW_FRAGMENTS * FRAGMENT_BYTES);
 for (const [task, source] of [
-  ['seal', bare],
-  ['open', sealed],
+  [seal, bare],
+  [OPEN, sealed],
 ] as const satisfies readonly (readonly [FragmentTask, Buffer])[]) {
   const works = ways.map((runs) => (): void => {
     source.copy(window);
     runs.run(task, 0, WINDOW_FRAGMENTS, window);
   });
-  console.log(`${task} a window: ${costMs(works, lengthBytes)}`);
+  console.log(`${task.kind} a window: ${costMs(works, lengthBytes)}`);
 }
 
 const checksum = core.newCrc64nvme();

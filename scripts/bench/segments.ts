@@ -238,13 +238,15 @@ async function opening(directory: string): Promise<void> {
 
 function syntheticEntry(number: number): IndexEntry {
   const extent = {
+    format: 2,
     segment: 1,
     offset: 4096,
-    firstFragment: 1,
+    isInline: false,
     shardNumber: 1,
     lengthBytes: 4096,
     keyEpoch: 1,
-  };
+    salt: '00'.repeat(16),
+  } as const;
   const writeId = randomBytes(16).toString('hex') as WriteId;
   const at = { ...extent, offset: 4096 + 8240 * number, shardNumber: number + 1 };
   return { key: { writeId, index: 0 }, objectHash: OBJECT_HASH, extent: at, rowOffset: 4096, rowBytes: 768 };

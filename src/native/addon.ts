@@ -17,7 +17,7 @@ export interface Checksum {
 }
 
 /** In the order of the core's numbers. */
-export const FRAGMENT_TASKS = ['seal', 'open', 'prove'] as const;
+export const FRAGMENT_TASKS = ['seal', 'open'] as const;
 
 /** `task` is an index of FRAGMENT_TASKS; `shard` as fragment-runs.ts makes it. */
 type FragmentArguments = [
@@ -128,12 +128,12 @@ export const FrontWrite = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** Of the entry points below; `core/src/lib.rs` has the same. */
-const EDITION = 7;
+const EDITION = 8;
 
 export interface NativeCore {
   edition(): number;
-  /** 32 bytes of key, and the last 4 of the store's id. */
-  sealKey(key: Uint8Array, store: Uint8Array): SealKey;
+  /** 32 bytes of key. */
+  sealKey(key: Uint8Array): SealKey;
   /** -1, or twice the place in the run of the first corrupt fragment, and one more where its header was right. */
   fragments(...run: FragmentArguments): number;
   /** The same on Node's thread pool; nobody touches the window meanwhile. */

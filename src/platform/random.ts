@@ -1,6 +1,8 @@
 // Chance as a dependency, so that a run can be replayed from its seed.
 
 import { randomBytes } from 'node:crypto';
+import { openSync, readSync } from 'node:fs';
+import { assert } from '../core/assert.ts';
 
 export interface Random {
   /** Cryptographically strong bytes. */
@@ -11,6 +13,22 @@ export interface Random {
 
 export const systemRandom: Random = {
   bytes: (count) => randomBytes(count),
+  fraction: () => Math.random(),
+};
+
+let urandom: number | undefined;
+
+/**
+ * Reads the kernel's generator on every call, for values that must differ between two copies of one process. OpenSSL's generator is
+ * in process memory, so a virtual machine snapshot copies it; Linux reseeds its own when the hypervisor reports a restored snapshot.
+ */
+export const kernelRandom: Random = {
+  bytes: (count) => {
+    urandom ??= openSync('/dev/urandom', 'r');
+    const bytes = Buffer.allocUnsafe(count);
+    assert(readSync(urandom, bytes, 0, count, null) === count, 'the kernel returns all random bytes');
+    return bytes;
+  },
   fraction: () => Math.random(),
 };
 

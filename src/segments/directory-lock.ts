@@ -1,4 +1,4 @@
-// One process per data directory: two would hand out the same nonces.
+// One process per data directory: two would remove each other's segments.
 //
 // The owner's name lies in the index, because LMDB's writer lock makes "look, then take" one step across processes and is let
 // go when its holder dies. The owner is a process: its id, when it started, and since which boot; a restart therefore never

@@ -9,7 +9,7 @@ import { SEGMENTS_DIRECTORY } from './store-directory.ts';
 export async function holdsSegments(files: Files, directory: string): Promise<boolean> {
   try {
     const names = await files.readdir(join(directory, SEGMENTS_DIRECTORY));
-    return names.some((name) => parseSegmentFileName(name)?.extension === 'seg');
+    return names.some((name) => parseSegmentFileName(name) !== undefined);
   } catch (error) {
     if (systemCodeOf(error) === 'ENOENT') return false;
     throw error;

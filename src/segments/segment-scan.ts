@@ -4,7 +4,7 @@
 
 import { isPredastoreError, systemCodeOf } from '../core/errors.ts';
 import type { Files } from '../platform/files.ts';
-import { FILE_HEADER_BYTES, extentBytes } from './format/extent.ts';
+import { FILE_HEADER_BYTES, extentBytes, storedBytes } from './format/extent.ts';
 import { decodeFileHeader } from './format/file-header.ts';
 import { isLive } from './read/live-rows.ts';
 import { segmentFileName } from './write/segment.ts';
@@ -17,7 +17,7 @@ export interface SegmentScan {
   readonly createdAt: string | undefined;
   readonly fileBytes: number;
   readonly sidecarBytes: number;
-  /** Extents that the index names. */
+  /** Shards that the index names. Format 2 counts their sidecar entries, too. */
   readonly liveShards: number;
   readonly liveBytes: number;
   /** Extents with a sidecar row that the index does not name (any more): deleted, replaced, moved. */
@@ -45,6 +45,8 @@ const NO_ROWS = {
   deadShards: 0,
   deadBytes: 0,
   damagedRowBytes: 0,
+  /** Bytes of the `.seg` file that belong to a row. */
+  listedBytes: 0,
 };
 
 export async function scanStore(options: InspectionOptions): Promise<StoreScan> {
@@ -64,15 +66,17 @@ export async function scanStore(options: InspectionOptions): Promise<StoreScan> 
 /** `undefined` when the segment was removed meanwhile. */
 async function scanSegment(store: StoreInspection, segment: number): Promise<SegmentScan | undefined> {
   const head = await ifPresent(readHead(store.files, store.path(segment, 'seg')));
-  if (head === undefined) return undefined;
-  const counted = (await ifPresent(countRows(store, segment))) ?? NO_ROWS;
-  const used = counted.liveBytes + counted.deadBytes;
+  const rows = await ifPresent(countRows(store, segment));
+  if (head === undefined && rows === undefined) return undefined;
+  const { fileBytes, createdAt } = head ?? { fileBytes: 0, createdAt: undefined };
+  const { listedBytes, ...counted } = rows ?? NO_ROWS;
   const inIndex = store.index.totalsOf(segment)?.liveShards ?? 0;
   return {
     segment: segmentFileName(segment, 'seg').slice(0, 16),
-    ...head,
+    fileBytes,
+    createdAt,
     ...counted,
-    orphanBytes: Math.max(0, head.fileBytes - FILE_HEADER_BYTES - used),
+    orphanBytes: Math.max(0, fileBytes - FILE_HEADER_BYTES - listedBytes),
     unlistedShards: Math.max(0, inIndex - counted.liveShards),
   };
 }
@@ -87,7 +91,9 @@ async function countRows(store: StoreInspection, segment: number): Promise<typeo
         count.damagedRowBytes += item.bytes;
         continue;
       }
-      const bytes = extentBytes(item.row.extent.lengthBytes);
+      const { extent } = item.row;
+      const bytes = storedBytes(extent, item.bytes);
+      if (!extent.isInline) count.listedBytes += extentBytes(extent);
       if (isLive(store.index, item.row, item.offset)) {
         count.liveShards += 1;
         count.liveBytes += bytes;
@@ -110,13 +116,13 @@ async function readHead(
   try {
     const fileBytes = await file.sizeBytes();
     const page = Buffer.alloc(FILE_HEADER_BYTES);
-    return { fileBytes, createdAt: createdAt(page.subarray(0, await file.pread(page, 0))) };
+    return { fileBytes, createdAt: creationTime(page.subarray(0, await file.pread(page, 0))) };
   } finally {
     await file.close();
   }
 }
 
-function createdAt(page: Buffer): string | undefined {
+function creationTime(page: Buffer): string | undefined {
   try {
     return new Date(decodeFileHeader(page).createdMs).toISOString();
   } catch (error) {

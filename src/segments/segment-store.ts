@@ -26,14 +26,14 @@ import {
 } from './format/data-key.ts';
 import { lockDirectory, type DirectoryLock } from './directory-lock.ts';
 import { onDisk } from './disk-errors.ts';
-import { extentBytes, fragmentsOf, type Extent } from './format/extent.ts';
+import { extentBytes } from './format/extent.ts';
 import { FileCache } from './read/file-cache.ts';
 import { FreeSpace } from './free-space.ts';
-import { Numbers } from './format/numbers.ts';
+import { randomNonces, type NonceSource } from './format/nonces.ts';
+import { ShardNumbers } from './write/shard-numbers.ts';
 import { OpenWriters } from './write/open-writers.ts';
 import type { Segment } from './write/segment.ts';
-import { FragmentRuns } from './sealing/fragment-runs.ts';
-import { SegmentSet, type Reservation } from './write/segment-set.ts';
+import { SegmentSet } from './write/segment-set.ts';
 import { ShardAccess, statOf } from './read/shard-access.ts';
 import { findLateRows } from './index/late-rows.ts';
 import { NO_CHANGE, ShardIndex } from './index/shard-index.ts';
@@ -50,10 +50,8 @@ import type {
   StoreStatus,
 } from './shard-store.ts';
 import { SegmentShardWriter } from './write/shard-writer.ts';
-import { outletOf } from './write/window-outlet.ts';
 import { tornTailBytes } from './format/sidecar.ts';
-import { StateFile } from './format/state-file.ts';
-import { StateWitness } from './state-witness.ts';
+import { StateFile, stateRewound } from './format/state-file.ts';
 import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from './store-directory.ts';
 import { storeMetrics, type StoreMetrics } from './store-metrics.ts';
 import {
@@ -126,20 +124,14 @@ async function assemble(
   index: ShardIndex,
   lock: DirectoryLock,
 ): Promise<StoreParts> {
-  const { files, directory, clock, logger, random, witness } = options;
+  const { files, directory, clock, logger, random } = options;
   const segmentsDirectory = join(directory, SEGMENTS_DIRECTORY);
   const state = await loadOrCreateState(options, index);
   const { storeId, keySlots } = state.current;
   const { keys, isCurrent } = unwrapWith(masterKeysOf(options), storeId, keySlots);
-  if (index.stateSequence > state.current.sequence) {
-    throw new PredastoreError('store-rewound', 'the state file is older than the index');
-  }
-  if (witness !== undefined) {
-    const unique = random.bytes(12).toString('hex');
-    state.attach(await StateWitness.begin(witness, state.current, unique));
-  }
-  // A change of its own at every start: a directory that is put back shows as a sequence somebody has seen before.
-  const { sequence } = await state.updateWitnessed(() => ({}));
+  if (index.stateSequence > state.current.sequence) throw stateRewound('the index');
+  // This also replaces a version 1 state, before anything of format 2 is written.
+  const { sequence } = await state.update(() => ({}));
   await index.setStateSequence(sequence);
   if (!isCurrent) await wrapAnew(options.masterKey, options, state, keys);
   if (index.marks.size > 0) {
@@ -157,10 +149,13 @@ async function assemble(
       logger,
       state,
       cache,
+      keys,
+      random,
+      inlineBytesMax: options.inlineBytesMax,
       directory: segmentsDirectory,
       segmentBytesMax: options.segmentBytesMax,
     },
-    index.count(),
+    index,
   );
   await reportTornTail(options, keys, segments);
   return { options, lock, state, keys, index, segments, cache };
@@ -221,7 +216,6 @@ async function loadOrCreateState(options: CheckedOptions, index: ShardIndex): Pr
     storeId,
     sequence: 1,
     // Zero stays unused: it is what a hole in a file looks like.
-    fragmentHighWater: 1,
     shardHighWater: 1,
     nextSegment: 1,
     keySlots: [createKeySlot(masterKey, storeId, FIRST_KEY_EPOCH, random)],
@@ -230,7 +224,8 @@ async function loadOrCreateState(options: CheckedOptions, index: ShardIndex): Pr
 
 class SegmentStore implements ShardStore {
   readonly #parts: StoreParts;
-  readonly #numbers: Numbers;
+  readonly #numbers: ShardNumbers;
+  readonly #nonces: NonceSource;
   readonly #space: FreeSpace;
   readonly #cacheAllowance: CacheAllowance;
   readonly #committer: Committer;
@@ -245,10 +240,11 @@ class SegmentStore implements ShardStore {
   #closing: Promise<void> | undefined;
 
   constructor(parts: StoreParts) {
-    const { options, state, index, segments, keys } = parts;
+    const { options, state, index, segments } = parts;
     const { clock, logger, metrics } = options;
     this.#parts = parts;
-    this.#numbers = new Numbers(state);
+    this.#numbers = new ShardNumbers(state);
+    this.#nonces = randomNonces(options.random, clock);
     this.#space = new FreeSpace(options);
     this.#cacheAllowance = new CacheAllowance(clock, options.cachedBurstBytes, options.busyShare);
     this.#metrics = storeMetrics(metrics);
@@ -265,7 +261,7 @@ class SegmentStore implements ShardStore {
     this.#committer = new Committer({
       index,
       segments,
-      keys,
+      nonces: this.#nonces,
       logger,
       clock,
       company,
@@ -283,7 +279,8 @@ class SegmentStore implements ShardStore {
       files: options.files,
       logger: options.logger,
       sealsBeside: this.#sealsBeside,
-      numbers: this.#numbers,
+      nonces: this.#nonces,
+      access: this.#access,
       committer: this.#committer,
     });
     return new Compactor({
@@ -306,46 +303,31 @@ class SegmentStore implements ShardStore {
     assert(request.objectHash.length === 32, 'an object hash has 32 bytes');
     assert(key.index >= 0 && key.index < SHARDS_MAX, 'a shard index is within the code');
     assert(Number.isSafeInteger(lengthBytes) && lengthBytes >= 0, 'a shard has a length');
-    const reservedBytes = extentBytes(lengthBytes);
-    const pressure = await this.#space.pressureAfter(reservedBytes);
+    const pressure = await this.#space.pressureAfter(extentBytes({ format: 2, lengthBytes }));
     if (pressure !== 'none') this.#compactor.kick();
     if (pressure === 'full') {
       throw new PredastoreError('store-full', 'the disk is below its full watermark');
     }
-    const objectHash = Buffer.from(request.objectHash);
-    // One number more than fragments: it seals the sidecar row.
-    const numbers = await this.#numbers.take(fragmentsOf(lengthBytes) + 1);
+    const identity = { key, objectHash: Buffer.from(request.objectHash) };
+    const shardNumber = await this.#numbers.take();
     this.#assertOpen();
     const isCached =
       lengthBytes < this.#parts.options.directBytesMin || this.#cacheAllowance.take(lengthBytes);
-    const reservation = await this.#parts.segments.reserve(reservedBytes, isCached ? 'new' : 'direct');
-    return this.#writer({ ...request, objectHash }, numbers, reservation);
-  }
-
-  #writer(
-    request: AppendRequest & { readonly objectHash: Buffer },
-    numbers: { readonly firstFragment: number; readonly shardNumber: number },
-    { segment, offset, bytes: reservedBytes }: Reservation,
-  ): ShardWriter {
-    const { keys, segments } = this.#parts;
-    const { key, objectHash, lengthBytes } = request;
-    const identity = { key, objectHash };
-    const keyEpoch = keys.current.epoch;
-    const extent: Extent = { segment: segment.number, offset, lengthBytes, keyEpoch, ...numbers };
-    const rowNumber = numbers.firstFragment + fragmentsOf(lengthBytes);
+    const { segments } = this.#parts;
+    const reservation = await segments.reserve(lengthBytes, isCached ? 'new' : 'direct');
     const expects: Expectation = { kind: request.replaces === true ? 'anything' : 'absent' };
     const writer = new SegmentShardWriter({
       identity,
-      extent,
-      outlet: outletOf(segment, extent),
-      runs: new FragmentRuns(keys.current, identity, extent),
+      shardNumber,
+      lengthBytes,
+      reservation,
+      nonces: this.#nonces,
       sealsBeside: this.#sealsBeside,
-      commit: (last) =>
-        this.#commit({ segment, identity, extent, rowNumber, expects, isSynced: false, ...last }),
+      commit: (shard) => this.#commit({ expects, isSynced: false, ...shard }),
       release: (unused) => {
         this.#writers.remove(writer);
-        if (unused) segments.giveBack(segment, offset, reservedBytes);
-        segments.releaseWriter(segment, reservedBytes);
+        if (unused) segments.giveBack(reservation);
+        segments.releaseWriter(reservation);
       },
     });
     this.#writers.add(writer, this.#parts.options.clock.monotonicMs());

@@ -9,7 +9,7 @@ import type { Files } from '../platform/files.ts';
 import { unwrapWith, type KeyRing } from './format/data-key.ts';
 import { onDisk } from './disk-errors.ts';
 import type { OpenIndexTables } from './index/index-tables.ts';
-import { parseSegmentFileName, segmentFileName } from './write/segment.ts';
+import { segmentFileName, segmentNumbersIn } from './write/segment.ts';
 import { findLateRows } from './index/late-rows.ts';
 import { ShardIndex } from './index/shard-index.ts';
 import { StateFile } from './format/state-file.ts';
@@ -61,10 +61,7 @@ export class StoreInspection {
   /** Numbers of the segments, ascending. */
   async segments(): Promise<readonly number[]> {
     const names = await onDisk('listing segments', this.files.readdir(this.#segments));
-    return names
-      .map(parseSegmentFileName)
-      .flatMap((file) => (file?.extension === 'seg' ? [file.segment] : []))
-      .sort((a, b) => a - b);
+    return segmentNumbersIn(names);
   }
 
   path(segment: number, extension: 'seg' | 'idx'): string {

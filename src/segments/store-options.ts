@@ -7,11 +7,10 @@ import { systemClock, type Clock } from '../platform/clock.ts';
 import { systemFiles, type Files } from '../platform/files.ts';
 import { silentLogger, type Logger } from '../platform/log.ts';
 import { noMetrics, type Metrics } from '../platform/metrics.ts';
-import { systemRandom, type Random } from '../platform/random.ts';
+import { kernelRandom, type Random } from '../platform/random.ts';
 import type { CompactionSettings } from './compaction/compaction-pace.ts';
 import { KEY_BYTES } from './format/data-key.ts';
-import type { StoreWitness } from './state-witness.ts';
-import { FILE_HEADER_BYTES, FRAGMENT_BYTES } from './format/extent.ts';
+import { FILE_HEADER_BYTES, FRAGMENT_BYTES, INLINE_BYTES_MAX } from './format/extent.ts';
 import { DEFAULT_WATERMARKS, type Watermarks } from './free-space.ts';
 import type { OpenIndexTables } from './index/index-tables.ts';
 import { openLmdbTables } from './index/lmdb-tables.ts';
@@ -25,6 +24,7 @@ export interface SegmentStoreOptions {
   /** The one before, while the master key is being changed: what it wraps is wrapped anew at the start. */
   readonly previousMasterKey?: Uint8Array | undefined;
   readonly clock?: Clock;
+  /** The source of keys, salts and nonces. */
   readonly random?: Random;
   readonly logger?: Logger;
   readonly metrics?: Metrics;
@@ -33,6 +33,8 @@ export interface SegmentStoreOptions {
   readonly openIndexTables?: OpenIndexTables;
   /** A segment rolls before it grows past this. */
   readonly segmentBytesMax?: number;
+  /** Shards up to this length are stored in the sidecar with their row, and committed with one sync. */
+  readonly inlineBytesMax?: number;
   readonly watermarks?: Watermarks;
   /** Segment and sidecar files kept open for reading. */
   readonly openFilesMax?: number;
@@ -49,11 +51,9 @@ export interface SegmentStoreOptions {
   readonly lateness?: Lateness;
   /** Reclaiming by itself; absent: only when `compact` is called. */
   readonly compaction?: CompactionSettings;
-  /** Remembers outside the machine how far the counters went; absent: copies of the directory are not noticed. */
-  readonly witness?: StoreWitness;
 }
 
-type Optional = 'compaction' | 'witness' | 'previousMasterKey';
+type Optional = 'compaction' | 'previousMasterKey';
 
 export type CheckedOptions = Required<Omit<SegmentStoreOptions, Optional>> &
   Pick<SegmentStoreOptions, Optional>;
@@ -76,12 +76,13 @@ export function masterKeysOf({
 export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
   const checked: CheckedOptions = {
     clock: systemClock,
-    random: systemRandom,
+    random: kernelRandom,
     logger: silentLogger,
     metrics: noMetrics,
     files: systemFiles,
     openIndexTables: openLmdbTables,
     segmentBytesMax: SEGMENT_BYTES_MAX,
+    inlineBytesMax: INLINE_BYTES_MAX,
     watermarks: DEFAULT_WATERMARKS,
     openFilesMax: OPEN_FILES_MAX,
     blockingReadBytesMax: BLOCKING_READ_BYTES_MAX,
@@ -106,6 +107,7 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
   const { sealWorkers } = checked;
   const isCount = Number.isInteger(sealWorkers) && sealWorkers >= 0 && sealWorkers <= SEAL_WORKERS_MAX;
   assert(isCount, 'there are 0 to SEAL_WORKERS_MAX seal workers');
-  assert(checked.segmentBytesMax >= FILE_HEADER_BYTES + FRAGMENT_BYTES, 'a segment holds a fragment');
+  assert(checked.segmentBytesMax > FILE_HEADER_BYTES, 'a segment holds more than its header');
+  assert(checked.inlineBytesMax <= INLINE_BYTES_MAX, 'an inline shard fits a sidecar entry');
   return checked;
 }

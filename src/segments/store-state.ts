@@ -4,10 +4,9 @@ import type { KeySlot } from './format/data-key.ts';
 
 export interface StoreState {
   readonly storeId: Buffer;
-  /** Grows with every change: shows a directory that was put back to an earlier day. */
+  /** Grows with every change: shows a state file that is older than the index. */
   readonly sequence: number;
-  /** Numbers below may have been used. */
-  readonly fragmentHighWater: number;
+  /** Shard numbers below may have been used. */
   readonly shardHighWater: number;
   /** Segment numbers below may have been used. */
   readonly nextSegment: number;

@@ -85,8 +85,8 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
   });
 
   test('answers any arguments, or says what is wrong with them', () => {
-    const key = nativeCore.sealKey(randomBytes(32), randomBytes(4));
-    const buffers = [0, 4, 8, 16, 32, 78, 8239, 8240, 20_000].map((length) => Buffer.alloc(length, 1));
+    const key = nativeCore.sealKey(randomBytes(32));
+    const buffers = [0, 4, 8, 16, 32, 84, 8239, 8240, 20_000].map((length) => Buffer.alloc(length, 1));
     const handles = [key, nativeCore.md5New(), nativeCore.newCrc64nvme()];
     const anything = fc.constantFrom(
       undefined,

@@ -71,6 +71,14 @@ export function recordOf(key: ShardKey): Buffer {
   return Buffer.from(JSON.stringify({ object: key.writeId, shard: key.index }));
 }
 
+/** What the shard that `store` writes takes in a segment, by docs/formats.md. */
+export function storedBytesOf(lengthBytes: number, inlineBytesMax = 65_536): number {
+  const padded = (bytes: number): number => Math.ceil(bytes / 64) * 64;
+  const rowBytes = 44 + 74 + recordOf(keyOf(0)).length + 16;
+  const fragmentBytes = lengthBytes + 48 * Math.ceil(lengthBytes / 8192);
+  return lengthBytes <= inlineBytesMax ? padded(rowBytes + fragmentBytes) : padded(rowBytes) + fragmentBytes;
+}
+
 /** Appends and commits the shard that `bytesOf` describes, in portions of `chunkBytes`. */
 export async function store(
   target: ShardStore,

@@ -1,38 +1,38 @@
-// Moves the live shards of one segment into another one, fragment by fragment as they are.
+// Moves the live shards of one segment into another one.
 //
-// Owns: reading, proving and copying extents, handing the copies to the committer. Refuses: choosing segments, pace.
+// Owns: copying shards and handing the copies to the committer. Refuses: choosing segments, pace.
 // Invariants:
-//   M1. Fragments move verbatim: nothing is sealed anew, because neither segment nor offset is part of a seal. Each is
-//       authenticated on the way: what cannot be proven stays where it is and keeps its segment.
+//   M1. Every shard is decrypted and sealed again under the key of its new segment, which also converts format 1 to format 2. A shard
+//       that fails authentication stays where it is and keeps its segment.
 //   M2. A shard is in one place at every moment: the copy becomes the shard in the transaction that compares the old row.
 //       Until then, and for ever if the comparison fails, the copy is dead space.
 
-import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError, isPredastoreError, messageOf } from '../../core/errors.ts';
 import { shardKeyText } from '../../core/shard-key.ts';
 import type { Files } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
+import { onDisk } from '../disk-errors.ts';
+import type { KeyRing } from '../format/data-key.ts';
+import { INLINE_BYTES_MAX, storedBytes } from '../format/extent.ts';
+import type { NonceSource } from '../format/nonces.ts';
+import type { SidecarRow } from '../format/sidecar-row.ts';
+import { scanSidecar } from '../format/sidecar.ts';
+import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
+import type { ShardAccess } from '../read/shard-access.ts';
 import type { Committer } from '../write/committer.ts';
 import type { CommitOutcome } from '../write/publisher.ts';
-import type { KeyRing } from '../format/data-key.ts';
-import { diskError, onDisk } from '../disk-errors.ts';
-import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, extentBytes, fragmentsOf, type Extent } from '../format/extent.ts';
-import type { FileCache } from '../read/file-cache.ts';
-import type { Numbers } from '../format/numbers.ts';
+import type { SegmentSet } from '../write/segment-set.ts';
 import type { Segment } from '../write/segment.ts';
-import type { Reservation, SegmentSet } from '../write/segment-set.ts';
-import { FragmentRuns } from '../sealing/fragment-runs.ts';
-import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
-import { scanSidecar, type SidecarRow } from '../format/sidecar.ts';
+import { SegmentShardWriter } from '../write/shard-writer.ts';
 
 export interface ShardMoverParts {
   readonly files: Files;
   readonly index: ShardIndex;
   readonly segments: SegmentSet;
   readonly keys: KeyRing;
-  readonly cache: FileCache;
+  readonly access: ShardAccess;
   readonly sealsBeside: boolean;
-  readonly numbers: Numbers;
+  readonly nonces: NonceSource;
   readonly committer: Committer;
   readonly logger: Logger;
 }
@@ -53,13 +53,15 @@ interface Live {
 }
 
 interface Copy extends Live {
-  readonly place: Reservation;
-  readonly bytes: number;
+  readonly target: Segment;
+  readonly writer: SegmentShardWriter<CommitOutcome>;
 }
 
 /** One step: what is copied before it is committed together and the disk gets a rest. */
 const STEP_BYTES = 4 * 1024 * 1024;
 const STEP_SHARDS = 256;
+/** Inline shards count this many times towards STEP_BYTES: they are written inside a commit batch, and other commits wait for it. */
+const INLINE_WEIGHT = 8;
 
 export class ShardMover {
   readonly #parts: ShardMoverParts;
@@ -92,7 +94,8 @@ export class ShardMover {
           const entry = this.#liveAt(source, item.offset, item.row);
           if (entry === undefined) continue;
           step.push({ entry, row: item.row });
-          stepBytes += extentBytes(entry.extent.lengthBytes);
+          const { lengthBytes } = entry.extent;
+          stepBytes += lengthBytes <= INLINE_BYTES_MAX ? lengthBytes * INLINE_WEIGHT : lengthBytes;
           if (stepBytes >= STEP_BYTES || step.length >= STEP_SHARDS) await take();
         }
         if (step.length > 0) await take();
@@ -126,49 +129,43 @@ export class ShardMover {
         if (copy === undefined) stuck += 1;
         else copies.push(copy);
       }
-      for (const target of new Set(copies.map(({ place }) => place.segment))) {
-        await this.#parts.committer.syncAhead(target);
-      }
-      const ends = await Promise.allSettled(copies.map((copy) => this.#commit(copy)));
+      const targets = new Set(copies.map(({ target }) => target));
+      for (const target of targets) await this.#parts.committer.syncAhead(target);
+      const ends = await Promise.allSettled(copies.map(({ writer, row }) => writer.commit(row.record)));
       const failed = ends.find((end) => end.status === 'rejected');
       if (failed !== undefined) throw failed.reason;
-      const bytes = copies.reduce((sum, copy) => sum + copy.bytes, 0);
+      const bytes = copies.reduce((sum, { entry }) => sum + storedBytes(entry.extent, entry.rowBytes), 0);
       return { shards: ends.filter(isMoved).length, bytes, stuck };
     } finally {
-      for (const { place, bytes } of copies) this.#parts.segments.releaseWriter(place.segment, bytes);
+      for (const { writer } of copies) await writer.abort();
     }
   }
 
-  async #commit({ entry, row, place }: Copy): Promise<CommitOutcome> {
-    const { numbers, committer } = this.#parts;
-    // The number seals the new sidecar row; the fragments keep theirs.
-    const { firstFragment: rowNumber } = await numbers.take(1);
-    const extent: Extent = { ...entry.extent, segment: place.segment.number, offset: place.offset };
-    return committer.commit({
-      segment: place.segment,
-      identity: row.identity,
-      extent,
-      rowNumber,
-      record: row.record,
-      expects: { kind: 'extent', extent: entry.extent },
-      written: Promise.resolve(),
-      tail: undefined,
-      isSynced: true,
-    });
-  }
-
   /** `undefined` when the source does not give the shard back as it was committed. */
-  async #copy(source: Segment, live: Live): Promise<Copy | undefined> {
-    const { segments, logger } = this.#parts;
-    const { entry } = live;
-    const bytes = extentBytes(entry.extent.lengthBytes);
-    const place = await segments.reserve(bytes, 'moved');
+  async #copy(source: Segment, { entry, row }: Live): Promise<Copy | undefined> {
+    const { segments, committer, nonces, sealsBeside, logger } = this.#parts;
+    const { extent } = entry;
+    const reservation = await segments.reserve(extent.lengthBytes, 'moved');
+    const writer = new SegmentShardWriter({
+      identity: row.identity,
+      // A copy keeps its number, so that it never outranks a repair that replaced the shard meanwhile.
+      shardNumber: extent.shardNumber,
+      lengthBytes: extent.lengthBytes,
+      reservation,
+      nonces,
+      sealsBeside,
+      commit: (shard) => committer.commit({ expects: { kind: 'extent', extent }, isSynced: true, ...shard }),
+      release: (unused) => {
+        if (unused) segments.giveBack(reservation);
+        segments.releaseWriter(reservation);
+      },
+    });
     try {
-      await this.#copyFragments(source, live, place);
-      return { ...live, place, bytes };
+      for await (const portion of this.#read(entry)) await writer.write(portion);
+      await writer.drain();
+      return { entry, row, target: reservation.segment, writer };
     } catch (error) {
-      segments.giveBack(place.segment, place.offset, bytes);
-      segments.releaseWriter(place.segment, bytes);
+      await writer.abort();
       if (!isPredastoreError(error) || error.code !== 'shard-corrupt') throw error;
       const shard = shardKeyText(entry.key);
       logger.error('a damaged shard stays where it is', {
@@ -180,48 +177,14 @@ export class ShardMover {
     }
   }
 
-  async #copyFragments(source: Segment, { entry }: Live, place: Reservation): Promise<void> {
-    const { sealsBeside, keys } = this.#parts;
-    const { extent } = entry;
-    const runs = new FragmentRuns(keys.get(extent.keyEpoch), entry, extent);
-    const fragments = fragmentsOf(extent.lengthBytes);
-    const window = bodyBuffers.take(Math.min(fragments, WINDOW_FRAGMENTS) * FRAGMENT_BYTES);
+  async *#read(entry: IndexEntry): AsyncGenerator<Uint8Array> {
     try {
-      for (let first = 0; first < fragments; first += WINDOW_FRAGMENTS) {
-        const count = Math.min(WINDOW_FRAGMENTS, fragments - first);
-        const bytes = window.subarray(0, count * FRAGMENT_BYTES);
-        await this.#readSealed(source, bytes, extent.offset + first * FRAGMENT_BYTES);
-        if (sealsBeside) await runs.runBeside('prove', first, count, window);
-        else runs.run('prove', first, count, window);
-        const { handles } = place.segment;
-        if (handles === undefined) throw new PredastoreError('store-closed', 'the store is closed');
-        const position = place.offset + first * FRAGMENT_BYTES;
-        await onDisk('writing a segment', handles.data.pwrite(bytes, position));
-      }
-    } finally {
-      bodyBuffers.give(window);
-    }
-  }
-
-  async #readSealed(source: Segment, into: Buffer, position: number): Promise<void> {
-    const { cache } = this.#parts;
-    let got;
-    try {
-      const file = await cache.acquire(source.path);
-      try {
-        got = await file.pread(into, position);
-      } finally {
-        cache.release(source.path);
-      }
+      yield* this.#parts.access.openInBackground(entry).bytes();
     } catch (error) {
+      if (!isPredastoreError(error) || error.code !== 'store-failed') throw error;
       // Only this shard is concerned: the next one may lie on sound sectors.
-      throw new PredastoreError(
-        'shard-corrupt',
-        'the segment cannot be read',
-        diskError('reading a segment', error),
-      );
+      throw new PredastoreError('shard-corrupt', 'the segment cannot be read', error);
     }
-    if (got < into.length) throw new PredastoreError('shard-corrupt', 'the segment is cut short');
   }
 }
 

@@ -1,8 +1,8 @@
 // Data keys of one data directory and how the master key protects them.
 //
-// Owns: deriving the wrapping key, wrapping and unwrapping data keys, nonces. Refuses: where the wrapped keys are kept.
+// Owns: deriving the wrapping key, wrapping and unwrapping data keys, deriving segment keys. Refuses: where the wrapped keys are kept.
 // Invariants:
-//   K1. A data key never touches the disk in the clear; a nonce under it is a number that `numbers.ts` gave out once.
+//   K1. A data key never touches the disk in the clear; new data is sealed only under segment keys derived from it.
 //   K2. A wrapped key opens only under the same master key, store id and epoch.
 
 import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject } from 'node:crypto';
@@ -10,11 +10,12 @@ import { present } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { Random } from '../../platform/random.ts';
 import { writeUint64 } from './big-endian.ts';
-import { SEAL_TAG_BYTES } from './extent.ts';
+import { SEAL_TAG_BYTES, type Extent } from './extent.ts';
 
 export const STORE_ID_BYTES = 16;
 export const KEY_BYTES = 32;
 export const NONCE_BYTES = 12;
+export const SALT_BYTES = 16;
 /** Nonce, sealed key, tag. */
 export const WRAPPED_KEY_BYTES = NONCE_BYTES + KEY_BYTES + SEAL_TAG_BYTES;
 /** The epoch travels as 16 bits in every fragment. */
@@ -22,6 +23,9 @@ export const KEY_EPOCH_MAX = 0xffff;
 
 const CIPHER = 'aes-256-gcm';
 const WRAPPING_INFO = 'predastore segment v1';
+const SEGMENT_KEY_INFO = 'predastore segment key v2';
+/** Enough for 32 TiB of full segments. Beyond that the oldest key is dropped and derived again when it is needed. */
+const CACHED_KEYS_MAX = 8192;
 const WRAP_LABEL = Buffer.from('predastore data key v1');
 
 /** A data key as it lies on disk. */
@@ -36,10 +40,17 @@ export interface DataKey {
   readonly storeId: Buffer;
 }
 
-/** The keys of a directory: the newest seals, all of them open. */
+/** The key of one format 2 segment. */
+export interface SegmentKey extends DataKey {
+  /** In hex. */
+  readonly salt: string;
+}
+
+/** The keys of a directory: new segment keys are derived from the newest data key; all data keys open. */
 export class KeyRing {
   readonly current: DataKey;
   readonly #byEpoch: ReadonlyMap<number, DataKey>;
+  readonly #bySalt = new Map<string, SegmentKey>();
 
   constructor(keys: readonly DataKey[]) {
     this.current = present(keys.at(-1), 'a data key');
@@ -55,6 +66,28 @@ export class KeyRing {
     const key = this.#byEpoch.get(epoch);
     if (key === undefined) throw new PredastoreError('shard-corrupt', `no data key of epoch ${epoch}`);
     return key;
+  }
+
+  /** The key that opens the fragments of an extent. */
+  keyOf(extent: Extent): DataKey {
+    return extent.format === 1 ? this.get(extent.keyEpoch) : this.segmentKey(extent.keyEpoch, extent.salt);
+  }
+
+  segmentKey(epoch: number, salt: string): SegmentKey {
+    const cached = this.#bySalt.get(salt);
+    if (cached?.epoch === epoch) return cached;
+    const { key, storeId } = this.get(epoch);
+    const derived = hkdfSync('sha256', key, Buffer.from(salt, 'hex'), SEGMENT_KEY_INFO, KEY_BYTES);
+    const segmentKey = { epoch, key: secretOf(Buffer.from(derived)), storeId, salt };
+    if (this.#bySalt.size >= CACHED_KEYS_MAX) {
+      this.#bySalt.delete(present(this.#bySalt.keys().next().value, 'the oldest cached key'));
+    }
+    this.#bySalt.set(salt, segmentKey);
+    return segmentKey;
+  }
+
+  newSegmentKey(random: Random): SegmentKey {
+    return this.segmentKey(this.current.epoch, random.bytes(SALT_BYTES).toString('hex'));
   }
 }
 
@@ -122,30 +155,24 @@ export function unwrapWith(
   return { keys: new KeyRing(keys), isCurrent };
 }
 
-/** `BE64(number) ‖ BE32(low 32 bits of the store id)`. */
-export function writeNonce(nonce: Buffer, number: number, storeId: Buffer): void {
+/** A nonce of format 1: `BE64(number) ‖ last 4 bytes of the store id`. */
+export function writeCounterNonce(nonce: Buffer, number: number, storeId: Buffer): void {
   writeUint64(nonce, number, 0);
   storeId.copy(nonce, 8, STORE_ID_BYTES - 4);
 }
 
-export function sealWith(key: DataKey, number: number, context: Uint8Array, plain: Uint8Array): Buffer {
-  const nonce = Buffer.alloc(NONCE_BYTES);
-  writeNonce(nonce, number, key.storeId);
-  const cipher = createCipheriv(CIPHER, key.key, nonce);
-  cipher.setAAD(context);
-  return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
-}
-
-/** `undefined` when the seal does not fit. `sealed` ends with the tag. */
-export function openWith(
-  key: DataKey,
-  number: number,
+/** Writes `ciphertext ‖ tag` to the beginning of `target`, which may overlap `plain`. */
+export function sealInto(
+  target: Buffer,
+  { key, nonce }: { readonly key: KeyObject; readonly nonce: Uint8Array },
   context: Uint8Array,
-  sealed: Uint8Array,
-): Buffer | undefined {
-  const nonce = Buffer.alloc(NONCE_BYTES);
-  writeNonce(nonce, number, key.storeId);
-  return openSealed(key.key, nonce, context, sealed);
+  plain: Uint8Array,
+): void {
+  const cipher = createCipheriv(CIPHER, key, nonce);
+  cipher.setAAD(context);
+  cipher.update(plain).copy(target);
+  cipher.final();
+  cipher.getAuthTag().copy(target, plain.length);
 }
 
 /** Opens `ciphertext ‖ tag`; nothing is released before the tag was verified. */

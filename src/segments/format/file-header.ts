@@ -4,12 +4,13 @@
 import { createHash } from 'node:crypto';
 import { PredastoreError } from '../../core/errors.ts';
 import { readUint64, writeUint64 } from './big-endian.ts';
-import { STORE_ID_BYTES, WRAPPED_KEY_BYTES, type KeySlot } from './data-key.ts';
+import { SALT_BYTES, STORE_ID_BYTES, WRAPPED_KEY_BYTES, type KeySlot } from './data-key.ts';
 import { FILE_HEADER_BYTES } from './extent.ts';
 
-const VERSION = 1;
+const VERSION = 2;
 const MAGICS = { segment: 'PDSEGMNT', sidecar: 'PDSIDECR' } as const;
-const CHECKED_BYTES = 112;
+/** Format 1 ends here; format 2 adds the salt. */
+const SALT_AT = 112;
 const DIGEST_BYTES = 32;
 
 export type FileKind = keyof typeof MAGICS;
@@ -20,9 +21,11 @@ export interface FileHeader {
   readonly segment: number;
   readonly createdMs: number;
   readonly keySlot: KeySlot;
+  /** Of the segment key, in hex. Format 1 has none. */
+  readonly salt: string | undefined;
 }
 
-export function encodeFileHeader(header: FileHeader): Buffer {
+export function encodeFileHeader(header: FileHeader & { readonly salt: string }): Buffer {
   const page = Buffer.alloc(FILE_HEADER_BYTES);
   page.write(MAGICS[header.kind], 0, 'latin1');
   page.writeUInt32BE(VERSION, 8);
@@ -32,21 +35,25 @@ export function encodeFileHeader(header: FileHeader): Buffer {
   writeUint64(page, header.createdMs, 40);
   page.writeUInt32BE(header.keySlot.epoch, 48);
   header.keySlot.wrapped.copy(page, 52);
-  digestOf(page).copy(page, CHECKED_BYTES);
+  const checkedBytes = SALT_AT + page.write(header.salt, SALT_AT, 'hex');
+  digestOf(page, checkedBytes).copy(page, checkedBytes);
   return page;
 }
 
-/** Throws `store-damaged` for anything that is not a whole header of this version. */
+/** Throws `store-damaged` for anything that is not a whole header of a known version. */
 export function decodeFileHeader(page: Buffer): FileHeader {
   if (page.length < FILE_HEADER_BYTES) throw damaged('is cut short');
   const magic = page.toString('latin1', 0, 8);
   const kind = magic === MAGICS.segment ? 'segment' : magic === MAGICS.sidecar ? 'sidecar' : undefined;
   if (kind === undefined) throw damaged('has a wrong magic');
-  if (digestOf(page).compare(page, CHECKED_BYTES, CHECKED_BYTES + DIGEST_BYTES) !== 0) {
+  const version = page.readUInt32BE(8);
+  const checkedBytes = version === 1 ? SALT_AT : SALT_AT + SALT_BYTES;
+  if (digestOf(page, checkedBytes).compare(page, checkedBytes, checkedBytes + DIGEST_BYTES) !== 0) {
     throw damaged('fails its checksum');
   }
-  const version = page.readUInt32BE(8);
-  if (version !== VERSION) throw damaged(`has version ${version}, this program knows ${VERSION}`);
+  if (version !== 1 && version !== VERSION) {
+    throw damaged(`has version ${version}, this program knows 1 and ${VERSION}`);
+  }
   return {
     kind,
     storeId: Buffer.from(page.subarray(16, 16 + STORE_ID_BYTES)),
@@ -56,11 +63,12 @@ export function decodeFileHeader(page: Buffer): FileHeader {
       epoch: page.readUInt32BE(48),
       wrapped: Buffer.from(page.subarray(52, 52 + WRAPPED_KEY_BYTES)),
     },
+    salt: version === 1 ? undefined : page.toString('hex', SALT_AT, checkedBytes),
   };
 }
 
-function digestOf(page: Buffer): Buffer {
-  return createHash('sha256').update(page.subarray(0, CHECKED_BYTES)).digest();
+function digestOf(page: Buffer, checkedBytes: number): Buffer {
+  return createHash('sha256').update(page.subarray(0, checkedBytes)).digest();
 }
 
 function damaged(how: string): PredastoreError {

@@ -5,22 +5,22 @@
 //   F1. A fragment opens only as the very fragment asked for: same write, object, shard, number, ordinal, size, end flag.
 //   F2. Bytes leave `open` only after the tag was verified.
 
-import { createCipheriv } from 'node:crypto';
+import { assert } from '../../core/assert.ts';
+import { zeros } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { writeIdBytes } from '../../core/ids.ts';
 import { FRAGMENT_BODY_BYTES } from '../../core/limits.ts';
 import { shardKeyText } from '../../core/shard-key.ts';
 import { writeUint64 } from './big-endian.ts';
-import { NONCE_BYTES, openSealed, writeNonce, type DataKey } from './data-key.ts';
+import { NONCE_BYTES, openSealed, sealInto, writeCounterNonce, type DataKey } from './data-key.ts';
 import {
-  FRAGMENT_BYTES,
   FRAGMENT_HEADER_BYTES,
+  SEAL_TAG_BYTES,
   fragmentsOf,
   type Extent,
   type ShardIdentity,
 } from './extent.ts';
 
-const FRAGMENT_VERSION = 1;
 const FLAG_LAST = 1;
 /** Write id, object hash, shard index; the header follows. */
 const IDENTITY_BYTES = 16 + 32 + 4;
@@ -32,9 +32,9 @@ export class FragmentCodec {
   readonly #fragments: number;
   readonly #identity: ShardIdentity;
   /** What the seal is bound to: identity, then the header of the current fragment. */
-  readonly #context = Buffer.alloc(IDENTITY_BYTES + FRAGMENT_HEADER_BYTES);
+  readonly #context = zeros(IDENTITY_BYTES + FRAGMENT_HEADER_BYTES);
   readonly #header: Buffer;
-  readonly #nonce = Buffer.alloc(NONCE_BYTES);
+  readonly #nonce = zeros(NONCE_BYTES);
 
   constructor(key: DataKey, identity: ShardIdentity, extent: Extent) {
     this.#key = key;
@@ -45,46 +45,53 @@ export class FragmentCodec {
     this.#context.set(identity.objectHash, 16);
     this.#context.writeUInt32BE(identity.key.index, 48);
     this.#header = this.#context.subarray(IDENTITY_BYTES);
-    writeUint64(this.#header, extent.shardNumber, 8);
-    this.#header.writeUInt16BE(FRAGMENT_VERSION, 28);
+    writeUint64(this.#header, extent.shardNumber, extent.format === 1 ? 8 : NONCE_BYTES);
+    this.#header.writeUInt16BE(extent.format, 28);
     this.#header.writeUInt16BE(key.epoch, 30);
   }
 
-  /** Seals `body` (always 8192 bytes, zeros behind the data) as fragment `ordinal` into `target` at `offset`. */
-  seal(ordinal: number, body: Uint8Array, target: Buffer, offset: number): void {
-    this.#prepare(ordinal);
-    this.#header.copy(target, offset);
-    const cipher = createCipheriv('aes-256-gcm', this.#key.key, this.#nonce);
-    cipher.setAAD(this.#context);
-    const sealed = cipher.update(body);
-    cipher.final();
-    sealed.copy(target, offset + FRAGMENT_HEADER_BYTES);
-    cipher.getAuthTag().copy(target, offset + FRAGMENT_HEADER_BYTES + FRAGMENT_BODY_BYTES);
+  /** Seals fragment `ordinal` in place: it begins at `offset` of `window`, and its data is already behind the room for its header. */
+  seal(ordinal: number, nonce: Buffer, window: Buffer, offset: number): void {
+    assert(this.#extent.format === 2, 'format 1 is read-only');
+    nonce.copy(this.#nonce);
+    const size = this.#fillHeader(ordinal);
+    this.#header.copy(window, offset);
+    const body = window.subarray(offset + FRAGMENT_HEADER_BYTES);
+    sealInto(body, { key: this.#key.key, nonce }, this.#context, body.subarray(0, size));
   }
 
   /** The data bytes of fragment `ordinal`, found in `source` at `offset`. Throws `shard-corrupt`. */
   open(ordinal: number, source: Buffer, offset: number): Buffer {
-    const size = this.#prepare(ordinal);
+    const extent = this.#extent;
+    if (extent.format === 1)
+      writeCounterNonce(this.#nonce, extent.firstFragment + ordinal, this.#key.storeId);
+    else source.copy(this.#nonce, 0, offset, offset + NONCE_BYTES);
+    const size = this.#fillHeader(ordinal);
     const bodyAt = offset + FRAGMENT_HEADER_BYTES;
-    // The header's only truth is what the index says; a difference is damage even where the seal would still hold.
+    // The header must match the index row; a difference is damage even where the seal would still hold.
     if (this.#header.compare(source, offset, bodyAt) !== 0)
       throw corruptFragment(this.#identity, ordinal, 'header');
-    const sealed = source.subarray(bodyAt, offset + FRAGMENT_BYTES);
+    const sealedBytes = (extent.format === 1 ? FRAGMENT_BODY_BYTES : size) + SEAL_TAG_BYTES;
+    const sealed = source.subarray(bodyAt, bodyAt + sealedBytes);
     const body = openSealed(this.#key.key, this.#nonce, this.#context, sealed);
     if (body === undefined) throw corruptFragment(this.#identity, ordinal, 'seal');
-    return size === FRAGMENT_BODY_BYTES ? body : body.subarray(0, size);
+    return size === body.length ? body : body.subarray(0, size);
   }
 
-  /** Fills header and nonce for a fragment; returns how many of its bytes are data. */
-  #prepare(ordinal: number): number {
-    const { firstFragment, lengthBytes } = this.#extent;
+  /** Fills the header for a fragment with the current nonce; returns how many bytes of data the fragment has. */
+  #fillHeader(ordinal: number): number {
+    const { format, lengthBytes } = this.#extent;
     const size = Math.min(FRAGMENT_BODY_BYTES, lengthBytes - ordinal * FRAGMENT_BODY_BYTES);
-    const number = firstFragment + ordinal;
-    writeUint64(this.#header, number, 0);
-    this.#header.writeUInt32BE(ordinal, 16);
-    this.#header.writeUInt32BE(size, 20);
-    this.#header.writeUInt32BE(ordinal === this.#fragments - 1 ? FLAG_LAST : 0, 24);
-    writeNonce(this.#nonce, number, this.#key.storeId);
+    if (format === 1) {
+      this.#nonce.copy(this.#header, 0, 0, 8);
+      this.#header.writeUInt32BE(ordinal, 16);
+      this.#header.writeUInt32BE(size, 20);
+    } else {
+      this.#nonce.copy(this.#header);
+      this.#header.writeUInt32BE(ordinal, 20);
+      this.#header.writeUInt16BE(size, 24);
+    }
+    this.#header.writeUInt16BE(ordinal === this.#fragments - 1 ? FLAG_LAST : 0, 26);
     return size;
   }
 }

@@ -13,13 +13,13 @@ import type { Files } from '../../platform/files.ts';
 import { readUint64, writeUint64 } from './big-endian.ts';
 import { KEY_EPOCH_MAX, STORE_ID_BYTES, WRAPPED_KEY_BYTES, type KeySlot } from './data-key.ts';
 import { onDisk } from '../disk-errors.ts';
-import type { StateWitness } from '../state-witness.ts';
 import type { StoreState } from '../store-state.ts';
 
 const STATE_FILE = 'state';
 const TEMPORARY_FILE = 'state.new';
 const MAGIC = 'PDSTATE\0';
-const VERSION = 1;
+/** Every start writes version 2, so that a program that cannot read format 2 segments refuses the directory. */
+const VERSION = 2;
 const FIXED_BYTES = 72;
 const SLOT_BYTES = 4 + WRAPPED_KEY_BYTES;
 const DIGEST_BYTES = 32;
@@ -33,7 +33,6 @@ export function encodeState(state: StoreState): Buffer {
   bytes.writeUInt32BE(bytes.length, 12);
   state.storeId.copy(bytes, 16);
   writeUint64(bytes, state.sequence, 32);
-  writeUint64(bytes, state.fragmentHighWater, 40);
   writeUint64(bytes, state.shardHighWater, 48);
   writeUint64(bytes, state.nextSegment, 56);
   bytes.writeUInt16BE(state.keySlots.length, 64);
@@ -46,7 +45,7 @@ export function encodeState(state: StoreState): Buffer {
   return bytes;
 }
 
-/** Throws `store-damaged` for anything that is not a whole state of this version. */
+/** Throws `store-damaged` for anything that is not a whole state of a known version. */
 export function decodeState(bytes: Buffer): StoreState {
   const checkedBytes = bytes.length - DIGEST_BYTES;
   if (checkedBytes < FIXED_BYTES) throw damaged('is cut short');
@@ -54,13 +53,14 @@ export function decodeState(bytes: Buffer): StoreState {
   const digest = createHash('sha256').update(bytes.subarray(0, checkedBytes)).digest();
   if (digest.compare(bytes, checkedBytes) !== 0) throw damaged('fails its checksum');
   const version = bytes.readUInt32BE(8);
-  if (version !== VERSION) throw damaged(`has version ${version}, this program knows ${VERSION}`);
+  if (version !== 1 && version !== VERSION) {
+    throw damaged(`has version ${version}, this program knows 1 and ${VERSION}: start a newer release`);
+  }
   const slots = bytes.readUInt16BE(64);
   if (slots === 0 || checkedBytes !== FIXED_BYTES + slots * SLOT_BYTES) throw damaged('has a wrong length');
   return {
     storeId: Buffer.from(bytes.subarray(16, 16 + STORE_ID_BYTES)),
     sequence: readUint64(bytes, 32),
-    fragmentHighWater: readUint64(bytes, 40),
     shardHighWater: readUint64(bytes, 48),
     nextSegment: readUint64(bytes, 56),
     keySlots: Array.from({ length: slots }, (_, index) => slotAt(bytes, FIXED_BYTES + index * SLOT_BYTES)),
@@ -75,13 +75,18 @@ function damaged(how: string): PredastoreError {
   return new PredastoreError('store-damaged', `the state file ${how}`);
 }
 
+/** The files of a directory are from different times, so its index may not know all segments. `newer` names the evidence. */
+export function stateRewound(newer: string): PredastoreError {
+  const remedy = 'Run `s3d rebuild-index`, which keeps every shard.';
+  return new PredastoreError('store-rewound', `the state file is older than ${newer}. ${remedy}`);
+}
+
 type StateChange = (state: StoreState) => Partial<StoreState>;
 
 export class StateFile {
   readonly #files: Files;
   readonly #directory: string;
   #state: StoreState;
-  #witness: StateWitness | undefined;
   /** The last change asked for; changes are made one after the other. */
   #tail: Promise<unknown> = Promise.resolve();
 
@@ -107,32 +112,16 @@ export class StateFile {
     return this.#state;
   }
 
-  /** From now on `updateWitnessed` tells it. */
-  attach(witness: StateWitness): void {
-    this.#witness = witness;
-  }
-
   /** Applies `change` to the newest state and makes the result durable. */
   update(change: StateChange): Promise<StoreState> {
     return this.#enqueue(() => this.#update(change));
-  }
-
-  /** As `update`, and resolves only when the witness took the result too. When it does not, the change stands nevertheless. */
-  updateWitnessed(change: StateChange): Promise<StoreState> {
-    return this.#enqueue(async () => {
-      const state = await this.#update(change);
-      await this.#witness?.advance(state);
-      return state;
-    });
   }
 
   async #update(change: StateChange): Promise<StoreState> {
     const before = this.#state;
     const after = { ...before, ...change(before), sequence: before.sequence + 1 };
     assert(
-      after.fragmentHighWater >= before.fragmentHighWater &&
-        after.shardHighWater >= before.shardHighWater &&
-        after.nextSegment >= before.nextSegment,
+      after.shardHighWater >= before.shardHighWater && after.nextSegment >= before.nextSegment,
       'a counter of the state went backwards',
     );
     await this.#save(after);

@@ -4,7 +4,7 @@
 
 import { isPredastoreError } from '../../core/errors.ts';
 import { shardKeyText, type ShardKey } from '../../core/shard-key.ts';
-import { extentBytes, type Extent } from '../format/extent.ts';
+import { storedBytes } from '../format/extent.ts';
 import { NOTHING_ALIVE, type IndexChange, type IndexEntry, type SegmentTotals } from './shard-index.ts';
 
 export interface IndexPlanParts {
@@ -55,7 +55,7 @@ export class IndexPlan {
   put(entry: IndexEntry): void {
     this.#forget(this.find(entry.key));
     this.#rows.set(shardKeyText(entry.key), { key: entry.key, entry });
-    this.#count(entry.extent, 1);
+    this.#count(entry, 1);
   }
 
   /** Removes a row; says whether there was one. */
@@ -79,16 +79,16 @@ export class IndexPlan {
 
   #forget(before: Planned): void {
     if (before === 'damaged') this.#lostCount = true;
-    else if (before !== undefined) this.#count(before.extent, -1);
+    else if (before !== undefined) this.#count(before, -1);
   }
 
-  #count(extent: Extent, sign: 1 | -1): void {
-    const { segment, lengthBytes } = extent;
+  #count({ extent, rowBytes }: IndexEntry, sign: 1 | -1): void {
+    const { segment } = extent;
     const { liveShards, liveBytes } =
       this.#totals.get(segment) ?? this.#parts.totalsOf(segment) ?? NOTHING_ALIVE;
     this.#totals.set(segment, {
       liveShards: Math.max(0, liveShards + sign),
-      liveBytes: Math.max(0, liveBytes + sign * extentBytes(lengthBytes)),
+      liveBytes: Math.max(0, liveBytes + sign * storedBytes(extent, rowBytes)),
     });
   }
 }

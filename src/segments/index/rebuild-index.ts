@@ -1,29 +1,29 @@
 // Makes the index of a closed data directory anew, from its sidecars.
 //
-// Owns: deciding which row of a key counts, putting the new index in the place of the old one. Refuses: reading fragments (what is
-// damaged was damaged before, and a scrub finds it), data directories in use (the caller sees to that).
+// Owns: deciding which row of a key counts, putting the new index in the place of the old one. Refuses: reading `.seg` files (a scrub
+// finds their damage), data directories in use (the caller sees to that).
 //
 // The old index is moved aside, never removed. What comes back besides the shards it had are deleted ones whose segment is still
 // there: a delete is a change of the index only. No record of the metadata names them, so they are orphans for a sweep to collect.
 // Invariants:
 //   B1. Of several rows of one key the highest shard number counts: it was committed last. Rows of one shard number are copies that
-//       compaction made, all of them whole; the one sealed last counts, because it is the one that the index came to name.
+//       compaction made, all of them whole; the one in the highest segment counts.
 //   B2. The new index takes its place by a rename, after it is durable. A crash before leaves the old one, a crash in the middle none,
 //       which a start refuses.
+//   B3. A state file that is older than the segments is advanced past them, but only after the new index is in place: until then a
+//       start must keep refusing the old index, which would declare the newer segments dead.
 
 import { join } from 'node:path';
-import { PredastoreError, systemCodeOf } from '../../core/errors.ts';
-import type { Files, OpenFile } from '../../platform/files.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import type { Files } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
-import { readUint64 } from '../format/big-endian.ts';
 import { unwrapWith, type KeyRing } from '../format/data-key.ts';
 import { onDisk } from '../disk-errors.ts';
-import { extentBytes } from '../format/extent.ts';
+import { committedEntries } from './committed-entries.ts';
 import type { OpenIndexTables } from './index-tables.ts';
 import { findLateRows } from './late-rows.ts';
-import { parseSegmentFileName, segmentFileName } from '../write/segment.ts';
-import { NO_CHANGE, ShardIndex, entryOf, type IndexEntry } from './shard-index.ts';
-import { ROW_NUMBER_AT, scanSidecar, type SidecarItem } from '../format/sidecar.ts';
+import { segmentNumbersIn } from '../write/segment.ts';
+import { NO_CHANGE, ShardIndex, type IndexEntry } from './shard-index.ts';
 import { StateFile, removeIfPresent } from '../format/state-file.ts';
 import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from '../store-directory.ts';
 import { masterKeysOf } from '../store-options.ts';
@@ -64,8 +64,6 @@ export interface IndexComparison {
   readonly missing: number;
 }
 
-type Row = Extract<SidecarItem, { kind: 'row' }>;
-
 const WORKING = `${INDEX_DIRECTORY}.rebuild`;
 /** The files of LMDB in a directory, which is all that may lie in one that a rebuild left behind. */
 const INDEX_FILES = ['data.mdb', 'lock.mdb'];
@@ -91,11 +89,13 @@ export async function rebuildIndex(options: RebuildOptions): Promise<RebuildRepo
     const comparison = options.compare === true ? await compare(options, keys, index) : undefined;
     const counted = [...totals.values()];
     await index.close();
+    const oldIndex = await onDisk('placing the new index', place(files, directory, sequence));
+    await advanceState(state, builder);
     return {
       ...builder.report,
       shards: counted.reduce((sum, { liveShards }) => sum + liveShards, 0),
       liveBytes: counted.reduce((sum, { liveBytes }) => sum + liveBytes, 0),
-      oldIndex: await onDisk('placing the new index', place(files, directory, sequence)),
+      oldIndex,
       ...(comparison === undefined ? {} : { comparison }),
     };
   } catch (error) {
@@ -104,7 +104,18 @@ export async function rebuildIndex(options: RebuildOptions): Promise<RebuildRepo
   }
 }
 
+async function advanceState(state: StateFile, { highestSegment, highestShard }: IndexBuilder): Promise<void> {
+  const { nextSegment, shardHighWater } = state.current;
+  if (highestSegment < nextSegment && highestShard < shardHighWater) return;
+  await state.update(() => ({
+    nextSegment: Math.max(nextSegment, highestSegment + 1),
+    shardHighWater: Math.max(shardHighWater, highestShard + 1),
+  }));
+}
+
 class IndexBuilder {
+  highestSegment = 0;
+  highestShard = 0;
   readonly report = { segments: 0, supersededRows: 0, damagedBytes: 0 };
   readonly #options: RebuildOptions;
   readonly #keys: KeyRing;
@@ -119,76 +130,38 @@ class IndexBuilder {
   async addAll(): Promise<void> {
     const { files, directory } = this.#options;
     const names = await onDisk('listing segments', files.readdir(join(directory, SEGMENTS_DIRECTORY)));
-    const found = names.map(parseSegmentFileName);
-    const segments = found.filter((file) => file?.extension === 'seg').map((file) => file?.segment ?? 0);
-    for (const segment of segments.sort((a, b) => a - b)) await this.#addSegment(segment);
+    for (const segment of segmentNumbersIn(names)) await this.#addSegment(segment);
   }
 
   async #addSegment(segment: number): Promise<void> {
-    const { logger } = this.#options;
+    const { files, directory, logger } = this.#options;
+    const source = { files, directory: join(directory, SEGMENTS_DIRECTORY), keys: this.#keys, syncs: true };
     this.report.segments += 1;
-    const sidecar = await this.#openSidecar(segment);
-    if (sidecar === undefined) {
-      logger.error('a segment has no sidecar: its shards cannot be found', { segment });
-      return;
+    this.highestSegment = segment;
+    const batch: IndexEntry[] = [];
+    for await (const item of committedEntries(source, segment)) {
+      if (item.kind === 'no sidecar')
+        logger.error('a segment has no sidecar: its shards cannot be found', { segment });
+      else if (item.kind === 'damage') this.report.damagedBytes += item.bytes;
+      else if (batch.push(item.entry) === BATCH_ROWS) await this.#addEntries(batch.splice(0));
     }
-    try {
-      let batch: Row[] = [];
-      for await (const item of scanSidecar(sidecar, this.#keys, segment)) {
-        if (item.kind === 'damage') this.report.damagedBytes += item.bytes;
-        else if (batch.push(item) === BATCH_ROWS) {
-          await this.#addRows(batch);
-          batch = [];
-        }
-      }
-      await this.#addRows(batch);
-    } finally {
-      await sidecar.close();
-    }
+    await this.#addEntries(batch);
   }
 
-  async #openSidecar(segment: number): Promise<OpenFile | undefined> {
-    const { files, directory } = this.#options;
-    try {
-      return await files.open(join(directory, SEGMENTS_DIRECTORY, segmentFileName(segment, 'idx')), 'read');
-    } catch (error) {
-      if (systemCodeOf(error) === 'ENOENT') return undefined;
-      throw error;
-    }
-  }
-
-  async #addRows(rows: readonly Row[]): Promise<void> {
+  async #addEntries(entries: readonly IndexEntry[]): Promise<void> {
     const put = new Map<string, IndexEntry>();
-    for (const item of rows) {
-      const { identity } = item.row;
-      const name = `${identity.key.writeId}/${identity.key.index}`;
-      const known = put.get(name) ?? this.#index.get(identity.key);
+    for (const entry of entries) {
+      const { key, extent } = entry;
+      this.highestShard = Math.max(this.highestShard, extent.shardNumber);
+      const name = `${key.writeId}/${key.index}`;
+      const known = put.get(name) ?? this.#index.get(key);
       if (known !== undefined) {
         this.report.supersededRows += 1;
-        if (!(await this.#isLater(item, known))) continue;
+        if (extent.shardNumber < known.extent.shardNumber) continue;
       }
-      put.set(name, entryOf(item.row, item.offset, item.bytes));
+      put.set(name, entry);
     }
     if (put.size > 0) await this.#index.apply({ ...NO_CHANGE, put: [...put.values()] });
-  }
-
-  async #isLater(item: Row, known: IndexEntry): Promise<boolean> {
-    const { shardNumber } = item.row.extent;
-    if (shardNumber !== known.extent.shardNumber) return shardNumber > known.extent.shardNumber;
-    return item.number > (await this.#rowNumber(known));
-  }
-
-  /** The number that sealed the row of an entry: grows with time. */
-  async #rowNumber({ extent, rowOffset }: IndexEntry): Promise<number> {
-    const sidecar = await this.#openSidecar(extent.segment);
-    if (sidecar === undefined) return 0;
-    try {
-      const bytes = Buffer.alloc(8);
-      await sidecar.pread(bytes, rowOffset + ROW_NUMBER_AT);
-      return readUint64(bytes, 0);
-    } finally {
-      await sidecar.close();
-    }
   }
 }
 
@@ -251,7 +224,7 @@ function isSamePlace(one: IndexEntry, other: IndexEntry): boolean {
   return (
     extent.segment === other.extent.segment &&
     extent.offset === other.extent.offset &&
-    extentBytes(extent.lengthBytes) === extentBytes(other.extent.lengthBytes) &&
+    extent.lengthBytes === other.extent.lengthBytes &&
     one.rowOffset === other.rowOffset
   );
 }

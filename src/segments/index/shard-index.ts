@@ -15,14 +15,14 @@ import { parseWriteId, writeIdBytes } from '../../core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../core/shard-key.ts';
 import { readUint64, writeUint64 } from '../format/big-endian.ts';
 import { diskError } from '../disk-errors.ts';
-import { extentBytes, type Extent, type ShardIdentity } from '../format/extent.ts';
+import { storedBytes, type Extent, type ShardIdentity } from '../format/extent.ts';
 import type { IndexTables, OpenIndexTables } from './index-tables.ts';
 
 export interface IndexEntry {
   readonly key: ShardKey;
   readonly objectHash: Buffer;
   readonly extent: Extent;
-  /** Where the sidecar row lies in the sidecar of the same segment. */
+  /** Where the entry lies in the sidecar of the same segment: its row, inline fragments and padding. */
   readonly rowOffset: number;
   readonly rowBytes: number;
 }
@@ -70,10 +70,12 @@ export function entryOf(
 }
 
 const KEY_BYTES = 18;
-const ROW_BYTES = 92;
-const ROW_VERSION = 1;
+/** By the format of the extent, which is also the version of its row. */
+const ROW_BYTES = { 1: 92, 2: 108 } as const;
+const FLAG_INLINE = 1;
 const TOTALS_BYTES = 24;
-const TOTALS_VERSION = 1;
+/** The checksum of version 1 does not cover the key. */
+const TOTALS_VERSION = 2;
 const MARK_BYTES = 16;
 const MARKS_VERSION = 1;
 const MARKS_KEY = Buffer.from('sidecar marks');
@@ -145,7 +147,7 @@ export class ShardIndex {
   totals(): ReadonlyMap<number, SegmentTotals> | undefined {
     const all = new Map<number, SegmentTotals>();
     for (const { key, value } of this.#tables.segments.range(undefined)) {
-      const totals = decodeTotals(value);
+      const totals = decodeTotals(key, value);
       if (totals === undefined) return undefined;
       all.set(readUint64(key, 0), totals);
     }
@@ -154,8 +156,9 @@ export class ShardIndex {
 
   /** What is alive in one segment; `undefined` when nothing is, or the row is damaged. */
   totalsOf(segment: number): SegmentTotals | undefined {
-    const row = this.#tables.segments.get(segmentKey(segment));
-    return row === undefined ? undefined : decodeTotals(row);
+    const key = segmentKey(segment);
+    const row = this.#tables.segments.get(key);
+    return row === undefined ? undefined : decodeTotals(key, row);
   }
 
   /** Counted anew from every row: about three seconds for a million. */
@@ -167,9 +170,12 @@ export class ShardIndex {
         damagedRows += 1;
         continue;
       }
-      const { segment, lengthBytes } = decodeEntry(key, value).extent;
-      const { liveShards, liveBytes } = totals.get(segment) ?? NOTHING_ALIVE;
-      totals.set(segment, { liveShards: liveShards + 1, liveBytes: liveBytes + extentBytes(lengthBytes) });
+      const { extent, rowBytes } = decodeEntry(key, value);
+      const { liveShards, liveBytes } = totals.get(extent.segment) ?? NOTHING_ALIVE;
+      totals.set(extent.segment, {
+        liveShards: liveShards + 1,
+        liveBytes: liveBytes + storedBytes(extent, rowBytes),
+      });
     }
     return { totals, damagedRows };
   }
@@ -202,7 +208,7 @@ export class ShardIndex {
     const removed = change.remove.map(encodeKey);
     const totals = [...this.#lateTotals, ...change.totals].map(([segment, alive]) => ({
       key: segmentKey(segment),
-      value: alive.liveShards === 0 ? undefined : encodeTotals(alive),
+      value: alive.liveShards === 0 ? undefined : encodeTotals(segmentKey(segment), alive),
     }));
     await committed(
       this.#tables.write(() => {
@@ -308,25 +314,30 @@ function decodeKey(bytes: Buffer): ShardKey {
 }
 
 function encodeEntry(key: Buffer, entry: IndexEntry): Buffer {
-  const row = zeros(ROW_BYTES);
   const { extent } = entry;
-  row.writeUInt16BE(ROW_VERSION, 0);
+  const row = zeros(ROW_BYTES[extent.format]);
+  row.writeUInt16BE(extent.format, 0);
   row.writeUInt16BE(extent.keyEpoch, 2);
   writeUint64(row, extent.segment, 4);
   writeUint64(row, extent.offset, 12);
-  writeUint64(row, extent.firstFragment, 20);
   writeUint64(row, extent.shardNumber, 28);
   writeUint64(row, extent.lengthBytes, 36);
   entry.objectHash.copy(row, 44);
   writeUint64(row, entry.rowOffset, 76);
   row.writeUInt32BE(entry.rowBytes, 84);
-  row.writeUInt32BE(rowChecksum(key, row), 88);
+  if (extent.format === 1) writeUint64(row, extent.firstFragment, 20);
+  else {
+    writeUint64(row, extent.isInline ? FLAG_INLINE : 0, 20);
+    row.write(extent.salt, 88, 'hex');
+  }
+  row.writeUInt32BE(rowChecksum(key, row), row.length - 4);
   return row;
 }
 
 function isWhole(key: Buffer, row: Buffer): boolean {
-  const whole = row.length === ROW_BYTES && row.readUInt32BE(88) === rowChecksum(key, row);
-  return whole && row.readUInt16BE(0) === ROW_VERSION;
+  const format = row.length < 2 ? 0 : row.readUInt16BE(0);
+  if ((format !== 1 && format !== 2) || row.length !== ROW_BYTES[format]) return false;
+  return row.readUInt32BE(row.length - 4) === rowChecksum(key, row);
 }
 
 /** Tables have no checksums of their own: a row that rotted must not send a reader to somebody else's bytes. */
@@ -337,36 +348,48 @@ function decodeEntry(keyBytes: Buffer, row: Buffer): IndexEntry {
   }
   return {
     key,
-    extent: {
-      keyEpoch: row.readUInt16BE(2),
-      segment: readUint64(row, 4),
-      offset: readUint64(row, 12),
-      firstFragment: readUint64(row, 20),
-      shardNumber: readUint64(row, 28),
-      lengthBytes: readUint64(row, 36),
-    },
+    extent: decodeExtent(row),
     objectHash: Buffer.from(row.subarray(44, 76)),
     rowOffset: readUint64(row, 76),
     rowBytes: row.readUInt32BE(84),
   };
 }
 
-function rowChecksum(key: Buffer, row: Buffer): number {
-  return crc32(row.subarray(0, 88), crc32(key));
+function decodeExtent(row: Buffer): Extent {
+  const keyEpoch = row.readUInt16BE(2);
+  const segment = readUint64(row, 4);
+  const offset = readUint64(row, 12);
+  const shardNumber = readUint64(row, 28);
+  const lengthBytes = readUint64(row, 36);
+  if (row.readUInt16BE(0) === 1) {
+    const firstFragment = readUint64(row, 20);
+    return { format: 1, segment, offset, isInline: false, shardNumber, lengthBytes, keyEpoch, firstFragment };
+  }
+  const isInline = readUint64(row, 20) === FLAG_INLINE;
+  const salt = row.toString('hex', 88, 104);
+  return { format: 2, segment, offset, isInline, shardNumber, lengthBytes, keyEpoch, salt };
 }
 
-function encodeTotals(totals: SegmentTotals): Buffer {
+/** Covers the key and the row without its last four bytes, which hold the checksum. */
+function rowChecksum(key: Buffer, row: Buffer): number {
+  return crc32(row.subarray(0, row.length - 4), crc32(key));
+}
+
+function encodeTotals(key: Buffer, totals: SegmentTotals): Buffer {
   const row = zeros(TOTALS_BYTES);
   row.writeUInt32BE(TOTALS_VERSION, 0);
   writeUint64(row, totals.liveShards, 4);
   writeUint64(row, totals.liveBytes, 12);
-  row.writeUInt32BE(crc32(row.subarray(0, 20)), 20);
+  row.writeUInt32BE(rowChecksum(key, row), 20);
   return row;
 }
 
-function decodeTotals(row: Buffer): SegmentTotals | undefined {
-  const whole = row.length === TOTALS_BYTES && row.readUInt32BE(20) === crc32(row.subarray(0, 20));
-  if (!whole || row.readUInt32BE(0) !== TOTALS_VERSION) return undefined;
+function decodeTotals(key: Buffer, row: Buffer): SegmentTotals | undefined {
+  if (row.length !== TOTALS_BYTES) return undefined;
+  const version = row.readUInt32BE(0);
+  if (version !== 1 && version !== TOTALS_VERSION) return undefined;
+  const checksum = version === 1 ? crc32(row.subarray(0, 20)) : rowChecksum(key, row);
+  if (row.readUInt32BE(20) !== checksum) return undefined;
   return { liveShards: readUint64(row, 4), liveBytes: readUint64(row, 12) };
 }
 

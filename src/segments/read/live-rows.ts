@@ -7,7 +7,8 @@ import { PredastoreError, isPredastoreError, systemCodeOf } from '../../core/err
 import type { ShardKey } from '../../core/shard-key.ts';
 import type { OpenFile } from '../../platform/files.ts';
 import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
-import { scanSidecar, type SidecarRow } from '../format/sidecar.ts';
+import { scanSidecar } from '../format/sidecar.ts';
+import type { SidecarRow } from '../format/sidecar-row.ts';
 import { StoreInspection, type InspectionOptions } from '../store-inspection.ts';
 
 export type LiveItem =

@@ -19,7 +19,7 @@ import type { SegmentSet } from '../write/segment-set.ts';
 import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
 import { SegmentShardReader } from './shard-reader.ts';
 import type { ShardStat, ShardVerdict } from '../shard-store.ts';
-import { decodeRow } from '../format/sidecar.ts';
+import { decodeRow } from '../format/sidecar-row.ts';
 import type { StoreMetrics } from '../store-metrics.ts';
 
 export interface ShardAccessParts {
@@ -51,6 +51,11 @@ export class ShardAccess {
     return entry === undefined ? undefined : this.#reader(entry, range, this.#pace);
   }
 
+  /** Reads a whole shard without ever blocking the thread on the disk. The caller holds the segment, or has just looked `entry` up. */
+  openInBackground(entry: IndexEntry): SegmentShardReader {
+    return this.#reader(entry, undefined, this.#unhurried);
+  }
+
   async record(key: ShardKey): Promise<Uint8Array | undefined> {
     const entry = this.#parts.index.get(key);
     return entry === undefined ? undefined : this.#record(entry);
@@ -62,7 +67,7 @@ export class ShardAccess {
       if (entry === undefined) return { kind: 'absent' };
       const stat = statOf(entry);
       await this.#held(entry, async () => {
-        await this.#reader(entry, undefined, this.#unhurried).verify();
+        await this.openInBackground(entry).verify();
         await this.#record(entry);
       });
       return { kind: 'whole', stat };
@@ -78,7 +83,7 @@ export class ShardAccess {
     const { keys, segments, cache, sealsBeside } = this.#parts;
     const { extent } = entry;
     const segment = segments.get(extent.segment);
-    const runs = new FragmentRuns(keys.get(extent.keyEpoch), entry, extent);
+    const runs = new FragmentRuns(keys.keyOf(extent), entry, extent);
     segment.readers += 1;
     const { lengthBytes } = extent;
     const start = Math.min(Math.max(0, range?.start ?? 0), lengthBytes);
@@ -87,7 +92,7 @@ export class ShardAccess {
       stat: statOf(entry),
       extent,
       range: { start, end },
-      path: segment.path,
+      path: segment.pathOf(extent),
       runs,
       cache,
       opensBeside: sealsBeside,
@@ -105,7 +110,7 @@ export class ShardAccess {
   #record(entry: IndexEntry): Promise<Buffer> {
     return this.#held(entry, async (segment) => {
       const bytes = await this.#readRow(segment.sidecarPath, entry);
-      const row = decodeRow(bytes, this.#parts.keys, segment.number);
+      const row = decodeRow(bytes, this.#parts.keys, { segment: segment.number, offset: entry.rowOffset });
       const name = shardKeyText(entry.key);
       if (row === undefined || shardKeyText(row.identity.key) !== name) {
         throw new PredastoreError('shard-corrupt', `the sidecar row of shard ${name} is damaged`);
@@ -130,8 +135,9 @@ export class ShardAccess {
     try {
       const file = await cache.acquire(path);
       try {
-        const bytes = Buffer.alloc(entry.rowBytes);
-        return bytes.subarray(0, await file.pread(bytes, entry.rowOffset));
+        const { extent, rowOffset, rowBytes } = entry;
+        const bytes = Buffer.alloc(extent.isInline ? extent.offset - rowOffset : rowBytes);
+        return bytes.subarray(0, await file.pread(bytes, rowOffset));
       } finally {
         cache.release(path);
       }

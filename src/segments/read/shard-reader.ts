@@ -12,10 +12,10 @@ import { shardKeyText } from '../../core/shard-key.ts';
 import type { OpenFile } from '../../platform/files.ts';
 import { settled } from '../../platform/supervise.ts';
 import { diskError } from '../disk-errors.ts';
-import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, type Extent } from '../format/extent.ts';
+import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, runBytes, type Extent } from '../format/extent.ts';
 import type { FileCache } from './file-cache.ts';
 import type { ReadPace } from './read-pace.ts';
-import type { FragmentRuns } from '../sealing/fragment-runs.ts';
+import { OPEN, type FragmentRuns } from '../sealing/fragment-runs.ts';
 import type { ShardReader, ShardStat } from '../shard-store.ts';
 
 /** Each window wakes threads on its way to the reader, whatever its length. */
@@ -128,10 +128,10 @@ export class SegmentShardReader implements ShardReader {
   async #readWindow(file: OpenFile, first: number, end: number): Promise<ReadWindow> {
     const { runs, opensBeside, extent } = this.#parts;
     const count = Math.min(READ_FRAGMENTS, end - first);
-    const bytes = bodyBuffers.take(count * FRAGMENT_BYTES);
+    const bytes = bodyBuffers.take(runBytes(extent, first, count));
     await this.#fill(bytes, file, extent.offset + first * FRAGMENT_BYTES);
-    if (opensBeside) await runs.runBeside('open', first, count, bytes);
-    else runs.run('open', first, count, bytes);
+    if (opensBeside) await runs.runBeside(OPEN, first, count, bytes);
+    else runs.run(OPEN, first, count, bytes);
     return { first, count, bytes };
   }
 

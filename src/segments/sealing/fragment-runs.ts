@@ -1,4 +1,4 @@
-// Runs of fragments of one shard, sealed, opened and proven where they lie: at the beginning of a window.
+// Runs of fragments of one shard, sealed and opened where they lie: at the beginning of a window.
 //
 // Owns: who does it. The native core where there is one; else FragmentCodec, one fragment after the other, with the same result.
 
@@ -8,20 +8,24 @@ import { writeIdBytes } from '../../core/ids.ts';
 import { FRAGMENT_BODY_BYTES } from '../../core/limits.ts';
 import { FRAGMENT_TASKS, nativeCore, type NativeCore, type SealKey } from '../../native/addon.ts';
 import { writeUint64 } from '../format/big-endian.ts';
-import { STORE_ID_BYTES, type DataKey } from '../format/data-key.ts';
-import { FRAGMENT_BYTES, FRAGMENT_HEADER_BYTES, type Extent, type ShardIdentity } from '../format/extent.ts';
+import { NONCE_BYTES, writeCounterNonce, type DataKey } from '../format/data-key.ts';
+import { FRAGMENT_BYTES, type Extent, type ShardIdentity } from '../format/extent.ts';
 import { FragmentCodec, corruptFragment } from '../format/fragment.ts';
 
 /**
- * `seal`: the bodies lie where fragments have them, and are sealed in place. `open`: sealed fragments become their data, one behind
- * the other from the beginning of the window. `prove`: sealed fragments are authenticated and stay as they are.
+ * `seal`: the data lies where the fragments will have it, and is sealed in place. The first fragment of the run gets `nonce`, and the
+ * others count up from it. `open`: sealed fragments become their data, one behind the other from the beginning of the window.
  */
-export type FragmentTask = (typeof FRAGMENT_TASKS)[number];
+export type FragmentTask = { readonly kind: 'seal'; readonly nonce: Buffer } | { readonly kind: 'open' };
+
+export const OPEN: FragmentTask = { kind: 'open' };
 
 /** Shorter runs are done before a thread of the pool would have begun. */
 const BESIDE_FRAGMENTS_MIN = 9;
-/** Identity of the seal, three numbers, epoch of the key: what the core must know of a shard. */
-const SHARD_BYTES = 16 + 32 + 4 + 3 * 8 + 2;
+/** What the core must know of a shard: identity, format, key epoch, shard number, length, and then the base of the nonces. */
+const NONCE_BASE_AT = 16 + 32 + 4 + 2 + 2 + 8 + 8;
+/** The last four bytes of a nonce count the fragments of a run. */
+const NONCE_COUNTER_AT = NONCE_BYTES - 4;
 
 export class FragmentRuns {
   readonly #key: DataKey;
@@ -63,24 +67,25 @@ export class FragmentRuns {
 
   #arguments(core: NativeCore, task: FragmentTask): [number, SealKey, Buffer] {
     this.#shard ??= shardBytes(this.#key, this.#identity, this.#extent);
-    return [FRAGMENT_TASKS.indexOf(task), keyInCore(core, this.#key), this.#shard];
+    if (task.kind === 'seal') task.nonce.copy(this.#shard, NONCE_BASE_AT);
+    return [FRAGMENT_TASKS.indexOf(task.kind), keyInCore(core, this.#key), this.#shard];
   }
 
   #runTwin(task: FragmentTask, first: number, count: number, window: Buffer): void {
     this.#codec ??= new FragmentCodec(this.#key, this.#identity, this.#extent);
     for (let at = 0; at < count; at += 1) {
       const offset = at * FRAGMENT_BYTES;
-      if (task === 'seal') {
-        const bodyAt = offset + FRAGMENT_HEADER_BYTES;
-        const body = window.subarray(bodyAt, bodyAt + FRAGMENT_BODY_BYTES);
-        this.#codec.seal(first + at, body, window, offset);
-      } else {
-        const data = this.#codec.open(first + at, window, offset);
-        // Never reaches into the next sealed fragment: 8192 bytes a fragment against 8240.
-        if (task === 'open') data.copy(window, at * FRAGMENT_BODY_BYTES);
-      }
+      if (task.kind === 'seal') this.#codec.seal(first + at, nonceAt(task.nonce, at), window, offset);
+      // Never reaches into the next sealed fragment: 8192 bytes a fragment against 8240.
+      else this.#codec.open(first + at, window, offset).copy(window, at * FRAGMENT_BODY_BYTES);
     }
   }
+}
+
+function nonceAt(base: Buffer, at: number): Buffer {
+  const nonce = Buffer.from(base);
+  nonce.writeUInt32BE((base.readUInt32BE(NONCE_COUNTER_AT) + at) >>> 0, NONCE_COUNTER_AT);
+  return nonce;
 }
 
 const keys = new WeakMap<DataKey, SealKey>();
@@ -89,20 +94,22 @@ function keyInCore(core: NativeCore, dataKey: DataKey): SealKey {
   const known = keys.get(dataKey);
   if (known !== undefined) return known;
   const plain = dataKey.key.export();
-  const key = core.sealKey(plain, dataKey.storeId.subarray(STORE_ID_BYTES - 4));
+  const key = core.sealKey(plain);
   plain.fill(0);
   keys.set(dataKey, key);
   return key;
 }
 
 function shardBytes(key: DataKey, identity: ShardIdentity, extent: Extent): Buffer {
-  const bytes = zeros(SHARD_BYTES);
+  const bytes = zeros(NONCE_BASE_AT + NONCE_BYTES);
   writeIdBytes(identity.key.writeId).copy(bytes, 0);
   bytes.set(identity.objectHash, 16);
   bytes.writeUInt32BE(identity.key.index, 48);
-  writeUint64(bytes, extent.firstFragment, 52);
-  writeUint64(bytes, extent.shardNumber, 60);
-  writeUint64(bytes, extent.lengthBytes, 68);
-  bytes.writeUInt16BE(key.epoch, 76);
+  bytes.writeUInt16BE(extent.format, 52);
+  bytes.writeUInt16BE(key.epoch, 54);
+  writeUint64(bytes, extent.shardNumber, 56);
+  writeUint64(bytes, extent.lengthBytes, 64);
+  if (extent.format === 1)
+    writeCounterNonce(bytes.subarray(NONCE_BASE_AT), extent.firstFragment, key.storeId);
   return bytes;
 }

@@ -1,20 +1,21 @@
 // Group commit: the one way by which shards become visible, move or vanish.
 //
-// Owns: the order of the steps, sharing them between concurrent callers. Refuses: writing fragments, and the index (publisher.ts).
+// Owns: the order of the steps, sharing them between concurrent callers. Refuses: writing to the `.seg` file, and the index (publisher.ts).
 // Invariants:
-//   C1. Per shard: fsync of the segment, then its sidecar row and fsync, then its publication. No step begins before the one
-//       before it is durable.
+//   C1. Per shard: fsync of the `.seg` file, then its sidecar entry and fsync, then its publication. No step begins before
+//       the one before it is durable. An inline shard is part of its sidecar entry and skips the first step.
 //   C2. Batches keep their order. The steps may run side by side, each for one batch at a time.
 //   C3. A failed fsync is never asked again on the same file: its segment is poisoned, the commits in it fail.
 
 import { present } from '../../core/assert.ts';
+import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { ShardKey } from '../../core/shard-key.ts';
 import { afterTurn } from '../../platform/clock.ts';
 import type { Company } from '../../platform/company.ts';
-import type { KeyRing } from '../format/data-key.ts';
+import type { NonceSource } from '../format/nonces.ts';
 import { diskError } from '../disk-errors.ts';
-import type { Extent, ShardIdentity } from '../format/extent.ts';
+import type { Format2Extent, ShardIdentity } from '../format/extent.ts';
 import {
   Publisher,
   type CommitOutcome,
@@ -24,8 +25,7 @@ import {
 } from './publisher.ts';
 import type { Segment, SegmentHandles } from './segment.ts';
 import { entryOf } from '../index/shard-index.ts';
-import { encodeRow } from '../format/sidecar.ts';
-import { writeTails, type Tail } from './tail-writer.ts';
+import { encodeEntry, entryBytes, rowBytes } from '../format/sidecar-row.ts';
 
 /** Operations in one batch; bounds the time the first of them waits for the last. */
 const BATCH_MAX = 1024;
@@ -35,15 +35,14 @@ const CROWD = 8;
 export interface CommitRequest {
   readonly segment: Segment;
   readonly identity: ShardIdentity;
-  readonly extent: Extent;
-  /** Seals the sidecar row; drawn together with the fragments' numbers. */
-  readonly rowNumber: number;
+  /** The offset of an inline extent is set here, when its entry is written. */
+  readonly extent: Format2Extent;
   readonly record: Buffer;
   readonly expects: Expectation;
-  /** Resolves when every window but the tail has been written. */
+  /** Resolves when every window has been written to the `.seg` file. */
   readonly written: Promise<void>;
-  /** The last window, when it is small: the committer writes it together with others. */
-  readonly tail: Tail | undefined;
+  /** The sealed fragments of an inline shard; they must not change before the commit has ended. */
+  readonly inlineFragments: Buffer | undefined;
   /** The fragments are durable already, by `syncAhead`: the batch need not wait for them. */
   readonly isSynced: boolean;
 }
@@ -57,7 +56,7 @@ type CommitTask = Waiting<CommitRequest, CommitOutcome>;
 type DeleteTask = Waiting<readonly ShardKey[], number>;
 
 export interface CommitterParts extends PublisherParts {
-  readonly keys: KeyRing;
+  readonly nonces: NonceSource;
   readonly company: Company;
   /** Told about every batch: how many operations shared it. */
   readonly onBatch: (operations: number) => void;
@@ -195,49 +194,47 @@ export class Committer {
 
   async #syncData(segment: Segment, tasks: readonly CommitTask[]): Promise<readonly CommitTask[]> {
     const handles = handlesOf(segment);
-    const whole = await this.#finishData(handles, tasks);
-    if (whole.some(({ request }) => request.extent.lengthBytes > 0 && !request.isSynced)) {
+    const whole = await this.#awaitWrites(tasks);
+    if (whole.some(({ request }) => !request.extent.isInline && !request.isSynced)) {
       await this.#sync(segment, handles.data.datasync());
     }
     return whole;
   }
 
-  /** Brings the last bytes of every shard to the file; a shard that fails fails alone. Returns the others. */
-  async #finishData({ data }: SegmentHandles, tasks: readonly CommitTask[]): Promise<readonly CommitTask[]> {
-    const tails = tasks.flatMap(({ request }) => request.tail ?? []);
-    const [failures, earlier] = await Promise.all([
-      writeTails(data, tails),
-      Promise.allSettled(tasks.map(({ request }) => request.written)),
-    ]);
+  /** A shard whose write failed fails alone. Returns the others. */
+  async #awaitWrites(tasks: readonly CommitTask[]): Promise<readonly CommitTask[]> {
+    const writes = await Promise.allSettled(tasks.map(({ request }) => request.written));
     return tasks.filter((task, at) => {
-      const { tail } = task.request;
-      const before = earlier[at];
-      const isLost = tail !== undefined && failures.has(tail);
-      if (isLost) task.reject(diskError('writing a segment', failures.get(tail)));
-      else if (before?.status === 'rejected') task.reject(before.reason);
-      return !isLost && before?.status === 'fulfilled';
+      const write = writes[at];
+      if (write?.status === 'rejected') task.reject(write.reason);
+      return write?.status === 'fulfilled';
     });
   }
 
+  /** Appends the entries of a batch to the sidecar with one write and one sync. */
   async #syncRows(segment: Segment, tasks: readonly CommitTask[]): Promise<readonly Persisted[]> {
     const handles = handlesOf(segment);
-    let rowOffset = segment.sidecarEnd;
-    const rows: Buffer[] = [];
+    const start = segment.sidecarEnd;
+    const entries = bodyBuffers.take(tasks.reduce((sum, { request }) => sum + entryBytes(request), 0));
+    let at = 0;
     const persisted = tasks.map((task) => {
-      const { identity, extent, record, rowNumber, expects } = task.request;
-      const key = this.#parts.keys.current;
-      const row = encodeRow({ identity, extent, record }, { key, number: rowNumber });
-      const entry = entryOf(task.request, rowOffset, row.length);
-      rows.push(row);
-      rowOffset += row.length;
-      return { task, entry, expects };
+      const { request } = task;
+      const offset = start + at;
+      const bytes = entryBytes(request);
+      const seal = { key: handles.key, nonce: this.#parts.nonces(), offset };
+      encodeEntry(entries.subarray(at, at + bytes), request, seal, request.inlineFragments);
+      at += bytes;
+      const placed = { identity: request.identity, extent: placedExtent(request, offset) };
+      return { task, entry: entryOf(placed, offset, bytes), expects: request.expects };
     });
     try {
-      await handles.sidecar.pwrite(Buffer.concat(rows), segment.sidecarEnd);
+      await handles.sidecar.pwrite(entries, start);
     } catch (error) {
       throw diskError('writing a sidecar', error);
+    } finally {
+      bodyBuffers.give(entries);
     }
-    segment.sidecarEnd = rowOffset;
+    segment.sidecarEnd = start + at;
     await this.#sync(segment, handles.sidecar.datasync());
     return persisted;
   }
@@ -264,6 +261,14 @@ export class Committer {
       for (const task of deletes) task.reject(error);
     }
   }
+}
+
+/** The extent of a shard whose entry begins at `entryOffset`. */
+function placedExtent({ extent, record }: CommitRequest, entryOffset: number): Format2Extent {
+  if (!extent.isInline) return extent;
+  const { format, segment, isInline, shardNumber, lengthBytes, keyEpoch, salt } = extent;
+  const offset = entryOffset + rowBytes(format, record.length);
+  return { format, segment, offset, isInline, shardNumber, lengthBytes, keyEpoch, salt };
 }
 
 /** Looked at before every step: another batch may have lost the segment meanwhile. */

@@ -204,7 +204,8 @@ function isExpected(found: Planned, expects: Expectation): boolean {
   if (expects.kind === 'anything') return true;
   if (expects.kind === 'absent') return found === undefined;
   if (found === undefined || found === 'damaged') return false;
-  const { segment, offset, shardNumber } = expects.extent;
+  const { segment, offset, isInline, shardNumber } = expects.extent;
   const { extent } = found;
-  return extent.segment === segment && extent.offset === offset && extent.shardNumber === shardNumber;
+  const isSamePlace = extent.segment === segment && extent.isInline === isInline && extent.offset === offset;
+  return isSamePlace && extent.shardNumber === shardNumber;
 }

@@ -8,6 +8,8 @@
 //   G3. A segment is unlinked only when no row of the index, no reader and no writer needs it. Nobody waits for readers.
 //   G4. Every process begins a new segment; it never appends to a file that another process wrote. What lies behind the last
 //       synced byte of an old file is unknown, and 6 fsyncs per start are cheaper than finding out.
+//   G5. Every segment has its own key, derived from a random salt.
+//   G6. A start removes a segment only if the rows of the index, and not just its totals, say that nothing in it is alive.
 
 import { join } from 'node:path';
 import { present } from '../../core/assert.ts';
@@ -15,13 +17,21 @@ import { PredastoreError, messageOf } from '../../core/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Files, OpenFile } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
+import type { Random } from '../../platform/random.ts';
+import type { KeyRing, SegmentKey } from '../format/data-key.ts';
 import { diskError, onDisk } from '../disk-errors.ts';
-import { FILE_HEADER_BYTES } from '../format/extent.ts';
+import { FILE_HEADER_BYTES, extentBytes } from '../format/extent.ts';
 import type { FileCache } from '../read/file-cache.ts';
-import { decodeFileHeader, encodeFileHeader, type FileKind } from '../format/file-header.ts';
-import { Segment, parseSegmentFileName, segmentFileName } from './segment.ts';
-import { totalsIn, type LiveCount } from '../index/shard-index.ts';
-import { removeIfPresent, type StateFile } from '../format/state-file.ts';
+import { decodeFileHeader, encodeFileHeader, type FileHeader, type FileKind } from '../format/file-header.ts';
+import {
+  Segment,
+  openIfPresent,
+  parseSegmentFileName,
+  segmentFileName,
+  segmentNumbersIn,
+} from './segment.ts';
+import { totalsIn, type LiveCount, type ShardIndex } from '../index/shard-index.ts';
+import { removeIfPresent, stateRewound, type StateFile } from '../format/state-file.ts';
 import { wholePages } from './window-outlet.ts';
 
 export interface SegmentSetParts {
@@ -32,7 +42,10 @@ export interface SegmentSetParts {
   readonly directory: string;
   readonly state: StateFile;
   readonly cache: FileCache;
+  readonly keys: KeyRing;
+  readonly random: Random;
   readonly segmentBytesMax: number;
+  readonly inlineBytesMax: number;
 }
 
 /**
@@ -42,11 +55,23 @@ export interface SegmentSetParts {
  */
 export type Lane = 'new' | 'direct' | 'moved';
 
+/** Room for the fragments of one shard. */
 export interface Reservation {
   readonly segment: Segment;
+  readonly key: SegmentKey;
+  /** The shard goes into the sidecar. Its offset is chosen at its commit, when the length of its row is known. */
+  readonly isInline: boolean;
+  /** In the `.seg` file; 0 for an inline shard. */
   readonly offset: number;
-  /** What was asked for; in whole pages where those are written. */
+  /** In whole pages where those are written. */
   readonly bytes: number;
+}
+
+/** What a start finds of one file of a segment. */
+interface FoundFile {
+  readonly end: number;
+  /** `undefined` when it is damaged. */
+  readonly header: FileHeader | undefined;
 }
 
 /** A wholly dead active segment is worth replacing from this size on. */
@@ -64,10 +89,14 @@ export class SegmentSet {
     this.#parts = parts;
   }
 
-  /** Takes stock of the directory; `count` is what the index says is alive. */
-  static async open(parts: SegmentSetParts, count: LiveCount): Promise<SegmentSet> {
+  /** Takes stock of the directory, and removes the segments in which nothing is alive. */
+  static async open(parts: SegmentSetParts, index: ShardIndex): Promise<SegmentSet> {
     const set = new SegmentSet(parts);
     await set.#discover();
+    const totals = index.totals();
+    const isAllAlive =
+      totals !== undefined && [...set.#segments.keys()].every((number) => totals.has(number));
+    const count = isAllAlive ? { totals, damagedRows: 0 } : index.recount();
     for (const [number, alive] of count.totals) {
       if (set.#segments.has(number)) continue;
       parts.logger.error('a segment is missing, its shards are lost', { segment: number, ...alive });
@@ -105,31 +134,38 @@ export class SegmentSet {
     return segment;
   }
 
-  /** Takes `bytes` of a segment for a writer; paid back with `releaseWriter`. */
-  async reserve(bytes: number, lane: Lane): Promise<Reservation> {
-    if (FILE_HEADER_BYTES + bytes > this.#parts.segmentBytesMax) {
+  /** Takes room for a shard of `lengthBytes`; paid back with `releaseWriter`. */
+  async reserve(lengthBytes: number, wanted: Lane): Promise<Reservation> {
+    const { segmentBytesMax, inlineBytesMax } = this.#parts;
+    const bytes = extentBytes({ format: 2, lengthBytes });
+    const isInline = lengthBytes <= inlineBytesMax;
+    const lane = isInline && wanted === 'direct' ? 'new' : wanted;
+    const roomBytes = segmentBytesMax - FILE_HEADER_BYTES - bytes;
+    if (roomBytes < 0) {
       const own = await this.#bear(lane);
-      const reservation = this.#take(own, bytes);
+      const reservation = this.#take(own, bytes, isInline);
       this.retire(own);
       return reservation;
     }
     for (;;) {
       const active = this.#active.get(lane);
-      if (active !== undefined && active.end + bytes <= this.#parts.segmentBytesMax) {
-        return this.#take(active, bytes);
+      if (active !== undefined && active.extentBytes + active.pendingInlineBytes <= roomBytes) {
+        return this.#take(active, bytes, isInline);
       }
       await this.#rollOnce(lane);
     }
   }
 
   /** Gives an extent back that was never offered to a commit: the position returns when nothing follows it. */
-  giveBack(segment: Segment, offset: number, bytes: number): void {
+  giveBack({ segment, isInline, offset, bytes }: Reservation): void {
+    if (isInline) return;
     if (segment.end === offset + bytes && !segment.retired) segment.end = offset;
   }
 
-  releaseWriter(segment: Segment, bytes: number): void {
+  releaseWriter({ segment, isInline, bytes }: Reservation): void {
     segment.writers -= 1;
-    segment.pendingBytes -= bytes;
+    if (isInline) segment.pendingInlineBytes -= bytes;
+    else segment.pendingBytes -= bytes;
     this.settle(segment);
   }
 
@@ -189,13 +225,18 @@ export class SegmentSet {
     await Promise.all([...this.#segments.values()].map((segment) => this.#closeHandles(segment)));
   }
 
-  #take(segment: Segment, wantedBytes: number): Reservation {
-    const bytes = segment.handles?.direct === undefined ? wantedBytes : wholePages(wantedBytes);
+  #take(segment: Segment, wantedBytes: number, isInline: boolean): Reservation {
+    const { key, direct } = present(segment.handles, 'the files of a segment that takes shards');
+    segment.writers += 1;
+    if (isInline) {
+      segment.pendingInlineBytes += wantedBytes;
+      return { segment, key, isInline, offset: 0, bytes: wantedBytes };
+    }
+    const bytes = direct === undefined ? wantedBytes : wholePages(wantedBytes);
     const offset = segment.end;
     segment.end += bytes;
-    segment.writers += 1;
     segment.pendingBytes += bytes;
-    return { segment, offset, bytes };
+    return { segment, key, isInline, offset, bytes };
   }
 
   #shut(segment: Segment): void {
@@ -217,12 +258,14 @@ export class SegmentSet {
   }
 
   async #bear(lane: Lane): Promise<Segment> {
-    const { state, directory, files } = this.#parts;
+    const { state, directory, files, keys, random } = this.#parts;
     const { nextSegment } = await state.update((current) => ({ nextSegment: current.nextSegment + 1 }));
     const number = nextSegment - 1;
+    const key = keys.newSegmentKey(random);
     const opened: OpenFile[] = [];
     try {
-      for (const kind of ['segment', 'sidecar'] as const) opened.push(await this.#createFile(number, kind));
+      for (const kind of ['segment', 'sidecar'] as const)
+        opened.push(await this.#createFile(number, kind, key.salt));
       await onDisk('syncing the segment directory', files.syncDirectory(directory));
     } catch (error) {
       await Promise.all(opened.map((file) => file.close()));
@@ -231,19 +274,19 @@ export class SegmentSet {
     }
     const data = present(opened[0], 'segment');
     const direct = lane === 'direct' ? data.beginDirect?.() : undefined;
-    const handles = { data, sidecar: present(opened[1], 'sidecar'), direct };
+    const handles = { key, data, sidecar: present(opened[1], 'sidecar'), direct };
     const segment = new Segment(directory, number, FILE_HEADER_BYTES, handles);
     this.#segments.set(number, segment);
     return segment;
   }
 
-  async #createFile(segment: number, kind: FileKind): Promise<OpenFile> {
+  async #createFile(segment: number, kind: FileKind, salt: string): Promise<OpenFile> {
     const { files, directory, state, clock } = this.#parts;
     const path = join(directory, segmentFileName(segment, kind === 'segment' ? 'seg' : 'idx'));
     const file = await onDisk('creating a segment', files.open(path, 'create'));
     const { storeId, keySlots } = state.current;
     const keySlot = present(keySlots.at(-1), 'a key slot');
-    const header = encodeFileHeader({ kind, storeId, segment, createdMs: clock.nowMs(), keySlot });
+    const header = encodeFileHeader({ kind, storeId, segment, createdMs: clock.nowMs(), keySlot, salt });
     try {
       await file.pwrite(header, 0);
       await file.datasync();
@@ -256,41 +299,58 @@ export class SegmentSet {
 
   async #discover(): Promise<void> {
     const { files, directory, state, logger } = this.#parts;
-    const sidecars = new Set<number>();
-    for (const name of await onDisk('listing segments', files.readdir(directory))) {
-      const parsed = parseSegmentFileName(name);
-      if (parsed === undefined) {
+    const names = await onDisk('listing segments', files.readdir(directory));
+    for (const name of names) {
+      if (parseSegmentFileName(name) === undefined)
         logger.warn('a foreign file lies among the segments', { name });
-      } else if (parsed.segment >= state.current.nextSegment) {
-        throw new PredastoreError('store-rewound', `the state file is older than segment ${parsed.segment}`);
-      } else if (parsed.extension === 'idx') {
-        sidecars.add(parsed.segment);
-      } else {
-        this.#segments.set(parsed.segment, await onDisk('opening a segment', this.#inspect(parsed.segment)));
-      }
     }
-    for (const number of sidecars) {
-      if (!this.#segments.has(number)) await onDisk('removing an orphaned sidecar', this.#unlink(number));
+    for (const number of segmentNumbersIn(names)) {
+      if (number >= state.current.nextSegment) throw stateRewound(`segment ${number}`);
+      this.#segments.set(number, await onDisk('opening a segment', this.#inspect(number)));
     }
   }
 
   async #inspect(number: number): Promise<Segment> {
+    const data = await this.#inspectFile(number, 'seg');
+    const sidecar = await this.#inspectFile(number, 'idx');
+    const segment = new Segment(this.#parts.directory, number, data.end);
+    const header = data.header ?? sidecar.header;
+    const isFormat1 = header !== undefined && header.salt === undefined;
+    if (!isFormat1) segment.sidecarEnd = sidecar.end;
+    return segment;
+  }
+
+  async #inspectFile(segment: number, extension: 'seg' | 'idx'): Promise<FoundFile> {
     const { files, directory, logger, state } = this.#parts;
-    const file = await files.open(join(directory, segmentFileName(number, 'seg')), 'read');
+    const name = segmentFileName(segment, extension);
+    const file = await openIfPresent(files, join(directory, name));
+    if (file === undefined) {
+      logger.warn('a file of a segment is missing', { segment, name });
+      return { end: FILE_HEADER_BYTES, header: undefined };
+    }
     try {
       const end = Math.max(FILE_HEADER_BYTES, await file.sizeBytes());
-      const page = Buffer.alloc(FILE_HEADER_BYTES);
-      const header = decodeFileHeader(page.subarray(0, await file.pread(page, 0)));
-      if (header.segment !== number || !header.storeId.equals(state.current.storeId)) {
-        logger.warn('a segment file belongs somewhere else', { segment: number });
+      const header = await this.#readHeader(file, segment);
+      if (
+        header !== undefined &&
+        (header.segment !== segment || !header.storeId.equals(state.current.storeId))
+      ) {
+        logger.warn('a segment file belongs somewhere else', { segment });
       }
-      return new Segment(directory, number, end);
-    } catch (error) {
-      // The header is for rebuilding; fragments prove themselves.
-      logger.warn('a segment header is damaged', { segment: number, reason: messageOf(error) });
-      return new Segment(directory, number, Math.max(FILE_HEADER_BYTES, await file.sizeBytes()));
+      return { end, header };
     } finally {
       await file.close();
+    }
+  }
+
+  async #readHeader(file: OpenFile, segment: number): Promise<FileHeader | undefined> {
+    try {
+      const page = Buffer.alloc(FILE_HEADER_BYTES);
+      return decodeFileHeader(page.subarray(0, await file.pread(page, 0)));
+    } catch (error) {
+      // No shard depends on the header: rows and fragments are authenticated without it.
+      this.#parts.logger.warn('a segment header is damaged', { segment, reason: messageOf(error) });
+      return undefined;
     }
   }
 
@@ -300,10 +360,12 @@ export class SegmentSet {
     await cache.drop(segment.path);
     await cache.drop(segment.sidecarPath);
     await this.#unlink(segment.number);
-    this.#parts.logger.info('a dead segment was removed', { segment: segment.number, bytes: segment.end });
+    this.#parts.logger.info('a dead segment was removed', {
+      segment: segment.number,
+      bytes: segment.extentBytes,
+    });
   }
 
-  /** The sidecar goes last: without its segment it is recognised as an orphan. */
   async #unlink(number: number): Promise<void> {
     const { files, directory } = this.#parts;
     await removeIfPresent(files, join(directory, segmentFileName(number, 'seg')));

@@ -1,9 +1,10 @@
 // One segment: a file of extents and its sidecar, as the process sees them.
 
 import { join } from 'node:path';
-import type { PredastoreError } from '../../core/errors.ts';
-import type { DirectWrites, OpenFile } from '../../platform/files.ts';
-import { FILE_HEADER_BYTES } from '../format/extent.ts';
+import { systemCodeOf, type PredastoreError } from '../../core/errors.ts';
+import type { DirectWrites, Files, OpenFile } from '../../platform/files.ts';
+import type { SegmentKey } from '../format/data-key.ts';
+import { FILE_HEADER_BYTES, type Extent } from '../format/extent.ts';
 import { NOTHING_ALIVE, type SegmentTotals } from '../index/shard-index.ts';
 
 const NAME_PATTERN = /^([0-9a-f]{16})\.(seg|idx)$/;
@@ -23,8 +24,25 @@ export function parseSegmentFileName(
   return Number.isSafeInteger(segment) ? { segment, extension } : undefined;
 }
 
-/** Both files, open for writing. */
+/** The segments of which at least one file is among `names`, ascending. */
+export function segmentNumbersIn(names: readonly string[]): readonly number[] {
+  const numbers = new Set(names.flatMap((name) => parseSegmentFileName(name)?.segment ?? []));
+  return [...numbers].sort((a, b) => a - b);
+}
+
+/** Opens a file for reading; `undefined` when it does not exist. */
+export async function openIfPresent(files: Files, path: string): Promise<OpenFile | undefined> {
+  try {
+    return await files.open(path, 'read');
+  } catch (error) {
+    if (systemCodeOf(error) === 'ENOENT') return undefined;
+    throw error;
+  }
+}
+
+/** Both files, open for writing, and the key for what is written to them. */
 export interface SegmentHandles {
+  readonly key: SegmentKey;
   readonly data: OpenFile;
   readonly sidecar: OpenFile;
   /** Where `data` is written past the page cache. */
@@ -37,7 +55,7 @@ export class Segment {
   readonly sidecarPath: string;
   /** Where the next extent begins. */
   end: number;
-  /** Where the next sidecar row begins. */
+  /** Where the next sidecar entry begins. Stays at the header for a format 1 segment, whose rows do not count as used space. */
   sidecarEnd = FILE_HEADER_BYTES;
   totals: SegmentTotals = NOTHING_ALIVE;
   /** Present while something may still be written; gone after the last writer of a retired segment. */
@@ -47,6 +65,8 @@ export class Segment {
   /** Writers that hold an extent and are neither committed nor aborted, and how much they hold. */
   writers = 0;
   pendingBytes = 0;
+  /** Bytes that writers of inline shards will add to the sidecar. */
+  pendingInlineBytes = 0;
   /** Takes no more extents. */
   retired: boolean;
   /** The failed fsync after which nothing unsynced in this segment can be trusted. */
@@ -61,9 +81,14 @@ export class Segment {
     this.retired = handles === undefined;
   }
 
-  /** All extents: committed, being written, dead. */
+  /** The file that holds the fragments of an extent. */
+  pathOf({ isInline }: Extent): string {
+    return isInline ? this.sidecarPath : this.path;
+  }
+
+  /** All extents and sidecar entries: committed, being written, dead. */
   get extentBytes(): number {
-    return Math.max(0, this.end - FILE_HEADER_BYTES);
+    return this.end + this.sidecarEnd - 2 * FILE_HEADER_BYTES;
   }
 
   /** Bytes that no committed shard uses and no writer holds: deleted, aborted, or never finished by a process that is gone. */

@@ -1,4 +1,4 @@
-// Writes one shard into its extent.
+// Seals one shard and writes it into its extent. An inline shard stays in memory, and the committer writes it with its row.
 //
 // Owns: cutting bytes into fragments; one window being filled and at most one being sealed and on its way to the disk.
 // Refuses: durability and visibility (the committer). A writer is used by one caller, one call at a time.
@@ -11,32 +11,32 @@ import { shardKeyText } from '../../core/shard-key.ts';
 import { settled } from '../../platform/supervise.ts';
 import type { CommitRequest } from './committer.ts';
 import { diskError } from '../disk-errors.ts';
+import type { NonceSource } from '../format/nonces.ts';
 import {
   FRAGMENT_BYTES,
   FRAGMENT_HEADER_BYTES,
-  SEAL_TAG_BYTES,
   fragmentsOf,
-  type Extent,
+  type Format2Extent,
   type ShardIdentity,
 } from '../format/extent.ts';
-import type { FragmentRuns } from '../sealing/fragment-runs.ts';
+import { FragmentRuns } from '../sealing/fragment-runs.ts';
 import type { WatchedWriter } from './open-writers.ts';
-import type { CommitReceipt, ShardWriter } from '../shard-store.ts';
-import type { Tail } from './tail-writer.ts';
-import type { WindowOutlet } from './window-outlet.ts';
+import type { Reservation } from './segment-set.ts';
+import { outletOf, type WindowOutlet } from './window-outlet.ts';
 
-/** Up to this many fragments of the end of a shard are left to the committer. */
-const TAIL_FRAGMENTS_MAX = 8;
+/** A shard whose fragments are all sealed, ready for the committer. */
+type SealedShard = Omit<CommitRequest, 'expects' | 'isSynced'>;
 
-export interface WriterParts {
+export interface WriterParts<Receipt> {
   readonly identity: ShardIdentity;
-  readonly extent: Extent;
-  readonly outlet: WindowOutlet;
-  readonly runs: FragmentRuns;
+  readonly shardNumber: number;
+  readonly lengthBytes: number;
+  readonly reservation: Reservation;
+  readonly nonces: NonceSource;
   /** Large runs are sealed on the thread pool. */
   readonly sealsBeside: boolean;
   /** Hands the sealed shard to the committer, with what is still on its way to the disk. */
-  readonly commit: (last: Pick<CommitRequest, 'record' | 'written' | 'tail'>) => Promise<CommitReceipt>;
+  readonly commit: (shard: SealedShard) => Promise<Receipt>;
   /** Called once, at the end: `unused` when the extent was never offered to a commit. */
   readonly release: (unused: boolean) => void;
 }
@@ -48,8 +48,11 @@ interface FullWindow {
   readonly count: number;
 }
 
-export class SegmentShardWriter implements ShardWriter, WatchedWriter {
-  readonly #parts: WriterParts;
+export class SegmentShardWriter<Receipt> implements WatchedWriter {
+  readonly #parts: WriterParts<Receipt>;
+  readonly #extent: Format2Extent;
+  readonly #outlet: WindowOutlet;
+  readonly #runs: FragmentRuns;
   #received = 0;
   /** A call of the owner is running. */
   #busy = false;
@@ -63,8 +66,22 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
   #failure: unknown;
   #ended = false;
 
-  constructor(parts: WriterParts) {
+  constructor(parts: WriterParts<Receipt>) {
+    const { identity, shardNumber, lengthBytes } = parts;
+    const { segment, key, offset, isInline } = parts.reservation;
     this.#parts = parts;
+    this.#extent = {
+      format: 2,
+      segment: segment.number,
+      offset,
+      isInline,
+      shardNumber,
+      lengthBytes,
+      keyEpoch: key.epoch,
+      salt: key.salt,
+    };
+    this.#outlet = outletOf(segment, this.#extent);
+    this.#runs = new FragmentRuns(key, identity, this.#extent);
   }
 
   async write(chunk: Uint8Array): Promise<void> {
@@ -78,7 +95,7 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
   }
 
   async #write(chunk: Uint8Array): Promise<void> {
-    const { lengthBytes } = this.#parts.extent;
+    const { lengthBytes } = this.#extent;
     if (this.#received + chunk.length > lengthBytes) {
       throw new PredastoreError('body-too-long', `${this.name} goes on past its ${lengthBytes} bytes`);
     }
@@ -86,14 +103,14 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
     let at = 0;
     while (at < chunk.length) {
       at += this.#take(chunk, at);
-      if (this.#windowBytes === this.#parts.outlet.fragments * FRAGMENT_BODY_BYTES) await this.#flush();
+      if (this.#windowBytes === this.#outlet.fragments * FRAGMENT_BODY_BYTES) await this.#flush();
     }
   }
 
-  async commit(record: Uint8Array): Promise<CommitReceipt> {
+  async commit(record: Uint8Array): Promise<Receipt> {
     this.#assertOpen();
     assert(record.length <= SHARD_RECORD_BYTES_MAX, 'an object record fits its row');
-    const { lengthBytes } = this.#parts.extent;
+    const { lengthBytes } = this.#extent;
     if (this.#received !== lengthBytes) {
       throw new PredastoreError(
         'body-incomplete',
@@ -102,16 +119,26 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
     }
     this.#ended = true;
     try {
-      const tail = this.#smallTail();
-      if (tail === undefined) await this.#flush();
+      const { isInline } = this.#extent;
+      if (!isInline) await this.#flush();
       return await this.#parts.commit({
+        segment: this.#parts.reservation.segment,
+        identity: this.#parts.identity,
+        extent: this.#extent,
         record: Buffer.from(record.buffer, record.byteOffset, record.byteLength),
         written: this.#writing,
-        tail,
+        inlineFragments: isInline ? this.#sealInline() : undefined,
       });
     } finally {
       await this.#end(false);
     }
+  }
+
+  /** After the last `write`: resolves when all fragments are in the `.seg` file, so that a sync ahead of the commit covers them. */
+  async drain(): Promise<void> {
+    assert(this.#received === this.#extent.lengthBytes, 'only a complete shard is drained');
+    if (!this.#extent.isInline) await this.#flush();
+    await this.#writing;
   }
 
   async abort(): Promise<void> {
@@ -144,7 +171,7 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
 
   /** Takes bytes up to the end of a fragment. */
   #take(chunk: Uint8Array, at: number): number {
-    this.#window ??= this.#takeWindow();
+    this.#window ??= this.#outlet.take(this.#first);
     const inFragment = this.#windowBytes % FRAGMENT_BODY_BYTES;
     const count = Math.min(chunk.length - at, FRAGMENT_BODY_BYTES - inFragment);
     const fragmentAt = Math.floor(this.#windowBytes / FRAGMENT_BODY_BYTES) * FRAGMENT_BYTES;
@@ -153,37 +180,12 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
     return count;
   }
 
-  #takeWindow(): Buffer {
-    const { extent, outlet } = this.#parts;
-    return outlet.take(
-      this.#first,
-      Math.min(fragmentsOf(extent.lengthBytes) - this.#first, outlet.fragments),
-    );
-  }
-
-  /** Fills the last fragment up with zeros; says how many there are in the window. */
-  #fillUp(window: Buffer): number {
-    const count = fragmentsOf(this.#windowBytes);
-    const missing = count * FRAGMENT_BODY_BYTES - this.#windowBytes;
-    const end = count * FRAGMENT_BYTES - SEAL_TAG_BYTES;
-    if (missing > 0) window.fill(0, end - missing, end);
-    return count;
-  }
-
-  /** The window in hand, sealed, when it is short enough to be written together with those of others. */
-  #smallTail(): Tail | undefined {
-    const { extent, runs, outlet } = this.#parts;
-    const window = this.#window;
-    if (
-      window === undefined ||
-      !outlet.sharesTails ||
-      this.#windowBytes > TAIL_FRAGMENTS_MAX * FRAGMENT_BODY_BYTES
-    )
-      return undefined;
-    const count = this.#fillUp(window);
-    runs.run('seal', this.#first, count, window);
-    const position = extent.offset + this.#first * FRAGMENT_BYTES;
-    return { bytes: window.subarray(0, count * FRAGMENT_BYTES), position };
+  /** An inline shard fits one window; an empty one has none. */
+  #sealInline(): Buffer | undefined {
+    if (this.#window === undefined) return undefined;
+    const task = { kind: 'seal', nonce: this.#parts.nonces() } as const;
+    this.#runs.run(task, 0, fragmentsOf(this.#windowBytes), this.#window);
+    return this.#window;
   }
 
   /** Sends the window to the disk once the one before it has arrived there. */
@@ -191,7 +193,7 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
     const window = this.#window;
     if (window === undefined) return;
     const first = this.#first;
-    const count = this.#fillUp(window);
+    const count = fragmentsOf(this.#windowBytes);
     this.#window = undefined;
     this.#windowBytes = 0;
     this.#first += count;
@@ -206,11 +208,12 @@ export class SegmentShardWriter implements ShardWriter, WatchedWriter {
   }
 
   async #writeWindow({ window, first, count }: FullWindow): Promise<void> {
-    const { outlet, runs, sealsBeside } = this.#parts;
+    const { nonces, sealsBeside } = this.#parts;
     try {
-      if (sealsBeside) await runs.runBeside('seal', first, count, window);
-      else runs.run('seal', first, count, window);
-      await outlet.write(first, window);
+      const task = { kind: 'seal', nonce: nonces() } as const;
+      if (sealsBeside) await this.#runs.runBeside(task, first, count, window);
+      else this.#runs.run(task, first, count, window);
+      await this.#outlet.write(first, window);
     } catch (error) {
       this.#failure ??= error;
       throw diskError('writing a segment', error);

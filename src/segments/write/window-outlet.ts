@@ -7,7 +7,7 @@
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { PAGE_BYTES, type DirectWrites } from '../../platform/files.ts';
-import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, extentBytes, type Extent } from '../format/extent.ts';
+import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, extentBytes, runBytes, type Extent } from '../format/extent.ts';
 import type { Segment, SegmentHandles } from './segment.ts';
 
 /** Room is taken so far ahead of the bytes: a sender that announces much and sends little holds no more of the disk. */
@@ -16,10 +16,8 @@ const ALLOCATION_BYTES = 8 * 1024 * 1024;
 export interface WindowOutlet {
   /** Of a full window. */
   readonly fragments: number;
-  /** Whether a short last window may be left to the committer. */
-  readonly sharesTails: boolean;
-  /** Memory of `bodyBuffers` for fragments `first` … `first + count - 1`. */
-  take(first: number, count: number): Buffer;
+  /** Memory of `bodyBuffers` for a window that begins with fragment `first`. */
+  take(first: number): Buffer;
   /** Writes what `take` gave. One window at a time, in order. */
   write(first: number, window: Buffer): Promise<void>;
 }
@@ -29,8 +27,7 @@ export function outletOf(segment: Segment, extent: Extent): WindowOutlet {
   if (direct !== undefined) return new DirectOutlet(segment, extent, direct);
   return {
     fragments: WINDOW_FRAGMENTS,
-    sharesTails: true,
-    take: (_first, count) => bodyBuffers.take(count * FRAGMENT_BYTES),
+    take: (first) => bodyBuffers.take(runBytes(extent, first, WINDOW_FRAGMENTS)),
     write: (first, window) => handlesOf(segment).data.pwrite(window, extent.offset + first * FRAGMENT_BYTES),
   };
 }
@@ -42,7 +39,6 @@ export function wholePages(bytes: number): number {
 class DirectOutlet implements WindowOutlet {
   /** Each write is a journey to the disk. */
   readonly fragments = 4 * WINDOW_FRAGMENTS;
-  readonly sharesTails = false;
   readonly #segment: Segment;
   readonly #direct: DirectWrites;
   readonly #offset: number;
@@ -55,14 +51,15 @@ class DirectOutlet implements WindowOutlet {
     this.#segment = segment;
     this.#direct = direct;
     this.#offset = extent.offset;
-    this.#bytes = extentBytes(extent.lengthBytes);
+    this.#bytes = extentBytes(extent);
   }
 
   /** The window lies in its pages of memory as it will in those of the file. */
-  take(first: number, count: number): Buffer {
-    const memory = bodyBuffers.take(count * FRAGMENT_BYTES + 3 * PAGE_BYTES);
+  take(first: number): Buffer {
+    const bytes = Math.min(this.fragments * FRAGMENT_BYTES, this.#bytes - first * FRAGMENT_BYTES);
+    const memory = bodyBuffers.take(bytes + 3 * PAGE_BYTES);
     const start = this.#direct.toNextPage(memory) + ((first * FRAGMENT_BYTES) % PAGE_BYTES);
-    return memory.subarray(start, start + count * FRAGMENT_BYTES);
+    return memory.subarray(start, start + bytes);
   }
 
   async write(first: number, window: Buffer): Promise<void> {

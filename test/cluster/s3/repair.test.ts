@@ -171,7 +171,7 @@ test('scrubbing finds flipped bits, and they are repaired before anybody reads t
 /** A bit at every sixteenth of each segment: some of it may belong to shards that are gone. */
 async function flipBits(directory: string): Promise<number> {
   let flipped = 0;
-  for (const name of (await readdir(directory)).filter((file) => file.endsWith('.seg'))) {
+  for (const name of (await readdir(directory)).filter((file) => /\.(seg|idx)$/.test(file))) {
     const file = await open(join(directory, name), 'r+');
     const { size } = await file.stat();
     for (let part = 1; part < 16; part += 1) {

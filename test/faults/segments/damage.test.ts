@@ -7,6 +7,7 @@ import { unwrapWith } from '../../../src/segments/format/data-key.ts';
 import type { ShardStore } from '../../../src/segments/shard-store.ts';
 import { scanSidecar, type SidecarItem } from '../../../src/segments/format/sidecar.ts';
 import { decodeState } from '../../../src/segments/format/state-file.ts';
+import { openLmdbTables } from '../../../src/segments/index/lmdb-tables.ts';
 import { systemFiles } from '../../../src/platform/files.ts';
 import {
   MASTER_KEY,
@@ -21,14 +22,16 @@ import {
 
 const HEADER = 4096;
 const FRAGMENT = 8240;
-const SIZE = 3 * 8192 + 700;
+const SIZE = 4 * 8192;
+/** Every shard goes to the `.seg` file. */
+const NOT_INLINE = { inlineBytesMax: 0 };
 const SEGMENT = 'segments/0000000000000001.seg';
 const SIDECAR = 'segments/0000000000000001.idx';
 
 /** A closed store with shards 1 … `count`. */
 async function filled<T>(count: number, work: (directory: string) => Promise<T>): Promise<T> {
   return inTemporaryDirectory(async (directory) => {
-    const shards = await openStore(directory);
+    const shards = await openStore(directory, NOT_INLINE);
     for (let number = 1; number <= count; number += 1) await store(shards, keyOf(number), SIZE);
     await shards.close();
     return work(directory);
@@ -62,7 +65,7 @@ async function sidecarItems(directory: string): Promise<SidecarItem[]> {
   try {
     const items: SidecarItem[] = [];
     const { keys } = unwrapWith([MASTER_KEY], storeId, keySlots);
-    for await (const item of scanSidecar(file, keys, 1)) items.push(item);
+    for await (const item of scanSidecar(file, keys, 1, { verifiesInline: true })) items.push(item);
     return items;
   } finally {
     await file.close();
@@ -203,7 +206,33 @@ describe('a sidecar', () => {
     });
   });
 
-  test('without its segment is removed at the next start', async () => {
+  test('with any bit of an entry flipped loses that inline shard only, for readers and for a scan', async () => {
+    await inTemporaryDirectory(async (directory) => {
+      const path = join(directory, SIDECAR);
+      await withStore(directory, async (shards) => {
+        for (const number of [1, 2, 3]) await store(shards, keyOf(number), 100);
+        const { offset } = (await sidecarItems(directory))[1]!;
+        const entryBytes = 44 + 74 + recordOf(keyOf(2)).length + 16 + 32 + 100 + 16;
+        for (let at = 0; at < entryBytes; at += 1) {
+          await flip(path, offset + at, at % 8);
+          expect((await shards.verify(keyOf(2))).kind).toBe('damaged');
+          expect((await sidecarItems(directory)).map(({ kind }) => kind)).toEqual(['row', 'damage', 'row']);
+          await flip(path, offset + at, at % 8);
+        }
+      });
+    });
+  });
+
+  test('keeps its inline shards when the `.seg` file and its own header are lost', async () => {
+    await inTemporaryDirectory(async (directory) => {
+      await withStore(directory, (shards) => store(shards, keyOf(1), 100));
+      await rm(join(directory, SEGMENT));
+      await writeFile(join(directory, SIDECAR), Buffer.alloc(HEADER), { flag: 'r+' });
+      expect(await withStore(directory, (shards) => load(shards, keyOf(1)))).toEqual(bytesOf(keyOf(1), 100));
+    });
+  });
+
+  test('without its segment and without live shards is removed at the next start', async () => {
     await filled(1, async (directory) => {
       await cp(join(directory, SIDECAR), join(directory, 'segments/0000000000000000.idx'));
       await withStore(directory, async (shards) => {
@@ -213,6 +242,15 @@ describe('a sidecar', () => {
         code: 'ENOENT',
       });
     });
+  });
+});
+
+test('a segment whose totals are missing from the index is not taken for dead', async () => {
+  await filled(2, async (directory) => {
+    const tables = openLmdbTables(join(directory, 'index'));
+    await tables.write(() => tables.segments.remove(Buffer.from('0000000000000001', 'hex')));
+    await tables.close();
+    expect(await withStore(directory, (shards) => load(shards, keyOf(2)))).toEqual(bytesOf(keyOf(2), SIZE));
   });
 });
 
@@ -228,7 +266,7 @@ describe('a state file', () => {
     });
   });
 
-  test('from an earlier day is refused: its numbers were used since', async () => {
+  test('that is older than the index is refused', async () => {
     await filled(1, async (directory) => {
       const path = join(directory, 'state');
       const old = await readFile(path);

@@ -34,13 +34,18 @@ async function expectShards(shards: ShardStore, numbers: Iterable<number>): Prom
   }
 }
 
+function stepsOf(files: FaultyFiles): string[] {
+  return files.calls
+    .filter(({ operation }) => operation !== 'statfs')
+    .map(({ operation, path }) => `${operation} ${path.slice(-3)}`);
+}
+
 describe('group commit', () => {
-  test('shares three fsyncs between all commits of a batch', async () => {
+  test('shares one write and one fsync between all small shards of a batch', async () => {
     await inTemporaryDirectory(async (directory) => {
       const files = new FaultyFiles();
       const shards = await openStore(directory, { files });
       await store(shards, keyOf(0), SIZE);
-      const before = { seg: files.count('datasync', '.seg'), idx: files.count('datasync', '.idx') };
       const numbers = Array.from({ length: 32 }, (_, number) => number + 1);
       const writers = await Promise.all(
         numbers.map(async (number) => {
@@ -50,18 +55,19 @@ describe('group commit', () => {
           return { writer, key };
         }),
       );
-      const writesBefore = files.count('pwrite', '.seg');
+      files.calls.length = 0;
+      // Committed in one turn, they are one batch.
       await Promise.all(writers.map(({ writer, key }) => writer.commit(recordOf(key))));
-      // Their extents are one run, ten to a window. Committed in one turn, they are one batch.
-      expect(files.count('pwrite', '.seg') - writesBefore).toBe(4);
-      expect(files.count('datasync', '.seg') - before.seg).toBe(1);
-      expect(files.count('datasync', '.idx') - before.idx).toBe(1);
+      expect(stepsOf(files)).toEqual(['pwrite idx', 'datasync idx']);
       await expectShards(shards, numbers);
       await shards.close();
     });
   });
 
-  test('syncs the segment, then the sidecar, and only then makes a shard visible', async () => {
+  test.each([
+    [65_536, ['pwrite idx', 'datasync idx']],
+    [65_537, ['pwrite seg', 'datasync seg', 'pwrite idx', 'datasync idx']],
+  ])('makes a shard of %d bytes visible only after %j', async (lengthBytes, steps) => {
     await inTemporaryDirectory(async (directory) => {
       const files = new FaultyFiles();
       const shards = await openStore(directory, { files });
@@ -73,13 +79,10 @@ describe('group commit', () => {
         looks.push(shards.stat(keyOf(1)).then((stat) => visible.push(stat !== undefined)));
         return undefined;
       };
-      await store(shards, keyOf(1), SIZE);
+      await store(shards, keyOf(1), lengthBytes);
       files.fault = () => undefined;
       await Promise.all(looks);
-      const steps = files.calls
-        .filter(({ operation }) => operation !== 'statfs')
-        .map(({ operation, path }) => `${operation} ${path.slice(-3)}`);
-      expect(steps).toEqual(['pwrite seg', 'datasync seg', 'pwrite idx', 'datasync idx']);
+      expect(stepsOf(files)).toEqual(steps);
       expect(visible).not.toContain(true);
       await shards.close();
     });
@@ -137,25 +140,35 @@ describe('an injected failure', () => {
     return injected === undefined ? 'not reached' : 'survived';
   }
 
-  test('of a segment fsync poisons the segment: nothing is asked of it again, its open writers fail too', async () => {
-    await inTemporaryDirectory(async (directory) => {
-      const files = new FaultyFiles();
-      const shards = await openStore(directory, { files });
-      await store(shards, keyOf(0), SIZE);
-      const bystander = await shards.append({ key: keyOf(1), objectHash: hashOf(keyOf(1)), lengthBytes: 5 });
-      await bystander.write(Buffer.alloc(5));
-      files.fault = ({ operation, path }) =>
-        operation === 'datasync' && path.endsWith('1.seg') ? 'EIO' : undefined;
-      expect(await codeOf(store(shards, keyOf(2), SIZE))).toBe('store-failed');
-      const syncs = files.count('datasync', '1.seg');
-      expect(await codeOf(bystander.commit(Buffer.alloc(0)))).toBe('store-failed');
-      expect(files.count('datasync', '1.seg')).toBe(syncs);
-      await store(shards, keyOf(3), SIZE);
-      expect((await shards.status()).segments).toBe(2);
-      await expectShards(shards, [0, 3]);
-      await shards.close();
-    });
-  });
+  test.each([
+    ['1.seg', 0],
+    ['1.idx', SIZE],
+  ])(
+    'of an fsync of %s poisons the segment: it is never synced again, and its open writers fail',
+    async (name, inlineBytesMax) => {
+      await inTemporaryDirectory(async (directory) => {
+        const files = new FaultyFiles();
+        const shards = await openStore(directory, { files, inlineBytesMax });
+        await store(shards, keyOf(0), SIZE);
+        const bystander = await shards.append({
+          key: keyOf(1),
+          objectHash: hashOf(keyOf(1)),
+          lengthBytes: 5,
+        });
+        await bystander.write(Buffer.alloc(5));
+        files.fault = ({ operation, path }) =>
+          operation === 'datasync' && path.endsWith(name) ? 'EIO' : undefined;
+        expect(await codeOf(store(shards, keyOf(2), SIZE))).toBe('store-failed');
+        const syncs = files.count('datasync', name);
+        expect(await codeOf(bystander.commit(Buffer.alloc(0)))).toBe('store-failed');
+        expect(files.count('datasync', name)).toBe(syncs);
+        await store(shards, keyOf(3), SIZE);
+        expect((await shards.status()).segments).toBe(2);
+        await expectShards(shards, [0, 3]);
+        await shards.close();
+      });
+    },
+  );
 });
 
 describe('free space', () => {

@@ -99,22 +99,21 @@ async function verify(shards: ShardStore, said: Said, from: number): Promise<voi
   }
 }
 
-/** Every fragment number in the headers of all segments; a number that occurs twice is a nonce that was used twice. */
-async function expectDistinctNumbers(directory: string): Promise<void> {
-  const seen = new Set<bigint>();
+/** No nonce occurs twice in the fragment headers of all segments and sidecars. */
+async function expectDistinctNonces(directory: string): Promise<void> {
+  const seen = new Set<string>();
   // Flags, version and key epoch end a header. Extents begin at no fixed places.
-  const marks = ['0000000000010001', '0000000100010001'].map((hex) => Buffer.from(hex, 'hex'));
+  const marks = ['000000020001', '000100020001'].map((hex) => Buffer.from(hex, 'hex'));
   for (const name of await readdir(join(directory, 'segments'))) {
-    if (!name.endsWith('.seg')) continue;
     const bytes = await readFile(join(directory, 'segments', name));
     for (const mark of marks)
       for (let at = bytes.indexOf(mark, HEADER); at >= 0; at = bytes.indexOf(mark, at + 1)) {
-        // A number such as 0x01000154 behind a zero looks like a mark, too. No size of a fragment stands before that one.
-        const size = bytes.readUInt32BE(at - 4);
+        // A shard number may look like a mark, too. No size of a fragment stands before that one.
+        const size = bytes.readUInt16BE(at - 2);
         if (size === 0 || size > FRAGMENT_BODY_BYTES) continue;
-        const number = bytes.readBigUInt64BE(at - 24);
-        expect(seen.has(number)).toBe(false);
-        seen.add(number);
+        const nonce = bytes.toString('hex', at - 26, at - 14);
+        expect(seen.has(nonce)).toBe(false);
+        seen.add(nonce);
       }
   }
   expect(seen.size).toBeGreaterThan(0);
@@ -135,7 +134,7 @@ test(
     const shards = await openStore(directory);
     await verify(shards, said, 0);
     await shards.close();
-    await expectDistinctNumbers(directory);
+    await expectDistinctNonces(directory);
     expect(said.stored.size).toBeGreaterThan(KILLS);
     expect(said.deleted.size).toBeGreaterThan(0);
     console.info(`${KILLS} kills, ${said.stored.size} shards acknowledged, ${said.deleted.size} deleted`);

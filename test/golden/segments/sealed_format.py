@@ -2,9 +2,10 @@
 """The sealed formats of docs/formats.md in an implementation of their own (Python, the `cryptography` package).
 
     sealed_format.py answers              known answers as JSON, for fixed inputs: known-answers.json
+    sealed_format.py answers-2            the same for format 2: known-answers-2.json
     sealed_format.py read DIR KEYHEX      reads a store without its index: every sidecar row, every fragment, one JSON line per shard
 
-Written from docs/formats.md, not from the TypeScript. Nothing but a new format version changes known-answers.json.
+Written from docs/formats.md, not from the TypeScript. Known answers never change.
 """
 
 import hashlib
@@ -46,14 +47,15 @@ def nonce_of(number, store_id):
     return struct.pack(">Q", number) + store_id[12:]
 
 
-def file_header(magic, store_id, segment, created_ms, slot):
-    page = magic + struct.pack(">II", 1, PAGE) + store_id + struct.pack(">QQ", segment, created_ms) + slot
+def file_header(magic, store_id, segment, created_ms, slot, salt=b""):
+    page = magic + struct.pack(">II", 2 if salt else 1, PAGE) + store_id + struct.pack(">QQ", segment, created_ms)
+    page += slot + salt
     return (page + hashlib.sha256(page).digest()).ljust(PAGE, b"\0")
 
 
-def state_file(store_id, counters, slots):
+def state_file(store_id, counters, slots, version=1):
     length = 72 + 64 * len(slots) + 32
-    state = b"PDSTATE\0" + struct.pack(">II", 1, length) + store_id + struct.pack(">QQQQ", *counters)
+    state = b"PDSTATE\0" + struct.pack(">II", version, length) + store_id + struct.pack(">QQQQ", *counters)
     state += struct.pack(">H6x", len(slots)) + b"".join(slots)
     return state + hashlib.sha256(state).digest()
 
@@ -120,6 +122,89 @@ def read_shard(segment_file, key, store_id, identity, offset, extent, length):
     return data[:length]
 
 
+def segment_key(data_key, salt):
+    return HKDF(hashes.SHA256(), 32, salt, b"predastore segment key v2").derive(data_key)
+
+
+def padded(length):
+    return -(-length // 64) * 64
+
+
+def fragment_fields_2(length, shard_number, epoch):
+    """For each fragment, its size and its header without the nonce."""
+    count = -(-length // BODY)
+    for ordinal in range(count):
+        size = min(BODY, length - ordinal * BODY)
+        yield size, struct.pack(">QIHHHH", shard_number, ordinal, size, int(ordinal == count - 1), 2, epoch)
+
+
+def seal_entry_2(key, salt, nonce, place, plain, fragments):
+    header = b"PR" + struct.pack(">HI", 2, len(plain)) + nonce + salt + struct.pack(">I", 1)
+    header += struct.pack(">I", zlib.crc32(header))
+    entry = header + AESGCM(key).encrypt(nonce, plain, header + place) + fragments
+    return entry.ljust(padded(len(entry)), b"\0")
+
+
+def answers_2():
+    master, store_id, data_key, salt = b"\x07" * 32, bytes(range(16)), b"\x42" * 32, b"\x24" * 16
+    slot = wrap(master, store_id, 1, data_key, b"\x24" * 12)
+    key = segment_key(data_key, salt)
+    write_id, object_hash, index = identity = (bytes(range(16, 32)), hashlib.sha256(b"bucket/key").digest(), 2)
+    data = bytes((at * 7 + 3) % 256 for at in range(8200))
+    fragments = []
+    for ordinal, (size, fields) in enumerate(fragment_fields_2(len(data), 77, 1)):
+        nonce = b"\x31" * 11 + bytes([0x31 + ordinal])
+        body = data[ordinal * BODY :][:size]
+        fragments.append(nonce + fields + AESGCM(key).encrypt(nonce, body, fragment_context(*identity, nonce + fields)))
+
+    def entry(offset, inline):
+        plain = write_id + struct.pack(">H", index) + object_hash + struct.pack(">QQQ", offset, 77, len(data))
+        place = store_id + struct.pack(">QQ", 9, 8192)
+        return seal_entry_2(key, salt, b"\x51" * 12, place, plain + b'{"an":"object record"}', inline)
+
+    return {
+        "segmentHeader": file_header(b"PDSEGMNT", store_id, 9, 1795000000000, slot, salt).rstrip(b"\0").hex(),
+        "state": state_file(store_id, (5, 0, 2**20 + 1, 10), [slot], 2).hex(),
+        "lastFragment": fragments[-1].hex(),
+        "entry": entry(4096, b"").hex(),
+        "inlineEntrySha256": hashlib.sha256(entry(0, b"".join(fragments))).hexdigest(),
+    }
+
+
+def read_entry_1(sidecar, at, segment_file, keys):
+    """The plain text of a row, its record, the data of its shard, and where the next entry begins."""
+    header, store_id = sidecar[at : at + 32], sidecar[16:32]
+    _, plain_bytes, number, row_epoch = struct.unpack_from(">HIQI", header, 2)
+    sealed = sidecar[at + 32 : at + 48 + plain_bytes]
+    plain = AESGCM(keys[row_epoch]).decrypt(nonce_of(number, store_id), sealed, header + sidecar[16:40])
+    offset, _, first, shard_number, length, epoch = struct.unpack_from(">QIQQQI", plain, 50)
+    extent = (first, shard_number, epoch)
+    data = read_shard(segment_file, keys[epoch], store_id, identity_in(plain), offset, extent, length)
+    return plain, plain[90:], data, at + padded(48 + plain_bytes)
+
+
+def read_entry_2(sidecar, at, segment_file, keys):
+    header = sidecar[at : at + 44]
+    plain_bytes, nonce, salt, epoch, checksum = struct.unpack_from(">I12s16sII", header, 4)
+    assert checksum == zlib.crc32(header[:40]) and salt == sidecar[112:128], "the header of a row"
+    cipher = AESGCM(segment_key(keys[epoch], salt))
+    row_end = at + 44 + plain_bytes + 16
+    plain = cipher.decrypt(nonce, sidecar[at + 44 : row_end], header + sidecar[16:40] + struct.pack(">Q", at))
+    offset, shard_number, length = struct.unpack_from(">QQQ", plain, 50)
+    file, position = (segment_file, offset) if offset else (sidecar, row_end)
+    data = b""
+    for size, fields in fragment_fields_2(length, shard_number, epoch):
+        fragment = file[position : position + 48 + size]
+        assert fragment[12:32] == fields, "the header of a fragment"
+        data += cipher.decrypt(fragment[:12], fragment[32:], fragment_context(*identity_in(plain), fragment[:32]))
+        position += len(fragment)
+    return plain, plain[74:], data, padded(row_end if offset else position)
+
+
+def identity_in(plain):
+    return plain[:16], plain[18:50], struct.unpack_from(">H", plain, 16)[0]
+
+
 def data_keys(state, store_id, master):
     """By epoch. The headers of segments carry the slot of their birth, which may be wrapped with an older master key."""
     (count,) = struct.unpack_from(">H", state, 64)
@@ -135,28 +220,21 @@ def read_store(directory, master):
         sidecar = sidecar_path.read_bytes()
         segment_file = sidecar_path.with_suffix(".seg").read_bytes()
         assert segment_file[:8] == b"PDSEGMNT" and sidecar[:8] == b"PDSIDECR"
-        store_id = sidecar[16:32]
+        (version,) = struct.unpack_from(">I", sidecar, 8)
         (segment,) = struct.unpack_from(">Q", sidecar, 32)
+        read_entry = {1: read_entry_1, 2: read_entry_2}[version]
         at = PAGE
         while at < len(sidecar):
-            header = sidecar[at : at + 32]
-            _, plain_bytes, number, row_epoch = struct.unpack_from(">HIQI", header, 2)
-            context = header + store_id + struct.pack(">Q", segment)
-            sealed = sidecar[at + 32 : at + 48 + plain_bytes]
-            plain = AESGCM(keys[row_epoch]).decrypt(nonce_of(number, store_id), sealed, context)
-            write_id, (index,), object_hash = plain[:16], struct.unpack_from(">H", plain, 16), plain[18:50]
-            offset, _, first, shard_number, length, epoch = struct.unpack_from(">QIQQQI", plain, 50)
-            identity, extent = (write_id, object_hash, index), (first, shard_number, epoch)
-            data = read_shard(segment_file, keys[epoch], store_id, identity, offset, extent, length)
+            plain, record, data, at = read_entry(sidecar, at, segment_file, keys)
+            write_id, _, index = identity_in(plain)
             yield {
                 "segment": segment,
                 "writeId": write_id.hex(),
                 "index": index,
-                "lengthBytes": length,
+                "lengthBytes": len(data),
                 "sha256": hashlib.sha256(data).hexdigest(),
-                "record": plain[90:].decode(),
+                "record": record.decode(),
             }
-            at += -(-(48 + plain_bytes) // 64) * 64
 
 
 if __name__ == "__main__":
@@ -164,4 +242,4 @@ if __name__ == "__main__":
         for shard in read_store(sys.argv[2], bytes.fromhex(sys.argv[3])):
             print(json.dumps(shard))
     else:
-        print(json.dumps(answers(), indent=2))
+        print(json.dumps(answers_2() if sys.argv[1:2] == ["answers-2"] else answers(), indent=2))

@@ -3,7 +3,7 @@
 //   node --import ./test/support/typescript-hooks.js test/golden/segments/write-store.ts test/golden/segments/<name>
 //
 // Run once for a version of the format or of LMDB, then kept for ever; a golden store is never written again. Everything of the format
-// occurs: shards of all shapes, a row without a shard, dead extents, moved extents, a replaced shard, a master key that was changed,
+// occurs: shards of all shapes, inline and not, a row without a shard, dead extents, moved extents, a replaced shard, a master key that was changed,
 // shards behind the mark of their sidecar.
 
 import { createHash } from 'node:crypto';
@@ -27,7 +27,7 @@ async function replace(shards: ShardStore, number: number, lengthBytes: number):
 
 await mkdir(directory);
 const first = await openStore(directory, { ...OPTIONS, masterKey: FIRST_KEY });
-const lengths = [0, 1, 100, 8191, 8192, 8193, 16_384, 20_000, 60_000, 5];
+const lengths = [0, 1, 100, 8191, 8192, 8193, 16_384, 20_000, 65_537, 7000];
 for (const [number, lengthBytes] of lengths.entries()) await store(first, keyOf(number, number % 3), lengthBytes);
 await first.delete([keyOf(3, 0), keyOf(4, 1), keyOf(7, 1)]);
 await first.compact();

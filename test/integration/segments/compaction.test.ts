@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import { gather } from '../../support/portions.ts';
 import { WRITER_IDLE_TIMEOUT_MS } from '../../../src/core/limits.ts';
-import { extentBytes } from '../../../src/segments/format/extent.ts';
 import type { ShardStore } from '../../../src/segments/shard-store.ts';
 import { FaultyFiles } from '../../support/faulty-files.ts';
 import { HandClock } from '../../support/hand-clock.ts';
@@ -19,10 +18,11 @@ import {
   openStore,
   recordOf,
   store,
+  storedBytesOf,
 } from '../../support/segment-stores.ts';
 
 const SIZE = 20_000;
-const EXTENT = extentBytes(SIZE);
+const EXTENT = storedBytesOf(SIZE);
 /** Ten shards in a segment. */
 const TEN = { segmentBytesMax: 4096 + 10 * EXTENT };
 
@@ -142,8 +142,8 @@ describe('compaction', () => {
       const shards = await openStore(directory, TEN);
       await fill(shards, 0, 21);
       await shards.delete(keysOf(0, 1, 2, 3, 4, 5, 10, 11, 12, 13, 14));
-      const file = await open(join(directory, 'segments', '0000000000000001.seg'), 'r+');
-      await file.write(Buffer.alloc(4), 0, 4, 4096 + 7 * EXTENT + 100);
+      const file = await open(join(directory, 'segments', '0000000000000001.idx'), 'r+');
+      await file.write(Buffer.alloc(4), 0, 4, 4096 + 7 * EXTENT + 1000);
       await file.close();
       expect(await shards.compact()).toMatchObject({ segments: 1, stuckShards: 1, failedSegments: 1 });
       await expect(load(shards, keyOf(7))).rejects.toMatchObject({ code: 'shard-corrupt' });
@@ -268,7 +268,7 @@ describe('compaction by itself', () => {
       await forgotten.abort();
       await slow.write(bytesOf(keyOf(2), SIZE).subarray(10));
       await slow.commit(recordOf(keyOf(2)));
-      expect(await shards.status()).toMatchObject({ liveBytes: EXTENT, deadBytes: EXTENT });
+      expect(await shards.status()).toMatchObject({ liveBytes: EXTENT, deadBytes: 0 });
       await expectShards(shards, [2]);
       await shards.close();
     }, FAST_DISK);

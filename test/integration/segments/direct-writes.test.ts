@@ -131,7 +131,9 @@ test('the place of a shard that was given up halfway serves the next one', () =>
       const shards = await openStore(directory);
       await store(shards, keyOf(1), 512 * KIB);
       await shards.close();
-      const rest = (await readFile((await segmentsIn(directory))[0])).subarray(4096 + extentBytes(512 * KIB));
+      const rest = (await readFile((await segmentsIn(directory))[0])).subarray(
+        4096 + extentBytes({ format: 2, lengthBytes: 512 * KIB }),
+      );
       expect(rest).toEqual(Buffer.alloc(1024));
     }));
 

@@ -17,6 +17,7 @@ import {
   load,
   openStore,
   store,
+  storedBytesOf,
 } from '../../support/segment-stores.ts';
 
 /** A store whose first shard, number 0, has given its sidecar a mark. */
@@ -93,7 +94,7 @@ test('lists have them in their places, page by page', () =>
 
 test('the last shard of a full segment is kept when the transaction before it takes the mark away', () =>
   withStore(
-    { segmentBytesMax: 4096 + 3 * 8240, lateness: { msMax: 1000, rowsMax: 1 } },
+    { segmentBytesMax: 4096 + 2 * storedBytesOf(100) + 200, lateness: { msMax: 1000, rowsMax: 1 } },
     async ({ shards, killed }) => {
       await storeAll(shards, [1]);
       const begin = (number) =>
@@ -164,7 +165,7 @@ test('marks that rotted refuse the start, and a new index has every shard', () =
   }));
 
 test('a store that is closed has all shards in its index, also after a full segment met a full disk', () =>
-  withStore({ segmentBytesMax: 4096 + 2 * 8240 }, async ({ shards, index, clock, killed }) => {
+  withStore({ segmentBytesMax: 4096 + 2 * storedBytesOf(100) }, async ({ shards, index, clock, killed }) => {
     await storeAll(shards, [1]);
     await (await shards.append({ key: keyOf(2), objectHash: Buffer.alloc(32), lengthBytes: 100 })).abort();
     index.isFull = true;

@@ -1,11 +1,10 @@
 // An index that is lost: made anew from the sidecars, and proven equal to the lost one.
 
-import { appendFile, open, readdir, rename, rm } from 'node:fs/promises';
+import { appendFile, open, readFile, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import { systemFiles } from '../../../src/platform/files.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
-import { extentBytes } from '../../../src/segments/format/extent.ts';
 import { openLmdbTables, openLmdbTablesReadOnly } from '../../../src/segments/index/lmdb-tables.ts';
 import { rebuildIndex, type RebuildReport } from '../../../src/segments/index/rebuild-index.ts';
 import { scanStore, type StoreScan } from '../../../src/segments/segment-scan.ts';
@@ -22,10 +21,11 @@ import {
   openStore,
   recordOf,
   store,
+  storedBytesOf,
 } from '../../support/segment-stores.ts';
 
 const SIZE = 20_000;
-const EXTENT = extentBytes(SIZE);
+const EXTENT = storedBytesOf(SIZE);
 const TEN = { segmentBytesMax: 4096 + 10 * EXTENT };
 const keysOf = (...numbers: number[]) => numbers.map((number) => keyOf(number));
 const shared = { masterKey: MASTER_KEY, files: systemFiles, logger: silentLogger };
@@ -153,6 +153,47 @@ describe('a rebuilt index', () => {
       await shards.close();
     }, FAST_DISK);
   });
+});
+
+test('a rebuild skips an entry whose inline fragments are torn, and keeps the whole one before it', async () => {
+  await inTemporaryDirectory(async (directory) => {
+    let shards = await openStore(directory, TEN);
+    await fill(shards, 0, 1);
+    await replace(shards, 0);
+    await fill(shards, 1, 2);
+    await shards.close();
+    const file = await open(join(directory, 'segments', '0000000000000001.idx'), 'r+');
+    await file.write(Buffer.alloc(4096), 0, 4096, 4096 + EXTENT + 9000);
+    await file.close();
+    expect(await rebuild(directory)).toMatchObject({ shards: 2, damagedBytes: EXTENT });
+    shards = await openStore(directory, TEN);
+    for (const number of [0, 1]) expect((await shards.verify(keyOf(number))).kind).toBe('whole');
+    await shards.close();
+  }, FAST_DISK);
+});
+
+test('neither a shard that contains an entry nor a misplaced copy of an entry passes for one', async () => {
+  await inTemporaryDirectory(async (directory) => {
+    const path = join(directory, 'segments', '0000000000000001.idx');
+    const shards = await openStore(directory);
+    await store(shards, keyOf(1), 100);
+    const entry = (await readFile(path)).subarray(4096);
+    // One copy at every alignment.
+    const body = Buffer.concat(Array.from({ length: 64 }, () => [entry, Buffer.alloc(1)]).flat());
+    const writer = await shards.append({
+      key: keyOf(2),
+      objectHash: hashOf(keyOf(2)),
+      lengthBytes: body.length,
+    });
+    await writer.write(body);
+    await writer.commit(body.subarray(0, 16_000));
+    await shards.close();
+    const file = await open(path, 'r+');
+    await file.write(Buffer.alloc(entry.length + 64), 0, entry.length + 64, 4096);
+    await file.close();
+    await appendFile(path, entry);
+    expect(await rebuild(directory)).toMatchObject({ shards: 0 });
+  }, FAST_DISK);
 });
 
 describe('a scan', () => {

@@ -44,7 +44,7 @@ async function expectAll(shards, numbers) {
   );
 }
 
-test('what the pool seals this thread opens, and the other way round; compaction proves on the pool', () =>
+test('what the pool seals this thread opens, and the other way round; compaction seals again on the pool', () =>
   inTemporaryDirectory(async (directory) => {
     let shards = await open(directory, 2);
     await Promise.all(NUMBERS.map((number) => store(shards, keyOf(number), LENGTHS[number])));

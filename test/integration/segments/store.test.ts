@@ -11,6 +11,7 @@ import {
   openStore,
   recordOf,
   store,
+  storedBytesOf,
   temporaryDirectory,
 } from '../../support/segment-stores.ts';
 
@@ -173,7 +174,7 @@ describe('a segment', () => {
     await reopen({ segmentBytesMax: 100_000 });
     expect(await readdir(join(directory, 'segments'))).toHaveLength(2);
     const status = await shards.status();
-    expect(status).toMatchObject({ segments: 1, shards: 1, deadBytes: 5 * 8240 });
+    expect(status).toMatchObject({ segments: 1, shards: 1, deadBytes: storedBytesOf(40_000) });
     expect(await load(shards, keyOf(5))).toEqual(bytesOf(keyOf(5), 40_000));
   });
 

@@ -13,6 +13,7 @@ import {
   openStore,
   recordOf,
   store,
+  storedBytesOf,
 } from '../../support/segment-stores.ts';
 
 const OPTIONS = { segmentBytesMax: 150_000 };
@@ -113,10 +114,7 @@ class History {
       expect((await load(this.#shards, keyOf(number)))?.equals(whole)).toBe(true);
       expect(Buffer.from((await this.#shards.record(keyOf(number)))!)).toEqual(recordOf(keyOf(number)));
     }
-    const liveBytes = [...this.#expected.values()].reduce(
-      (sum, bytes) => sum + Math.ceil(bytes / 8192) * 8240,
-      0,
-    );
+    const liveBytes = [...this.#expected.values()].reduce((sum, bytes) => sum + storedBytesOf(bytes), 0);
     expect(await this.#shards.status()).toMatchObject({ shards: numbers.length, liveBytes });
   }
 

@@ -2,7 +2,7 @@
 //
 // At every step a copy of the disk is made as a power cut would leave it: everything unsynced lost, nothing lost, and a few losses by
 // chance. On each copy the engine is opened and compared with what its callers know at that moment; a copy that is the same as one
-// before, while callers know the same and the same numbers are used up, would give the same answer and is not opened again. The history
+// before, while callers know the same and the same nonces are used up, would give the same answer and is not opened again. The history
 // itself goes on; at the end of a part it really loses its power, and the next part starts on what is left, so that crashes follow
 // crashes.
 

@@ -27,6 +27,8 @@ export const DIRECTORY = '/data';
 export const MASTER_KEY = Buffer.alloc(32, 7);
 /** Room for seven fragments, so that segments roll often. */
 export const SEGMENT_BYTES_MAX = 62_000;
+/** Two fragments, so that histories have shards of both kinds. */
+export const INLINE_BYTES_MAX = 9000;
 /** So little that histories meet both bounds. */
 const LATENESS = { msMax: 2, rowsMax: 2 };
 
@@ -62,6 +64,7 @@ export function openOn(
     clock: world.clock,
     random: new Chance(world.chance.below(2 ** 31)),
     segmentBytesMax: SEGMENT_BYTES_MAX,
+    inlineBytesMax: INLINE_BYTES_MAX,
     directBytesMin: Infinity,
     lateness: LATENESS,
     watermarks: { nearFull: 0, full: 0 },

@@ -121,7 +121,7 @@ class FaultRun {
 
   async inspectAfter(loss: Loss): Promise<void> {
     const image = this.#disk.crash(loss);
-    const bench = benchAtOnce(image, this.#seed);
+    const bench = benchAtOnce(image, this.#seed + 1);
     bench.port.onWrite = new NonceLedger(this.#ledger).note;
     const shards = await openOn(this.#engine, bench, this.#options).catch((error: unknown) => {
       throw new BrokenPromise(`a store opens after a fault: ${String(error)}`, { cause: error });

@@ -1,14 +1,21 @@
 // Looks at a store, usually one that was just opened after a power cut, and compares it with what its callers know.
 
 import type { ShardStore } from '../../../src/segments/shard-store.ts';
-import { bytesOf, hashOf, keyOf, load, recordOf, store } from '../../support/segment-stores.ts';
+import {
+  bytesOf,
+  hashOf,
+  keyOf,
+  load,
+  recordOf,
+  store,
+  storedBytesOf,
+} from '../../support/segment-stores.ts';
 import type { SimulatedDisk } from '../disk.ts';
-import { DIRECTORY } from './engine.ts';
+import { DIRECTORY, INLINE_BYTES_MAX } from './engine.ts';
 import type { Expectation, ShardState } from './expectation.ts';
 
 const SEGMENTS = `${DIRECTORY}/segments`;
 const FILE_HEADER_BYTES = 4096;
-const FRAGMENT_BYTES = 8240;
 const FRAGMENT_BODY_BYTES = 8192;
 const LIST_MAX = 1000;
 /** A key no history uses. */
@@ -60,10 +67,6 @@ async function expectShard(shards: ShardStore, number: number, lengthBytes: numb
   demand(record !== undefined && recordOf(key).equals(record), `shard ${number} has its object record`);
 }
 
-export function extentBytes(lengthBytes: number): number {
-  return Math.ceil(lengthBytes / FRAGMENT_BODY_BYTES) * FRAGMENT_BYTES;
-}
-
 /** After opening: every file is accounted for, and what holds nothing alive is gone. */
 export async function expectSpaceAccounted(
   shards: ShardStore,
@@ -73,7 +76,10 @@ export async function expectSpaceAccounted(
   const status = await shards.status();
   const names = disk.list(SEGMENTS);
   const segments = names.filter((name) => name.endsWith('.seg'));
-  const liveBytes = [...found.values()].reduce((sum, lengthBytes) => sum + extentBytes(lengthBytes), 0);
+  const liveBytes = [...found.values()].reduce(
+    (sum, lengthBytes) => sum + storedBytesOf(lengthBytes, INLINE_BYTES_MAX),
+    0,
+  );
   demand(status.shards === found.size, `${found.size} shards are counted, status says ${status.shards}`);
   demand(status.liveBytes === liveBytes, `${liveBytes} bytes are alive, the status says ${status.liveBytes}`);
   demand(
@@ -81,7 +87,7 @@ export async function expectSpaceAccounted(
     `${segments.length} files, ${status.segments} segments in the status`,
   );
   demand(segments.length <= found.size, 'no segment without a live shard is left');
-  const fileBytes = segments.reduce((sum, name) => {
+  const fileBytes = names.reduce((sum, name) => {
     const { sizeBytes } = disk.file(`${SEGMENTS}/${name}`).live;
     return sum + Math.max(0, sizeBytes - FILE_HEADER_BYTES);
   }, 0);

@@ -55,11 +55,20 @@ export const CRASH_SCRIPTS: readonly CrashScript[] = [
   scriptOf(
     ...together({ do: 'store', key: 6, length: 100, portion: 100 }),
     ...together(
-      { do: 'abort', key: 1, length: 9000, part: 0.9 },
+      { do: 'abort', key: 1, length: 10_000, part: 0.9 },
       { do: 'store', key: 0, length: 16_384, portion: 16_384 },
     ),
     ...together({ do: 'store', key: 2, length: 24_576, portion: 24_576 }),
     ...together({ do: 'verify', key: 0 }, { do: 'store', key: 3, length: 33 * 8192, portion: 300_000 }),
+  ),
+  // Inline shards behind the mark of their sidecar, alone and in a batch with a shard that is not inline.
+  scriptOf(
+    ...[0, 1, 2].flatMap((key) => together({ do: 'store', key, length: 9000, portion: 9000 })),
+    ...together(
+      { do: 'store', key: 3, length: 8192, portion: 8192 },
+      { do: 'store', key: 4, length: 9001, portion: 9001 },
+      { do: 'store', key: 5, length: 1, portion: 1 },
+    ),
   ),
   // Writers that were aborted, in more segments than are ever active.
   scriptOf(...[1, 2, 3, 4].flatMap((key) => together({ do: 'leave', key, length: 40_000, part: 1 }))),

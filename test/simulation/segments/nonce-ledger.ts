@@ -1,74 +1,83 @@
-// Every number that was ever sealed with, read from the bytes on their way to the disk: a number that comes again with other bytes is
-// a nonce used twice, and two sealed texts under one nonce give away their difference.
-//
-// Numbers count per store id. The same number with the same bytes is a copy (compaction moves fragments verbatim).
+// Every salt and nonce that was ever used, read from the bytes on their way to the disk. Two texts sealed under one key and one nonce
+// reveal their XOR.
 
-import { FILE_HEADER_BYTES, FRAGMENT_BYTES } from '../../../src/segments/format/extent.ts';
 import type { Written } from '../files.ts';
 
-const ROW_STEP_BYTES = 64;
-const ROW_MAGIC = 0x5052;
+const ENTRY_STEP_BYTES = 64;
+const ROW_START = Buffer.from('PR\0\x02', 'latin1');
+const ROW_HEADER_BYTES = 44;
+const FRAGMENT_HEADER_BYTES = 32;
 const TAG_BYTES = 16;
 
 export class NonceLedger {
   readonly #parent: NonceLedger | undefined;
-  /** Number, with the store it counts in → tag: seals of different texts do not share one. */
-  readonly #seen = new Map<string, string>();
-  /** Store id by segment or sidecar path. */
-  readonly #stores = new Map<string, string>();
-  highest = 0;
-
-  /** Numbers that are new here. */
-  get count(): number {
-    return this.#seen.size;
-  }
+  /** Salts, and nonces behind the salt of their key. */
+  readonly #seen = new Set<string>();
+  /** By the path of a segment or sidecar. */
+  readonly #salts = new Map<string, string>();
 
   /** A ledger on top of `parent` knows what that one knows, and keeps what is new to itself. */
   constructor(parent?: NonceLedger) {
     this.#parent = parent;
   }
 
-  readonly note = ({ path, bytes, position, isDirect }: Written): void => {
+  /** Salts and nonces that are new here. */
+  get count(): number {
+    return this.#seen.size;
+  }
+
+  readonly note = ({ path, bytes, position }: Written): void => {
     const isSegment = path.endsWith('.seg');
     if (!isSegment && !path.endsWith('.idx')) return;
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    if (position === 0) this.#stores.set(path, buffer.toString('hex', 16, 32));
-    else if (isSegment) this.#noteFragments(path, buffer, isDirect ? FILE_HEADER_BYTES : position);
-    else this.#noteRows(path, buffer);
+    if (position === 0) {
+      const salt = buffer.toString('hex', 112, 128);
+      this.#salts.set(path, salt);
+      if (isSegment) this.#add(`salt ${salt}`);
+    }
+    // Shards of these histories fit one direct write, so every write begins with a fragment.
+    else if (isSegment) this.#noteFragments(path, buffer, 0);
+    else this.#noteEntries(path, buffer);
   };
 
-  /** Shards of these histories fit one direct write, which begins with their first fragment. */
-  #noteFragments(path: string, bytes: Buffer, position: number): void {
-    if ((position - FILE_HEADER_BYTES) % FRAGMENT_BYTES !== 0) throw new Error('a write between fragments');
-    for (let at = 0; at + FRAGMENT_BYTES <= bytes.length; at += FRAGMENT_BYTES) {
-      const tag = bytes.toString('latin1', at + FRAGMENT_BYTES - TAG_BYTES, at + FRAGMENT_BYTES);
-      this.#add(path, Number(bytes.readBigUInt64BE(at)), tag);
+  /** Returns where the fragments end. */
+  #noteFragments(path: string, bytes: Buffer, from: number): number {
+    for (let at = from; ;) {
+      if (bytes.readUInt16BE(at + 28) !== 2) throw new Error('a write between fragments');
+      this.#addNonce(path, bytes.subarray(at));
+      const isLast = bytes.readUInt16BE(at + 26) === 1;
+      at += FRAGMENT_HEADER_BYTES + bytes.readUInt16BE(at + 24) + TAG_BYTES;
+      if (isLast || at === bytes.length) return at;
     }
   }
 
-  #noteRows(path: string, bytes: Buffer): void {
-    for (let at = 0; at + ROW_STEP_BYTES <= bytes.length;) {
-      if (bytes.readUInt16BE(at) !== ROW_MAGIC) throw new Error('a sidecar write that is no row');
-      const sealedBytes = 32 + bytes.readUInt32BE(at + 4) + TAG_BYTES;
-      const tag = bytes.toString('latin1', at + sealedBytes - TAG_BYTES, at + sealedBytes);
-      this.#add(path, Number(bytes.readBigUInt64BE(at + 8)), tag);
-      at += Math.ceil(sealedBytes / ROW_STEP_BYTES) * ROW_STEP_BYTES;
+  #noteEntries(path: string, bytes: Buffer): void {
+    const isRowAt = (at: number): boolean => ROW_START.equals(bytes.subarray(at, at + ROW_START.length));
+    for (let at = 0; at < bytes.length;) {
+      if (!isRowAt(at)) throw new Error('a sidecar write that is no entry');
+      this.#addNonce(path, bytes.subarray(at + 8));
+      const rowEnd = at + ROW_HEADER_BYTES + bytes.readUInt32BE(at + 4) + TAG_BYTES;
+      at = padded(rowEnd);
+      const isPadding = bytes.subarray(rowEnd, at).every((byte) => byte === 0);
+      const hasFragments = !isPadding || (at < bytes.length && !isRowAt(at));
+      if (hasFragments) at = padded(this.#noteFragments(path, bytes, rowEnd));
     }
   }
 
-  #add(path: string, number: number, tag: string): void {
-    const name = `${this.#storeOf(path)}:${number}`;
-    const known = this.#find(name);
-    if (known !== undefined && known !== tag) throw new Error(`number ${number} was sealed with twice`);
-    this.#seen.set(name, tag);
-    this.highest = Math.max(this.highest, number);
+  #addNonce(path: string, bytes: Buffer): void {
+    this.#add(`nonce ${bytes.toString('hex', 0, 12)} under salt ${this.#salts.get(path)}`);
   }
 
-  #storeOf(path: string): string {
-    return this.#stores.get(path) ?? (this.#parent === undefined ? 'unknown' : this.#parent.#storeOf(path));
+  #add(name: string): void {
+    if (this.#has(name)) throw new Error(`${name} was used twice`);
+    this.#seen.add(name);
   }
 
-  #find(name: string): string | undefined {
-    return this.#seen.get(name) ?? (this.#parent === undefined ? undefined : this.#parent.#find(name));
+  #has(name: string): boolean {
+    return this.#seen.has(name) || (this.#parent !== undefined && this.#parent.#has(name));
   }
+}
+
+function padded(bytes: number): number {
+  return Math.ceil(bytes / ENTRY_STEP_BYTES) * ENTRY_STEP_BYTES;
 }

@@ -16,8 +16,6 @@ import { NonceLedger } from './nonce-ledger.ts';
 const SEGMENTS = `${DIRECTORY}/segments`;
 const STATE = `${DIRECTORY}/state`;
 const TABLES = `${DIRECTORY}/index/data.mdb`;
-/** Where the lower half of the fragments' high-water mark lies in the state. */
-const MARK_AT = 44;
 const HEADER_BYTES = 4096;
 const FRAGMENT_BYTES = 8240;
 
@@ -30,6 +28,7 @@ interface Damage {
   readonly apply: (disk: SimulatedDisk) => void;
   /** How many shards may be lost by it; `all` also lets the store refuse to open. */
   readonly shardsMax: number | 'all';
+  readonly mustRefuse?: true;
 }
 
 export interface RotCounts {
@@ -40,7 +39,7 @@ export interface RotCounts {
 
 export interface RestingStore {
   readonly disk: SimulatedDisk;
-  /** The numbers it has sealed with: a damaged state must not bring them back. */
+  /** The nonces it has sealed with: no damage may bring them back. */
   readonly ledger: NonceLedger;
 }
 
@@ -91,6 +90,7 @@ async function useDamaged(
     counts.refusedToOpen += 1;
     return;
   }
+  demand(damage.mustRefuse !== true, 'a damaged state file is refused');
   const lost = await lostShards(shards);
   counts.lostShards += lost;
   if (damage.shardsMax !== 'all') demand(lost <= damage.shardsMax, `${lost} shards are lost`);
@@ -161,9 +161,7 @@ function damageByChance(disk: SimulatedDisk, chance: Chance): Damage {
     () => flip(segment, disk, chance, 1),
     () => flip(segment, disk, chance, 1),
     () => flip(sidecar, disk, chance, 1),
-    () => flip(STATE, disk, chance, 'all'),
-    // A high-water mark that went down would bring numbers back.
-    () => flipBit(STATE, MARK_AT + chance.below(4), chance.below(8), 'all'),
+    () => ({ ...flip(STATE, disk, chance, 'all'), mustRefuse: true }),
     () => cut(segment, disk, chance, LENGTHS.length),
     () => cut(sidecar, disk, chance, LENGTHS.length),
     () => cut(STATE, disk, chance, 'all'),
@@ -238,7 +236,8 @@ function swapFragments(path: string, disk: SimulatedDisk, chance: Chance): Damag
         content.write(all.subarray(one, one + FRAGMENT_BYTES), two);
         content.write(all.subarray(two, two + FRAGMENT_BYTES), one);
       }),
-    shardsMax: 2,
+    // Behind a short fragment, each of the two ranges may span two shards.
+    shardsMax: 4,
   };
 }
 

@@ -3,10 +3,20 @@
 import { randomBytes } from 'node:crypto';
 import { parseWriteId } from '../../../src/core/ids.ts';
 import { createKeySlot, unwrapWith } from '../../../src/segments/format/data-key.ts';
-import { FILE_HEADER_BYTES, FRAGMENT_BYTES, type Extent } from '../../../src/segments/format/extent.ts';
+import {
+  FILE_HEADER_BYTES,
+  FRAGMENT_BYTES,
+  type Format2Extent,
+} from '../../../src/segments/format/extent.ts';
 import { decodeFileHeader, encodeFileHeader } from '../../../src/segments/format/file-header.ts';
 import { FragmentCodec } from '../../../src/segments/format/fragment.ts';
-import { decodeRow, encodeRow, scanSidecar, type SidecarRow } from '../../../src/segments/format/sidecar.ts';
+import { scanSidecar } from '../../../src/segments/format/sidecar.ts';
+import {
+  decodeRow,
+  encodeEntry,
+  entryBytes,
+  type SidecarRow,
+} from '../../../src/segments/format/sidecar-row.ts';
 import { decodeState, encodeState } from '../../../src/segments/format/state-file.ts';
 import type { OpenFile } from '../../../src/platform/files.ts';
 import { Wrong, type FuzzTarget } from './target.ts';
@@ -17,13 +27,16 @@ const masterKey = Buffer.alloc(32, 9);
 const random = { bytes: (count: number) => randomBytes(count), fraction: () => 0.5 };
 const slot = createKeySlot(masterKey, storeId, 1, random);
 const keys = unwrapWith([masterKey], storeId, [slot]).keys;
+const key = keys.newSegmentKey(random);
 
-function rowOf(number: number): SidecarRow {
-  const extent: Extent = {
+function rowOf(number: number): SidecarRow<Format2Extent> {
+  const extent: Format2Extent = {
+    format: 2,
+    isInline: false,
+    salt: key.salt,
     segment: SEGMENT,
     offset: FILE_HEADER_BYTES + number * FRAGMENT_BYTES,
     lengthBytes: 5_000 + number,
-    firstFragment: 100 + number,
     shardNumber: 10 + number,
     keyEpoch: 1,
   };
@@ -33,7 +46,11 @@ function rowOf(number: number): SidecarRow {
 }
 
 const rows = [0, 1, 2, 3].map(rowOf);
-const encodedRows = rows.map((row, number) => encodeRow(row, { key: keys.current, number: 500 + number }));
+const encodedRows = rows.map((row, number) => {
+  const entry = Buffer.alloc(entryBytes(row));
+  encodeEntry(entry, row, { key, nonce: randomBytes(12), offset: number * entry.length });
+  return entry;
+});
 const texts = new Set(rows.map((row) => textOf(row)));
 
 function textOf({ identity, extent, record }: SidecarRow): string {
@@ -47,10 +64,10 @@ function requireKnown(row: SidecarRow): void {
 }
 
 const identity = rows[0]!.identity;
-const codec = new FragmentCodec(keys.current, identity, rows[0]!.extent);
-const fragment = Buffer.alloc(FRAGMENT_BYTES);
+const codec = new FragmentCodec(key, identity, rows[0]!.extent);
+const fragment = Buffer.alloc(FRAGMENT_BYTES, 5);
 const fragmentBody = Buffer.alloc(8192, 5);
-codec.seal(0, fragmentBody, fragment, 0);
+codec.seal(0, randomBytes(12), fragment, 0);
 
 export const DISK_TARGETS: readonly FuzzTarget[] = [
   {
@@ -66,7 +83,7 @@ export const DISK_TARGETS: readonly FuzzTarget[] = [
     name: 'sidecar-row',
     seeds: encodedRows,
     parse: (input) => {
-      const row = decodeRow(input, keys, SEGMENT);
+      const row = decodeRow(input, keys, { segment: SEGMENT, offset: 0 });
       if (row !== undefined) requireKnown(row);
     },
   },
@@ -74,7 +91,7 @@ export const DISK_TARGETS: readonly FuzzTarget[] = [
     name: 'sidecar',
     seeds: [Buffer.concat(encodedRows)],
     parse: async (input) => {
-      for await (const item of scanSidecar(fileOf(input), keys, SEGMENT, 0))
+      for await (const item of scanSidecar(fileOf(input), keys, SEGMENT, { from: 0, verifiesInline: true }))
         if (item.kind === 'row') requireKnown(item.row);
     },
   },
@@ -84,7 +101,6 @@ export const DISK_TARGETS: readonly FuzzTarget[] = [
       encodeState({
         storeId,
         sequence: 5,
-        fragmentHighWater: 1 << 20,
         shardHighWater: 1 << 20,
         nextSegment: 9,
         keySlots: [slot],
@@ -94,7 +110,16 @@ export const DISK_TARGETS: readonly FuzzTarget[] = [
   },
   {
     name: 'file-header',
-    seeds: [encodeFileHeader({ kind: 'segment', segment: SEGMENT, storeId, createdMs: 1, keySlot: slot })],
+    seeds: [
+      encodeFileHeader({
+        kind: 'segment',
+        segment: SEGMENT,
+        storeId,
+        createdMs: 1,
+        keySlot: slot,
+        salt: key.salt,
+      }),
+    ],
     parse: (input) => decodeFileHeader(input),
   },
 ];

@@ -55,6 +55,28 @@ function unwrap(bytes: Buffer, at: number, storeId: Buffer): Buffer {
   return openGcm(wrapping, bytes.subarray(at + 4, at + 16), context, bytes.subarray(at + 16, at + 64));
 }
 
+/** From the header page of a segment or sidecar. */
+function segmentKey(file: Buffer): Buffer {
+  const dataKey = unwrap(file, 48, file.subarray(16, 32));
+  return Buffer.from(hkdfSync('sha256', dataKey, file.subarray(112, 128), 'predastore segment key v2', 32));
+}
+
+/** The data of the shard that `writtenFiles` stores. */
+function openFragments(key: Buffer, bytes: Buffer, lengthBytes: number): Buffer {
+  const count = Math.ceil(lengthBytes / 8192);
+  const parts = Array.from({ length: count }, (_, ordinal) => {
+    const fragment = bytes.subarray(ordinal * FRAGMENT);
+    const size = Math.min(8192, lengthBytes - ordinal * 8192);
+    const nonce = fragment.subarray(0, 12);
+    const sizeAndFlags = u32(size * 0x1_0000 + (ordinal === count - 1 ? 1 : 0));
+    const header = Buffer.concat([nonce, u64(1n), u32(ordinal), sizeAndFlags, u32(0x0002_0001)]);
+    expect(fragment.subarray(0, 32)).toEqual(header);
+    const context = Buffer.concat([Buffer.from(keyOf(5).writeId, 'hex'), hashOf(keyOf(5)), u32(3), header]);
+    return openGcm(key, nonce, context, fragment.subarray(32, 32 + size + 16));
+  });
+  return Buffer.concat(parts);
+}
+
 async function writtenFiles(lengthBytes: number) {
   return inTemporaryDirectory(async (directory) => {
     const shards = await openStore(directory);
@@ -70,74 +92,56 @@ async function writtenFiles(lengthBytes: number) {
 
 describe('files on disk', () => {
   test('a segment is read with its own header and the master key alone', async () => {
-    const size = 2 * 8192 + 100;
+    const size = 9 * 8192 + 100;
     const { segment } = await writtenFiles(size);
     expect(segment.toString('latin1', 0, 8)).toBe('PDSEGMNT');
-    expect(segment.subarray(8, 16)).toEqual(Buffer.concat([u32(1), u32(4096)]));
-    expect(createHash('sha256').update(segment.subarray(0, 112)).digest()).toEqual(
-      segment.subarray(112, 144),
+    expect(segment.subarray(8, 16)).toEqual(Buffer.concat([u32(2), u32(4096)]));
+    expect(createHash('sha256').update(segment.subarray(0, 128)).digest()).toEqual(
+      segment.subarray(128, 160),
     );
     expect(segment.readBigUInt64BE(32)).toBe(1n);
-    expect(segment.length).toBe(4096 + 3 * FRAGMENT);
-    const storeId = segment.subarray(16, 32);
-    const key = unwrap(segment, 48, storeId);
-    const first = segment.readBigUInt64BE(4096);
-    const parts = [0, 1, 2].map((ordinal) => {
-      const at = 4096 + ordinal * FRAGMENT;
-      const dataBytes = ordinal === 2 ? 100 : 8192;
-      const header = Buffer.concat([
-        u64(first + BigInt(ordinal)),
-        u64(1n),
-        u32(ordinal),
-        u32(dataBytes),
-        u32(ordinal === 2 ? 1 : 0),
-        u32(0x0001_0001),
-      ]);
-      expect(segment.subarray(at, at + 32)).toEqual(header);
-      const { writeId, index } = keyOf(5, 3);
-      const context = Buffer.concat([Buffer.from(writeId, 'hex'), hashOf(keyOf(5, 3)), u32(index), header]);
-      const nonce = Buffer.concat([header.subarray(0, 8), storeId.subarray(12)]);
-      const plain = openGcm(key, nonce, context, segment.subarray(at + 32, at + FRAGMENT));
-      expect(plain.subarray(dataBytes).every((byte) => byte === 0)).toBe(true);
-      return plain.subarray(0, dataBytes);
-    });
-    expect(Buffer.concat(parts)).toEqual(bytesOf(keyOf(5, 3), size));
+    expect(segment.length).toBe(4096 + 9 * FRAGMENT + 32 + 100 + 16);
+    expect(openFragments(segmentKey(segment), segment.subarray(4096), size)).toEqual(
+      bytesOf(keyOf(5, 3), size),
+    );
   });
 
-  test('a sidecar row names shard, extent and record', async () => {
-    const { sidecar, state } = await writtenFiles(8193);
+  test.each([
+    [8193, 0n],
+    [65_537, 4096n],
+  ])('the sidecar entry of %d bytes names shard, extent and record', async (size, offset) => {
+    const { sidecar, segment } = await writtenFiles(size);
     expect(sidecar.toString('latin1', 0, 8)).toBe('PDSIDECR');
-    const storeId = state.subarray(16, 32);
-    const row = sidecar.subarray(4096);
-    const header = row.subarray(0, 32);
-    expect(header.readUInt32BE(0)).toBe(0x5052_0001);
-    expect(crc32(header.subarray(0, 28))).toBe(header.readUInt32BE(28));
-    const plainBytes = header.readUInt32BE(4);
-    expect(row.length).toBe(Math.ceil((32 + plainBytes + 16) / 64) * 64);
-    const nonce = Buffer.concat([header.subarray(8, 16), storeId.subarray(12)]);
-    const context = Buffer.concat([header, storeId, u64(1n)]);
-    const plain = openGcm(unwrap(state, 72, storeId), nonce, context, row.subarray(32, 32 + plainBytes + 16));
-    const first = header.readBigUInt64BE(8) - 2n;
-    expect(plain.subarray(0, 90)).toEqual(
+    const entry = sidecar.subarray(4096);
+    const header = entry.subarray(0, 44);
+    expect(header.readUInt32BE(0)).toBe(0x5052_0002);
+    expect(header.subarray(20, 40)).toEqual(Buffer.concat([sidecar.subarray(112, 128), u32(1)]));
+    expect(crc32(header.subarray(0, 40))).toBe(header.readUInt32BE(40));
+    const rowEnd = 44 + header.readUInt32BE(4) + 16;
+    const context = Buffer.concat([header, sidecar.subarray(16, 32), u64(1n), u64(4096n)]);
+    const key = segmentKey(sidecar);
+    expect(openGcm(key, header.subarray(8, 20), context, entry.subarray(44, rowEnd))).toEqual(
       Buffer.concat([
         Buffer.from(keyOf(5).writeId, 'hex'),
         Buffer.from([0, 3]),
         hashOf(keyOf(5)),
-        u64(4096n),
-        u32(2),
-        u64(first),
+        u64(offset),
         u64(1n),
-        u64(8193n),
-        u32(1),
+        u64(BigInt(size)),
+        recordOf(keyOf(5, 3)),
       ]),
     );
-    expect(plain.subarray(90)).toEqual(recordOf(keyOf(5, 3)));
+    const fragments = offset === 0n ? entry.subarray(rowEnd) : segment.subarray(4096);
+    expect(openFragments(key, fragments, size)).toEqual(bytesOf(keyOf(5, 3), size));
+    expect(entry.length).toBe(Math.ceil((rowEnd + (offset === 0n ? size + 2 * 48 : 0)) / 64) * 64);
   });
 
   test('the state file is checked as a whole: any flipped bit is noticed', async () => {
     const { state } = await writtenFiles(1);
     expect(encodeState(decodeState(state))).toEqual(state);
     expect(state.toString('latin1', 0, 8)).toBe('PDSTATE\0');
+    // Releases that cannot read format 2 refuse this version.
+    expect(state.readUInt32BE(8)).toBe(2);
     expect(createHash('sha256').update(state.subarray(0, -32)).digest()).toEqual(state.subarray(-32));
     for (let at = 0; at < state.length; at += 1) {
       const damaged = Buffer.from(state);
@@ -156,6 +160,7 @@ describe('a fragment', () => {
   const dataKey = { epoch: 1, key: createSecretKey(rawKey), storeId };
   const identity = { key: keyOf(0xabc, 2), objectHash: Buffer.alloc(32, 0x11) };
   const extent = {
+    format: 1,
     segment: 9,
     offset: 4096,
     firstFragment: 0x1_0000_0002,
@@ -164,11 +169,9 @@ describe('a fragment', () => {
     keyEpoch: 1,
   };
 
-  test('has exactly the bytes the format prescribes', () => {
+  test('of format 1 is still opened', () => {
     const body = Buffer.alloc(8192);
     body.write('12345678');
-    const sealed = Buffer.alloc(FRAGMENT);
-    new FragmentCodec(dataKey, identity, extent).seal(1, body, sealed, 0);
     const header = Buffer.from(
       '0000000100000003' + '000000000000004d' + '00000001' + '00000008' + '00000001' + '00010001',
       'hex',
@@ -181,8 +184,7 @@ describe('a fragment', () => {
     cipher.setAAD(
       Buffer.concat([Buffer.from('abc'.padStart(32, '0'), 'hex'), Buffer.alloc(32, 0x11), u32(2), header]),
     );
-    const expected = Buffer.concat([header, cipher.update(body), cipher.final(), cipher.getAuthTag()]);
-    expect(sealed).toEqual(expected);
+    const sealed = Buffer.concat([header, cipher.update(body), cipher.final(), cipher.getAuthTag()]);
     // Known answer: this digest never changes while format version 1 is read.
     expect(createHash('sha256').update(sealed).digest('hex')).toBe(
       '4ef01ae904013ed09e7bb0c6d65a208808b5f04cd9ae201f1d2c724f9f83ab76',
@@ -191,13 +193,15 @@ describe('a fragment', () => {
   });
 
   test('opens as nothing but itself', () => {
-    const sealed = Buffer.alloc(FRAGMENT);
-    new FragmentCodec(dataKey, identity, extent).seal(0, Buffer.alloc(8192, 5), sealed, 0);
+    const extent = { format: 2, segment: 9, offset: 4096, shardNumber: 77, lengthBytes: 8200, keyEpoch: 1 };
+    const sealed = Buffer.alloc(FRAGMENT, 5);
+    new FragmentCodec(dataKey, identity, extent).seal(0, Buffer.alloc(12, 9), sealed, 0);
+    expect(new FragmentCodec(dataKey, identity, extent).open(0, sealed, 0)).toEqual(Buffer.alloc(8192, 5));
     const others: [typeof identity, typeof extent][] = [
       [{ ...identity, key: keyOf(0xabd, 2) }, extent],
       [{ ...identity, key: keyOf(0xabc, 1) }, extent],
       [{ ...identity, objectHash: Buffer.alloc(32, 0x12) }, extent],
-      [identity, { ...extent, firstFragment: extent.firstFragment + 1 }],
+      [identity, { ...extent, format: 1, firstFragment: 1 }],
       [identity, { ...extent, shardNumber: 78 }],
       [identity, { ...extent, lengthBytes: 8192 }],
       [identity, { ...extent, lengthBytes: 8191 }],

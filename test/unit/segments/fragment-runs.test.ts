@@ -1,10 +1,10 @@
-// The native core and its twin seal, prove and open alike: the same bytes, the same complaints.
+// The native core and its twin seal and open alike: the same bytes, the same complaints.
 
 import { createSecretKey, randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import { nativeCore } from '../../../src/native/addon.ts';
 import { FRAGMENT_BYTES, FRAGMENT_HEADER_BYTES } from '../../../src/segments/format/extent.ts';
-import { FragmentRuns } from '../../../src/segments/sealing/fragment-runs.ts';
+import { FragmentRuns, OPEN } from '../../../src/segments/sealing/fragment-runs.ts';
 import { bytesOf, keyOf } from '../../support/segment-stores.ts';
 
 const BODY = 8192;
@@ -15,12 +15,14 @@ const identity = { key: keyOf(1, 4), objectHash: randomBytes(32) };
 const extent = {
   segment: 1,
   offset: 4096,
-  firstFragment: 2 ** 40 + 7,
+  format: 2,
   shardNumber: 2 ** 33 + 1,
   lengthBytes,
   keyEpoch: 2,
 };
 const dataKey = { epoch: 2, key: createSecretKey(randomBytes(32)), storeId: randomBytes(16) };
+/** Its counter wraps around within the run. */
+const SEAL = { kind: 'seal', nonce: Buffer.from('0102030405060708fffffffb', 'hex') };
 const runs = (core) => new FragmentRuns(dataKey, identity, extent, core);
 const twin = runs(null);
 const text = Buffer.concat([bytesOf(keyOf(1), COUNT * BODY - 100), Buffer.alloc(100)]);
@@ -33,7 +35,7 @@ function bareWindow() {
 }
 
 const sealed = bareWindow();
-twin.run('seal', FIRST, COUNT, sealed);
+twin.run(SEAL, FIRST, COUNT, sealed);
 
 const WAYS = nativeCore === null ? ['the twin'] : ['the twin', 'the core', 'the core, on the pool'];
 
@@ -44,34 +46,31 @@ describe.each(WAYS)('%s', (way) => {
       ? codec.runBeside(task, first, count, window)
       : codec.run(task, first, count, window);
 
-  test('seals, proves and opens in place, and touches nothing behind the run', async () => {
+  test('seals and opens in place, and touches nothing behind the run', async () => {
     const window = bareWindow();
-    await run('seal', window);
+    await run(SEAL, window);
     expect(window.equals(sealed)).toBe(true);
-    await run('prove', window);
-    expect(window.equals(sealed)).toBe(true);
-    await run('open', window);
+    await run(OPEN, window);
     expect(window.subarray(0, text.length - 100).equals(text.subarray(0, -100))).toBe(true);
     expect(window.subarray(-FRAGMENT_BYTES).equals(sealed.subarray(-FRAGMENT_BYTES))).toBe(true);
   });
 
   test.each([
-    ['header', 5, /fragment 10 .* has a wrong header/],
+    ['nonce', 5, /fragment 10 .* failed authentication/],
+    ['header', 15, /fragment 10 .* has a wrong header/],
     ['body', 500, /fragment 10 .* failed authentication/],
     ['tag', FRAGMENT_BYTES - 1, /fragment 10 .* failed authentication/],
   ])('finds a flipped bit in the %s of one fragment', async (_part, at, message) => {
-    for (const task of ['open', 'prove']) {
-      const window = Buffer.from(sealed);
-      window[7 * FRAGMENT_BYTES + at] ^= 1;
-      await expect(run(task, window)).rejects.toMatchObject({
-        code: 'shard-corrupt',
-        message: expect.stringMatching(message),
-      });
-    }
+    const window = Buffer.from(sealed);
+    window[7 * FRAGMENT_BYTES + at] ^= 1;
+    await expect(run(OPEN, window)).rejects.toMatchObject({
+      code: 'shard-corrupt',
+      message: expect.stringMatching(message),
+    });
   });
 
   test('opens a fragment only where it belongs', async () => {
-    await expect(run('open', Buffer.from(sealed), FIRST - 1)).rejects.toMatchObject({
+    await expect(run(OPEN, Buffer.from(sealed), FIRST - 1)).rejects.toMatchObject({
       code: 'shard-corrupt',
     });
   });
@@ -80,10 +79,10 @@ describe.each(WAYS)('%s', (way) => {
 (nativeCore === null ? test.skip : test)('the core refuses a run that leaves its shard or its window', () => {
   const core = runs(nativeCore);
   const window = Buffer.from(sealed);
-  const short = window.subarray(0, COUNT * FRAGMENT_BYTES - 1);
-  expect(() => core.run('open', FIRST, COUNT, short)).toThrow(/window is shorter/);
-  expect(() => core.run('open', FIRST + 1, COUNT, window)).toThrow(/past the end of the shard/);
-  expect(() => core.run('open', 2 ** 32, 1, window)).toThrow(/whole number/);
-  expect(() => core.run('open', FIRST, 2 ** 32 - 1, window)).toThrow(/past the end/);
+  const short = window.subarray(0, COUNT * FRAGMENT_BYTES - 101);
+  expect(() => core.run(OPEN, FIRST, COUNT, short)).toThrow(/window is shorter/);
+  expect(() => core.run(OPEN, FIRST + 1, COUNT, window)).toThrow(/past the end of the shard/);
+  expect(() => core.run(OPEN, 2 ** 32, 1, window)).toThrow(/whole number/);
+  expect(() => core.run(OPEN, FIRST, 2 ** 32 - 1, window)).toThrow(/past the end/);
   expect(window.equals(sealed)).toBe(true);
 });

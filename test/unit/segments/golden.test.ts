@@ -1,20 +1,28 @@
 // Stores that earlier versions wrote, and answers that another implementation computed. Neither is ever changed; new ones are added.
 
-import { createHash, createSecretKey } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { chmod, cp, readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import type { WriteId } from '../../../src/core/ids.ts';
 import { systemFiles } from '../../../src/platform/files.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
-import { createKeySlot } from '../../../src/segments/format/data-key.ts';
-import { encodeFileHeader } from '../../../src/segments/format/file-header.ts';
-import { FragmentCodec } from '../../../src/segments/format/fragment.ts';
+import { createKeySlot, unwrapWith } from '../../../src/segments/format/data-key.ts';
+import { decodeFileHeader, encodeFileHeader } from '../../../src/segments/format/file-header.ts';
+import { FragmentRuns } from '../../../src/segments/sealing/fragment-runs.ts';
 import { openLmdbTables } from '../../../src/segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../../../src/segments/index/rebuild-index.ts';
-import { encodeRow } from '../../../src/segments/format/sidecar.ts';
-import { encodeState } from '../../../src/segments/format/state-file.ts';
-import { hashOf, inTemporaryDirectory, load, openStore } from '../../support/segment-stores.ts';
+import { decodeRow, encodeEntry, entryBytes } from '../../../src/segments/format/sidecar-row.ts';
+import { decodeState, encodeState } from '../../../src/segments/format/state-file.ts';
+import {
+  FAST_DISK,
+  hashOf,
+  inTemporaryDirectory,
+  keyOf,
+  load,
+  openStore,
+  store,
+} from '../../support/segment-stores.ts';
 
 const GOLDEN = join(import.meta.dirname, '../../golden/segments');
 
@@ -40,7 +48,7 @@ async function withGolden(
     await cp(join(GOLDEN, name), directory, { recursive: true });
     await chmod(join(directory, 'state'), 0o600);
     await work(directory, manifest, Buffer.from(manifest.masterKey, 'hex'));
-  });
+  }, FAST_DISK);
 }
 
 async function expectShards(directory: string, { shards }: Manifest, masterKey: Buffer): Promise<void> {
@@ -63,7 +71,7 @@ const names = (await readdir(GOLDEN, { withFileTypes: true }))
   .map(({ name }) => name);
 
 test('there is a golden store', () => {
-  expect(names).toEqual(expect.arrayContaining(['v1-2026-11', 'v1-marks-2026-12']));
+  expect(names).toEqual(expect.arrayContaining(['v1-2026-11', 'v1-marks-2026-12', 'v2-2026-12']));
 });
 
 describe.each(names)('the golden store %s', (name) => {
@@ -85,75 +93,100 @@ describe.each(names)('the golden store %s', (name) => {
     });
   });
 
-  test('takes new shards and is compacted like any other', async () => {
-    await withGolden(name, async (directory, manifest, masterKey) => {
+  test('takes new shards in a new segment, and leaves its segments as they are', async () => {
+    await withGolden(name, async (directory, _manifest, masterKey) => {
       const opened = await openStore(directory, { masterKey });
-      const [gone, ...rest] = manifest.shards;
-      expect(await opened.delete([{ writeId: gone!.writeId, index: gone!.index }])).toBe(1);
-      expect((await opened.compact()).failedSegments).toBe(0);
+      await store(opened, keyOf(900), 100);
+      await store(opened, keyOf(901), 70_000);
       await opened.close();
-      await expectShards(directory, { ...manifest, shards: rest }, masterKey);
+      for (const file of await readdir(join(GOLDEN, name, 'segments'))) {
+        const now = await readFile(join(directory, 'segments', file));
+        expect(now.equals(await readFile(join(GOLDEN, name, 'segments', file)))).toBe(true);
+      }
+      expect((await readFile(join(directory, 'state'))).readUInt32BE(8)).toBe(2);
     });
+  });
+
+  test('is compacted like any other, whichever shard is deleted', async () => {
+    let moved = 0;
+    for (let gone = 0, count = 1; gone < count; gone += 1) {
+      await withGolden(name, async (directory, manifest, masterKey) => {
+        count = manifest.shards.length;
+        const opened = await openStore(directory, { masterKey });
+        const { writeId, index } = manifest.shards[gone]!;
+        expect(await opened.delete([{ writeId, index }])).toBe(1);
+        const report = await opened.compact();
+        expect(report.failedSegments).toBe(0);
+        moved += report.shards;
+        await opened.close();
+        await expectShards(directory, { ...manifest, shards: manifest.shards.toSpliced(gone, 1) }, masterKey);
+      });
+    }
+    expect(moved).toBeGreaterThan(0);
   });
 });
 
 // test/golden/segments/sealed_format.py computed them, from docs/formats.md and with another cryptographic library.
-test('every sealed thing has the bytes that another implementation computed', async () => {
-  const answers = JSON.parse(await readFile(join(GOLDEN, 'known-answers.json'), 'utf8')) as Record<
-    string,
-    unknown
-  >;
+describe('known answers of another implementation', () => {
+  const answersIn = async (file: string) => JSON.parse(await readFile(join(GOLDEN, file), 'utf8'));
   const storeId = Buffer.from('000102030405060708090a0b0c0d0e0f', 'hex');
-  const rawKey = Buffer.alloc(32, 0x42);
-  const key = { epoch: 1, key: createSecretKey(rawKey), storeId };
+  const masterKey = Buffer.alloc(32, 7);
   const random = {
     bytes: (count: number) => Buffer.alloc(count, count === 32 ? 0x42 : 0x24),
     fraction: () => 0,
   };
-  const keySlot = createKeySlot(Buffer.alloc(32, 7), storeId, 1, random);
+  const keySlot = createKeySlot(masterKey, storeId, 1, random);
+  const { keys } = unwrapWith([masterKey], storeId, [keySlot]);
   const header = { storeId, segment: 9, createdMs: 1_795_000_000_000, keySlot };
   const objectHash = createHash('sha256').update('bucket/key').digest();
-  const writeId = '101112131415161718191a1b1c1d1e1f' as WriteId;
-  const identity = { key: { writeId, index: 2 }, objectHash };
-  const extent = {
-    segment: 9,
-    offset: 4096,
-    firstFragment: 2 ** 32 + 2,
-    shardNumber: 77,
-    lengthBytes: 8200,
-    keyEpoch: 1,
-  };
-  const fragments = sealedFragments(new FragmentCodec(key, identity, extent));
+  const identity = { key: { writeId: '101112131415161718191a1b1c1d1e1f' as WriteId, index: 2 }, objectHash };
+  const place = { segment: 9, offset: 4096, shardNumber: 77, lengthBytes: 8200, keyEpoch: 1 };
   const record = Buffer.from('{"an":"object record"}');
-  const state = {
-    storeId,
-    sequence: 5,
-    fragmentHighWater: 2 ** 33 + 7,
-    shardHighWater: 2 ** 20 + 1,
-    nextSegment: 10,
-    keySlots: [keySlot],
-  };
-  const last = fragments.at(-1)!;
-  expect({
-    keySlot: `00000001${keySlot.wrapped.toString('hex')}`,
-    segmentHeader: withoutPadding(encodeFileHeader({ kind: 'segment', ...header })),
-    sidecarHeader: withoutPadding(encodeFileHeader({ kind: 'sidecar', ...header })),
-    state: encodeState(state).toString('hex'),
-    fragmentsSha256: fragments.map((one) => createHash('sha256').update(one).digest('hex')),
-    lastFragmentHeadAndTag: Buffer.concat([last.subarray(0, 64), last.subarray(-16)]).toString('hex'),
-    row: encodeRow({ identity, extent, record }, { key, number: extent.firstFragment + 2 }).toString('hex'),
-  }).toEqual(answers);
-});
+  const state = { storeId, sequence: 5, shardHighWater: 2 ** 20 + 1, nextSegment: 10, keySlots: [keySlot] };
 
-function sealedFragments(codec: FragmentCodec): Buffer[] {
-  const data = Buffer.alloc(2 * 8192);
-  for (let at = 0; at < 8200; at += 1) data[at] = (at * 7 + 3) % 256;
-  return [0, 1].map((ordinal) => {
-    const sealed = Buffer.alloc(8240);
-    codec.seal(ordinal, data.subarray(ordinal * 8192, (ordinal + 1) * 8192), sealed, 0);
-    return sealed;
+  test('format 1 is read', async () => {
+    const answers = await answersIn('known-answers.json');
+    const page = (hex: string) => Buffer.from(hex.padEnd(8192, '0'), 'hex');
+    expect(`00000001${keySlot.wrapped.toString('hex')}`).toBe(answers.keySlot);
+    expect(decodeFileHeader(page(answers.segmentHeader))).toEqual({ kind: 'segment', ...header });
+    expect(decodeFileHeader(page(answers.sidecarHeader))).toEqual({ kind: 'sidecar', ...header });
+    expect(decodeState(Buffer.from(answers.state, 'hex'))).toEqual(state);
+    const extent = { ...place, format: 1, isInline: false, firstFragment: 2 ** 32 + 2 };
+    expect(decodeRow(Buffer.from(answers.row, 'hex'), keys, place)).toEqual({ identity, extent, record });
   });
-}
+
+  test('format 2 is written', async () => {
+    const key = keys.newSegmentKey(random);
+    const { salt } = key;
+    const extent = { ...place, format: 2, isInline: false, salt } as const;
+    const fragments = Buffer.alloc(8200 + 2 * 48);
+    for (let at = 0; at < 8200; at += 1) fragments[32 + at + (at < 8192 ? 0 : 48)] = (at * 7 + 3) % 256;
+    new FragmentRuns(key, identity, extent).run(
+      { kind: 'seal', nonce: Buffer.alloc(12, 0x31) },
+      0,
+      2,
+      fragments,
+    );
+    const entryOf = (isInline: boolean): Buffer => {
+      const row = { identity, extent: { ...extent, isInline }, record };
+      const entry = Buffer.alloc(entryBytes(row), 0xee);
+      encodeEntry(
+        entry,
+        row,
+        { key, nonce: Buffer.alloc(12, 0x51), offset: 8192 },
+        isInline ? fragments : undefined,
+      );
+      return entry;
+    };
+    expect({
+      segmentHeader: withoutPadding(encodeFileHeader({ kind: 'segment', ...header, salt })),
+      state: encodeState(state).toString('hex'),
+      lastFragment: fragments.toString('hex', 8240),
+      entry: entryOf(false).toString('hex'),
+      inlineEntrySha256: createHash('sha256').update(entryOf(true)).digest('hex'),
+    }).toEqual(await answersIn('known-answers-2.json'));
+  });
+});
 
 function withoutPadding(page: Buffer): string {
   return page.toString('hex').replace(/(00)+$/, '');

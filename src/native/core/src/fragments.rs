@@ -1,8 +1,8 @@
-//! Runs of fragments of one shard, sealed, opened and proven where they lie (docs/formats.md, "Segments").
+//! Runs of fragments of one shard, sealed and opened where they lie (docs/formats.md, "Segments").
 //!
 //! The twin of `FragmentCodec` in src/segments/format/fragment.ts.
 
-use ring::aead::{Aad, LessSafeKey, Nonce, Tag, UnboundKey, AES_256_GCM};
+use ring::aead::{Aad, LessSafeKey, Nonce, UnboundKey, AES_256_GCM};
 
 use crate::node::{Answer, Call, Handle, Refusal};
 
@@ -10,17 +10,15 @@ const BODY: usize = 8192;
 const HEADER: usize = 32;
 const TAG: usize = 16;
 const FRAGMENT: usize = HEADER + BODY + TAG;
-const VERSION: u16 = 1;
-const FLAG_LAST: u32 = 1;
+const NONCE: usize = 12;
+const FLAG_LAST: u8 = 1;
 /// Write id, object hash, shard index: with the header behind it, what a seal is bound to.
 const IDENTITY: usize = 16 + 32 + 4;
-/// Identity; then, big-endian, first fragment number, shard number and length (8 bytes each) and the key's epoch (2).
-const SHARD: usize = IDENTITY + 8 + 8 + 8 + 2;
+/// Identity; then, big-endian, format and key epoch (2 bytes each), shard number and length (8 each), and the base of the nonces.
+const SHARD: usize = IDENTITY + 2 + 2 + 8 + 8 + NONCE;
 
-/// A data key with the low bytes of its store's id, which end every nonce.
 pub struct SealKey {
     key: LessSafeKey,
-    store: [u8; 4],
 }
 
 impl SealKey {
@@ -32,14 +30,13 @@ impl SealKey {
     }
 }
 
-/// `sealKey(key, store)`: 32 bytes of key, the last 4 of the store id; a handle.
+/// `sealKey(key)`: 32 bytes of key; a handle.
 pub fn seal_key(call: &mut Call) -> Answer {
     let mut bytes = call.copy::<32>(0)?;
-    let store = call.copy::<4>(1)?;
     let key = UnboundKey::new(&AES_256_GCM, &bytes).map_err(|_| "no key".to_string());
     bytes.fill(0);
     std::hint::black_box(&bytes);
-    call.wrap(Handle::Key(Box::new(SealKey { key: LessSafeKey::new(key?), store })))
+    call.wrap(Handle::Key(Box::new(SealKey { key: LessSafeKey::new(key?) })))
 }
 
 /// `fragments(task, key, shard, first, count, window)`: see `addon.ts`.
@@ -55,7 +52,7 @@ pub fn fragments(call: &mut Call) -> Answer {
 pub fn fragments_beside(call: &mut Call) -> Answer {
     let (task, run) = arguments(call)?;
     let source = SealKey::of(call, 1)?;
-    let key = SealKey { key: source.key.clone(), store: source.store };
+    let key = SealKey { key: source.key.clone() };
     run.window(call.memory(5)?)?;
     call.beside(5, move |memory| match run.window(memory) {
         Ok(window) => run.perform(task, &key, window),
@@ -67,25 +64,29 @@ fn arguments(call: &mut Call) -> Result<(Task, Run), Refusal> {
     let task = match call.number(0)? {
         0 => Task::Seal,
         1 => Task::Open,
-        2 => Task::Prove,
-        _ => return Err("there are three tasks".into()),
+        _ => return Err("there are two tasks".into()),
     };
     let shard = call.copy::<SHARD>(2)?;
-    Ok((task, Run::new(&shard, call.number(3)?, call.number(4)?)?))
+    let run = Run::new(&shard, call.number(3)?, call.number(4)?)?;
+    if run.is_format_1 && matches!(task, Task::Seal) {
+        return Err("format 1 is read-only".into());
+    }
+    Ok((task, run))
 }
 
 #[derive(Clone, Copy)]
 enum Task {
     Seal,
     Open,
-    Prove,
 }
 
 /// Fragments `first` … `first + count - 1` of a shard.
 struct Run {
     /// What the seal of the next fragment is bound to.
     context: [u8; IDENTITY + HEADER],
-    first_number: u64,
+    is_format_1: bool,
+    /// Format 1: the nonce of the shard's first fragment. Format 2: the nonce of the run's first fragment, when sealing.
+    nonce_base: [u8; NONCE],
     length: u64,
     first: u32,
     count: u32,
@@ -93,78 +94,111 @@ struct Run {
 
 impl Run {
     fn new(shard: &[u8; SHARD], first: u32, count: u32) -> Result<Run, Refusal> {
-        let number = |at: usize| u64::from_be_bytes(shard[at..at + 8].try_into().expect("8 bytes"));
+        let (identity, fields) = shard.split_at(IDENTITY);
+        let is_format_1 = match fields[..2] {
+            [0, 1] => true,
+            [0, 2] => false,
+            _ => return Err("there are two formats".into()),
+        };
         let mut context = [0; IDENTITY + HEADER];
-        context[..IDENTITY].copy_from_slice(&shard[..IDENTITY]);
-        context[IDENTITY + 8..IDENTITY + 16].copy_from_slice(&shard[IDENTITY + 8..IDENTITY + 16]);
-        context[IDENTITY + 28..IDENTITY + 30].copy_from_slice(&VERSION.to_be_bytes());
-        context[IDENTITY + 30..].copy_from_slice(&shard[IDENTITY + 24..]);
-        let length = number(IDENTITY + 16);
+        context[..IDENTITY].copy_from_slice(identity);
+        let number_at = IDENTITY + if is_format_1 { 8 } else { NONCE };
+        context[number_at..number_at + 8].copy_from_slice(&fields[4..12]);
+        context[IDENTITY + 28..].copy_from_slice(&fields[..4]);
+        let length = u64::from_be_bytes(fields[12..20].try_into().expect("8 bytes"));
         if first.checked_add(count).is_none_or(|end| u64::from(end) > length.div_ceil(BODY as u64)) {
             return Err("the run goes past the end of the shard".into());
         }
-        Ok(Run { context, first_number: number(IDENTITY), length, first, count })
+        let nonce_base = fields[20..].try_into().expect("a nonce");
+        Ok(Run { context, is_format_1, nonce_base, length, first, count })
     }
 
     fn window<'a>(&self, memory: &'a mut [u8]) -> Result<&'a mut [u8], Refusal> {
-        let bytes = (self.count as usize).checked_mul(FRAGMENT);
+        let bytes = match self.count.checked_sub(1) {
+            None => Some(0),
+            Some(last) => (last as usize)
+                .checked_mul(FRAGMENT)
+                .and_then(|at| at.checked_add(HEADER + self.body(last) + TAG)),
+        };
         bytes.and_then(|end| memory.get_mut(..end)).ok_or("the window is shorter than its run".into())
+    }
+
+    /// Bytes of the shard from the run's fragment `at` to the end.
+    fn left(&self, at: u32) -> u64 {
+        self.length - u64::from(self.first + at) * BODY as u64
+    }
+
+    /// Encrypted bytes of the run's fragment `at`. Format 1 pads the last fragment of a shard.
+    fn body(&self, at: u32) -> usize {
+        if self.is_format_1 {
+            BODY
+        } else {
+            self.left(at).min(BODY as u64) as usize
+        }
     }
 
     /// -1 when all went well; else twice the place of the first bad fragment in the run, and one more where its seal is wrong, not its
     /// header.
     fn perform(mut self, task: Task, key: &SealKey, window: &mut [u8]) -> f64 {
-        let mut scratch = [0; BODY + TAG];
         for at in 0..self.count as usize {
-            let nonce = self.prepare(at as u32, key);
-            let header: [u8; HEADER] = self.context[IDENTITY..].try_into().expect("a header");
             let start = at * FRAGMENT;
+            let body = self.body(at as u32);
+            let nonce = self.nonce(task, at as u32, &window[start..]);
+            self.fill_header(at as u32, &nonce);
+            let nonce = Nonce::assume_unique_for_key(nonce);
+            let header = &self.context[IDENTITY..];
             let aad = Aad::from(&self.context);
             if let Task::Seal = task {
-                window[start..start + HEADER].copy_from_slice(&header);
-                let (body, rest) = window[start + HEADER..].split_at_mut(BODY);
-                match key.key.seal_in_place_separate_tag(nonce, aad, body) {
+                window[start..start + HEADER].copy_from_slice(header);
+                let (data, rest) = window[start + HEADER..].split_at_mut(body);
+                match key.key.seal_in_place_separate_tag(nonce, aad, data) {
                     Ok(tag) => rest[..TAG].copy_from_slice(tag.as_ref()),
                     Err(_) => return f64::NAN,
                 }
                 continue;
             }
-            if window[start..start + HEADER] != header {
+            if window[start..start + HEADER] != *header {
                 return (2 * at) as f64;
             }
-            let sealed = start + HEADER..start + FRAGMENT;
-            let opened = if let Task::Open = task {
-                // Never reaches into the next sealed fragment: 8192 bytes a fragment against 8240.
-                let target = at * BODY;
-                let within = &mut window[target..sealed.end];
-                key.key.open_within(nonce, aad, within, sealed.start - target..).is_ok()
-            } else {
-                scratch.copy_from_slice(&window[sealed]);
-                let (body, tag) = scratch.split_at_mut(BODY);
-                Tag::try_from(&*tag)
-                    .is_ok_and(|tag| key.key.open_in_place_separate_tag(nonce, aad, tag, body, 0..).is_ok())
-            };
-            if !opened {
+            // Never reaches into the next sealed fragment: 8192 bytes a fragment against 8240.
+            let target = at * BODY;
+            let within = &mut window[target..start + HEADER + body + TAG];
+            if key.key.open_within(nonce, aad, within, start + HEADER - target..).is_err() {
                 return (2 * at + 1) as f64;
             }
         }
         -1.0
     }
 
-    /// Fills the header for a fragment and makes its nonce: `BE64(number) ‖ last 4 bytes of the store id`.
-    fn prepare(&mut self, at: u32, key: &SealKey) -> Nonce {
-        let ordinal = self.first + at;
-        let number = self.first_number.wrapping_add(u64::from(ordinal)).to_be_bytes();
-        let left = self.length - u64::from(ordinal) * BODY as u64;
+    /// Format 1 computes every nonce. Format 2 counts up from a random base when sealing, and reads the stored nonce when opening.
+    fn nonce(&self, task: Task, at: u32, fragment: &[u8]) -> [u8; NONCE] {
+        let mut nonce = self.nonce_base;
+        if self.is_format_1 {
+            let number = u64::from_be_bytes(nonce[..8].try_into().expect("8 bytes"));
+            nonce[..8].copy_from_slice(&number.wrapping_add(u64::from(self.first + at)).to_be_bytes());
+        } else if let Task::Seal = task {
+            let counter = u32::from_be_bytes(nonce[8..].try_into().expect("4 bytes"));
+            nonce[8..].copy_from_slice(&counter.wrapping_add(at).to_be_bytes());
+        } else {
+            nonce.copy_from_slice(&fragment[..NONCE]);
+        }
+        nonce
+    }
+
+    fn fill_header(&mut self, at: u32, nonce: &[u8; NONCE]) {
+        let ordinal = (self.first + at).to_be_bytes();
+        let left = self.left(at);
+        let size = (left.min(BODY as u64) as u16).to_be_bytes();
         let header = &mut self.context[IDENTITY..];
-        header[0..8].copy_from_slice(&number);
-        header[16..20].copy_from_slice(&ordinal.to_be_bytes());
-        header[20..24].copy_from_slice(&(left.min(BODY as u64) as u32).to_be_bytes());
-        let flags = if left <= BODY as u64 { FLAG_LAST } else { 0 };
-        header[24..28].copy_from_slice(&flags.to_be_bytes());
-        let mut nonce = [0; 12];
-        nonce[..8].copy_from_slice(&number);
-        nonce[8..].copy_from_slice(&key.store);
-        Nonce::assume_unique_for_key(nonce)
+        if self.is_format_1 {
+            header[..8].copy_from_slice(&nonce[..8]);
+            header[16..20].copy_from_slice(&ordinal);
+            header[22..24].copy_from_slice(&size);
+        } else {
+            header[..NONCE].copy_from_slice(nonce);
+            header[20..24].copy_from_slice(&ordinal);
+            header[24..26].copy_from_slice(&size);
+        }
+        header[27] = if left <= BODY as u64 { FLAG_LAST } else { 0 };
     }
 }

@@ -18,7 +18,7 @@ mod quic;
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 7.0;
+const EDITION: f64 = 8.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)

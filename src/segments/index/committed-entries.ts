@@ -1,0 +1,52 @@
+// The complete shards that a sidecar describes, acknowledged or not: what may be added to the index.
+//
+// The row of a shard in the `.seg` file is written after its fragments are durable, so an intact row proves the shard. An inline shard
+// shares one sync with its row, so its fragments are authenticated here.
+
+import { join } from 'node:path';
+import type { Files } from '../../platform/files.ts';
+import type { KeyRing } from '../format/data-key.ts';
+import { FILE_HEADER_BYTES } from '../format/extent.ts';
+import { scanSidecar } from '../format/sidecar.ts';
+import { openIfPresent, segmentFileName } from '../write/segment.ts';
+import { entryOf, type IndexEntry } from './shard-index.ts';
+
+export interface SidecarSource {
+  readonly files: Files;
+  /** `segments/` of the data directory. */
+  readonly directory: string;
+  readonly keys: KeyRing;
+  /** Syncs the sidecar first. Required before the index is written: a killed process may have left entries in the page cache only. */
+  readonly syncs: boolean;
+}
+
+export type CommittedItem =
+  | { readonly kind: 'entry'; readonly entry: IndexEntry }
+  | { readonly kind: 'damage'; readonly bytes: number }
+  | { readonly kind: 'no sidecar' };
+
+export async function* committedEntries(
+  { files, directory, keys, syncs }: SidecarSource,
+  segment: number,
+  from = FILE_HEADER_BYTES,
+): AsyncGenerator<CommittedItem> {
+  // A crash while a dead segment is removed can leave either file alone.
+  const data = await openIfPresent(files, join(directory, segmentFileName(segment, 'seg')));
+  await data?.close();
+  const sidecar = await openIfPresent(files, join(directory, segmentFileName(segment, 'idx')));
+  if (sidecar === undefined) {
+    yield { kind: 'no sidecar' };
+    return;
+  }
+  try {
+    if (syncs) await sidecar.datasync();
+    for await (const item of scanSidecar(sidecar, keys, segment, { from, verifiesInline: true })) {
+      if (item.kind === 'damage') yield item;
+      else if (item.row.extent.isInline || data !== undefined) {
+        yield { kind: 'entry', entry: entryOf(item.row, item.offset, item.bytes) };
+      }
+    }
+  } finally {
+    await sidecar.close();
+  }
+}
