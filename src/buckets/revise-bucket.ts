@@ -4,6 +4,8 @@
 //   1. A change is made from the record it replaces (compare-and-set), so that of concurrent changes none is lost.
 //   2. Identity (id, name, account, creation) never changes here.
 //   3. A change takes the mark of a deletion back, as a PUT does: either the change stands or the deletion does.
+//   4. Once a change of versioning, Object Lock or lifecycle rules has resolved, no write that was decided on the old
+//      settings can be committed.
 
 import { assert } from '../core/assert.ts';
 import { PredastoreError } from '../core/errors.ts';
@@ -33,6 +35,8 @@ export async function reviseBucket(
     if (settingsBytes(record) > BUCKET_SETTINGS_BYTES_MAX) return { kind: 'too-large' };
     const outcome = await metadata.buckets.put(record, { revision: current.revision });
     if (outcome.kind === 'conflict') continue;
+    if (retentionSettings(record) !== retentionSettings(current.record))
+      await metadata.buckets.enforce(outcome.revision);
     if (await metadata.reached(outcome.revision, METADATA_PATIENCE_MS)) return { kind: 'revised', record };
     throw new PredastoreError(
       'metadata-unavailable',
@@ -46,6 +50,11 @@ export async function reviseBucket(
 function withoutEmptySettings(record: BucketRecord): BucketRecord {
   const { settings = {}, ...rest } = record;
   return Object.keys(settings).length === 0 ? rest : record;
+}
+
+/** The settings that decide whether a write or an expiry destroys data. */
+function retentionSettings({ versioning, settings }: BucketRecord): string {
+  return JSON.stringify([versioning, settings?.objectLock, settings?.lifecycle]);
 }
 
 function settingsBytes({ settings }: BucketRecord): number {

@@ -253,11 +253,15 @@ export class StreamClient {
   }
 
   /**
-   * Removes all but the last message of a subject. It takes a quorum, like an append, and no room. `thinned`
+   * Removes all but the last `keep` messages of a subject. It takes a quorum, like an append, and no room. `thinned`
    * also where there was nothing to remove.
    */
-  async thin(subject: string, timeoutMs: number): Promise<{ readonly kind: 'thinned' } | Unanswered> {
-    const query = JSON.stringify({ filter: subject, keep: 1 });
+  async thin(
+    subject: string,
+    timeoutMs: number,
+    keep = 1,
+  ): Promise<{ readonly kind: 'thinned' } | Unanswered> {
+    const query = JSON.stringify({ filter: subject, keep });
     const answer = await this.#request(this.#purgeSubject, Buffer.from(query), timeoutMs);
     if (!Buffer.isBuffer(answer)) return answer;
     const reply = parseReply(answer) as { readonly error?: ApiError; readonly success?: boolean } | undefined;

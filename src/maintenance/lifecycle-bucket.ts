@@ -3,7 +3,8 @@
 // Owns: looking at every version once, in the order of the listing, and judging it. Refuses: when to walk, and whose turn it is
 // (lifecycle.ts); what a rule means (objects/expiry.ts).
 //   1. What is judged is what a listing showed, after a barrier; it ends only while its record is still that one (compare-and-set). An
-//      object that was overwritten, tagged or locked in between stays, and the next walk judges it anew.
+//      object that was overwritten, tagged or locked in between stays, and the next walk judges it anew. The same holds
+//      if the bucket's settings changed in between.
 //   2. A delete marker goes as the last of its key: once every older version is gone.
 //   3. Memory is a page, however many versions a key has.
 
@@ -80,6 +81,8 @@ export class BucketWalk {
   readonly #parts: WalkParts;
   readonly #bucket: BucketRecord;
   #rules: readonly LifecycleRule[];
+  /** Of the bucket record that `#rules` are from. */
+  #rulesRevision: number | undefined;
   readonly #line = new Limiter(AT_ONCE, Infinity);
   #work: Promise<unknown>[] = [];
   #sight: KeyInSight | undefined;
@@ -131,10 +134,15 @@ export class BucketWalk {
 
   /** Takes the rules of this moment; false: there are none any more. */
   #readRules(): boolean {
-    const current = this.#parts.current(this.#bucket.name)?.record;
+    const { record: current, revision } = this.#parts.current(this.#bucket.name) ?? {};
+    this.#rulesRevision = revision;
     this.#rules = current?.id === this.#bucket.id ? (current.settings?.lifecycle?.Rules ?? []) : [];
     return this.#rules.length > 0;
   }
+
+  /** Holds while the rules are those that the current page is judged by. */
+  readonly #isInForce = (): boolean =>
+    this.#parts.current(this.#bucket.name)?.revision === this.#rulesRevision;
 
   /** Returns the last key that was seen to its end; empty: none. */
   #judgePage(versions: readonly ListedVersion[]): string {
@@ -239,17 +247,19 @@ export class BucketWalk {
     const due = uploadExpiry(this.#rules, { key, initiatedMs: Date.parse(initiated) }, this.#parts.calendar);
     if (!this.#isDue(due)) return;
     void this.#begin(async () => {
-      const outcome = await this.#parts.multipart.abort({ bucket: this.#bucket, key, uploadId: id });
-      this.#count(outcome.kind === 'aborted' ? 'uploads' : 'passedOver', key, due);
+      const upload = { bucket: this.#bucket, key, uploadId: id };
+      const outcome = this.#isInForce() ? await this.#parts.multipart.abort(upload) : undefined;
+      this.#count(outcome?.kind === 'aborted' ? 'uploads' : 'passedOver', key, due);
     });
   }
 
   /** Undefined: it was not what it had been, or is locked. */
   async #remove(
-    what: Pick<RemoveRequest, 'key' | 'versionId' | 'expiry'>,
+    what: Pick<RemoveRequest, 'key' | 'versionId'> & Required<Pick<RemoveRequest, 'expiry'>>,
   ): Promise<{ readonly versionId?: string } | undefined> {
     const { objects, requestId } = this.#parts;
-    const request = { bucket: this.#bucket, conditions: {}, requestId: requestId(), ...what };
+    const expiry = { isInForce: this.#isInForce, ...what.expiry };
+    const request = { bucket: this.#bucket, conditions: {}, requestId: requestId(), ...what, expiry };
     const outcome = await objects.remove(request);
     return outcome.kind === 'removed' ? outcome : undefined;
   }

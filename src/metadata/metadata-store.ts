@@ -10,7 +10,14 @@ import type { StreamMetadata } from './stream-metadata.ts';
 export type { BlobNames } from './blobs/view-blobs.ts';
 export type { ReclaimEntry } from './blobs/reclaim-queue.ts';
 export type { QueuedRepair, RepairEntry } from './blobs/repair-journal.ts';
-export type { CommitOutcome, Expectation, Uncondemned, Versioned } from './log/commits.ts';
+export type {
+  CommitOutcome,
+  Expectation,
+  RequestBarrier,
+  Versioned,
+  ViewCondition,
+  WriteWatch,
+} from './log/commits.ts';
 export type { Durability, PlaneStatus, StreamMetadata as MetadataPlane } from './stream-metadata.ts';
 export type { BucketTable } from './tables/bucket-table.ts';
 export type { AccessKeyTable, KmsKeyTable } from './tables/key-tables.ts';

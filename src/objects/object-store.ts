@@ -70,6 +70,8 @@ export interface PutRequest extends ObjectLocator {
   readonly replica?: Replica;
   /** A checksum to compute and keep even when the sender does not announce it. */
   readonly checksum?: DigestAlgorithm;
+  /** Called between storing the body and committing it. If it throws, nothing is committed. */
+  readonly confirm?: (() => Promise<void>) | undefined;
   readonly requestId: string;
 }
 
@@ -140,6 +142,8 @@ export interface Expiry {
   readonly revision: number;
   /** A delete marker that goes only while there is nothing behind it. */
   readonly isLone?: true;
+  /** Whether the rule that expired it is still in force. */
+  readonly isInForce?: () => boolean;
 }
 
 export type RemoveOutcome =

@@ -2,6 +2,7 @@
 // for everything; a test can act between any two steps through `before`.
 
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../src/contracts/records.ts';
+import type { Conditional } from '../../src/metadata/log/commits.ts';
 import type {
   CommitOutcome,
   Expectation,
@@ -17,7 +18,6 @@ import type {
   VersionTable,
 } from '../../src/metadata/metadata-store.ts';
 import { versionName as nameOfVersion } from '../../src/metadata/subjects.ts';
-import { PredastoreError } from '../../src/core/errors.ts';
 import { compareVersionIds, versionIdBytes, type WriteId } from '../../src/core/ids.ts';
 
 interface HeldUpload extends Versioned<UploadRecord> {
@@ -28,7 +28,6 @@ interface HeldUpload extends Versioned<UploadRecord> {
 export type Step =
   | 'object.get'
   | 'object.put'
-  | 'object.undo'
   | 'object.change'
   | 'object.remove'
   | 'version.remove'
@@ -40,10 +39,8 @@ export type Step =
 export class MemoryMetadata implements MetadataStore {
   revision = 0;
   readonly owed: RepairEntry[] = [];
-  /** Writes whose first record is refused. */
+  /** Writes that the orphan collector has marked. */
   readonly condemned = new Set<WriteId>();
-  /** What each commit of an object replaced, by its revision. */
-  readonly replaced = new Map<number, ObjectRecord | undefined>();
   readonly held = new Map<string, Versioned<ObjectRecord>>();
   readonly archive = new Map<string, Versioned<ObjectRecord>>();
   readonly heldBuckets = new Map<string, Versioned<BucketRecord>>();
@@ -64,19 +61,15 @@ export class MemoryMetadata implements MetadataStore {
     glimpse: (address) => this.glimpsed(objectName(address)),
     put: async (address, record, expected) => {
       await this.before('object.put');
-      if (typeof expected !== 'object' || 'revision' in expected)
-        return this.#put(this.held, objectName(address), record, expected);
-      if (this.condemned.has(expected.uncondemned))
-        throw new PredastoreError('shards-unavailable', 'the write was condemned');
-      return this.#put(this.held, objectName(address), record, 'any');
+      return this.#put(this.held, objectName(address), record, expected);
     },
-    undo: async (address, taken, expected) => {
-      await this.before('object.undo');
-      const before = this.replaced.get(taken);
-      const name = objectName(address);
-      return before === undefined
-        ? this.#remove(this.held, name, { revision: expected })
-        : this.#put(this.held, name, before, { revision: expected });
+    watchWrite: (write) => ({ isCondemned: () => this.condemned.has(write), end: () => undefined }),
+    isUnchanged: (address, revision, version) => {
+      const found =
+        version === undefined
+          ? this.held.get(objectName(address))
+          : this.archive.get(versionName({ ...address, version }));
+      return found?.revision === revision;
     },
     remove: async (address, _requestId, expected) => {
       await this.before('object.remove');
@@ -85,10 +78,10 @@ export class MemoryMetadata implements MetadataStore {
     change: async (address, change) => {
       await this.before('object.change');
       const name = objectName(address);
-      const { head, expected, archived, dropped } = change;
+      const { head, expected, archived, dropped, condition } = change;
       const droppedName = dropped && versionName({ ...address, version: dropped.version });
       const holds =
-        fits(this.held.get(name), expected) &&
+        fits(this.held.get(name), { expected, condition }) &&
         (droppedName === undefined || fits(this.archive.get(droppedName), dropped ?? 'any'));
       if (!holds) return { kind: 'conflict' };
       if (archived !== undefined) {
@@ -116,10 +109,11 @@ export class MemoryMetadata implements MetadataStore {
       const ordered = ofKey.map(([, versioned]) => versioned).sort(byAge);
       return ordered.at(-1);
     },
-    put: async (address, record, expected) => this.#put(this.archive, versionName(address), record, expected),
-    remove: async (address, expected) => {
+    put: async (address, record, expected, condition) =>
+      this.#put(this.archive, versionName(address), record, { expected, condition }),
+    remove: async (address, expected, _note, condition) => {
       await this.before('version.remove');
-      return this.#remove(this.archive, versionName(address), expected);
+      return this.#remove(this.archive, versionName(address), { expected, condition });
     },
     list: async ({ bucketId, prefix, keyMarker, versionMarker, limit }) => {
       const named = [...this.held, ...this.archive].filter(([name]) =>
@@ -148,6 +142,9 @@ export class MemoryMetadata implements MetadataStore {
   readonly buckets: MetadataStore['buckets'] = {
     get: async (name) => this.heldBuckets.get(name),
     lookup: async (name) => this.heldBuckets.get(name),
+    barrier: () => ({ pass: async () => undefined }),
+    accessState: (name) => String(this.heldBuckets.get(name)?.revision),
+    enforce: async () => undefined,
     put: async (record, expected) => this.#put(this.heldBuckets, record.name, record, expected),
     remove: async (name, expected) => this.#remove(this.heldBuckets, name, expected),
     list: async () => [...this.heldBuckets.values()],
@@ -179,8 +176,13 @@ export class MemoryMetadata implements MetadataStore {
       const entries = all.slice(0, limit).map((upload) => ({ kind: 'upload' as const, upload }));
       return { entries, truncated: all.length > limit };
     },
-    putPart: async (address, record) => {
+    isUnchanged: (address, uploaded) =>
+      uploaded.every(
+        ({ record, revision }) => this.#upload(address)?.parts.get(record.number)?.revision === revision,
+      ),
+    putPart: async (address, record, condition) => {
       await this.before('putPart');
+      if (condition?.() === false) return { kind: 'conflict' };
       this.revision += 1;
       const { revision } = this;
       this.#upload(address)?.parts.set(record.number, { record, revision });
@@ -233,10 +235,14 @@ export class MemoryMetadata implements MetadataStore {
     return upload?.bucketId === bucketId && upload.record.key === key ? upload : undefined;
   }
 
-  #put<T>(table: Map<string, Versioned<T>>, name: string, record: T, expected: Expectation): CommitOutcome {
+  #put<T>(
+    table: Map<string, Versioned<T>>,
+    name: string,
+    record: T,
+    expected: Expectation | Conditional,
+  ): CommitOutcome {
     if (!fits(table.get(name), expected)) return { kind: 'conflict' };
     this.revision += 1;
-    if ((table as unknown) === this.held) this.replaced.set(this.revision, this.held.get(name)?.record);
     table.set(name, { record, revision: this.revision });
     return { kind: 'committed', revision: this.revision };
   }
@@ -244,7 +250,7 @@ export class MemoryMetadata implements MetadataStore {
   #remove(
     table: Map<string, { readonly revision: number }>,
     name: string,
-    expected: Expectation,
+    expected: Expectation | Conditional,
   ): CommitOutcome {
     if (!fits(table.get(name), expected)) return { kind: 'conflict' };
     this.revision += 1;
@@ -253,7 +259,12 @@ export class MemoryMetadata implements MetadataStore {
   }
 }
 
-function fits(current: { readonly revision: number } | undefined, expected: Expectation): boolean {
+function fits(
+  current: { readonly revision: number } | undefined,
+  expected: Expectation | Conditional,
+): boolean {
+  if (typeof expected === 'object' && 'condition' in expected)
+    return expected.condition?.() !== false && fits(current, expected.expected);
   if (expected === 'any') return true;
   if (expected === 'absent') return current === undefined;
   return current?.revision === expected.revision;

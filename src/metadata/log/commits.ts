@@ -1,6 +1,5 @@
 // What every table of the metadata plane says of a record and of its commit.
 
-import type { WriteId } from '../../core/ids.ts';
 import type { EventNote } from './event-note.ts';
 
 export interface Versioned<T> {
@@ -13,16 +12,27 @@ export interface Versioned<T> {
 export type Expectation = { readonly revision: number } | 'absent' | 'any';
 
 /**
- * Whatever there is, as `any`, for the first record that names a write. It is refused, and changes nothing, once the write was condemned
- * because no record named it for too long (blob-ledger.ts): `shards-unavailable`.
+ * Whether the local view still shows what a commit was decided on. It is evaluated before each try, and the try is sent
+ * with a guard (guards.ts). If it is false, the outcome is `conflict`.
  */
-export interface Uncondemned {
-  readonly uncondemned: WriteId;
+export type ViewCondition = () => boolean;
+
+/** Watches for the mark with which the orphan collector condemns a write before it deletes its shards. */
+export interface WriteWatch {
+  /** Also true if the view was replaced, because it may have missed the mark. */
+  isCondemned(): boolean;
+  end(): void;
+}
+
+/** Created when a request begins. */
+export interface RequestBarrier {
+  /** Resolves when the view contains every commit that was acknowledged before the barrier was created. */
+  pass(): Promise<void>;
 }
 
 export type CommitOutcome =
   | { readonly kind: 'committed'; readonly revision: number }
-  /** Somebody else was there first; nothing was written. */
+  /** The expectation or the condition does not hold. Nothing was written, and no delayed try will be. */
   | { readonly kind: 'conflict' };
 
 export interface Commit {
@@ -30,7 +40,9 @@ export interface Commit {
   /** `undefined` writes a tombstone. */
   readonly record: Uint8Array | undefined;
   readonly expected: Expectation;
-  readonly note?: EventNote;
-  /** With `any`: a subject that must have no message, which forbids the commit. */
-  readonly unless?: string;
+  readonly note?: EventNote | undefined;
+  readonly condition?: ViewCondition | undefined;
 }
+
+/** An expectation together with a condition. */
+export type Conditional = Pick<Commit, 'expected'> & { readonly condition: ViewCondition | undefined };

@@ -7,6 +7,7 @@
 //   2. `committed` was acknowledged by the leader, or came by in the feed of our view.
 //   3. A refusal alone means nothing: a leader that was cut off refuses what the next one takes. `conflict` is said when our view has passed
 //      what the commit expects, and did not meet the commit on the way: it is not stored, and never can be.
+//      A commit with a guard (guards.ts) has at most one try that can still be stored: its guard is renewed before the next.
 //   4. A fenced stream decides nothing: reads and commits are refused.
 //   5. Commits ask for room first (metadata-room.ts); barriers need none: where nothing can be appended a purge proves as much.
 
@@ -19,8 +20,8 @@ import type {
   StreamClient,
 } from '../../bus/stream-client.ts';
 import { assert } from '../../core/assert.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import { composeWriteId, type NodeId } from '../../core/ids.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import type { NodeId, WriteId } from '../../core/ids.ts';
 import { METADATA_HISTORY } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
@@ -28,11 +29,13 @@ import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 import type { Random } from '../../platform/random.ts';
 import { Attempt } from './attempt.ts';
 import { encodeNote } from './event-note.ts';
-import type { Commit, CommitOutcome, Versioned } from './commits.ts';
+import type { Commit, CommitOutcome, RequestBarrier, Versioned, WriteWatch } from './commits.ts';
+import { Guards, type Guard } from './guards.ts';
+import { SharedAnswers } from './shared-answers.ts';
 import type { MetadataRoom } from '../space/metadata-room.ts';
 import { StreamExtent, type ExtentOptions } from './stream-extent.ts';
 import type { StreamTrust } from './stream-trust.ts';
-import { barrierSubject, condemnedSubject, guardSubject, parseSubject } from '../subjects.ts';
+import { barrierSubject, condemnedSubject, parseSubject } from '../subjects.ts';
 import type { CommitWatch, ViewFeed } from './view-feed.ts';
 
 const NO_PAYLOAD = new Uint8Array(0);
@@ -55,14 +58,13 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'> {
 export class MetadataLog {
   readonly #options: LogOptions;
   readonly #extent: StreamExtent;
+  readonly #guards: Guards;
+  readonly #answers = new SharedAnswers();
   readonly #retries: CounterMetric;
   readonly #closing = new AbortController();
   /** Message ids are this and a number: unique to this process, whatever a caller uses for request ids. */
   readonly #instance: string;
   #commits = 0;
-  /** Those that no commit uses; there are as many as commits at once. */
-  #guards: Guard[] = [];
-  #guardsMade = 0;
 
   constructor(options: LogOptions) {
     this.#options = options;
@@ -74,6 +76,7 @@ export class MetadataLog {
       refuse: () => this.#refuse(),
       mark: () => this.mark(),
     });
+    this.#guards = new Guards(options, () => this.#begin('barrier'));
     this.#retries = options.metrics.counter(
       'predastore_metadata_retries_total',
       'Metadata requests sent again because they were not answered',
@@ -83,10 +86,38 @@ export class MetadataLog {
 
   /** How far the stream goes: no commit acknowledged anywhere before the call has a higher sequence. One question serves all who wait. */
   extent(): Promise<number> {
-    return this.#extent.ask();
+    return this.#answers.offerExtent(this.#extent.ask());
   }
 
-  /** Commits a record or tombstone under the given expectation. `shards-unavailable`: `unless` forbids it. */
+  /** Passing it sends nothing if this node has sent a commit or an extent query since the call. */
+  barrier(): RequestBarrier {
+    const ticket = this.#answers.ticket();
+    return {
+      pass: async () => {
+        const sequence = (await this.#answers.answerTo(ticket)) ?? (await this.extent());
+        await this.#options.feed?.reach(sequence);
+        this.#refuse();
+      },
+    };
+  }
+
+  /**
+   * Once this resolves, every commit that has a condition or expects `any` is either in the stream already, or will be
+   * checked against a view that contains `revision`. Sends nothing if this process has already ensured that.
+   */
+  revokeGuards(revision: number): Promise<void> {
+    return this.#guards.revoke(revision);
+  }
+
+  /** Must be called before any shard of the write is stored. */
+  watchWrite(write: WriteId): WriteWatch {
+    const { feed } = this.#options;
+    assert(feed !== undefined, 'a node that writes shards has a view');
+    const watch = feed.watch([condemnedSubject(write)], this.#instance);
+    return { isCondemned: () => watch.others > 0, end: watch.end };
+  }
+
+  /** Commits a record or tombstone under the given expectation. */
   commit(commit: Commit): Promise<CommitOutcome> {
     return this.commitAll([commit]);
   }
@@ -99,107 +130,114 @@ export class MetadataLog {
     const messageId = `${this.#instance}.${this.#commits.toString(36)}`;
     const subjects = commits.map(({ subject }) => subject);
     const watch = feed?.watch(subjects, messageId);
+    const pending: Pending = {
+      places: commits.map((commit) => this.#firstPlace(commit)),
+      messageId,
+      watch,
+      attempt: this.#begin('commit'),
+      tries: 0,
+      guard: undefined,
+    };
     try {
-      return await this.#tryUntilKnown(commits, messageId, watch);
+      return await this.#tryUntilKnown(pending);
+    } catch (error) {
+      // A try may still be on its way, so the guard is written again before its next use.
+      if (pending.guard !== undefined) pending.guard.revision = undefined;
+      throw error;
     } finally {
       watch?.end();
+      if (pending.guard !== undefined) this.#guards.release(pending.guard);
     }
   }
 
-  async #tryUntilKnown(
-    commits: readonly Commit[],
-    messageId: string,
-    watch: CommitWatch | undefined,
-  ): Promise<CommitOutcome> {
-    const attempt = this.#begin('commit');
-    let places: readonly Place[] = commits.map((commit) => this.#firstPlace(commit));
-    let guard: Guard | undefined;
-    for (let tries = 1; ; tries += 1) {
+  async #tryUntilKnown(pending: Pending): Promise<CommitOutcome> {
+    const { attempt } = pending;
+    for (;;) {
       this.#refuse();
-      if (watch !== undefined && needGuard(places)) guard ??= await this.#takeGuard();
-      const batch = { places, guard, messageId, batchId: `${messageId}.${tries.toString(36)}` };
-      const outcome = await this.#send(batch, attempt);
-      if (outcome.kind === 'stored') {
-        if (attempt.isUnsure) await this.#forbidMore(places);
-        return this.#committed(outcome.sequence, guard);
-      }
+      const outcome = await this.#try(pending);
+      if (outcome.kind === 'committed') return outcome;
+      const { guard, places } = pending;
+      const mayBeStored = outcome.kind === 'unanswered' && guard?.revision !== undefined;
       if (outcome.kind !== 'conflict') {
-        await attempt.commitAgain(outcome, commits);
-        continue;
+        await attempt.commitAgain(outcome, places);
+        if (!mayBeStored) continue;
       }
-      const verdict = await this.#judge(places, watch, attempt);
+      if (guard !== undefined) await this.#guards.renew(guard, attempt);
+      const verdict = await this.#judge(pending);
       if ('kind' in verdict) return verdict;
-      places = verdict;
-      guard = await this.#stillThere(guard);
-      await attempt.again('a commit or a tombstone is in the way');
+      pending.places = verdict;
+      if (!mayBeStored)
+        await attempt.again('a commit or a tombstone is in the way, or the guard was revoked');
     }
   }
 
-  async #send({ places, guard, messageId, batchId }: Batch, attempt: Attempt): Promise<AppendOutcome> {
-    const { client, trust, feed } = this.#options;
-    const messages = places.map(messageFor);
-    if (guard !== undefined) {
-      await feed?.reach(guard.revision);
-      if (!this.#areAsExpected(places)) return CONFLICT;
-      messages.unshift({ subject: guard.subject, payload: GUARD, expectedSequence: guard.revision });
+  async #try(pending: Pending): Promise<TryOutcome> {
+    const { feed } = this.#options;
+    const { places, attempt } = pending;
+    if (feed !== undefined && needGuard(places)) pending.guard ??= this.#guards.take(feed.truncatedTo);
+    const { guard } = pending;
+    if (guard === undefined) return this.#send(pending, places.map(messageFor));
+    if (guard.revision === undefined) {
+      const written = await this.#guards.write(guard, attempt);
+      if (written.kind !== 'stored') return written;
     }
+    const { subject, revision } = guard;
+    assert(revision !== undefined, 'a guard that was written has a revision');
+    await feed?.reach(revision);
+    if (!this.#areAsExpected(places)) return CONFLICT;
+    const messages = places.map(messageFor);
+    const [first] = messages;
+    // A message has one expectation. If the record needs its own, the guard is another message of an atomic batch.
+    if (messages.length === 1 && first !== undefined && first.expectedSequence === undefined)
+      return this.#send(pending, [{ expectedSubject: subject, expectedSequence: revision, ...first }]);
+    const outcome = await this.#send(pending, [
+      { subject, payload: GUARD, expectedSequence: revision },
+      ...messages,
+    ]);
+    if (outcome.kind !== 'committed') return outcome;
+    guard.revision = outcome.revision;
+    return { kind: 'committed', revision: outcome.revision + 1 };
+  }
+
+  /** `committed` has the revision of the first message. */
+  async #send(pending: Pending, messages: readonly OutgoingMessage[]): Promise<TryOutcome> {
+    const { client, trust } = this.#options;
+    const { messageId, attempt } = pending;
     const [first] = messages;
     assert(first !== undefined, 'a commit has a record');
+    pending.tries += 1;
     const appliedBefore = trust.applied;
-    const outcome =
+    const sending =
       messages.length === 1
-        ? await client.append({ messageId, ...first }, attempt.timeoutMs())
-        : await client.appendBatch({ messages, messageId, batchId }, attempt.timeoutMs());
-    if (outcome.kind === 'stored' && !outcome.duplicate) await trust.check(outcome.sequence, appliedBefore);
-    return outcome;
-  }
-
-  /** What has no condition of its own would be stored again by a try that comes when the stream has forgotten our message id. */
-  async #forbidMore([place]: readonly Place[]): Promise<void> {
-    if (place?.unless === undefined) return;
-    try {
-      await this.mark(place.unless);
-    } catch (error) {
-      this.#options.logger.warn('a late repetition of a commit is not forbidden', {
-        reason: messageOf(error),
-      });
-    }
-  }
-
-  /** A subject that has no message before `forbidMore`. */
-  #newMark(): string {
-    const { clock, self, random } = this.#options;
-    return condemnedSubject(composeWriteId(clock.nowMs(), self, random.bytes(8)));
-  }
-
-  #committed(sequence: number, guard: Guard | undefined): CommitOutcome {
-    if (guard === undefined) return { kind: 'committed', revision: sequence };
-    this.#guards.push({ ...guard, revision: sequence });
-    return { kind: 'committed', revision: sequence + 1 };
+        ? client.append({ messageId, ...first }, attempt.timeoutMs())
+        : client.appendBatch(
+            { messages, messageId, batchId: `${messageId}.${pending.tries.toString(36)}` },
+            attempt.timeoutMs(),
+          );
+    this.#answers.offer(sending, newSequenceOf);
+    const outcome = await sending;
+    if (outcome.kind !== 'stored') return outcome;
+    if (!outcome.duplicate) await trust.check(outcome.sequence, appliedBefore);
+    return { kind: 'committed', revision: outcome.sequence };
   }
 
   /** What a refusal means, as far as the stream goes now: an outcome, or where the records may be written when nothing is in the way. */
-  async #judge(
-    places: readonly Place[],
-    watch: CommitWatch | undefined,
-    attempt: Attempt,
-  ): Promise<CommitOutcome | readonly Place[]> {
+  async #judge({ places, watch, attempt, guard }: Pending): Promise<CommitOutcome | readonly Place[]> {
     if (watch === undefined) return CONFLICT;
-    const [{ unless } = {}] = places;
     const gapsBefore = watch.gaps;
-    const [extent, mark, ...next] = await Promise.all([
-      this.extent(),
-      unless === undefined ? undefined : this.#last(unless),
+    const [extent, ...next] = await Promise.all([
+      guard?.revision ?? this.extent(),
       ...places.map((place) => this.#nextPlace(place)),
     ]);
     // Whatever the next try takes into account has to be in the view: one of our tries may have come before it.
-    const upTo = Math.max(extent, mark?.sequence ?? 0, ...next.map(({ over = 0 }) => over));
+    const upTo = Math.max(extent, ...next.map(({ over = 0 }) => over));
     const found = await this.#find(places, watch, upTo);
     if (typeof found === 'number') return { kind: 'committed', revision: found };
-    if (mark !== undefined)
-      throw new PredastoreError('shards-unavailable', 'the commit came too late: its shards were given up');
-    if (found === 'open') return next;
-    return isWhole(watch, gapsBefore, attempt) ? CONFLICT : places;
+    if (found === 'nowhere') return isWhole(watch, gapsBefore, attempt) ? CONFLICT : places;
+    // An unanswered try may have been stored and overwritten unseen. Without an expectation it would be stored twice.
+    const mayBeMissed = attempt.isUnsure && watch.gaps > 0 && watch.others >= METADATA_HISTORY;
+    if (mayBeMissed && places.every(({ expected }) => expected === 'any')) throw unknownOutcome();
+    return next;
   }
 
   /** Where commits are that came by in the feed of our view; `open`: they did not, and still may. */
@@ -219,7 +257,8 @@ export class MetadataLog {
 
   /** Whether our view has what the commits expect. */
   #areAsExpected(commits: readonly Commit[]): boolean {
-    return commits.every(({ subject, expected }) => {
+    return commits.every(({ subject, expected, condition }) => {
+      if (condition?.() === false) return false;
       if (expected === 'any') return true;
       const revision = this.#options.feed?.recordAt(subject)?.revision;
       return revision === (expected === 'absent' ? undefined : expected.revision);
@@ -228,8 +267,7 @@ export class MetadataLog {
 
   #firstPlace(commit: Commit): Place {
     const { expected } = commit;
-    if (expected === 'any')
-      return commit.unless === undefined ? { unless: this.#newMark(), ...commit } : commit;
+    if (expected === 'any') return commit;
     const hasLeft = expected !== 'absent' && expected.revision <= (this.#options.feed?.truncatedTo ?? 0);
     return { ...commit, over: expected === 'absent' || hasLeft ? 0 : expected.revision };
   }
@@ -243,21 +281,6 @@ export class MetadataLog {
     const isExpected =
       expected === 'absent' ? last.payload.length === 0 : last.sequence === expected.revision;
     return isExpected ? { ...place, over: last.sequence } : place;
-  }
-
-  /** The one that was used least lately: the view has it by now. */
-  async #takeGuard(): Promise<Guard> {
-    const idle = this.#guards.shift();
-    if (idle !== undefined) return idle;
-    const subject = guardSubject(this.#options.self, this.#guardsMade);
-    this.#guardsMade += 1;
-    return { subject, revision: await this.mark(subject) };
-  }
-
-  /** Undefined: it has left the stream. */
-  async #stillThere(guard: Guard | undefined): Promise<Guard | undefined> {
-    const last = guard && (await this.#last(guard.subject));
-    return last?.sequence === guard?.revision ? guard : undefined;
   }
 
   /** The oldest message that the leader still has of a subject. */
@@ -315,26 +338,6 @@ export class MetadataLog {
     this.#closing.abort();
   }
 
-  /**
-   * What the message of a subject at `sequence` replaced, tombstones included; `undefined`: nothing. A subject keeps a few messages
-   * (`history`), so this takes as many questions. `metadata-unavailable` where the message itself is not found: a leader that does
-   * not know it may not know what came before it either.
-   */
-  async before(subject: string, sequence: number): Promise<LastMessage | undefined> {
-    const attempt = this.#begin('read');
-    let found: LastMessage | undefined;
-    for (;;) {
-      this.#refuse();
-      const from = (found?.sequence ?? 0) + 1;
-      const next = await this.#ask((timeoutMs) => this.#options.client.next(subject, from, timeoutMs));
-      if (next?.sequence === sequence) return found;
-      if (next === undefined || next.sequence > sequence) {
-        found = undefined;
-        await attempt.again('the stream leader does not have the commit that is asked about');
-      } else found = next;
-    }
-  }
-
   #last(subject: string): Promise<LastMessage | undefined> {
     return this.#ask((timeoutMs) => this.#options.client.last(subject, timeoutMs));
   }
@@ -361,27 +364,26 @@ export class MetadataLog {
   }
 }
 
-/**
- * A message that nobody else writes, and that a commit expects and replaces in the same step. Of a record that has left the stream our view
- * alone knows that it is the last one: a newer one may have come since, and left as well. But then the guard, which our view has passed, has
- * left before it, and the commit is refused, however long it was on its way.
- */
-interface Guard {
-  readonly subject: string;
-  readonly revision: number;
-}
-
 /** A record on its way into the stream. */
 interface Place extends Commit {
   /** The message that it takes the place of, the last one of its subject; 0: there is none. Absent: whatever there is. */
   readonly over?: number;
 }
 
-interface Batch {
-  readonly places: readonly Place[];
-  readonly guard: Guard | undefined;
+/** A commit whose outcome is not known yet. */
+interface Pending {
+  places: readonly Place[];
   readonly messageId: string;
-  readonly batchId: string;
+  readonly watch: CommitWatch | undefined;
+  readonly attempt: Attempt;
+  tries: number;
+  guard: Guard | undefined;
+}
+
+type TryOutcome = CommitOutcome | Exclude<AppendOutcome, { readonly kind: 'stored' }>;
+
+function newSequenceOf(outcome: AppendOutcome): number | undefined {
+  return outcome.kind === 'stored' && !outcome.duplicate ? outcome.sequence : undefined;
 }
 
 /**
@@ -392,25 +394,31 @@ function isWhole({ own, gaps, others }: CommitWatch, gapsBefore: number, attempt
   if (gaps === 0) return true;
   if (gaps > gapsBefore) return false;
   if (own.length === 0 && others < METADATA_HISTORY && attempt.timeoutMs() > 0) return true;
-  throw new PredastoreError('metadata-unavailable', 'nobody can say whether the commit took place');
+  throw unknownOutcome();
 }
 
-/** Whether records may be written over others that have left the stream: it cannot know of them. One that it still has is enough. */
+function unknownOutcome(): PredastoreError {
+  return new PredastoreError('metadata-unavailable', 'nobody can say whether the commit took place');
+}
+
+/**
+ * A commit needs no guard if its own expectations make the stream refuse it whenever it is outdated. That takes a
+ * record that the stream still has: of a subject without messages, a newer record may have been truncated.
+ */
 function needGuard(places: readonly Place[]): boolean {
+  if (places.some(({ expected, condition }) => expected === 'any' || condition !== undefined)) return true;
   const overNothing = places.filter(({ over }) => over === 0);
   return (
     overNothing.length === places.length || overNothing.some(({ expected }) => typeof expected === 'object')
   );
 }
 
-function messageFor({ subject, record, note, unless, expected, over }: Place): OutgoingMessage {
-  assert(unless === undefined || expected === 'any', 'a message has one condition');
+function messageFor({ subject, record, note, over }: Place): OutgoingMessage {
   return {
     subject,
     payload: record ?? NO_PAYLOAD,
     tombstone: record === undefined,
     ...(over !== undefined && { expectedSequence: over }),
-    ...(unless !== undefined && { expectedSequence: 0, expectedSubject: unless }),
     ...(note !== undefined && { note: encodeNote(note) }),
   };
 }

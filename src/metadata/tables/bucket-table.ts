@@ -2,7 +2,7 @@
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
-import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
+import type { CommitOutcome, Expectation, RequestBarrier, Versioned } from '../log/commits.ts';
 import { encodeRecord } from '../records/record-codec.ts';
 import { bucketSubject } from '../subjects.ts';
 import type { TableParts } from './table-parts.ts';
@@ -22,6 +22,16 @@ export function bucketTable({ log, view, catchUp }: Pick<TableParts, 'log' | 'vi
     /** From the local view where it knows the bucket, else as `get`. May be a moment old. */
     lookup: async (name: string): Promise<Versioned<BucketRecord> | undefined> =>
       view.buckets.get(name) ?? (await get(name)),
+
+    /** After it has passed, `lookup` shows every change that was acknowledged before this call. */
+    barrier: (): RequestBarrier => log.barrier(),
+
+    /** The revisions of a bucket and an access key in the local view, as a text that changes when either does. */
+    accessState: (name: string, accessKeyId: string): string =>
+      `${view.buckets.get(name)?.revision ?? 0} ${view.accessKeys.get(accessKeyId)?.revision ?? 0}`,
+
+    /** Once this resolves, no write that was decided on a bucket record older than `revision` can be committed. */
+    enforce: (revision: number): Promise<void> => log.revokeGuards(revision),
 
     put: (record: BucketRecord, expected: Expectation): Promise<CommitOutcome> =>
       log.commit({ subject: bucketSubject(record.name), record: encodeRecord(record), expected }),

@@ -3,10 +3,19 @@
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
-import type { Commit, CommitOutcome, Expectation, Uncondemned, Versioned } from '../log/commits.ts';
+import type { WriteId } from '../../core/ids.ts';
+import type {
+  Commit,
+  CommitOutcome,
+  Conditional,
+  Expectation,
+  Versioned,
+  ViewCondition,
+  WriteWatch,
+} from '../log/commits.ts';
 import type { EventNote } from '../log/event-note.ts';
 import { decodeObject, encodeObject } from '../records/record-codec.ts';
-import { condemnedSubject, objectSubject, versionName, versionSubject } from '../subjects.ts';
+import { objectSubject, versionName, versionSubject } from '../subjects.ts';
 import { scanObjects, type ListPage, type ListQuery } from '../view/listing.ts';
 import { escapedKey, ROW_KEY_BYTES_MAX, VERSION_TAIL_BYTES } from '../view/view-rows.ts';
 import type { TableParts } from './table-parts.ts';
@@ -26,6 +35,7 @@ export interface HeadChange {
   readonly archived?: ObjectRecord;
   /** What followers of the stream are told of the new head, or of its absence. */
   readonly note?: EventNote;
+  readonly condition?: ViewCondition | undefined;
   /** Leaves the archive: promoted to be current, or the `null` version that another one replaces. */
   readonly dropped?: { readonly version: string; readonly revision: number };
 }
@@ -58,49 +68,43 @@ export function objectTable({ log, view, read, glimpse, catchUp }: TableParts) {
     put: (
       address: ObjectAddress,
       record: ObjectRecord,
-      expected: Expectation | Uncondemned,
+      expectation: Expectation | Conditional,
       note?: EventNote,
     ): Promise<CommitOutcome> => {
-      const condition: Pick<Commit, 'expected' | 'unless'> =
-        typeof expected === 'object' && 'uncondemned' in expected
-          ? { expected: 'any', unless: condemnedSubject(expected.uncondemned) }
-          : { expected };
-      const subject = subjectOf(address);
-      return log.commit({ subject, record: encodeObject(record), ...condition, ...(note && { note }) });
+      const { expected, condition } = conditionalOf(expectation);
+      return log.commit({
+        subject: subjectOf(address),
+        record: encodeObject(record),
+        expected,
+        note,
+        condition,
+      });
+    },
+
+    /** Must be called before any shard of the write is stored. */
+    watchWrite: (write: WriteId): WriteWatch => log.watchWrite(write),
+
+    /** Whether the local view still has the record at this revision. `version`: its name, if it is archived. */
+    isUnchanged: (address: ObjectAddress, revision: number, version?: string): boolean => {
+      const { bucketId, key } = address;
+      const subject = version === undefined ? subjectOf(address) : versionSubject(bucketId, version, key);
+      return glimpse(subject)?.revision === revision;
     },
 
     /** `committed` has the revision of the new head, or of its tombstone. */
     change: (address: ObjectAddress, change: HeadChange): Promise<CommitOutcome> =>
       changeHead(log, address, change),
 
-    /**
-     * Has the key be again what it was before the commit `taken`: the record of then, or none. Only over the record that is current at
-     * `expected`, which `taken` made (and maintenance may have revised since); `conflict`: somebody else was there. `replaced`: what
-     * the writer knows to have been there, where that has left the stream.
-     */
-    undo: async (
-      address: ObjectAddress,
-      taken: number,
-      expected: number,
-      replaced?: ObjectRecord,
-    ): Promise<CommitOutcome> => {
-      const subject = subjectOf(address);
-      // As it was written, byte for byte: also what a later version of this program wrote.
-      const before = await log.before(subject, taken);
-      const payload = before === undefined ? replaced && encodeObject(replaced) : before.payload;
-      const record = payload === undefined || payload.length === 0 ? undefined : payload;
-      return log.commit({ subject, record, expected: { revision: expected } });
-    },
-
     /** Writes a tombstone. */
     remove: (
       address: ObjectAddress,
       _requestId: string,
-      expected: Expectation,
+      expectation: Expectation | Conditional,
       note?: EventNote,
     ): Promise<CommitOutcome> => {
+      const { expected, condition } = conditionalOf(expectation);
       assert(expected !== 'absent', 'what is absent cannot be removed');
-      return log.commit({ subject: subjectOf(address), record: undefined, expected, ...(note && { note }) });
+      return log.commit({ subject: subjectOf(address), record: undefined, expected, note, condition });
     },
 
     list: async (query: ListQuery): Promise<ListPage> => {
@@ -114,14 +118,20 @@ function subjectOf({ bucketId, key }: ObjectAddress): string {
   return objectSubject(bucketId, key);
 }
 
+function conditionalOf(expected: Expectation | Conditional): Conditional {
+  return typeof expected === 'object' && 'condition' in expected
+    ? expected
+    : { expected, condition: undefined };
+}
+
 async function changeHead(
   log: TableParts['log'],
   address: ObjectAddress,
-  { head, expected, archived, dropped, note }: HeadChange,
+  { head, expected, archived, dropped, note, condition }: HeadChange,
 ): Promise<CommitOutcome> {
   const { bucketId, key } = address;
   const record = head && encodeObject(head);
-  const current = { subject: subjectOf(address), record, expected, ...(note && { note }) };
+  const current = { subject: subjectOf(address), record, expected, note, condition };
   const commits: Commit[] = [current];
   if (archived !== undefined) {
     refuseUnlistable(bucketId, key);

@@ -13,9 +13,9 @@ import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { METADATA_PATIENCE_MS } from '../../core/limits.ts';
-import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
+import type { CommitOutcome, Expectation, Versioned, ViewCondition } from '../log/commits.ts';
 import { decoded, decodeUpload, encodeRecord } from '../records/record-codec.ts';
-import { condemnedSubject, isUploadId, partSubject, uploadSubject } from '../subjects.ts';
+import { isUploadId, partSubject, uploadSubject } from '../subjects.ts';
 import {
   scanParts,
   scanUploads,
@@ -30,7 +30,7 @@ import type { TableParts } from './table-parts.ts';
 export type UploadTable = ReturnType<typeof uploadTable>;
 
 export function uploadTable(parts: TableParts) {
-  const { log, view, read, catchUp } = parts;
+  const { log, view, read, glimpse, catchUp } = parts;
   /** Absence is proven, as for objects. */
   const get = async (address: UploadAddress): Promise<Versioned<UploadRecord> | undefined> =>
     isUploadId(address.uploadId) ? decoded(await read(subjectOf(address)), decodeUpload) : undefined;
@@ -59,14 +59,23 @@ export function uploadTable(parts: TableParts) {
       return view.read((tables) => scanUploads(tables, query));
     },
 
-    /** Last writer of a part number wins. Refused with `shards-unavailable` where its write was condemned (`Uncondemned`). */
-    putPart: ({ bucketId, uploadId }: UploadAddress, record: PartRecord): Promise<CommitOutcome> => {
+    /** The last writer of a part number wins. */
+    putPart: (
+      { bucketId, uploadId }: UploadAddress,
+      record: PartRecord,
+      condition?: ViewCondition,
+    ): Promise<CommitOutcome> => {
       const subject = partSubject(bucketId, uploadId, record.number);
-      // A part is the first to name its write, and the only one until it is completed.
-      const [blob] = record.blobs;
-      const unless = blob === undefined ? {} : { unless: condemnedSubject(blob.write) };
-      return log.commit({ subject, record: encodeRecord(record), expected: 'any', ...unless });
+      return log.commit({ subject, record: encodeRecord(record), expected: 'any', condition });
     },
+
+    /** Whether the upload is still open in the local view, and none of these parts was replaced. */
+    isUnchanged: (address: UploadAddress, uploaded: readonly Versioned<PartRecord>[]): boolean =>
+      glimpse(subjectOf(address)) !== undefined &&
+      uploaded.every(
+        ({ record, revision }) =>
+          glimpse(partSubject(address.bucketId, address.uploadId, record.number))?.revision === revision,
+      ),
 
     /** Whether the upload was still open at the stream position of a part's commit: waits for the view, else asks the leader. */
     wasOpenAt: (address: UploadAddress, revision: number): Promise<boolean> =>

@@ -15,7 +15,7 @@
 //   an archived version deleted or tagged            one compare-and-set on its `v.`
 
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { CommitOutcome, Versioned } from '../log/commits.ts';
+import type { CommitOutcome, Versioned, ViewCondition } from '../log/commits.ts';
 import { REVISED, type EventNote } from '../log/event-note.ts';
 import { decoded, decodeObject, encodeObject } from '../records/record-codec.ts';
 import { isVersionName, versionSubject } from '../subjects.ts';
@@ -47,21 +47,29 @@ export function versionTable({ log, view, read, catchUp }: TableParts) {
       return view.read((tables) => newestVersion(tables, bucketId, key));
     },
 
-    /** Changes an archived version, or (`absent`) adds one that is older than the current one, from another site. */
+    /** Changes an archived version. */
     put: (
       address: VersionAddress,
       record: ObjectRecord,
-      expected: Revision | 'absent',
+      expected: Revision,
+      condition?: ViewCondition,
     ): Promise<CommitOutcome> =>
-      log.commit({ subject: subjectOf(address), record: encodeObject(record), expected, note: REVISED }),
+      log.commit({
+        subject: subjectOf(address),
+        record: encodeObject(record),
+        expected,
+        note: REVISED,
+        condition,
+      }),
 
     /** For good. `note`: where it was not a client who asked for it. */
     remove: (
       address: VersionAddress,
       expected: Revision,
       note: EventNote = { kind: 'removed', version: address.version },
+      condition?: ViewCondition,
     ): Promise<CommitOutcome> =>
-      log.commit({ subject: subjectOf(address), record: undefined, expected, note }),
+      log.commit({ subject: subjectOf(address), record: undefined, expected, note, condition }),
 
     list: async (query: VersionQuery): Promise<VersionPage> => {
       await catchUp();

@@ -28,8 +28,6 @@ export interface Successor {
 
 export interface NextVersion extends HeadChange {
   readonly head: ObjectRecord;
-  /** The version named `null` that goes for the new one. */
-  readonly replaced?: Versioned<ObjectRecord>;
 }
 
 export async function nextVersion(
@@ -49,9 +47,9 @@ export async function nextVersion(
   const expected = { revision: current.revision };
   const archived = current.record;
   if (!isNull || replaced === undefined) return { head, expected, archived };
-  if (replaced === current) return { head, expected, replaced };
+  if (replaced === current) return { head, expected };
   const dropped = { version: NULL_VERSION, revision: replaced.revision };
-  return { head, expected, archived, dropped, replaced };
+  return { head, expected, archived, dropped };
 }
 
 /** The version named `null`, wherever it is. */

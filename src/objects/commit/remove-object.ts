@@ -3,6 +3,7 @@
 //
 // Shards follow through the reclaim queue of every node's view.
 
+import { bucketUnchanged } from './bucket-condition.ts';
 import { commitOnce, decideCommit, inTurn, judgeCommit, type CommitDecision } from './commit-object.ts';
 import { judgeWrite, unconditional } from '../read/conditions.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
@@ -37,16 +38,22 @@ export async function removeObject(context: ObjectContext, request: RemoveReques
 async function removeOnly(context: ObjectContext, request: RemoveRequest): Promise<Attempt> {
   const { metadata } = context;
   const address = addressOf(request);
+  const condition = bucketUnchanged(metadata, request.bucket, request.expiry?.isInForce);
   const current = await metadata.objects.get(address);
+  if (request.expiry?.isInForce?.() === false) return { kind: 'conflict' };
+  if (!condition()) return { kind: 'raced' };
   if (current === undefined) return explainAbsence(context, request);
   if (isAnother(request, current)) return { kind: 'conflict' };
-  // Only versions can be locked: this node is about to see that the bucket is versioned by now.
-  if (isLocked(context, request, current.record)) return { kind: 'raced' };
   const verdict = judgeWrite(request.conditions, current.record);
   if (verdict !== 'proceed') return { kind: verdict };
   const isAny = unconditional(request.conditions) && request.expiry === undefined;
   const expected = isAny ? 'any' : { revision: current.revision };
-  const outcome = await metadata.objects.remove(address, request.requestId, expected, noteOf(request));
+  const outcome = await metadata.objects.remove(
+    address,
+    request.requestId,
+    { expected, condition },
+    noteOf(request),
+  );
   return { kind: outcome.kind === 'committed' ? 'removed' : 'raced' };
 }
 
@@ -68,7 +75,12 @@ async function markDeleted(context: ObjectContext, request: RemoveRequest): Prom
     request: request.requestId,
   };
   const note = noteOf(request);
-  const target = { ...request, ...(note && { note }), ...(replica && { isReplica: true as const }) };
+  const target = {
+    condition: request.expiry?.isInForce,
+    ...request,
+    ...(note && { note }),
+    ...(replica && { isReplica: true as const }),
+  };
   const ending = await commitOnce(context, target, marker, decision);
   if (ending.kind !== 'committed') return ending;
   return { kind: 'removed', versionId: versionName(ending.record), deleteMarker: true };
@@ -119,9 +131,9 @@ function isLocked({ clock }: ObjectContext, request: RemoveRequest, record: Obje
   return verdict !== 'free' && !(verdict === 'governed' && request.bypassGovernance === true);
 }
 
-/** Whether a rule was meant for what was there before. */
+/** Whether a lifecycle rule was meant for an earlier record, or has been changed since. */
 function isAnother({ expiry }: RemoveRequest, { revision }: { readonly revision: number }): boolean {
-  return expiry !== undefined && expiry.revision !== revision;
+  return expiry !== undefined && (expiry.revision !== revision || expiry.isInForce?.() === false);
 }
 
 function noteOf({ expiry }: RemoveRequest): EventNote | undefined {

@@ -7,7 +7,7 @@ import type { ObjectContext } from '../object-context.ts';
 import type { Conditions } from '../object-store.ts';
 
 /** How often a conditional commit is decided anew when others keep changing the object. */
-export const COMMIT_TRIES_MAX = 5;
+const COMMIT_TRIES_MAX = 5;
 /** How often one is that nothing but a race stands in the way of: as many writers of one key may come at once. */
 const UNCONDITIONAL_TRIES_MAX = 64;
 const RETRY_BASE_MS = 2;

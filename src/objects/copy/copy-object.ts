@@ -1,17 +1,17 @@
 // CopyObject by reference: the new record names the blobs of the source, no byte is moved.
 //
-// The blobs may be replaced under the source while we commit; ReferenceWindow says why they cannot be gone. An object copied onto
-// itself is committed by compare-and-set on what was read, so that a PUT in between is not undone.
+// The commit has the condition that the source is unchanged, so its blobs cannot have been reclaimed or moved. An object
+// copied onto itself is committed by compare-and-set on what was read, so that a PUT in between is not undone.
 
 import { createDigest } from '../../platform/digests.ts';
 import { copyThrough } from './copy-through.ts';
 import { journalMissing, missingShardsOf } from '../write/after-write.ts';
 import { commitOnce, decideCommit, judgeCommit, type CommitDecision } from '../commit/commit-object.ts';
-import type { FoundRecord } from '../read/find-record.ts';
+import { addressOf, type FoundRecord } from '../read/find-record.ts';
 import { versioningOf } from '../commit/next-version.ts';
-import { COMMIT_TRIES_MAX, retryCommit } from '../commit/retry-commit.ts';
+import { retryCommit } from '../commit/retry-commit.ts';
 import { findSource, openSource } from '../read/read-source.ts';
-import { ReferenceWindow, tooSlowToReference } from '../commit/reference-window.ts';
+import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm } from '../../core/body.ts';
 import type { CopyOutcome, CopyRequest, CopySource, SourceRefusal } from '../multipart/multipart-store.ts';
@@ -24,7 +24,7 @@ interface Checksums {
   readonly checksums: ObjectRecord['checksums'];
 }
 
-type Attempt = CopyOutcome | { readonly kind: 'raced' } | 'too-late';
+type Attempt = CopyOutcome | { readonly kind: 'raced' };
 
 export async function copyObject(
   context: ObjectContext,
@@ -32,10 +32,8 @@ export async function copyObject(
   signal: AbortSignal,
 ): Promise<CopyOutcome> {
   if (isPointless(context, request)) return { kind: 'pointless' };
-  let late = 0;
   let computed: Checksums | undefined;
   return retryCommit<CopyOutcome>(context, request.conditions, async () => {
-    const window = new ReferenceWindow(context.clock);
     const source = await findSource(context, request.source);
     if ('kind' in source) return source;
     // A reference would be to bytes under a key that the copy is not to have.
@@ -47,30 +45,23 @@ export async function copyObject(
       computed = result;
       return { kind: 'raced' };
     }
-    const attempt = await tryToCopy(context, request, { source, computed, window });
-    if (attempt !== 'too-late') return attempt;
-    late += 1;
-    if (late >= COMMIT_TRIES_MAX) throw tooSlowToReference();
-    return { kind: 'raced' };
+    return tryToCopy(context, request, source, computed);
   });
-}
-
-interface Reading {
-  readonly source: FoundRecord;
-  readonly computed: Checksums | undefined;
-  readonly window: ReferenceWindow;
 }
 
 async function tryToCopy(
   context: ObjectContext,
   request: CopyRequest,
-  { source, computed, window }: Reading,
+  source: FoundRecord,
+  computed: Checksums | undefined,
 ): Promise<Attempt> {
   const decision = await decide(context, request, source);
   if (decision.kind === 'refused') return { kind: decision.verdict };
   const record = copyOf(context, request, source.record, computed);
-  if (!window.open) return 'too-late';
-  const target = { ...request, note: { kind: 'copied' }, referenced: window.opened } as const;
+  const archivedAs = source.isCurrent ? undefined : versionName(source.record);
+  const condition = (): boolean =>
+    context.metadata.objects.isUnchanged(addressOf(request.source), source.revision, archivedAs);
+  const target = { ...request, note: { kind: 'copied' }, condition } as const;
   const ending = await commitOnce(context, target, record, decision);
   if (ending.kind !== 'committed') return ending;
   journalMissing(context, request, record.blobs);

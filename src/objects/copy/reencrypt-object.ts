@@ -7,16 +7,16 @@ import { assert } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { replaceRecord } from '../commit/revise-object.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
-import { areStillStored, momentOf, tooLate, type Moment } from '../commit/still-stored.ts';
 import { isKeyRefusal, newKeyRecord, replacedKeyRecord, unlock, unlockObject } from '../customer-key.ts';
 import { lockVerdict } from '../object-lock.ts';
 import { findRecord, type FoundRecord } from '../read/find-record.ts';
 import { openRange } from '../read/open-range.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from '../write/after-write.ts';
+import { withPendingWrite, type PendingWrite } from '../write/pending-write.ts';
 import { storeBody } from '../write/store-body.ts';
 import { writesOf } from './copy-object.ts';
-import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
+import type { ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ReencryptOutcome, ReencryptRequest } from '../multipart/multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 
@@ -27,13 +27,25 @@ interface Rewritten {
   /** What they were made of. */
   readonly source: string;
   readonly change: Encryption & Pick<ObjectRecord, 'blobs'>;
-  readonly written: Moment;
 }
 
-export async function reencryptObject(
+interface Work {
+  readonly signal: AbortSignal;
+  readonly pending: PendingWrite;
+}
+
+export function reencryptObject(
   context: ObjectContext,
   request: ReencryptRequest,
   signal: AbortSignal,
+): Promise<ReencryptOutcome> {
+  return withPendingWrite(context.metadata, (pending) => reencrypt(context, request, { signal, pending }));
+}
+
+async function reencrypt(
+  context: ObjectContext,
+  request: ReencryptRequest,
+  work: Work,
 ): Promise<ReencryptOutcome> {
   let rewritten: Rewritten | undefined;
   const outcome = await retryCommit<ReencryptOutcome>(context, {}, async () => {
@@ -46,12 +58,13 @@ export async function reencryptObject(
     if (found.record.kms !== undefined)
       return commit(context, request, found, { change: await underNextKey(context, request, found.record) });
     if (rewritten === undefined) {
-      rewritten = await rewrite(context, request, found.record, signal);
+      rewritten = await rewrite(context, request, found.record, work);
       return { kind: 'raced' };
     }
     // Another body took the place of the one that was read.
     if (writesOf(found.record) !== rewritten.source) return { kind: 'conflict' };
-    return commit(context, request, found, rewritten);
+    work.pending.requireIntact();
+    return commit(context, request, found, { change: rewritten.change, condition: work.pending.isIntact });
   });
   if (rewritten === undefined) return outcome;
   const { blobs } = rewritten.change;
@@ -86,7 +99,7 @@ async function rewrite(
   context: ObjectContext,
   request: ReencryptRequest,
   source: ObjectRecord,
-  signal: AbortSignal,
+  { signal, pending }: Work,
 ): Promise<Rewritten> {
   const { kms, secret, requestId } = request;
   const customerKey = newKeyRecord(context.random, secret);
@@ -103,11 +116,12 @@ async function rewrite(
       object: request,
       body,
       signal,
+      pending,
       cipher,
       describe: (blobs) => ({ ...described, kms, customerKey, blobs, request: requestId }),
     });
     const change = { kms, customerKey, blobs: record.blobs };
-    return { source: writesOf(source), change, written: momentOf(context.clock) };
+    return { source: writesOf(source), change };
   } finally {
     await body.bytes[Symbol.asyncIterator]().return?.();
   }
@@ -115,44 +129,20 @@ async function rewrite(
 
 interface Change {
   readonly change: Partial<ObjectRecord>;
-  /** When the shards were durable that no other record names; absent: there are none. */
-  readonly written?: Moment;
+  readonly condition?: ViewCondition;
 }
 
 async function commit(
   context: ObjectContext,
   request: ReencryptRequest,
   found: FoundRecord,
-  { change, written }: Change,
+  { change, condition }: Change,
 ): Promise<ReencryptOutcome | { readonly kind: 'raced' }> {
   const record = { ...found.record, ...change, request: request.requestId };
-  const isStored = async (): Promise<boolean> =>
-    written === undefined || (await areStillStored(context, record.blobs, written)) === 'stored';
-  if (!(await isStored())) throw tooLate();
-  const outcome = await replaceRecord(context, request, found, record);
-  if (outcome.kind === 'conflict') return { kind: 'raced' };
-  if (await isStored()) return done(record);
-  await putBack(context, request, found.record, record);
-  throw tooLate();
+  const outcome = await replaceRecord(context, request, found, { record, condition });
+  return outcome.kind === 'conflict' ? { kind: 'raced' } : done(record);
 }
 
 function done({ blobs }: ObjectRecord): ReencryptOutcome {
   return { kind: 'reencrypted', missingShards: missingShardsOf(blobs) };
-}
-
-/** The bytes of before are there for the reclaim grace, which has hardly begun. What was changed beside them since stays. */
-async function putBack(
-  context: ObjectContext,
-  request: ReencryptRequest,
-  before: ObjectRecord,
-  after: ObjectRecord,
-): Promise<void> {
-  const version = { ...request, versionId: versionName(before) };
-  await retryCommit<{ readonly kind: 'ended' }>(context, {}, async () => {
-    const found = await findRecord(context, version);
-    if ('kind' in found || writesOf(found.record) !== writesOf(after)) return { kind: 'ended' };
-    const { kms: _kms, customerKey: _key, ...record } = found.record;
-    const outcome = await replaceRecord(context, request, found, { ...record, blobs: before.blobs });
-    return { kind: outcome.kind === 'conflict' ? 'raced' : 'ended' };
-  });
 }

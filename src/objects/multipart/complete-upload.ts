@@ -3,7 +3,7 @@
 // Invariants:
 //   C1. The object is committed before the upload ends: a crash between the two leaves both, and completing again finds the
 //       object it made and only ends the upload.
-//   C2. Blobs are referenced while the upload was open a moment ago (ReferenceWindow), so none of them can be gone.
+//   C2. The commit has the condition that the upload is open and its parts are unchanged, so no blob can have been reclaimed.
 // A completion and an abort at the same moment may both succeed: then the object stands.
 
 import { MULTIPART_PARTS_MAX } from '../../core/limits.ts';
@@ -16,8 +16,7 @@ import { isKeyRefusal, unlockObject, type KeyRefusal } from '../customer-key.ts'
 import { addressOf, findRecord } from '../read/find-record.ts';
 import { checksumOfParts, sameChecksum, type ChecksumPlan } from './part-checksums.ts';
 import { replicaOf, retained } from '../commit/next-version.ts';
-import { COMMIT_TRIES_MAX, retryCommit } from '../commit/retry-commit.ts';
-import { ReferenceWindow, tooSlowToReference } from '../commit/reference-window.ts';
+import { retryCommit } from '../commit/retry-commit.ts';
 import { uploadAddressOf } from './upload-part.ts';
 import type { ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
@@ -25,24 +24,18 @@ import type { CompleteUploadOutcome, CompleteUploadRequest } from './multipart-s
 import type { ObjectContext } from '../object-context.ts';
 
 type Refusal = Exclude<CompleteUploadOutcome, { readonly kind: 'completed' }>;
-type Attempt = CompleteUploadOutcome | { readonly kind: 'raced' } | 'too-late';
+type Attempt = CompleteUploadOutcome | { readonly kind: 'raced' };
 
 export async function completeUpload(
   context: ObjectContext,
   request: CompleteUploadRequest,
 ): Promise<CompleteUploadOutcome> {
-  let late = 0;
-  return retryCommit(context, request.conditions, async () => {
-    const attempt = await tryToComplete(context, request);
-    if (attempt !== 'too-late') return attempt;
-    late += 1;
-    if (late >= COMMIT_TRIES_MAX) throw tooSlowToReference();
-    return { kind: 'raced' };
-  });
+  return retryCommit<CompleteUploadOutcome>(context, request.conditions, () =>
+    tryToComplete(context, request),
+  );
 }
 
 async function tryToComplete(context: ObjectContext, request: CompleteUploadRequest): Promise<Attempt> {
-  const window = new ReferenceWindow(context.clock);
   const { uploads, objects } = context.metadata;
   const address = uploadAddressOf(request);
   const upload = await uploads.get(address);
@@ -64,8 +57,11 @@ async function tryToComplete(context: ObjectContext, request: CompleteUploadRequ
     ? { kind: 'go', expected: 'any' }
     : judgeCommit(request.conditions, current);
   if (decision.kind === 'refused') return { kind: decision.verdict };
-  if (!window.open) return 'too-late';
-  const target = { ...request, referenced: window.opened, ...replicaMark(assembled) };
+  const numbers = new Set(request.parts.map(({ number }) => number));
+  // An empty list means all parts.
+  const chosen = uploaded.parts.filter(({ record }) => numbers.size === 0 || numbers.has(record.number));
+  const condition = (): boolean => uploads.isUnchanged(address, chosen);
+  const target = { ...request, condition, ...replicaMark(assembled) };
   const ending = await commitOnce(context, target, assembled, decision);
   if (ending.kind !== 'committed') return ending;
   await uploads.remove(address, { revision: upload.revision });

@@ -1,11 +1,11 @@
 // UploadPart: the body becomes a blob, the blob is committed as a part.
 //
-// The stream of metadata orders the part against the end of its upload: a part that came too late is taken back, and nobody
-// was told that it is there.
+// The stream of metadata orders the part against the end of its upload: every view queues a part that came too late for
+// reclaim. The writer never deletes the shards of a part that it committed.
 
-import { dropBlobs, journalMissing, missingShardsOf } from '../write/after-write.ts';
+import { journalMissing, missingShardsOf } from '../write/after-write.ts';
 import { isKeyRefusal, unlockObject, type ObjectCipher } from '../customer-key.ts';
-import { areStillStored, momentOf, tooLate } from '../commit/still-stored.ts';
+import { withPendingWrite, type PendingWrite } from '../write/pending-write.ts';
 import { checksumsOf, storeBody } from '../write/store-body.ts';
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
@@ -54,17 +54,25 @@ export interface PartToStore {
   readonly cipher?: ObjectCipher;
 }
 
+type StoredPart = Exclude<UploadPartOutcome, ChecksumDiffers | DigestMissing>;
+
 /** Stores a part of an upload that was open a moment ago. */
-export async function storePart(
+export function storePart(context: ObjectContext, work: PartToStore): Promise<StoredPart> {
+  return withPendingWrite(context.metadata, (pending) => storeAndCommit(context, work, pending));
+}
+
+async function storeAndCommit(
   context: ObjectContext,
   work: PartToStore,
-): Promise<Exclude<UploadPartOutcome, ChecksumDiffers | DigestMissing>> {
+  pending: PendingWrite,
+): Promise<StoredPart> {
   const { request, upload, body, signal, cipher } = work;
   const modified = new Date(context.clock.nowMs()).toISOString();
   const { record, nearFull } = await storeBody<PartRecord>(context, {
     object: request,
     body,
     signal,
+    pending,
     ...(upload.checksum === undefined ? {} : { checksum: upload.checksum.algorithm }),
     ...(cipher && { cipher }),
     upload,
@@ -79,19 +87,16 @@ export async function storePart(
       request: request.requestId,
     }),
   });
-  const written = momentOf(context.clock);
   const { uploads } = context.metadata;
   const address = uploadAddressOf(request);
-  const outcome = await uploads.putPart(address, record);
-  // The part stays on record: the upload can be completed only with the ETag that nobody was told.
-  if ((await areStillStored(context, record.blobs, written)) !== 'stored') throw tooLate();
+  const outcome = await uploads.putPart(address, record, pending.isIntact);
+  if (outcome.kind === 'conflict') pending.requireIntact();
   if (outcome.kind === 'committed' && (await uploads.wasOpenAt(address, outcome.revision))) {
     journalMissing(context, request, record.blobs);
     const { kms } = upload;
     const missingShards = missingShardsOf(record.blobs);
     return { kind: 'stored', part: record, ...(kms && { kms }), missingShards, nearFull };
   }
-  dropBlobs(context, record.blobs);
   return { kind: 'no-such-upload' };
 }
 

@@ -12,13 +12,12 @@ import {
   type CommitBasis,
   type CommitDecision,
   type CommitEnding,
-  type CommitTarget,
 } from '../commit/commit-object.ts';
 import { isKeyRefusal, newKeyRecord, unlock } from '../customer-key.ts';
 import { firstVersion, replicaOf, retained } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
-import { momentOf } from '../commit/still-stored.ts';
-import { checksumsOf, storeBody, type StoredBody } from './store-body.ts';
+import { withPendingWrite, type PendingWrite } from './pending-write.ts';
+import { checksumsOf, storeBody, type BodyToStore, type StoredBody } from './store-body.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { IncomingBody } from '../../core/body.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -32,25 +31,29 @@ export async function putObject(
 ): Promise<PutOutcome> {
   const before = await decideCommit(context, request);
   if (before.kind === 'refused') return { kind: before.verdict };
-  const { record, nearFull } = await store(context, request, body, signal);
-  const isReplica = record.replication === 'REPLICA';
-  const target = { written: momentOf(context.clock), ...request, ...(isReplica && { isReplica }) };
-  const outcome = await commit(context, target, record, before);
-  if (outcome.kind !== 'committed') {
-    // Where the bucket went the record was there for a moment, and a copy may have taken the blobs over: they are left to
-    // the reclaim queue, which knows.
-    if (outcome.kind !== 'no-such-bucket') dropBlobs(context, record.blobs);
-    return outcome;
-  }
-  journalMissing(context, request, record.blobs);
-  return { kind: 'stored', record: outcome.record, missingShards: missingShardsOf(record.blobs), nearFull };
+  return withPendingWrite(context.metadata, async (pending) => {
+    const { record, nearFull } = await store(context, request, { body, signal, pending });
+    await request.confirm?.().catch((error: unknown) => {
+      dropBlobs(context, record.blobs);
+      throw error;
+    });
+    // If this throws, the commit may have taken place. The shards are left to the orphan collector.
+    const outcome = await commit(context, request, { record, pending }, before);
+    if (outcome.kind !== 'committed') {
+      // Where the bucket went the record was there for a moment, and a copy may have taken the blobs over: they are left to
+      // the reclaim queue, which knows.
+      if (outcome.kind !== 'no-such-bucket') dropBlobs(context, record.blobs);
+      return outcome;
+    }
+    journalMissing(context, request, record.blobs);
+    return { kind: 'stored', record: outcome.record, missingShards: missingShardsOf(record.blobs), nearFull };
+  });
 }
 
 function store(
   context: ObjectContext,
   request: PutRequest,
-  body: IncomingBody,
-  signal: AbortSignal,
+  { body, signal, pending }: Pick<BodyToStore<ObjectRecord>, 'body' | 'signal' | 'pending'>,
 ): Promise<StoredBody<ObjectRecord>> {
   const modified = new Date(context.clock.nowMs()).toISOString();
   const version = replicaOf(context, request) ?? firstVersion(context, request.bucket);
@@ -62,6 +65,7 @@ function store(
     object: request,
     body,
     signal,
+    pending,
     ...(cipher && { cipher }),
     ...(request.checksum && { checksum: request.checksum }),
     // The copy of the record that is sealed beside the shards shall know the retention too.
@@ -87,17 +91,20 @@ type Committed = CommitEnding & { readonly kind: 'committed' };
 
 async function commit(
   context: ObjectContext,
-  request: CommitTarget,
-  record: ObjectRecord,
+  request: PutRequest,
+  { record, pending }: { readonly record: ObjectRecord; readonly pending: PendingWrite },
   first: CommitBasis,
 ): Promise<Exclude<PutOutcome, { readonly kind: 'stored' }> | Committed> {
+  const isReplica = record.replication === 'REPLICA';
+  const target = { condition: pending.isIntact, ...request, ...(isReplica && { isReplica }) };
   let basis: CommitBasis | undefined = first;
   return inTurn(context, request, () =>
     retryCommit(context, request.conditions, async () => {
       const decision: CommitDecision = basis ?? (await decideCommit(context, request));
       basis = undefined;
       if (decision.kind === 'refused') return { kind: decision.verdict };
-      return commitOnce(context, request, record, decision);
+      pending.requireIntact();
+      return commitOnce(context, target, record, decision);
     }),
   );
 }

@@ -2,6 +2,7 @@
 
 import { PredastoreError } from '../../core/errors.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
+import type { PendingWrite } from './pending-write.ts';
 import { writeBlob } from './write-blob.ts';
 import { encodeSealedRecord, sealedBucketOf, type SealedRecord } from './sealed-record.ts';
 import type { BlobRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
@@ -16,6 +17,7 @@ export interface BodyToStore<R extends Described> {
   readonly object: ObjectLocator;
   readonly body: IncomingBody;
   readonly signal: AbortSignal;
+  readonly pending: PendingWrite;
   /** A checksum to compute and keep even when the sender does not announce it. */
   readonly checksum?: DigestAlgorithm;
   readonly cipher?: ObjectCipher;
@@ -43,6 +45,7 @@ export async function storeBody<R extends Described>(
     return { record: describe([], await drainEmpty(body, checksum)), nearFull: false };
   }
   const seal = (blob: BlobRecord, digests: VerifiedDigests): Uint8Array => {
+    work.pending.begin(blob.write);
     const record = describe([blob], digests);
     const { bucket, key } = object;
     const part = upload && { upload: upload.id, of: upload };

@@ -346,22 +346,6 @@ test('the real engine on a disk that lies about fsync', async () => {
   expect(await caught({ engine }, shape)).toMatch(/after a restart/);
 });
 
-test('a late commit takes the silence of a node for the loss of its shards', async () => {
-  const plant = overShards((client) => ({
-    stat: (node, keys) => client.stat(node, keys).catch(() => keys.map(() => false)),
-  }));
-  const shape = {
-    misfortunes: ['late-commits'],
-    operations: 150,
-    clients: 8,
-    keys: 2,
-    seed: 130, // one history in a hundred notices
-    ...BEFORE_THE_END,
-  } as const;
-  // What it replaced comes back for no reason: over what was read, or when its own shards are reclaimed already.
-  expect(await caught(plant, shape)).toMatch(/no order explains it|^I2: shard/);
-});
-
 test('shards are collected without condemning their write', async () => {
   const plant: Plant = {
     ...EARLY_COLLECTION,
@@ -370,20 +354,10 @@ test('shards are collected without condemning their write', async () => {
   expect(await caught(plant, { ...FROZEN, ...BEFORE_THE_END })).toMatch(/^I2: shard/);
 });
 
-test('a late commit that is taken back takes what it replaced with it', async () => {
-  const plant: Plant = {
-    ...EARLY_COLLECTION,
-    ...overObjects((metadata) => ({
-      undo: (address, _taken, revision) => metadata.objects.remove(address, 'undo', { revision }),
-    })),
-  };
-  expect(await caught(plant, FROZEN)).toMatch(/no order explains it/);
-});
-
 test('a late copy does not look at what it names', async () => {
   const plant: Plant = {
     ...EARLY_COLLECTION,
-    ...overShards(() => ({ stat: async (_node, keys) => keys.map(() => true) })),
+    ...overObjects(() => ({ isUnchanged: () => true })),
   };
   expect(await caught(plant, FROZEN)).toMatch(/^I[23]: /);
 });

@@ -133,10 +133,8 @@ export class Nemesis {
       await time.sleep(this.#chance.integer(32_000, 45_000));
       metadata.frozen.delete(node);
       if (this.#chance.chance(0.5)) return () => undefined;
-      metadata.dying.add(node);
       await time.sleep(60);
       this.#world.crash(node);
-      metadata.dying.delete(node);
       return () => this.#world.startAgain(node);
     },
     full: (node) => {

@@ -1,7 +1,8 @@
 // The metadata service of the simulated world: one linearizable stream, and a view of it per node that lags.
 //
 // Keeps the promises of metadata-store.ts, M1 to M4, and takes every liberty they leave: a commit whose answer is lost may have happened, may
-// happen later, or never; what cannot be proven is an error.
+// happen later, or never; what cannot be proven is an error. The condition of a commit is evaluated against the truth at the moment
+// of the commit. That the real log achieves this with guards is tested in ../writers.
 
 import type { BlobRecord, BucketRecord, ObjectRecord, RingRecord } from '../../../src/contracts/records.ts';
 import { assert } from '../../../src/core/assert.ts';
@@ -16,9 +17,9 @@ import type {
   MetadataPlane,
   ObjectAddress,
   ReclaimEntry,
-  Uncondemned,
   Versioned,
 } from '../../../src/metadata/metadata-store.ts';
+import type { Conditional } from '../../../src/metadata/log/commits.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { SimJournal } from './sim-journal.ts';
 import { never, type Incarnation, type SimTime } from './sim-time.ts';
@@ -33,8 +34,6 @@ interface Commit {
 
 /** How long after its caller gave up a commit that was held up may still arrive. */
 export const LATE_MS = 10_000;
-/** A commit that was held for longer judges itself (objects/commit/still-stored.ts). */
-const OVERDUE_MS = 5_000;
 /** How often a record that others keep changing is tried, as in the real ledger. */
 const REVISE_TRIES_MAX = 8;
 const PAGE_BLOBS = 500;
@@ -42,7 +41,7 @@ const PAGE_BLOBS = 500;
 export class SimMetadata {
   readonly truth = new Map<string, Versioned<ObjectRecord>>();
   readonly views = new Map<number, SimView>();
-  /** Writes whose first record is refused. */
+  /** Writes that the orphan collector has marked. */
   readonly condemned = new Set<WriteId>();
   readonly journal: SimJournal;
   readonly bucket: BucketRecord;
@@ -51,15 +50,9 @@ export class SimMetadata {
   readonly cutOff = new Set<number>();
   /** Nodes whose process is stopped at its next commit. */
   readonly frozen = new Set<number>();
-  /** Of those that were, which are killed in the moment in which they go on. */
-  readonly dying = new Set<number>();
-  /** Named by commits of processes that were frozen, which judge that themselves: may be gone, in part or for a moment. */
-  readonly overdue = new Set<WriteId>();
   /** Multiplies the time that a request takes. */
   slowness = 1;
   #revision = 1;
-  /** What each commit replaced. */
-  readonly #replaced = new Map<number, ObjectRecord | undefined>();
   readonly #time: SimTime;
   readonly #chance: SeededChance;
 
@@ -86,23 +79,18 @@ export class SimMetadata {
         get: (address) => this.#ask(life, () => this.truth.get(nameOf(address))),
         glimpse: (address) => view.records.get(nameOf(address)),
         put: (address, record, expected) =>
-          this.#ask(
-            life,
-            () => this.#put(nameOf(address), record, expected),
-            isFenced(expected) ? 'fenced' : 'commit',
-            record.blobs,
-          ),
-        undo: (address, taken, expected) =>
-          this.#ask(
-            life,
-            () => this.#commit(nameOf(address), this.#replaced.get(taken), { revision: expected }),
-            'commit',
-          ),
+          this.#ask(life, () => this.#commit(nameOf(address), record, expected), 'commit'),
+        watchWrite: (write) => ({ isCondemned: () => this.condemned.has(write), end: () => undefined }),
+        isUnchanged: (address, revision) => this.truth.get(nameOf(address))?.revision === revision,
         remove: (address, _request, expected) =>
           this.#ask(life, () => this.#commit(nameOf(address), undefined, expected), 'commit'),
-        change: (address, { head, expected, archived, dropped }) => {
+        change: (address, { head, expected, archived, dropped, condition }) => {
           assert(archived === undefined && dropped === undefined, 'the simulated bucket has no versions');
-          return this.#ask(life, () => this.#commit(nameOf(address), head, expected), 'commit');
+          return this.#ask(
+            life,
+            () => this.#commit(nameOf(address), head, { expected, condition }),
+            'commit',
+          );
         },
         list: () => Promise.reject(new PredastoreError('internal', 'not simulated')),
       },
@@ -215,22 +203,15 @@ export class SimMetadata {
     while (view.applied < revision) await life.clock.sleep(1);
   }
 
-  async #ask<T>(
-    life: Incarnation,
-    apply: () => T,
-    kind: 'read' | 'commit' | 'fenced' = 'read',
-    named: readonly BlobRecord[] = [],
-  ): Promise<T> {
+  async #ask<T>(life: Incarnation, apply: () => T, kind: 'read' | 'commit' = 'read'): Promise<T> {
     if (isDead(life)) return never();
     const startedMs = this.#time.nowMs;
     await this.#time.sleep((0.5 + 2 * this.#chance.fraction()) * this.slowness);
-    const reachedMs = this.#time.nowMs;
-    if (kind !== 'read' && !(await this.#thawed(life, kind))) return never();
+    if (kind !== 'read' && !(await this.#thawed(life))) return never();
     if (this.cutOff.has(life.node)) {
       if (kind !== 'read' && this.#chance.chance(0.4)) void this.#applyLate(apply);
       return this.#giveUp(life, startedMs);
     }
-    if (kind === 'commit' && this.#time.nowMs - reachedMs > OVERDUE_MS) this.#excuse(named);
     return this.#answered(life, startedMs, apply());
   }
 
@@ -243,22 +224,13 @@ export class SimMetadata {
 
   async #applyLate(apply: () => unknown): Promise<void> {
     await this.#time.sleep(this.#chance.fraction() * (METADATA_PATIENCE_MS + LATE_MS));
-    try {
-      apply();
-    } catch (error) {
-      // One that the stream refuses by then.
-      assert(error instanceof PredastoreError, 'a commit ends, or is refused');
-    }
+    apply();
   }
 
-  #excuse(named: readonly BlobRecord[]): void {
-    for (const { write } of named) this.overdue.add(write);
-  }
-
-  /** False: the process dies as it wakes, and only what nothing but the stream holds back was on its way. */
-  async #thawed(life: Incarnation, kind: 'commit' | 'fenced'): Promise<boolean> {
+  /** False: the process died meanwhile. */
+  async #thawed(life: Incarnation): Promise<boolean> {
     while (this.frozen.has(life.node)) await this.#time.sleep(50);
-    return !isDead(life) && (kind === 'fenced' || !this.dying.has(life.node));
+    return !isDead(life);
   }
 
   async #giveUp(life: Incarnation, startedMs: number): Promise<never> {
@@ -267,14 +239,15 @@ export class SimMetadata {
     throw new PredastoreError('metadata-unavailable', 'no quorum');
   }
 
-  #put(name: string, record: ObjectRecord, expected: Expectation | Uncondemned): CommitOutcome {
-    if (!isFenced(expected)) return this.#commit(name, record, expected);
-    if (this.condemned.has(expected.uncondemned))
-      throw new PredastoreError('shards-unavailable', 'the write was condemned');
-    return this.#commit(name, record, 'any');
-  }
-
-  #commit(name: string, record: ObjectRecord | undefined, expected: Expectation): CommitOutcome {
+  #commit(
+    name: string,
+    record: ObjectRecord | undefined,
+    expected: Expectation | Conditional,
+  ): CommitOutcome {
+    if (typeof expected === 'object' && 'condition' in expected)
+      return expected.condition?.() === false
+        ? { kind: 'conflict' }
+        : this.#commit(name, record, expected.expected);
     const current = this.truth.get(name);
     const fits =
       expected === 'any' ||
@@ -282,7 +255,6 @@ export class SimMetadata {
     if (!fits) return { kind: 'conflict' };
     this.#revision += 1;
     const commit = { revision: this.#revision, name, record };
-    this.#replaced.set(commit.revision, current?.record);
     if (record === undefined) this.truth.delete(name);
     else this.truth.set(name, { record, revision: commit.revision });
     this.#time.note(`commit ${commit.revision} ${name} ${record?.request ?? 'gone'}`);
@@ -373,10 +345,6 @@ export class SimView {
       if (queuedMs <= beforeMs && entries.length < limit) entries.push({ id, blob, queuedMs });
     return entries;
   }
-}
-
-function isFenced(expected: Expectation | Uncondemned): expected is Uncondemned {
-  return typeof expected === 'object' && 'uncondemned' in expected;
 }
 
 /** Asked anew after every wait: the process may have died meanwhile. */

@@ -170,21 +170,25 @@ test('commits that a stream acknowledges at a place which the view has passed ar
   await expect(log.commitAll([commit, { ...commit, subject: '$KV.s3.o.b.l' }])).rejects.toBe(lost);
 });
 
-test('a try that was not answered can replace nothing any more once another one has succeeded', async () => {
+test('a try that was not answered can no longer be stored when the next one is sent', async () => {
   const clock = new ManualClock();
+  const follower = new ModelFeed(clock);
   const sent = [];
+  const stored = [];
   const log = new MetadataLog({
     client: {
       append: async (message) => {
         sent.push(message);
-        return sent.length === 1
-          ? { kind: 'unanswered', reason: 'timeout' }
-          : { kind: 'stored', sequence: sent.length };
+        if (sent.length === 2) return { kind: 'unanswered', reason: 'timeout' };
+        stored.push({ messageId: '', ...message, sequence: stored.length + 1 });
+        follower.follow(stored, stored.length);
+        return { kind: 'stored', sequence: stored.length };
       },
     },
     self: 1,
     trust: { refuseFenced: () => undefined, applied: 0, check: async () => undefined },
     room: { refuses: () => false },
+    feed: follower.feed,
     clock,
     random: systemRandom,
     logger: silentLogger,
@@ -192,9 +196,14 @@ test('a try that was not answered can replace nothing any more once another one 
   });
   const commit = log.commit({ subject: '$KV.s3.o.b.k', record: undefined, expected: 'any' });
   for (let step = 0; step < 5; step += 1) await clock.advance(100);
-  expect(await commit).toEqual({ kind: 'committed', revision: 2 });
-  const [late, , mark] = sent;
-  expect(late).toMatchObject({ expectedSequence: 0, expectedSubject: mark.subject });
+  expect(await commit).toEqual({ kind: 'committed', revision: 3 });
+  const guard = '$KV.s3._g.1.0';
+  expect(sent).toMatchObject([
+    { subject: guard },
+    { expectedSubject: guard, expectedSequence: 1 },
+    { subject: guard },
+    { expectedSubject: guard, expectedSequence: 2 },
+  ]);
 });
 
 describe('a commit that was refused', () => {

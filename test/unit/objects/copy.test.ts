@@ -2,21 +2,9 @@
 
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
-import { REFERENCE_COMMIT_LIMIT_MS } from '../../../src/core/limits.ts';
 import type { CopyOutcome, CopyRequest } from '../../../src/objects/multipart/multipart-store.ts';
 import { createDigest } from '../../../src/platform/digests.ts';
-import { systemClock, type Clock } from '../../../src/platform/clock.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
-
-/** The system's clock with another idea of how much time has passed. */
-function clockAt(monotonicMs: () => number): Clock {
-  return {
-    monotonicMs,
-    nowMs: () => systemClock.nowMs(),
-    after: (delayMs, action) => systemClock.after(delayMs, action),
-    sleep: (delayMs, signal) => systemClock.sleep(delayMs, signal),
-  };
-}
 
 function copy(
   bench: ObjectBench,
@@ -135,29 +123,16 @@ describe('a copy is refused', () => {
     expect(await copy(bench, 'a', 'c', { conditions: { ifMatch: 'x' } })).toEqual({ kind: 'no-such-key' });
     expect((await bench.read('b')).toString()).toBe('there');
   });
+});
 
-  test('rather than referencing blobs from a reading that is not fresh', async () => {
-    let skewMs = 0;
-    const bench = new ObjectBench(clockAt(() => skewMs));
-    await bench.put('a', 'text');
-    bench.metadata.before = (step) => {
-      if (step === 'object.get') skewMs += REFERENCE_COMMIT_LIMIT_MS + 1;
-    };
-    await expect(copy(bench, 'a', 'b')).rejects.toMatchObject({ code: 'metadata-unavailable' });
-    expect(bench.record('b')).toBeUndefined();
-  });
-
-  test('but read again and made when the slowness passes', async () => {
-    let skewMs = 0;
-    let slow = 2;
-    const bench = new ObjectBench(clockAt(() => skewMs));
-    await bench.put('a', 'old');
-    bench.metadata.before = async (step) => {
-      if (step !== 'object.get' || slow === 0) return;
-      slow -= 1;
-      skewMs += REFERENCE_COMMIT_LIMIT_MS + 1;
-    };
-    expect(await copy(bench, 'a', 'b')).toMatchObject({ kind: 'copied' });
-    expect(slow).toBe(0);
-  });
+test('a copy whose source is replaced before its commit copies the new source', async () => {
+  const bench = new ObjectBench();
+  await bench.put('a', 'old');
+  bench.metadata.before = async (step) => {
+    if (step !== 'object.put') return;
+    bench.metadata.before = () => undefined;
+    await bench.put('a', 'new');
+  };
+  expect(await copy(bench, 'a', 'b')).toMatchObject({ kind: 'copied' });
+  expect((await bench.read('b')).toString()).toBe('new');
 });

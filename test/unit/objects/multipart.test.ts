@@ -324,7 +324,7 @@ describe('completing again', () => {
 });
 
 describe('a part', () => {
-  test('that comes after the end of its upload is taken back', async () => {
+  test('that comes after the end of its upload is refused, and its shards are left to the reclaim queue', async () => {
     const bench = new ObjectBench();
     const locator = await begin(bench);
     bench.metadata.before = async (step) => {
@@ -334,7 +334,7 @@ describe('a part', () => {
     const late = await bench.multipart.uploadPart(request, bodyOf(randomBytes(100_000)), bench.signal);
     expect(late).toEqual({ kind: 'no-such-upload' });
     await new Promise((resolve) => setImmediate(resolve));
-    expect(bench.shards.shardCount()).toBe(0);
+    expect(bench.shards.shardCount()).toBe(3);
   });
 
   test('of an unknown upload costs no shard', async () => {

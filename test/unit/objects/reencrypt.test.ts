@@ -5,24 +5,14 @@ import { beforeEach, expect, test } from '@jest/globals';
 import { bodyOf, collect } from '../../../src/core/body.ts';
 import { createMultipartStore } from '../../../src/objects/multipart/stored-uploads.ts';
 import { createObjectStore } from '../../../src/objects/stored-objects.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 
 const secrets = new Map(['a', 'b'].map((key) => [key, { bytes: randomBytes(32) }]));
 const permitKms = async () => {};
 let bench;
 let stores;
-/** A suspended machine: only one of the clocks goes on. */
-let sleptMs;
-const clock = {
-  nowMs: () => systemClock.nowMs() + sleptMs,
-  monotonicMs: () => systemClock.monotonicMs(),
-  after: (...args) => systemClock.after(...args),
-  sleep: (...args) => systemClock.sleep(...args),
-};
 beforeEach(() => {
-  sleptMs = 0;
-  bench = new ObjectBench(clock);
+  bench = new ObjectBench();
   const context = { ...bench.context, kmsSecrets: { secretOf: ({ key }) => secrets.get(key) } };
   stores = { objects: createObjectStore(context), multipart: createMultipartStore(context) };
 });
@@ -84,12 +74,10 @@ test('an object that is replaced while its bytes are written anew stays what it 
 test('who slept until the new shards were collected leaves the object with its old ones', async () => {
   await bench.put('k', 'before');
   const { blobs } = bench.record('k');
-  const kept = [...bench.shards.stored.values()].map((shards) => new Set(shards.keys()));
   bench.metadata.before = (step) => {
-    if (step !== 'object.put' || sleptMs > 0) return;
-    sleptMs = 3_600_000;
-    for (const [at, shards] of [...bench.shards.stored.values()].entries())
-      for (const name of [...shards.keys()]) if (!kept[at].has(name)) shards.delete(name);
+    if (step !== 'object.put') return;
+    for (const shards of bench.shards.stored.values())
+      for (const name of shards.keys()) bench.metadata.condemned.add(name.slice(0, 32));
   };
   await expect(moveTo('a')).rejects.toMatchObject({ code: 'shards-unavailable' });
   expect(bench.record('k').blobs).toEqual(blobs);

@@ -1,0 +1,151 @@
+// Guards let the stream refuse a commit that was decided on an outdated view, however long the commit is delayed.
+//
+// A guard is a message on a subject of this node (`_g.<node>.<number>`). A writer waits until its view contains the
+// guard, checks its conditions against that view, and sends the commit with the expectation that the guard is still
+// the last message of its subject. A guard stops being that in two ways:
+//   - Truncation removes it. The oldest messages go first, so the guard is gone before any message that the view lacked.
+//   - Some node revokes it by writing over it. A node revokes all guards between publishing a fact (a write is
+//     condemned, a blob is unused, a bucket is versioned) and acting on it. From then on every commit is either in the
+//     stream already, or refused, or was checked against a view that contains the fact.
+//
+// A guard serves one commit at a time, because the stream refuses concurrent appends that name the same subject in
+// their expectation.
+
+import type { AppendOutcome, StreamClient } from '../../bus/stream-client.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { ORPHAN_GRACE_MIN_MS } from '../../core/limits.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { guardSubject } from '../subjects.ts';
+import type { Attempt } from './attempt.ts';
+import type { StreamTrust } from './stream-trust.ts';
+
+const ALL_GUARDS = '$KV.s3._g.>';
+const NO_PAYLOAD = new Uint8Array(0);
+const REVOCATIONS_AT_ONCE = 32;
+/**
+ * A guard that was idle for longer is written again. Nodes of earlier releases delete shards without revoking guards;
+ * after a pause of this process the new guard makes the writer wait until its view shows what they did.
+ */
+const IDLE_MAX_MS = ORPHAN_GRACE_MIN_MS / 2;
+
+export interface Guard {
+  readonly subject: string;
+  /** Undefined: the guard must be written before its next use. */
+  revision: number | undefined;
+  /** When it was last used, on both clocks: the monotonic clock stops while a machine is suspended. */
+  usedWallMs: number;
+  usedMonotonicMs: number;
+}
+
+export interface GuardOptions {
+  readonly client: Pick<StreamClient, 'append' | 'info' | 'thin'>;
+  readonly self: NodeId;
+  readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures'>;
+  readonly clock: Clock;
+}
+
+export class Guards {
+  readonly #options: GuardOptions;
+  readonly #begin: () => Attempt;
+  /** There are as many guards as this node ever had concurrent commits. */
+  readonly #idle: Guard[] = [];
+  #made = 0;
+  /** Every guard up to this revision is known to be revoked. */
+  #revokedTo = 0;
+  #revoking: Promise<void> | undefined;
+
+  constructor(options: GuardOptions, begin: () => Attempt) {
+    this.#options = options;
+    this.#begin = begin;
+  }
+
+  /** Returns the least recently used guard, which the view is most likely to contain. */
+  take(truncatedTo: number): Guard {
+    const { self, clock } = this.#options;
+    const guard = this.#idle.shift() ?? {
+      subject: guardSubject(self, this.#made++),
+      revision: undefined,
+      usedWallMs: 0,
+      usedMonotonicMs: 0,
+    };
+    const wallMs = clock.nowMs();
+    const monotonicMs = clock.monotonicMs();
+    const idleMs = Math.max(wallMs - guard.usedWallMs, monotonicMs - guard.usedMonotonicMs);
+    const isGone = (guard.revision ?? 0) <= Math.max(truncatedTo, this.#revokedTo);
+    if (isGone || idleMs > IDLE_MAX_MS) guard.revision = undefined;
+    guard.usedWallMs = wallMs;
+    guard.usedMonotonicMs = monotonicMs;
+    return guard;
+  }
+
+  release(guard: Guard): void {
+    this.#idle.push(guard);
+  }
+
+  /** Makes one attempt to write the guard. It has a revision afterwards only if the outcome is `stored`. */
+  async write(guard: Guard, attempt: Attempt): Promise<AppendOutcome> {
+    const outcome = await this.#append(guard.subject, attempt);
+    guard.revision = outcome.kind === 'stored' ? outcome.sequence : undefined;
+    return outcome;
+  }
+
+  /** Once this resolves, no commit that was sent with the guard can be stored any more. */
+  async renew(guard: Guard, attempt: Attempt): Promise<void> {
+    guard.revision = undefined;
+    guard.revision = await this.#overwrite(guard.subject, attempt);
+  }
+
+  /** Revokes the guards of all nodes that are older than `revision`. Sends nothing if that was done before. */
+  async revoke(revision: number): Promise<void> {
+    while (this.#revokedTo < revision) {
+      this.#revoking ??= this.#revokeAll(Math.max(revision, this.#options.trust.applied)).finally(() => {
+        this.#revoking = undefined;
+      });
+      await this.#revoking;
+    }
+  }
+
+  async #revokeAll(upTo: number): Promise<void> {
+    const subjects = await this.#subjects(upTo);
+    for (let at = 0; at < subjects.length; at += REVOCATIONS_AT_ONCE) {
+      const some = subjects.slice(at, at + REVOCATIONS_AT_ONCE);
+      await Promise.all(some.map((subject) => this.#overwrite(subject, this.#begin())));
+    }
+    this.#revokedTo = upTo;
+  }
+
+  /** The subjects of all guards, from a server that has the stream at least up to `revision`. */
+  async #subjects(revision: number): Promise<readonly string[]> {
+    const { client, trust } = this.#options;
+    const attempt = this.#begin();
+    for (;;) {
+      const outcome = await client.info(attempt.timeoutMs(), ALL_GUARDS);
+      if (outcome.kind === 'info') {
+        const { created, state } = outcome.info;
+        if (trust.pictures(created) && state.last_seq >= revision) return Object.keys(state.subjects ?? {});
+      }
+      await attempt.again('reason' in outcome ? outcome.reason : 'the stream leader is behind this node');
+    }
+  }
+
+  /** Returns the revision of the new message, or undefined if the stream was full and the subject was purged instead. */
+  async #overwrite(subject: string, attempt: Attempt): Promise<number | undefined> {
+    for (;;) {
+      const outcome = await this.#append(subject, attempt);
+      if (outcome.kind === 'stored') return outcome.sequence;
+      if (outcome.kind === 'full') {
+        const purge = await this.#options.client.thin(subject, attempt.timeoutMs(), 0);
+        if (purge.kind === 'thinned') return undefined;
+      }
+      await attempt.again('reason' in outcome ? outcome.reason : outcome.kind);
+    }
+  }
+
+  async #append(subject: string, attempt: Attempt): Promise<AppendOutcome> {
+    const { client, trust } = this.#options;
+    const appliedBefore = trust.applied;
+    const outcome = await client.append({ subject, payload: NO_PAYLOAD }, attempt.timeoutMs());
+    if (outcome.kind === 'stored') await trust.check(outcome.sequence, appliedBefore);
+    return outcome;
+  }
+}

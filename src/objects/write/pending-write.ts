@@ -1,0 +1,52 @@
+// Shards that are stored, but that no record names yet.
+//
+// The orphan collector deletes such shards after a grace period, and a paused writer can be later than that. The
+// collector first condemns the write with a mark in the stream. The writer makes its commit conditional on not having
+// seen that mark, and the stream enforces the condition (metadata/log/guards.ts).
+
+import { PredastoreError } from '../../core/errors.ts';
+import type { WriteId } from '../../core/ids.ts';
+import type { MetadataStore, ViewCondition, WriteWatch } from '../../metadata/metadata-store.ts';
+
+export class PendingWrite {
+  readonly #metadata: MetadataStore;
+  #watch: WriteWatch | undefined;
+
+  constructor(metadata: MetadataStore) {
+    this.#metadata = metadata;
+  }
+
+  /** The condition for a commit that names the shards. An empty body has none, so it always holds. */
+  readonly isIntact: ViewCondition = () => this.#watch?.isCondemned() !== true;
+
+  /** Must be called before the first shard is durable. */
+  begin(write: WriteId): void {
+    this.#watch = this.#metadata.objects.watchWrite(write);
+  }
+
+  /** Throws `shards-unavailable` if the shards may have been deleted. */
+  requireIntact(): void {
+    if (this.isIntact()) return;
+    throw new PredastoreError(
+      'shards-unavailable',
+      'the write was delayed until its shards were collected as orphans; nothing was changed, send it again',
+    );
+  }
+
+  end(): void {
+    this.#watch?.end();
+  }
+}
+
+/** Runs `work`, which stores at most one body and commits it. */
+export async function withPendingWrite<Result>(
+  metadata: MetadataStore,
+  work: (write: PendingWrite) => Promise<Result>,
+): Promise<Result> {
+  const write = new PendingWrite(metadata);
+  try {
+    return await work(write);
+  } finally {
+    write.end();
+  }
+}
