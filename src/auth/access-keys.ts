@@ -115,6 +115,18 @@ export class AccessKeys implements CredentialSource, IdentitySource {
   }
 }
 
+/**
+ * The last source of a chain. It refuses the principal of a key with this prefix that no other source knows. A gateway
+ * whose view lags still accepts the signature of a revoked key, and a bucket policy may still name its principal.
+ */
+export function revokedKeys(idPrefix: string): CredentialSource & IdentitySource {
+  return {
+    find: () => undefined,
+    identityOf: (_account, principalArn) =>
+      PRINCIPAL.exec(principalArn ?? '')?.[2]?.startsWith(idPrefix) === true ? 'suspended' : undefined,
+  };
+}
+
 /** Without a turn of the event loop where the record is here. */
 function whenThere<T>(
   record: AccessKeyRecord | undefined | Promise<AccessKeyRecord | undefined>,

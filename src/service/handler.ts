@@ -46,11 +46,21 @@ export interface KeyService {
   readonly use: AdminAnswer<'AdminKmsUse'>;
 }
 
+/** This node's copy of the metadata, which `buckets.resolve` and `identities` answer from. */
+export interface LocalView {
+  /** `pass` resolves when the view contains every change that was acknowledged before the barrier was created. */
+  barrier(): { pass(): Promise<void> };
+  /** A text that changes when the bucket or the access key changes in the view. */
+  accessState(bucketName: string, accessKeyId: string): string;
+}
+
 /** Everything the operations need. */
 export interface ServiceParts {
   readonly objects: ObjectStore;
   readonly multipart: MultipartStore;
   readonly buckets: BucketStore;
+  /** Absent: `buckets` and `identities` never lag. */
+  readonly view?: LocalView;
   readonly identities: IdentitySource;
   readonly accounts: AccountDirectory;
   /** The time, for conditions of policies. */

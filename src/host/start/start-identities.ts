@@ -1,7 +1,7 @@
 // Who may come in: the keys of the configuration, those made while the cluster ran, and Spinifex's identities where `[iam]` names
 // them; and by what processes of the cluster know each other's word on the bus.
 
-import { AccessKeys } from '../../auth/access-keys.ts';
+import { AccessKeys, revokedKeys } from '../../auth/access-keys.ts';
 import {
   IdentityChain,
   ConfiguredCredentials,
@@ -21,6 +21,7 @@ import type { Config, IamConfig } from '../../config/config.ts';
 import type { AccessKeyTable } from '../../metadata/metadata-store.ts';
 import { deriveSecret, loadSharedKey } from '../../platform/master-key.ts';
 import { supervise } from '../../platform/supervise.ts';
+import { ACCESS_KEY_PREFIX } from '../cluster/access-key-changes.ts';
 import { DistantAccessKeys, recordsOfView } from '../cluster/access-key-records.ts';
 import type { Runtime } from '../node-settings.ts';
 import { loginOf } from './start-bus.ts';
@@ -66,6 +67,7 @@ export async function startIdentities(
     configured,
     made,
     ...(spinifex === undefined ? [] : [spinifex.identities]),
+    ...(accessKeys === undefined ? [] : [revokedKeys(ACCESS_KEY_PREFIX)]),
   ]);
   return {
     credentials: chain,

@@ -15,6 +15,7 @@ import type { ObjectContext } from '../../objects/object-context.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
 import { createObjectStore } from '../../objects/stored-objects.ts';
 import { createMultipartStore } from '../../objects/multipart/stored-uploads.ts';
+import type { LocalView } from '../../service/handler.ts';
 import { createErasureCode } from '../../shards/reed-solomon.ts';
 import type { ShardClient } from '../../shards/shard-client.ts';
 import type { Runtime } from '../node-settings.ts';
@@ -33,6 +34,7 @@ export interface Stores {
   readonly objects: ObjectStore;
   readonly multipart: MultipartStore;
   readonly buckets: BucketStore;
+  readonly view: LocalView;
 }
 
 /** What operations on objects are done with; maintenance uses the same. */
@@ -66,6 +68,7 @@ export function createStores(context: ObjectContext): Stores {
     objects: createObjectStore(context),
     multipart: createMultipartStore(context),
     buckets: createBucketStore({ metadata, clock, random }),
+    view: metadata.buckets,
   };
 }
 

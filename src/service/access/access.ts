@@ -35,7 +35,7 @@ export interface BucketRequest {
   readonly ExpectedBucketOwner?: string | undefined;
 }
 
-/** The bucket of a request, from where object operations look it up: fast, perhaps a moment old. */
+/** The bucket of a request, from the local view. current-view.ts ensures that the view is new enough. */
 export async function enterBucket(
   parts: ServiceParts,
   call: OperationCall,

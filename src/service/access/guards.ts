@@ -7,13 +7,14 @@ import { type OperationName, operations } from '../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import { isBucketName } from '../../core/bucket-name.ts';
 import { concealed, type Hidden } from './access.ts';
+import { withCurrentView } from './current-view.ts';
 import type { ServiceParts } from '../handler.ts';
 
 type Table = Readonly<Record<OperationName, OperationHandler>>;
 
 /** The same operations behind every guard; the outermost judges first. */
 export function guarded(parts: ServiceParts, table: Table): Table {
-  return requireCallers(requirePayers(parts, concealKeys(parts, table)));
+  return requireCallers(withCurrentView(parts, requirePayers(parts, concealKeys(parts, table))));
 }
 
 const NO_API = 'Anonymous users cannot invoke this API. Please authenticate.';
@@ -68,16 +69,21 @@ function requirePayers(parts: ServiceParts, table: Table): Table {
     return [
       name,
       async (call) => {
-        if (!(await isCharged(parts, call))) return handler(call);
-        const { accountId = '' } = call.context;
-        if (accountId === '' || call.parameters['RequestPayer'] !== 'requester')
-          throw new S3Error('AccessDenied');
+        if (!(await requirePayer(parts, call))) return handler(call);
         const answer = await handler(call);
         return tells ? { ...answer, result: { ...answer.result, RequestCharged: 'requester' } } : answer;
       },
     ];
   });
   return Object.fromEntries(guarded) as Table;
+}
+
+/** Returns whether the caller is charged. Refuses a caller who would be, and has not agreed to it. */
+export async function requirePayer(parts: ServiceParts, call: OperationCall): Promise<boolean> {
+  if (!(await isCharged(parts, call))) return false;
+  const { accountId = '' } = call.context;
+  if (accountId === '' || call.parameters['RequestPayer'] !== 'requester') throw new S3Error('AccessDenied');
+  return true;
 }
 
 /**

@@ -1,20 +1,28 @@
 // PutObject: stores a body under a key.
+//
+// A barrier of its own would be a large part of the cost of a small PUT. So a small PUT is admitted on the view as it
+// is, and again after its barrier, before the commit. By then the commit of another request has usually served as that
+// barrier.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { OperationCall } from '../../bus/operation.ts';
-import type { ReplyOf } from '../../contracts/operations.ts';
-import type { ObjectProperties } from '../../contracts/records.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { AclRecord, BucketRecord, ObjectProperties } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../core/body.ts';
 import { PUT_BYTES_MAX } from '../../core/limits.ts';
 import type { PutOutcome } from '../../objects/object-store.ts';
+import { settled } from '../../platform/supervise.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
 import { enterBucket } from '../access/access.ts';
+import { defersBarrier, isRefusal } from '../access/current-view.ts';
+import { requirePayer } from '../access/guards.ts';
 import { checksumFieldsOf, withClaims, type BodyClaims } from './checksums.ts';
 import { commitErrorOf } from '../commit-errors.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
-import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
-import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
+import { contextOf, writeEncryptionOf, type WriteEncryption } from '../encryption/kms.ts';
+import { definedFields, type LocalView, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { requestedLock, requireDigest } from '../object-lock/object-lock.ts';
 import { requireLockable } from '../object-lock/lock-access.ts';
@@ -26,51 +34,123 @@ import { writtenVersionOf } from '../versioning/version-id.ts';
 
 type Stored = PutOutcome & { kind: 'stored' };
 
+/** What the bucket's settings make of a PUT that they allow. */
+interface Admission {
+  readonly bucket: BucketRecord;
+  readonly key: WriteEncryption;
+  readonly acl: AclRecord | undefined;
+}
+
+interface Asked {
+  readonly request: Readonly<RequestOf<'PutObject'>>;
+  readonly body: IncomingBody;
+  readonly lock: ReturnType<typeof requestedLock>;
+}
+
 export function putObject(parts: ServiceParts): TypedHandler<'PutObject'> {
+  let running = 0;
   return async (request, call) => {
-    requireKey(request.Key);
-    const body = requestBody(request, call, PUT_BYTES_MAX);
-    const content = { headers: contentHeadersOf(request), meta: userMetadataOf(request.Metadata) };
-    const tagging = taggingOf(request.Tagging);
-    const requested = requestedProperties(request);
-    const lock = requestedLock(request, parts.nowMs());
-    const bucket = await enterBucket(parts, call, request, 's3:PutObject');
-    requireQuota(parts, bucket, body.lengthBytes);
-    const key = await writeEncryptionOf(parts, call, bucket, request);
-    await requireLockable(parts, call, bucket, lock);
-    // Whoever copies an upload in parts knows no digest of the whole.
-    if (request.ReplicaVersionId === undefined) requireDigest(bucket, lock, { request, body });
-    const replica = await replicaIn(parts, call, request, 's3:ReplicateObject');
-    const { requestId } = call.context;
-    const properties = definedFields<ObjectProperties>({
-      ...tagging,
-      ...requested,
-      ...lock,
-      acl: newObjectAcl(parts, call, bucket, request),
-      kms: key.kms,
-    });
-    const put = {
-      bucket,
-      key: request.Key,
-      conditions: conditionsOf(request),
-      ...content,
-      properties,
-      ...replica,
-      ...(key.customerKey && { customerKey: key.customerKey }),
-      requestId,
-    };
-    const outcome = await parts.objects.put(put, body, call.signal);
-    if (outcome.kind !== 'stored') throw commitErrorOf(outcome.kind, request);
-    return {
-      result: {
-        ...resultOf(outcome),
-        ...encryptionOf(outcome.record, request),
-        ...contextOf(outcome.record),
-        ...expirationFieldOf(bucket, request.Key, outcome.record),
-      },
-      headers: writeWarnings(outcome),
-    };
+    const barrier = defersBarrier(call) ? parts.view?.barrier() : undefined;
+    running += 1;
+    try {
+      return await put(parts, request, call, barrier && running === 1 ? started(barrier) : barrier);
+    } finally {
+      running -= 1;
+    }
   };
+}
+
+type Barrier = ReturnType<LocalView['barrier']>;
+
+/** A PUT that is alone cannot wait for the commit of another one. Its barrier runs beside the shard writes. */
+function started(barrier: Barrier): Barrier {
+  const passing = barrier.pass();
+  settled(passing, 'a PUT that fails earlier does not wait for its barrier');
+  return { pass: () => passing };
+}
+
+async function put(
+  parts: ServiceParts,
+  request: Asked['request'],
+  call: OperationCall,
+  barrier: Barrier | undefined,
+): ReturnType<TypedHandler<'PutObject'>> {
+  requireKey(request.Key);
+  const body = requestBody(request, call, PUT_BYTES_MAX);
+  const content = { headers: contentHeadersOf(request), meta: userMetadataOf(request.Metadata) };
+  const tagging = taggingOf(request.Tagging);
+  const requested = requestedProperties(request);
+  const lock = requestedLock(request, parts.nowMs());
+  const asked = { request, body, lock };
+  const admission = await admit(parts, call, asked).catch(async (error: unknown) => {
+    if (barrier === undefined || !isRefusal(error)) throw error;
+    await barrier.pass();
+    return admit(parts, call, asked);
+  });
+  const confirm = async (): Promise<void> => {
+    await barrier?.pass();
+    await requirePayer(parts, call);
+    requireSame(admission, await admit(parts, call, asked));
+  };
+  const { bucket, key, acl } = admission;
+  const replica = await replicaIn(parts, call, request, 's3:ReplicateObject');
+  const { requestId } = call.context;
+  const properties = definedFields<ObjectProperties>({
+    ...tagging,
+    ...requested,
+    ...lock,
+    acl,
+    kms: key.kms,
+  });
+  const write = {
+    bucket,
+    key: request.Key,
+    conditions: conditionsOf(request),
+    ...content,
+    properties,
+    ...replica,
+    ...(key.customerKey && { customerKey: key.customerKey }),
+    confirm: barrier && confirm,
+    requestId,
+  };
+  const outcome = await parts.objects.put(write, body, call.signal);
+  if (outcome.kind !== 'stored') throw commitErrorOf(outcome.kind, request);
+  return {
+    result: {
+      ...resultOf(outcome),
+      ...encryptionOf(outcome.record, request),
+      ...contextOf(outcome.record),
+      ...expirationFieldOf(bucket, request.Key, outcome.record),
+    },
+    headers: writeWarnings(outcome),
+  };
+}
+
+async function admit(
+  parts: ServiceParts,
+  call: OperationCall,
+  { request, body, lock }: Asked,
+): Promise<Admission> {
+  const bucket = await enterBucket(parts, call, request, 's3:PutObject');
+  requireQuota(parts, bucket, body.lengthBytes);
+  const key = await writeEncryptionOf(parts, call, bucket, request);
+  await requireLockable(parts, call, bucket, lock);
+  // Whoever copies an upload in parts knows no digest of the whole.
+  if (request.ReplicaVersionId === undefined) requireDigest(bucket, lock, { request, body });
+  return { bucket, key, acl: newObjectAcl(parts, call, bucket, request) };
+}
+
+/** The body was stored under the first admission, and cannot be read a second time. */
+function requireSame(first: Admission, now: Admission): void {
+  const isSame =
+    first.bucket.id === now.bucket.id &&
+    isDeepStrictEqual(first.key.kms, now.key.kms) &&
+    isDeepStrictEqual(first.acl, now.acl);
+  if (!isSame)
+    throw new S3Error(
+      'ServiceUnavailable',
+      'The settings of the bucket changed during the request. Please try again.',
+    );
 }
 
 function resultOf({ record }: Stored): ReplyOf<'PutObject'> {

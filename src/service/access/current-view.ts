@@ -1,0 +1,98 @@
+// Makes every request depend on bucket settings and access keys that are at least as new as the request.
+//
+// The view of a node can lag for any time, for example after a pause or a partition. A request therefore passes a
+// barrier that was created after it began:
+//   - A write passes it first.
+//   - A read is answered first, because reading a record passes a barrier anyway. If its bucket or its access key
+//     changed meanwhile, the answer is discarded and the read is repeated.
+//   - A small PutObject passes it between storing and committing the body (../objects/put-object.ts).
+
+import type { OperationCall, OperationHandler, OperationReply } from '../../bus/operation.ts';
+import { operations, type OperationName } from '../../contracts/operations.ts';
+import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import type { LocalView, ServiceParts } from '../handler.ts';
+import { isOperator } from './operators.ts';
+
+type Table = Readonly<Record<OperationName, OperationHandler>>;
+
+/** Beside a larger body the cost of a barrier is negligible, and a refusal should come before the upload. */
+const SMALL_PUT_BYTES_MAX = 512 * 1024;
+
+export function withCurrentView(parts: ServiceParts, table: Table): Table {
+  const { view } = parts;
+  if (view === undefined) return table;
+  const wrapped = Object.entries(table).map(([name, handler]): [string, OperationHandler] => {
+    const { readOnly, queueGroup } = operations[name as OperationName];
+    if (!name.startsWith('Admin')) return [name, readOnly ? reading(view, handler) : writing(view, handler)];
+    // Reports, and what is asked of every node, must also work while the metadata is unavailable.
+    return [name, readOnly || queueGroup === undefined ? handler : operating(parts, view, handler)];
+  });
+  return Object.fromEntries(wrapped) as Table;
+}
+
+/** Whether the call is a PutObject that passes its barrier itself. It must reveal nothing before its commit. */
+export function defersBarrier({ operation, parameters, body }: OperationCall): boolean {
+  if (operation !== 'PutObject' || (body?.lengthBytes ?? 0) > SMALL_PUT_BYTES_MAX) return false;
+  return (parameters['IfMatch'] ?? parameters['IfNoneMatch'] ?? parameters['ReplicaVersionId']) === undefined;
+}
+
+/** Whether an error may be the result of outdated settings. */
+export function isRefusal(error: unknown): boolean {
+  return isS3Error(error) && error.status < 500;
+}
+
+function writing(view: LocalView, handler: OperationHandler): OperationHandler {
+  return (call) =>
+    defersBarrier(call)
+      ? handler(call)
+      : view
+          .barrier()
+          .pass()
+          .then(() => handler(call));
+}
+
+/** The gateway has authorized an operator's request with its own view, which may have been outdated. */
+function operating(parts: ServiceParts, view: LocalView, handler: OperationHandler): OperationHandler {
+  return async (call) => {
+    if (call.context.origin === undefined) return handler(call);
+    await view.barrier().pass();
+    if (!(await isOperator(parts, call.context, call.operation))) throw new S3Error('AccessDenied');
+    return handler(call);
+  };
+}
+
+function reading(view: LocalView, handler: OperationHandler): OperationHandler {
+  return async (call) => {
+    const barrier = view.barrier();
+    const before = accessStateOf(view, call);
+    let reply: OperationReply;
+    try {
+      reply = await handler(call);
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      await barrier.pass();
+      if (accessStateOf(view, call) === before) throw error;
+      return handler(call);
+    }
+    try {
+      await barrier.pass();
+      if (accessStateOf(view, call) === before) return reply;
+    } catch (error) {
+      await discard(reply);
+      throw error;
+    }
+    await discard(reply);
+    return handler(call);
+  };
+}
+
+function accessStateOf(view: LocalView, { parameters, context }: OperationCall): string {
+  const { Bucket: bucket } = parameters;
+  const { principalArn = '' } = context;
+  const accessKeyId = principalArn.slice(principalArn.lastIndexOf('/') + 1);
+  return view.accessState(typeof bucket === 'string' ? bucket : '', accessKeyId);
+}
+
+async function discard({ body }: OperationReply): Promise<void> {
+  await body?.bytes[Symbol.asyncIterator]().return?.();
+}
