@@ -18,12 +18,12 @@ const SHORT: readonly FaultName[] = [
   'pause-machine',
   'kill-nats',
   'cut-one-way',
-  'cut-leader-link-by-link',
   'step-down',
   'crowd-stream',
 ];
 const LONG: readonly FaultName[] = [
   ...SHORT,
+  'cut-leader-link-by-link',
   'rolling-restart',
   'kill-s3d',
   'pause-s3d',

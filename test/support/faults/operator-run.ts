@@ -121,9 +121,11 @@ class OperatorRun {
     if (this.#queue.length === 0) this.#queue.push(...chance.shuffled(steps));
     const step = this.#queue.shift()!;
     const [node, other] = chance.shuffled(operator.cluster.nodes) as [number, number];
-    await pause(calmMs);
-    // Writes may have been degraded since the last step ended.
-    await operator.untilCaughtUp();
+    if (calmMs > 0) {
+      await pause(calmMs);
+      // Writes may have been degraded meanwhile.
+      await operator.untilCaughtUp();
+    }
     tell(`${step}, node ${node} (other: ${other})`);
     const calls = new CallLog({ wires: this.#wires, patienceMs: PATIENCE_MS });
     await STEPS[step]({ operator, clients, calls, chance, node, other });
