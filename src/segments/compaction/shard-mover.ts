@@ -37,7 +37,7 @@ export interface ShardMoverParts {
   readonly logger: Logger;
 }
 
-/** Shards and bytes moved; `stuck` shards could not be proven or not be read and stay. */
+/** Shards and bytes moved; `stuck` shards could not be read or authenticated, and stay. */
 export interface MoveCount {
   readonly shards: number;
   readonly bytes: number;
