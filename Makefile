@@ -5,11 +5,11 @@ CLUSTER ?= 3node
 SECONDS ?= 300
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test test-faults test-kills test-simulation test-sanitized check preflight audit certs bench clean \
+.PHONY: help build dev test test-without-core test-faults test-kills test-simulation test-sanitized check preflight audit certs bench clean \
 	docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 $(NODE_MODULES): package-lock.json
 	npm ci
@@ -28,6 +28,10 @@ test: build ## every test, against real servers
 	@./scripts/fetch-test-clients.sh
 	@node dist/scripts/build-native.js
 	npm test
+
+test-without-core: build ## the tests that depend on the native core, with its TypeScript fallbacks
+	@node dist/scripts/fetch-nats-server.js
+	files=$$(node dist/scripts/native-core-tests.js) && PREDASTORE_NATIVE=off npm test -- --runTestsByPath $$files
 
 test-faults: build ## real clusters under faults for SECONDS (300) each; SEED=... repeats a schedule
 	@node dist/scripts/fetch-nats-server.js

@@ -1,5 +1,5 @@
 // Two clusters of three nodes and a bad line each way: whatever they do, and whoever dies on the way, both sites end with the same versions
-// and the same bytes. From the edge copies go over QUIC, from the centre over HTTPS.
+// and the same bytes. From the centre copies go over HTTPS. From the edge they go over QUIC, or over HTTPS without the native core.
 //
 // With FAULTS_SECONDS trouble goes on at random for so long (`make test-faults`).
 
@@ -28,6 +28,7 @@ import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { PROFILES } from '../../support/faults/links.ts';
 import { SiteLine } from '../../support/faults/site-line.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
+import { nativeCore } from '../../../src/native/addon.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { until } from '../../support/until.ts';
 
@@ -184,7 +185,11 @@ test('large bodies go on where they were when lines drop and machines die at eit
   await uploadInParts('parts', parts);
   const has = (mib) => until(() => Promise.resolve(line.sentBytes - before > mib * MIB));
   await has(10);
-  await copying(edge, 'quic');
+  const edgeWay = nativeCore === null ? 'https' : 'quic';
+  await until(async () => {
+    const { sites } = await edge.ask(await copying(edge), 'AdminReplication');
+    return sites.some(({ way }) => way === edgeWay);
+  });
   for (const way of [line, lineBack]) {
     way.cut();
     way.mend();
