@@ -36,7 +36,7 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
     const now = outlookNow(watch);
     if (sentence.textContent !== now.sentence) sentence.textContent = now.sentence;
     outlook.className = `outlook ${now.tone}`;
-    reason.textContent = `${now.reason} ${stockText(nodes)} Asked at ${clockText(lookedMs)}.`;
+    reason.textContent = [...now.reasons, stockText(nodes), `Asked at ${clockText(lookedMs)}.`].join(' ');
     const lines = nodes.flatMap(attentionOf);
     attention.hidden = lines.length === 0;
     fill(attention, ...lines.map((line) => h('li', {}, line)));
@@ -61,10 +61,10 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
   );
 }
 
-function outlookNow({ nodes, lookedMs, nowMs }: ClusterWatch): Outlook {
-  if (Date.now() - lookedMs <= STALE_MS) return outlookOf(nodes, nowMs);
+function outlookNow({ health, lookedMs }: ClusterWatch): Outlook {
+  if (Date.now() - lookedMs <= STALE_MS) return outlookOf(health);
   const sentence = `Nobody has answered this page since ${clockText(lookedMs)}.`;
-  return { tone: 'bad', sentence, reason: 'Open it at another node. What is below may have changed.' };
+  return { tone: 'bad', sentence, reasons: ['Open it at another node. What is below may have changed.'] };
 }
 
 function chartsOf(charts: readonly HTMLElement[]): HTMLElement {

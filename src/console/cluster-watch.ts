@@ -1,23 +1,26 @@
 // Looks at the nodes again and again while the page is seen. The last hour comes from them: they remember it.
 
 import type { Hour } from './last-hour.ts';
-import type { SeenNode } from './outlook.ts';
+import type { Health, SeenNode } from './outlook.ts';
 import type { Session } from './session.ts';
 
 const LOOK_EVERY_MS = 5_000;
 /** A node that is frozen must not hold up what the others say. */
 const ANSWER_LIMIT_MS = 4_000;
+/** The node that answers waits for the frozen ones first. */
+const HEALTH_LIMIT_MS = 8_000;
 /** Nodes tell of a sample once all of them have told it to each other. */
 const SAMPLE_SETTLES_MS = 2_000;
 
 export class ClusterWatch {
   nodes: readonly SeenNode[] = [];
+  /** Absent: the last request for it failed. */
+  health: Health | undefined;
   /** Absent: no node has told of it yet. */
   hour: Hour | undefined;
   lookedMs = 0;
   onChange: () => void = () => undefined;
   readonly #session: Session;
-  readonly #awayMs = new Map<number, number>();
   #isStopped = false;
 
   constructor(session: Session) {
@@ -35,16 +38,13 @@ export class ClusterWatch {
     this.onChange = () => undefined;
   }
 
-  /** By the clock of the store, as the times that nodes tell are. */
-  get nowMs(): number {
-    return this.#session.nowMs;
-  }
-
   async look(): Promise<void> {
     const members = await this.#members();
     const nodes = Promise.all(members.map(({ id, state }) => this.#lookAt(id, state)));
+    const signal = AbortSignal.timeout(HEALTH_LIMIT_MS);
+    const health = this.#session.admin('AdminHealth', {}, { signal }).catch(() => undefined);
     this.hour = await this.#lookBack();
-    this.nodes = await nodes;
+    [this.nodes, this.health] = await Promise.all([nodes, health]);
     this.lookedMs = Date.now();
     this.onChange();
   }
@@ -83,15 +83,15 @@ export class ClusterWatch {
       this.#session.admin('AdminStatus', {}, at).catch(silent),
       this.#session.admin('AdminMaintenance', {}, at).catch(silent),
     ]);
-    if (status?.ready !== true) this.#awayMs.set(id, this.#session.nowMs);
-    return { id, state, status, maintenance, awayMs: this.#awayMs.get(id) };
+    return { id, state, status, maintenance };
   }
 
   /** There is something new after every sample, and not before. */
   async #lookBack(): Promise<Hour | undefined> {
     const { hour } = this;
     const endedMs = Date.parse(hour?.until ?? '');
-    if (hour !== undefined && this.nowMs - endedMs < hour.seconds * 1000 + SAMPLE_SETTLES_MS) return hour;
+    if (hour !== undefined && this.#session.nowMs - endedMs < hour.seconds * 1000 + SAMPLE_SETTLES_MS)
+      return hour;
     const signal = AbortSignal.timeout(ANSWER_LIMIT_MS);
     // Nodes of an earlier version do not count.
     return this.#session.admin('AdminTraffic', {}, { signal }).catch(() => hour);

@@ -455,7 +455,8 @@ account_id = "000000000000"`;
       await cluster.powerOff(3);
       await uploadShareDelete();
       await signIn(OPERATOR, '#cluster');
-      await page.getByText('Do not restart anything now: node 3 does not answer.').waitFor();
+      await page.getByText(/tolerates no further node failure/).waitFor();
+      await page.getByText(/Node 3 does not answer/).waitFor();
       // What was asked before this page was opened.
       const requests = page.locator('figure', { hasText: /^Requests[\d.]+\/s/ });
       await requests.getByText(/^at most/).waitFor();
