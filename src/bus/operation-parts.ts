@@ -20,12 +20,13 @@ export interface ServedOperation {
 
 const OPERATORS = 's3.admin.';
 
+export function isAdminOperation({ description }: ServedOperation): boolean {
+  return description.subject.startsWith(OPERATORS);
+}
+
 /** Where an operation has to stand in line. */
-export function placesFor(
-  { places }: Pick<ServerParts, 'places'>,
-  { description }: ServedOperation,
-): Limiter {
-  return description.subject.startsWith(OPERATORS) ? places.operators : places.users;
+export function placesFor({ places }: Pick<ServerParts, 'places'>, operation: ServedOperation): Limiter {
+  return isAdminOperation(operation) ? places.operators : places.users;
 }
 
 /** What exchanges share. */

@@ -8,6 +8,8 @@
 //   O3. `stop` loses no request: listening ends first, what was received is answered, then streams run out.
 //   O4. A direct call of the same process (direct-call.ts) counts, waits and drains like a message.
 //   O5. A request whose reply subject is missing, or not one a caller may name, is dropped unhandled.
+//   O6. While `cannotServe` gives a reason, the node is in no queue group of a user operation, so NATS sends
+//       those requests to other nodes. Admin operations and the subjects of this node are still answered.
 
 import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 
@@ -27,9 +29,15 @@ import { settledWithin } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';
 import { LATENCY_BUCKETS_S, noMetrics, type HistogramMetric, type Metrics } from '../platform/metrics.ts';
 import type { PressureGauge } from '../platform/pressure.ts';
-import { supervise } from '../platform/supervise.ts';
+import { settled, supervise } from '../platform/supervise.ts';
 import { LazyBulkLink } from './bulk-link.ts';
-import { type CallerCheck, placesFor, type ServedOperation, type ServerParts } from './operation-parts.ts';
+import {
+  type CallerCheck,
+  isAdminOperation,
+  placesFor,
+  type ServedOperation,
+  type ServerParts,
+} from './operation-parts.ts';
 import type { Bus } from './connection.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
 import type { LocalBodies } from './local-bodies.ts';
@@ -57,11 +65,14 @@ export interface OperationServerOptions {
   readonly metrics?: Metrics;
   /** While it gives a reason requests of users are answered SlowDown; those of operators are taken. */
   readonly pressure?: PressureGauge;
+  /** Why this node cannot serve users right now; undefined if it can. It is polled. */
+  readonly cannotServe?: () => string | undefined;
 }
 
 const SERVICE_NAME = 'predastore';
 const SERVICE_DESCRIPTION = 'S3 operations of a Predastore node';
 const SWEEP_MS = CALL_ALIVE_INTERVAL_MS / 4;
+const SERVING_CHECK_MS = 250;
 
 interface Listening {
   readonly operation: ServedOperation;
@@ -73,6 +84,9 @@ export class OperationServer implements DirectCalls {
   readonly #parts: ServerParts;
   readonly #exchanges = new Set<OperationExchange>();
   readonly #subscriptions: Subscription[] = [];
+  /** The queue subscriptions of user operations; undefined while the node has left them. */
+  #shared: readonly Subscription[] | undefined;
+  readonly #servingCheck: Sweep;
   readonly #listening = new Map<string, Listening>();
   readonly #sweep: Sweep;
   readonly #service: MicroService;
@@ -100,6 +114,10 @@ export class OperationServer implements DirectCalls {
       publish: (subject, payload, headers) => this.#publish(subject, payload, headers),
     };
     this.#sweep = new Sweep(bus.clock, SWEEP_MS, (nowMs) => this.#sayAlive(nowMs));
+    this.#servingCheck = new Sweep(bus.clock, SERVING_CHECK_MS, () => {
+      this.#updateQueueGroups();
+      return true;
+    });
     this.#service = new MicroService(bus, {
       name: SERVICE_NAME,
       version: options.version,
@@ -159,6 +177,8 @@ export class OperationServer implements DirectCalls {
   /** Begins to listen; resolves when the server knows every subscription. */
   async start(): Promise<void> {
     for (const operation of this.#options.operations) this.#listen(operation);
+    this.#updateQueueGroups();
+    if (this.#options.cannotServe !== undefined) this.#servingCheck.start();
     this.#service.start();
     await this.#options.bus.control.nats.flush();
   }
@@ -171,10 +191,12 @@ export class OperationServer implements DirectCalls {
     const { clock } = this.#parts;
     const deadlineMs = clock.monotonicMs() + graceMs;
     const rest = (): number => Math.max(0, deadlineMs - clock.monotonicMs());
+    this.#servingCheck.stop();
     this.#listening.clear();
     this.#service.stop();
     // Rejects only when the connection is lost or closed: then nothing more arrives either.
-    const drained = Promise.allSettled(this.#subscriptions.map((subscription) => subscription.drain()));
+    const subscriptions = [...this.#subscriptions, ...(this.#shared ?? [])];
+    const drained = Promise.allSettled(subscriptions.map((subscription) => subscription.drain()));
     await settledWithin(clock, rest(), drained);
     await settledWithin(clock, rest(), this.#idle());
     const link = this.#parts.bulk.opened;
@@ -190,36 +212,54 @@ export class OperationServer implements DirectCalls {
 
   #listen(operation: ServedOperation): void {
     const { description } = operation;
-    const queue = description.queueGroup === undefined ? undefined : this.#queueGroup(description.queueGroup);
+    const queue = this.#queueGroupOf(operation);
     const stats = this.#service.addEndpoint({
       name: description.name,
       subject: description.subject,
       queueGroup: queue ?? '',
       metadata: { request: description.requestSchema, reply: description.replySchema },
     });
-    this.#listening.set(description.name, { operation, stats });
-    for (const subject of [description.subject, ...description.aliases]) {
-      this.#subscribe(subject, queue, operation, stats);
+    const listening = { operation, stats };
+    this.#listening.set(description.name, listening);
+    if (!isShared(operation)) this.#subscriptions.push(...this.#subscribeGeneral(listening));
+    const own = subjectAtNode(description, this.#options.node);
+    this.#subscriptions.push(this.#subscribe(own, undefined, listening));
+  }
+
+  #updateQueueGroups(): void {
+    const { log } = this.#parts;
+    const reason = this.#options.cannotServe?.();
+    if (reason === undefined) {
+      this.#shared ??= [...this.#listening.values()]
+        .filter(({ operation }) => isShared(operation))
+        .flatMap((listening) => this.#subscribeGeneral(listening));
+    } else if (this.#shared !== undefined) {
+      log.warn('this node leaves requests over NATS to other nodes until it can serve again', { reason });
+      // Draining still answers the requests that the server has already sent here.
+      for (const subscription of this.#shared)
+        settled(subscription.drain(), 'a lost connection delivers nothing more either');
+      this.#shared = undefined;
     }
-    this.#subscribe(subjectAtNode(description, this.#options.node), undefined, operation, stats);
   }
 
-  #queueGroup(own: string): string {
-    return this.#options.queueGroup ?? own;
+  #queueGroupOf({ description }: ServedOperation): string | undefined {
+    return description.queueGroup === undefined
+      ? undefined
+      : (this.#options.queueGroup ?? description.queueGroup);
   }
 
-  #subscribe(
-    subject: string,
-    queue: string | undefined,
-    operation: ServedOperation,
-    stats: EndpointStats,
-  ): void {
-    const subscription = this.#options.bus.control.subscribe(subject, {
+  #subscribeGeneral(listening: Listening): readonly Subscription[] {
+    const { subject, aliases } = listening.operation.description;
+    const queue = this.#queueGroupOf(listening.operation);
+    return [subject, ...aliases].map((name) => this.#subscribe(name, queue, listening));
+  }
+
+  #subscribe(subject: string, queue: string | undefined, { operation, stats }: Listening): Subscription {
+    return this.#options.bus.control.subscribe(subject, {
       ...(queue === undefined ? {} : { queue }),
       onMessage: (msg) => this.#receive(operation, stats, msg),
       onError: (error) => this.#parts.log.error('a subscription failed', { subject, error }),
     });
-    this.#subscriptions.push(subscription);
   }
 
   #receive(operation: ServedOperation, stats: EndpointStats, msg: Msg): void {
@@ -269,6 +309,11 @@ export class OperationServer implements DirectCalls {
     if (this.inFlight === 0) return Promise.resolve();
     return new Promise((resolve) => this.#whenIdle.push(resolve));
   }
+}
+
+/** Whether any one node answers this operation for users. */
+function isShared(operation: ServedOperation): boolean {
+  return operation.description.queueGroup !== undefined && !isAdminOperation(operation);
 }
 
 /** Starts serving; `stop` ends it. */

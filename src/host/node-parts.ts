@@ -28,7 +28,7 @@ import { ShardViewLines } from './cluster/view-lines.ts';
 import { ClusterRing } from './cluster/cluster-ring.ts';
 import { onFarewell, sayFarewell } from './cluster/farewells.ts';
 import { ClusterMembership, requirePinnedKey } from './cluster/membership.ts';
-import { adminStatusOf, readinessOf, type StatusSources } from './cluster/node-status.ts';
+import { adminStatusOf, gatewayReadiness, readinessOf, type StatusSources } from './cluster/node-status.ts';
 import type { NodeKeys } from './data/node-keys.ts';
 import type { NodeSettings, Runtime } from './node-settings.ts';
 import type { ServedCertificate } from './certificates/served-certificate.ts';
@@ -116,7 +116,7 @@ export class NodeParts {
     if (storage === undefined) {
       const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey });
       // A gateway without shards of its own asks whichever node is free.
-      const readiness = (): Promise<Readiness> => Promise.resolve({ ready: bus.control.connected });
+      const readiness = (): Promise<Readiness> => gatewayReadiness(this.#settings.config, bus);
       await this.#startGateway({
         client: createClient({ bus, originSigner: identities.originSigner }),
         identities,
@@ -231,7 +231,7 @@ export class NodeParts {
       () => startTransport({ config, nodeKey, membership: mayConnect }, this.#runtime),
       (started) => started.close(),
     );
-    const store = await this.#startStore(keys, metadata);
+    const store = await this.#startStore(keys);
     const server = await this.#startShardServer(store);
     const shards = await this.#startShardClient(transport, server, { bus, membership });
     const { host, port } = own.storage;
@@ -278,9 +278,9 @@ export class NodeParts {
     );
   }
 
-  async #startStore(keys: NodeKeys, { witnesses }: MetadataPlane): Promise<ShardStore> {
-    const { config, node } = this.#settings;
-    const plan = { config, directory: this.#directory.segments, keys, self: node.id, witnesses };
+  async #startStore(keys: NodeKeys): Promise<ShardStore> {
+    const { config } = this.#settings;
+    const plan = { config, directory: this.#directory.segments, keys };
     const store = await this.#parts.start(
       'segments',
       () => startStore(plan, this.#runtime),
@@ -332,13 +332,13 @@ export class NodeParts {
     );
     const stores = createStores(objects);
     await withStartPatience(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
-    const maintenance = await this.#startMaintenance({ metadata, store, objects, ring, stores });
-    const coverage = await this.#parts.start(
-      'sweep coverage',
-      () => startSweepCoverage({ config, bus, metadata, ring, maintenance }, this.#runtime),
-      (started) => started.stop(),
-    );
-    const sweeps = { coverage, report: () => maintenance.report.repair };
+    const { maintenance, sweeps } = await this.#startMaintenance(bus, {
+      metadata,
+      store,
+      objects,
+      ring,
+      stores,
+    });
     const localBodies = new LocalBodies(clock, random);
     const sources = { config, self, metadata, membership, store, sweeps, certificate: this.#certificate };
     const reports = await this.#startReports(bus, ring, sources);
@@ -353,7 +353,7 @@ export class NodeParts {
     const admin = { adminMaintenance, adminMembership, adminTraffic, usage: metadata.usage, ...reports };
     const pressure = this.#pressure.reason;
     const tickets = await this.#startTickets();
-    const edges = { config, self, bus, localBodies, stores, identities, pressure, room: metadata.room };
+    const edges = { config, self, bus, localBodies, stores, identities, pressure, metadata };
     const replication = await this.#parts.start(
       'replication',
       () => startReplication({ config, self, bus, metadata, objects: stores.objects }, this.#runtime),
@@ -408,16 +408,25 @@ export class NodeParts {
     return { adminStatus: () => adminStatusOf(sources), adminHealth: () => monitor.health() };
   }
 
-  #startMaintenance(
-    planes: Omit<MaintenanceParts, 'config' | 'stateFile' | 'copiesDirectory'>,
-  ): Promise<Maintenance> {
+  async #startMaintenance(
+    bus: Bus,
+    planes: Omit<MaintenanceParts, 'config' | 'stateFile' | 'copiesDirectory'> & {
+      readonly ring: ClusterRing;
+    },
+  ): Promise<{ readonly maintenance: Maintenance } & Required<Pick<StatusSources, 'sweeps'>>> {
     const { config } = this.#settings;
     const { maintenanceFile: stateFile, metadataCopies: copiesDirectory } = this.#directory;
-    return this.#parts.start(
+    const maintenance = await this.#parts.start(
       'maintenance',
       () => startMaintenance({ config, stateFile, copiesDirectory, ...planes }, this.#runtime),
-      (maintenance) => maintenance.stop(),
+      (started) => started.stop(),
     );
+    const coverage = await this.#parts.start(
+      'sweep coverage',
+      () => startSweepCoverage({ config, bus, maintenance, ...planes }, this.#runtime),
+      (started) => started.stop(),
+    );
+    return { maintenance, sweeps: { coverage, report: () => maintenance.report.repair } };
   }
 
   async #startGateway({ client: ours, identities, readiness, logged }: GatewayParts): Promise<void> {

@@ -145,6 +145,7 @@ export class BusFixture {
       operations?: ServedOperation[];
       callers?: CallerCheck;
       tickets?: TicketRegistry;
+      cannotServe?: () => string | undefined;
     } = {},
   ): Promise<OperationServer> {
     const server = await serveOperations({
@@ -155,6 +156,7 @@ export class BusFixture {
       ...(options.localBodies === undefined ? {} : { localBodies: options.localBodies }),
       ...(options.callers === undefined ? {} : { callers: options.callers }),
       tickets: options.tickets,
+      ...(options.cannotServe === undefined ? {} : { cannotServe: options.cannotServe }),
     });
     this.#closers.push(() => server.stop(500));
     return server;

@@ -1,10 +1,13 @@
 // How this node is: for `s3.admin.status`, whose field names are the status contract of Spinifex, and for probes.
 
+import type { Bus } from '../../bus/connection.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { Config } from '../../config/config.ts';
-import { natsNodes } from '../../config/config.ts';
+import { natsNodes, storageNodes } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Readiness } from '../../gateway/probes.ts';
+import { askOverBus, firstAnswer } from '../../health/observe.ts';
+import { isReady } from '../../health/shard-state.ts';
 import type { SweepCoverage } from '../../maintenance/repair-coverage.ts';
 import type { SweepReport } from '../../maintenance/repair-sweep.ts';
 import type { RoomReport } from '../../metadata/space/metadata-room.ts';
@@ -111,6 +114,19 @@ function stateOf(status: PlaneStatus, isLeader: boolean): string {
 /** Whether requests sent here have a chance. */
 export async function readinessOf(sources: StatusSources): Promise<Readiness> {
   return judge(await sources.metadata.status(), sources);
+}
+
+/** A gateway without storage forwards every request, so it is ready while some storage node is. */
+export async function gatewayReadiness(config: Config, bus: Bus): Promise<Readiness> {
+  if (!bus.control.connected) return { ready: false, reason: 'not connected to NATS' };
+  const ask = askOverBus(bus);
+  const ready = await firstAnswer(
+    storageNodes(config).map(async ({ id }) => {
+      const status = await ask(id, 'AdminStatus');
+      return status !== undefined && isReady(status) ? id : undefined;
+    }),
+  );
+  return ready === undefined ? { ready: false, reason: 'no storage node is ready' } : { ready: true };
 }
 
 function judge(status: PlaneStatus, { config, membership, metadata }: StatusSources): Readiness {

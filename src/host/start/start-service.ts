@@ -19,7 +19,7 @@ import type { HealthSource } from '../../service/admin/operations.ts';
 import { AnswerBook } from '../../service/idempotency/answer-book.ts';
 import { answerStream } from '../../service/idempotency/answer-stream.ts';
 import { withIdempotency } from '../../service/idempotency/idempotent.ts';
-import { withRoom, type RecordRoom } from '../../service/access/guards.ts';
+import { withRoom } from '../../service/access/guards.ts';
 import type { KeyService } from '../../service/handler.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../service/service.ts';
 import { tracedHandler } from '../tracing/traced-parts.ts';
@@ -33,6 +33,7 @@ interface ServerPlan extends Required<HealthSource> {
   readonly config: Config;
   readonly self: NodeId;
   readonly bus: Bus;
+  readonly metadata: MetadataPlane;
   readonly localBodies: LocalBodies;
   readonly identities: Identities;
   readonly pressure: PressureGauge;
@@ -42,7 +43,6 @@ interface ServerPlan extends Required<HealthSource> {
 
 export interface ServicePlan extends ServerPlan {
   readonly stores: Stores;
-  readonly room: RecordRoom;
   readonly adminMaintenance: ServiceParts['adminMaintenance'];
   readonly adminMembership: ServiceParts['adminMembership'];
   readonly adminTraffic: ServiceParts['adminTraffic'];
@@ -83,18 +83,15 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
   };
   const table = createService(parts);
   // What was done while there was room is answered again without any.
-  const answered = withIdempotency(withRoom(table, plan.room), startAnswerBook(plan, runtime));
+  const answered = withIdempotency(withRoom(table, plan.metadata.room), startAnswerBook(plan, runtime));
   return serve(plan, answered, runtime);
 }
 
 /**
- * The service of a node whose metadata is fenced: it says how it is, and refuses everything else with the reason. So clients are told
- * to come back, and an operator can ask what happened, also after the node was restarted.
+ * The service of a node whose metadata is fenced. It reports its status, so that an operator can see what happened even after a
+ * restart, and refuses every other request that is addressed to it with the reason.
  */
-export function startFencedService(
-  plan: ServerPlan & { readonly metadata: MetadataPlane },
-  runtime: Runtime,
-): Promise<OperationServer> {
+export function startFencedService(plan: ServerPlan, runtime: Runtime): Promise<OperationServer> {
   const refuse: OperationHandler = async () => {
     const { fenceReason } = await plan.metadata.status();
     throw new PredastoreError('metadata-fenced', `metadata is fenced: ${fenceReason}`);
@@ -123,6 +120,7 @@ function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Pr
     version: predastoreVersion(),
     metrics: runtime.metrics,
     pressure: plan.pressure,
+    cannotServe: () => plan.metadata.viewProblem,
   });
 }
 
