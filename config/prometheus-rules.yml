@@ -9,6 +9,20 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} does not answer. Reads and writes go on; one more loss may stop them.'
           action: 'Look at its log (journalctl -u predastore) and start it. Restart no other node meanwhile.'
+      - alert: PredastoreRedundancyReduced
+        expr: min(predastore_cluster_caught_up) == 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: 'A node, a shard or a metadata replica has been missing or unchecked for an hour.'
+          action: 'predastore status gives the reasons. Stop no node until predastore status --caught-up succeeds.'
+      - alert: PredastoreNoFailureTolerated
+        expr: predastore_cluster_failures_tolerated == 0 and predastore_cluster_failures_tolerated_max > 0
+        for: 1h
+        labels: { severity: critical }
+        annotations:
+          summary: 'Node {{ $labels.instance }} reports that one more node failure may make objects unreadable or stop the metadata.'
+          action: 'predastore status gives the reasons. Start the missing nodes and let repair finish.'
       - alert: PredastoreMetadataFenced
         expr: max by (instance) (predastore_metadata_fenced) == 1
         labels: { severity: critical }

@@ -27,24 +27,19 @@ export class ProtectionCensus {
   /** `moves` are those of this blob under `ring`, towards any node. */
   add(blob: BlobRecord, ring: MoveRing, moves: readonly ShardMove[]): void {
     if (blob.size === 0) return;
-    let unplaced = 0;
-    let shardsByDomain: Map<string, number> | undefined;
-    for (const [index, node] of blob.nodes.entries()) {
-      const member = ring.members.get(node);
-      const domain = member?.domain;
-      const isIrrelevant = member !== undefined && domain === undefined;
-      // Small blobs leave some data shards empty, and losing one of those costs nothing.
-      if (isIrrelevant || shardBytes(shapeOf(blob), index) === 0) continue;
-      if (domain === undefined) {
-        if (!moves.some((move) => move.index === index)) unplaced += 1;
-        continue;
-      }
-      shardsByDomain ??= new Map();
-      const shards = (shardsByDomain.get(domain) ?? 0) + 1;
-      shardsByDomain.set(domain, shards);
-      if (shards > blob.m) this.#criticalDomains.add(domain);
-    }
+    // Small blobs leave some data shards empty, and losing one of those costs nothing.
+    const hasBytes = (index: number): boolean => shardBytes(shapeOf(blob), index) > 0;
+    const unplaced = blob.nodes.filter(
+      (node, index) =>
+        !ring.members.has(node) && hasBytes(index) && !moves.some((move) => move.index === index),
+    ).length;
     this.#unplaced += unplaced;
     this.#lowestParity = Math.min(this.#lowestParity ?? Infinity, Math.max(0, blob.m - unplaced));
+    const domains = blob.nodes.flatMap((node, index) => {
+      const domain = ring.members.get(node)?.domain;
+      return domain !== undefined && hasBytes(index) ? [domain] : [];
+    });
+    for (const domain of domains)
+      if (domains.filter((other) => other === domain).length > blob.m) this.#criticalDomains.add(domain);
   }
 }

@@ -1,6 +1,8 @@
 // One machine after the other is stopped and started, as docs/deploy.md has it.
 
 import { randomBytes } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamClient } from '../../../src/bus/stream-client.ts';
 import { TestCluster } from '../../support/cluster.ts';
@@ -47,4 +49,22 @@ test('when all have caught up the next one may go', async () => {
   await until(async () => (await cluster.predastore('status', '--caught-up')).code === 0, 90_000);
   await cluster.stop(3);
   expect((await wire.send({ method: 'GET', path: '/kept/meanwhile' })).body.equals(body)).toBe(true);
+}, 120_000);
+
+test('a node with an empty disk has not caught up until it has rebuilt its shards', async () => {
+  await rm(join(cluster.directory, 'node-3', 'segments'), { recursive: true });
+  await cluster.restart(3);
+  await until(async () => (await cluster.ask(3, 'AdminStatus')).caught_up, 90_000);
+  expect((await cluster.ask(3, 'AdminMaintenance')).repair).toMatchObject({ rebuilt_shards: 1 });
+}, 120_000);
+
+test('status and the metrics show the same verdict', async () => {
+  await until(async () => (await cluster.ask(1, 'AdminHealth')).caught_up, 90_000);
+  expect(await cluster.probe(1, '/-/metrics')).toMatch(/^predastore_cluster_failures_tolerated\S* 1$/m);
+  expect(await cluster.predastore('status', '--caught-up')).toEqual({
+    code: 0,
+    text: expect.stringMatching(
+      /replicas are on nodes 1, 2, 3\.\nHealthy: the cluster tolerates 1 node failure/,
+    ),
+  });
 }, 120_000);

@@ -1,5 +1,6 @@
 // A cluster that grows by a node, empties another one and takes it out, while everything stays readable.
 
+import { spawnSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
@@ -11,7 +12,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { PREDASTORE, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -74,6 +75,25 @@ test('a node that starts takes nothing until it is added; then it gets its part 
   await readAll(4);
 }, 180_000);
 
+test('commands with the file of the first nodes see the added node, and wait while it is silent', async () => {
+  const byOldFile = (...args: string[]) => {
+    const [key, file] = [join(cluster.directory, 'encryption.key'), join(cluster.directory, 'cluster.toml')];
+    const line = [PREDASTORE, ...args, '--encryption-key-file', key, file];
+    return spawnSync(process.execPath, line, { encoding: 'utf8' });
+  };
+  expect(byOldFile('repair').stdout).toMatch(/^node 4 /m);
+  await cluster.pause(4);
+  const { status, stdout } = byOldFile('status', '--caught-up', '--json');
+  await cluster.resume(4);
+  expect(status).toBe(1);
+  expect(JSON.parse(stdout)).toMatchObject({
+    health: {
+      failures_tolerated: 0,
+      reasons: expect.arrayContaining(['Node 4 does not answer.']) as unknown,
+    },
+  });
+}, 60_000);
+
 test('new objects go to the nodes of the new epoch at once, through every gateway', async () => {
   for (let n = 0; n < 16; n += 1) await put(cluster.s3(1 + (n % 4), 6), `after/${n}`, 50_000);
   const rings = await Promise.all(
@@ -112,12 +132,19 @@ test('a drained node is left by every shard, its disk holds none, and without it
 test('another K and M is for new objects; the old ones are read at theirs', async () => {
   for (const name of ['cluster.toml', 'later.toml']) {
     const file = join(cluster.directory, name);
-    await writeFile(file, (await readFile(file, 'utf8')).replace('data = 2', 'data = 1'));
+    await writeFile(
+      file,
+      (await readFile(file, 'utf8')).replace('data = 2\nparity = 1', 'data = 1\nparity = 2'),
+    );
   }
   await Promise.all([1, 3, 4].map((node) => cluster.stop(node)));
   await Promise.all([1, 3, 4].map((node) => cluster.restart(node)));
   await put(cluster.s3(1, 6), 'mirrored', 300_000);
-  // 1 + 1 shards of 300 kB, where 2 + 1 would be of 150 kB.
+  // 1 + 2 shards of 300 kB, where 2 + 1 would be of 150 kB.
   await readAll(3);
   await cluster.s3(4, 6).send(new DeleteObjectCommand({ Bucket, Key: 'mirrored' }));
+  await until(async () => {
+    const { reasons } = await cluster.ask<ReplyOf<'AdminHealth'>>(1, 'AdminHealth');
+    return reasons.some((reason) => reason.includes('have 1 parity shard, although new ones get 2'));
+  });
 }, 120_000);

@@ -2,12 +2,13 @@
 
 import { expect, test } from '@jest/globals';
 import { RepairSweep } from '../../../src/maintenance/repair-sweep.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
 import { someBlob } from '../../support/metadata-planes.ts';
 
 const PAGE_MS = 2;
 
-function sweepOver(pages, { isLost = () => false } = {}) {
+function sweepOver(pages, { isLost = () => false, mend = async () => undefined } = {}) {
   let nowMs = 0;
   const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs, sleep: async (ms) => void (nowMs += ms) };
   const owed = someBlob({ nodes: [1, 2, 3], missing: [0] });
@@ -22,9 +23,9 @@ function sweepOver(pages, { isLost = () => false } = {}) {
     },
   };
   const ring = { epoch: 0, members: new Map(owed.nodes.map((id) => [id, { state: 'active' }])) };
-  const context = { self: 1, metadata: { blobs }, ring, clock, metrics: noMetrics };
+  const context = { self: 1, metadata: { blobs }, ring, clock, metrics: noMetrics, logger: silentLogger };
   const limits = { stopping: new AbortController().signal, workers: 1 };
-  const sweep = new RepairSweep(context, { mend: async () => undefined }, limits);
+  const sweep = new RepairSweep(context, { mend }, limits);
   const share = async () => {
     nowMs = 0;
     await sweep.pass();
@@ -47,4 +48,21 @@ test('it hurries through the pass that somebody asked for, and that one only', a
   sweep.hurry();
   expect(await share()).toBe(0.5);
   expect(await share()).toBeLessThan(0.03);
+});
+
+test('a shard counts as missing from the sweep that finds it until one rebuilds it', async () => {
+  const seen = [];
+  let canRebuild = false;
+  const mend = async () => {
+    seen.push(sweep.report.missing);
+    if (!canRebuild) throw new Error('too few shards');
+  };
+  const { sweep } = sweepOver(3, { isLost: (page) => page === 2, mend });
+  await sweep.pass();
+  expect(sweep.report).toMatchObject({ missing: 1, completedPass: 1 });
+  canRebuild = true;
+  const second = sweep.pass();
+  expect(sweep.report).toMatchObject({ missing: 1, startedPass: 2, completedPass: 1 });
+  await second;
+  expect([seen, sweep.report.missing]).toEqual([[1, 1], 0]);
 });
