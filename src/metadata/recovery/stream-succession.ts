@@ -72,7 +72,7 @@ export async function follow(parts: SuccessionParts, state: StreamState | undefi
   const { view, logger } = parts;
   if (state === undefined || view.stream === '' || state.created === view.stream) return 'unrelated';
   const found = await successionIn(parts);
-  if (found === undefined) return isUnfinishedSuccessor(state) ? 'underway' : 'unrelated';
+  if (found === undefined) return mayBecomeSuccessor(state, view) ? 'underway' : 'unrelated';
   if (!continuesView(found, view)) return 'unrelated';
   if (found.v === 1 && !found.done) return 'underway';
   const { stream: lost, applied } = originOf(view);
@@ -88,6 +88,11 @@ export async function follow(parts: SuccessionParts, state: StreamState | undefi
   // Version 1 wrote every record into the new stream, under new revisions.
   await (found.v === 1 ? view.beginAnew() : view.adopt(state.created));
   return 'followed';
+}
+
+/** A restored stream that someone has created again with the same settings begins within the view, not after it. */
+function mayBecomeSuccessor(state: StreamState, view: View): boolean {
+  return isUnfinishedSuccessor(state) && view.position.applied < (state.startSequence ?? 0);
 }
 
 /** A view that was rebuilt from a copy is continued only by the stream that was restored from it. */
