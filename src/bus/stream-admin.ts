@@ -1,9 +1,8 @@
 // Administration of JetStream streams: created once, verified ever after, purged by subject.
 //
 // A stream whose settings break a promise of the store is an error: a wrong setting found here is an
-// operator's decision, so it is named and left alone, never changed behind their back. One ability is added
-// where it is missing, because it takes nothing away: atomic batches, which a stream made by an earlier
-// version of this program does not have.
+// operator's decision, so it is named and left alone. Only what takes nothing away is added to an existing
+// stream: atomic batches here, and replicas by replica-keeper.ts.
 
 import {
   DiscardPolicy,
@@ -14,6 +13,7 @@ import {
   type JetStreamManager,
   type StreamConfig,
   type PeerInfo,
+  type Placement,
   type StreamInfo,
 } from '@nats-io/jetstream';
 import { PredastoreError, wrapError } from '../core/errors.ts';
@@ -22,8 +22,11 @@ import type { Clock } from '../platform/clock.ts';
 import type { BusConnection } from './connection.ts';
 import { StreamClient, type InfoOutcome } from './stream-client.ts';
 
+/** Where there are this many servers, a stream is never created with fewer replicas. */
+export const REPLICAS_REQUIRED = 3;
 const NANOS_PER_MS = 1_000_000;
 const STREAM_NOT_FOUND = 10_059;
+const NO_SUITABLE_PEERS = 10_005;
 /** What JetStream says while its cluster has no leader, or the server of a stream is still reading it. */
 const STARTING: readonly number[] = [10_008, 10_009, 10_118];
 /** Of a single server, and of a cluster in which no server has that much to give. */
@@ -161,13 +164,16 @@ export class StreamAdmin {
 
   /**
    * JetStream reserves all that a stream of limited size may have. Where that is not to be had, it makes do
-   * with a part.
+   * with a part. Where servers are missing it begins with fewer replicas, and replica-keeper.ts adds the rest.
    */
   async #add(settings: StreamSettings): Promise<void> {
     try {
       await this.#manager.streams.add(configOf(settings));
     } catch (error) {
-      const isTooMuch = error instanceof JetStreamApiError && NO_STORAGE.test(error.message);
+      if (!(error instanceof JetStreamApiError)) throw error;
+      const isTooMuch = NO_STORAGE.test(error.message);
+      if (!isTooMuch && error.code === NO_SUITABLE_PEERS && settings.replicas > REPLICAS_REQUIRED)
+        return this.#add({ ...settings, replicas: settings.replicas - 1 });
       const bytesMax = Math.floor(settings.bytesMax / SMALLER_BY);
       if (!isTooMuch || bytesMax < settings.messageBytesMax) throw error;
       await this.#add({ ...settings, bytesMax });
@@ -177,6 +183,21 @@ export class StreamAdmin {
   /** Removes every message of `subject` up to and including `sequence`; later ones stay. */
   async forget(stream: string, subject: string, sequence: number): Promise<void> {
     await this.#manager.streams.purge(stream, { filter: subject, seq: sequence + 1 });
+  }
+
+  /** Changes the number of replicas. A placement that names too few servers would forbid that. */
+  async resize(
+    stream: string,
+    replicas: number,
+    options: { readonly dropsPlacement: boolean },
+  ): Promise<void> {
+    const placement = options.dropsPlacement && { placement: {} as Placement };
+    await this.#manager.streams.update(stream, { num_replicas: replicas, ...placement });
+  }
+
+  /** Has JetStream move the replicas to the servers with this tag, while the stream serves. */
+  async moveTo(stream: string, tag: string): Promise<void> {
+    await this.#manager.streams.update(stream, { placement: { cluster: '', tags: [tag] } });
   }
 
   /** Deletes the stream with all its messages. */
@@ -351,7 +372,8 @@ function refuseIncoherent(settings: StreamSettings, config: StreamConfig): void 
   expect(config.storage === StorageType.File, 'storage must be file');
   expect(config.retention === retention, `retention must be ${retention}`);
   expect(
-    config.num_replicas >= settings.replicas,
+    // A replicated stream serves while replica-keeper.ts adds replicas. A single copy has no quorum to prove reads.
+    config.num_replicas >= Math.min(2, settings.replicas),
     `num_replicas is ${config.num_replicas}, the cluster needs ${settings.replicas}: nats stream update ${settings.name} --replicas ${settings.replicas}`,
   );
   const ageMaxMs = settings.ageMaxMs ?? 0;

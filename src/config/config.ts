@@ -203,8 +203,8 @@ export interface NatsConfig {
   readonly inboxPrefix?: string;
   /** Whether callers on the bus are who their headers say, or have to sign. */
   readonly trust: 'header' | 'signed';
-  /** Replicas of the metadata streams on the external NATS; our own servers are counted instead. */
-  readonly replicas: number;
+  /** Replicas of the streams. If absent, they follow from the parity and the number of servers. */
+  readonly replicas?: number;
   /** Bytes JetStream may use on the disk of each embedded server. */
   readonly maxFileStoreBytes: number;
   /** Messages that the metadata stream keeps; older records are on the nodes only. */

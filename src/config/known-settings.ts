@@ -195,7 +195,10 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
         'false',
         'Quick reads without the system account. One that was cut off may answer with what was replaced, for up to ten seconds.',
       ],
-      replicas: ['3, or as many as urls', 'Copies of the metadata there.'],
+      replicas: [
+        '2 × parity + 1, from 3 to 5',
+        'Replicas of the metadata. The default is at most the number of urls or [[db]] entries. Embedded servers keep at least 3 and at most one each. Existing streams gain replicas while they serve, and never lose any.',
+      ],
       sync_interval_always: [
         'true',
         'With urls you have to say it: your servers sync before they acknowledge.',
@@ -301,7 +304,10 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
   repair: {
     about: 'Rebuilding of lost shards.',
     settings: {
-      enabled: ['true', 'Whether it happens.'],
+      enabled: [
+        'true',
+        "Without it no sweep checks the node's shards, and the health verdict stays unknown.",
+      ],
       workers: ['2', 'Blobs at a time.'],
       interval_seconds: ['600', 'Between two sweeps over all shards that this node should have.'],
       max_mib_per_second: ['64', 'Written at most, together with moves.'],

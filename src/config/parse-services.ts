@@ -153,7 +153,7 @@ export function parseNats(root: Section, directory: string): NatsConfig {
       ? { inboxPrefix: section.matching('inbox_prefix', INBOX_PREFIX, 'letters, digits, "_" or "-"') }
       : {}),
     trust: section.oneOf('trust', ['header', 'signed'], 'header'),
-    replicas: section.integer('replicas', REPLICA_BOUNDS, Math.min(3, Math.max(1, urls.length))),
+    ...(section.has('replicas') ? { replicas: section.integer('replicas', REPLICA_BOUNDS) } : {}),
     maxFileStoreBytes: section.integer('max_file_store_bytes', FILE_STORE_BOUNDS, FILE_STORE_BYTES_DEFAULT),
     streamMessages: section.integer('stream_messages', STREAM_MESSAGES_BOUNDS, STREAM_MESSAGES_DEFAULT),
   };

@@ -4,6 +4,7 @@
 import type { BusConnection } from '../bus/connection.ts';
 import {
   isRefusalOfJetStream,
+  REPLICAS_REQUIRED,
   type StreamAdmin,
   type StreamSettings,
   type StreamState,
@@ -37,8 +38,6 @@ import {
 import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import type { View } from './view/view.ts';
 
-/** Copies of the stream: three survive the loss of one server, and more only make writes slower. */
-const REPLICAS_MAX = 3;
 /** Longer than any operation goes on trying (METADATA_PATIENCE_MS); the server keeps the ids of this long in memory. */
 const DUPLICATE_WINDOW_MS = 30_000;
 /** Pause between two looks at a stream that is being restored. */
@@ -52,8 +51,10 @@ export interface StreamsOptions {
   readonly connection: BusConnection;
   /** This node. */
   readonly self: NodeId;
-  /** Number of NATS servers with JetStream; the streams get min(3, servers) replicas. */
+  /** Number of NATS servers with JetStream. */
   readonly servers: number;
+  /** Replicas of the streams. Default: min(3, servers). */
+  readonly replicas?: number;
   /** How long metadata may seem to be lost before that is believed. */
   readonly startPatienceMs?: number;
   /** Makes the lost stream anew from this node's view. An operator says so, once. Default false. */
@@ -77,8 +78,8 @@ export async function openStreams(options: StreamsOptions, admin: StreamAdmin, v
   await prepareStreams(options, admin, view);
 }
 
-export function replicasOf({ servers }: Pick<StreamsOptions, 'servers'>): number {
-  return Math.min(REPLICAS_MAX, servers);
+export function replicasOf({ servers, replicas }: Pick<StreamsOptions, 'servers' | 'replicas'>): number {
+  return replicas ?? Math.min(REPLICAS_REQUIRED, servers);
 }
 
 function streamSettings(replicas: number): StreamSettings {

@@ -58,6 +58,8 @@ export interface TestClusterOptions {
   readonly later?: number;
   /** More lines for the configuration: tables (`[reclaim]\ngrace_seconds = 1`) or keys of tables that are not used here. */
   readonly config?: string;
+  /** The failure domain of each node, in the order of their ids. */
+  readonly domains?: readonly string[];
   readonly logLevel?: string;
 }
 
@@ -108,22 +110,41 @@ export class TestCluster {
     }
   }
 
+  /** Gives the stopped cluster a file in which its first `nodes` nodes have a NATS server. They must be among those it was started with. */
+  async reconfigure(options: TestClusterOptions): Promise<void> {
+    const network = this.#cluster.nodes[0]!.host.replace(/\.\d+$/, '');
+    for (const name of ['cluster.toml', 'later.toml'])
+      await writeFile(join(this.directory, name), tomlOf(options, network, options.nodes));
+  }
+
+  /** Runs a shell script in the data directory of a node, with the programs on PATH and the variables of its unit. */
+  shell(node: number, script: string): Promise<{ code: number | null; text: string }> {
+    return outputOf(
+      spawn('sh', ['-ec', script], {
+        cwd: join(this.directory, `node-${node}`),
+        env: {
+          ...process.env,
+          PATH: `${join(ROOT, 'bin')}:${process.env['PATH'] ?? ''}`,
+          PREDASTORE_CONFIG: join(this.directory, 'later.toml'),
+          PREDASTORE_BASE_PATH: this.directory,
+          PREDASTORE_ENCRYPTION_KEY_FILE: this.#cluster.encryptionKeyFile,
+          PREDASTORE_NODE: String(node),
+        },
+      }),
+    );
+  }
+
   get directory(): string {
     return this.#cluster.directory;
   }
 
   /** As an operator: `predastore …` about this cluster, with the nodes that are to come; `text` is all it printed. */
   predastore(...args: readonly string[]): Promise<{ code: number | null; text: string }> {
-    return new Promise((resolve, reject) => {
-      const child = spawn(process.execPath, [PREDASTORE, ...args, join(this.directory, 'later.toml')], {
+    return outputOf(
+      spawn(process.execPath, [PREDASTORE, ...args, join(this.directory, 'later.toml')], {
         env: { ...process.env, PREDA_DIR: this.directory },
-      });
-      let text = '';
-      for (const stream of [child.stdout, child.stderr])
-        stream.on('data', (chunk: Buffer) => (text += chunk.toString()));
-      child.once('error', reject);
-      child.once('close', (code) => resolve({ code, text }));
-    });
+      }),
+    );
   }
 
   get nodeIds(): readonly NodeId[] {
@@ -297,6 +318,16 @@ export class TestCluster {
   }
 }
 
+function outputOf(child: ChildProcessWithoutNullStreams): Promise<{ code: number | null; text: string }> {
+  return new Promise((resolve, reject) => {
+    let text = '';
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (chunk: Buffer) => (text += chunk.toString()));
+    child.once('error', reject);
+    child.once('close', (code) => resolve({ code, text }));
+  });
+}
+
 function idsOf(cluster: LocalCluster): readonly NodeId[] {
   return cluster.nodes.map(({ id }) => id);
 }
@@ -323,7 +354,7 @@ cluster_port = ${PORTS.routes}`;
 id = ${index + 1}
 host = "${host}"
 port = ${PORTS.shards}
-`;
+${options.domains === undefined ? '' : `domain = "${options.domains[index]!}"\n`}`;
   });
   return `version = 1
 region = "${TEST_REGION}"

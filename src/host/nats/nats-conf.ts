@@ -14,6 +14,7 @@ import { assert } from '../../core/assert.ts';
 import { reserveOf } from '../../metadata/space/metadata-room.ts';
 import { deriveSecret } from '../../platform/master-key.ts';
 import { permissionsConf } from './nats-permissions.ts';
+import { spreadOf } from './stream-replicas.ts';
 
 /** NATS's own default; Spinifex's servers have the same, so everything we send fits both. */
 const MAX_PAYLOAD_BYTES = 1024 * 1024;
@@ -52,6 +53,11 @@ export function natsServerName(node: Pick<NatsNode, 'id'>): string {
   return `predastore-${node.id}`;
 }
 
+/** Where the server in `directory` keeps its streams. */
+export function natsStoreOf(directory: string): string {
+  return `${directory}/store`;
+}
+
 /** The text of `nats.conf` for one node. */
 export function renderNatsConf(input: NatsConfInput): string {
   const { config, node, directory } = input;
@@ -63,7 +69,7 @@ export function renderNatsConf(input: NatsConfInput): string {
     natsServer.monitorPort === undefined ? '' : `http: ${address(natsServer.host, natsServer.monitorPort)}\n`;
   return `# Written by s3d at every start: changes are lost.
 server_name: ${natsServerName(node)}
-listen: ${address(natsServer.host, natsServer.port)}
+${tags(input)}listen: ${address(natsServer.host, natsServer.port)}
 ${monitor}max_payload: ${MAX_PAYLOAD_BYTES}
 max_pending: ${MAX_PENDING_BYTES}
 write_deadline: "10s"
@@ -73,12 +79,19 @@ log_size_limit: ${LOG_FILE_BYTES_MAX}
 log_max_num: ${LOG_FILES_MAX}
 
 jetstream {
-  store_dir: ${quoted(`${directory}/store`)}
+  store_dir: ${quoted(natsStoreOf(directory))}
   ${sync}
   # What the configuration allows, and a reserve behind it for deletions and reads.
   max_file_store: ${config.nats.maxFileStoreBytes + reserveOf(config.nats.maxFileStoreBytes)}
 }
 ${encryption(input.tls)}${authorization(input.masterKey)}${cluster(input)}`;
+}
+
+function tags({ config, node }: NatsConfInput): string {
+  const spread = spreadOf(config);
+  return spread?.holders.some(({ id }) => id === node.id) === true
+    ? `server_tags: [${quoted(spread.tag)}]\n`
+    : '';
 }
 
 function encryption(tls: NatsTlsFiles | undefined): string {

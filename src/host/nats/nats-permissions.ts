@@ -27,7 +27,7 @@ interface NatsPermissions {
 }
 
 /** The streams that nodes make and keep. */
-const OWN_STREAMS = ['KV_s3', 'KV_s3_answers', 'KV_s3_events', 'S3_REPAIR', 'S3_EVENTS'];
+export const OWN_STREAMS = ['KV_s3', 'KV_s3_answers', 'KV_s3_events', 'S3_REPAIR', 'S3_EVENTS'];
 const IAM_STREAMS = Object.values(IAM_BUCKETS).map((bucket) => `KV_${bucket}`);
 /** Operations and their old names, discovery, and the pieces of body streams. */
 const CALLS = ['s3.*', 's3.multipart.*', 's3.io.>', '$SRV.>'];

@@ -3,6 +3,8 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Bus } from '../../bus/connection.ts';
+import { keepReplicas, type ReplicaPlan } from '../../bus/replica-keeper.ts';
+import { StreamAdmin } from '../../bus/stream-admin.ts';
 import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { publishedTo, resumePublisherAt } from '../../events/publisher-lease.ts';
@@ -12,10 +14,19 @@ import type { Peer } from '../../metadata/recovery/peer-data.ts';
 import type { ViewLines } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
+import { supervise } from '../../platform/supervise.ts';
 import { holdsSegments } from '../../segments/holds-segments.ts';
 import { storageOfServers, syncsEveryWrite } from '../nats/nats-monitor.ts';
+import { natsServerName } from '../nats/nats-conf.ts';
+import { OWN_STREAMS } from '../nats/nats-permissions.ts';
 import type { Runtime } from '../node-settings.ts';
-import { natsServers } from '../nats/stream-replicas.ts';
+import {
+  mostInOneDomain,
+  natsServers,
+  replicaNotices,
+  spreadOf,
+  streamReplicas,
+} from '../nats/stream-replicas.ts';
 import { leaseBucket } from './start-events.ts';
 
 /** The stream keeps so many times as much for who is behind: a whole view is long on its way over a bad link, and events would be lost. */
@@ -39,6 +50,7 @@ export interface MetadataPlan {
 
 export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promise<MetadataPlane> {
   const { config, self, bus, system, directory, segments, natsServer, restoreMarker } = plan;
+  for (const notice of replicaNotices(config)) runtime.log.warn(notice);
   const restores = existsSync(restoreMarker);
   const leases = leaseBucket(plan, runtime);
   const plane = await openMetadata({
@@ -52,6 +64,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     self,
     lines: plan.lines,
     servers: natsServers(config),
+    replicas: streamReplicas(config),
     directory,
     streamMessages: config.nats.streamMessages,
     keepForStragglers: FOR_STRAGGLERS * config.nats.streamMessages,
@@ -71,7 +84,34 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     metrics: runtime.metrics,
   });
   if (restores) await rm(restoreMarker, { force: true });
+  if (streamReplicas(config) > 1)
+    supervise(runReplicaKeeper(plan, runtime), runtime.log, 'keeping stream replicas');
   return plane;
+}
+
+/** Runs until the connection closes. */
+async function runReplicaKeeper({ config, bus }: MetadataPlan, { clock, log }: Runtime): Promise<void> {
+  const closed = new AbortController();
+  const options = {
+    admin: await StreamAdmin.open(bus.control),
+    streams: OWN_STREAMS,
+    plan: replicaPlanOf(config),
+    ownsPlacement: config.nats.urls.length === 0,
+    clock,
+    logger: log.child({ part: 'replicas' }),
+  };
+  await Promise.all([keepReplicas(options, closed.signal), bus.control.closed.finally(() => closed.abort())]);
+}
+
+function replicaPlanOf(config: Config): ReplicaPlan {
+  const replicas = streamReplicas(config);
+  const spread = spreadOf(config);
+  if (spread === undefined) return { replicas };
+  const improvesOn = (servers: readonly string[]): boolean => {
+    const present = natsNodes(config).filter((node) => servers.includes(natsServerName(node)));
+    return mostInOneDomain(spread.holders) < mostInOneDomain(present);
+  };
+  return { replicas, spread: { tag: spread.tag, improvesOn } };
 }
 
 /** A cluster that grows keeps the `[[db]]` entries it had, so any metadata from before is on one of those nodes. */
