@@ -2,13 +2,14 @@
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { natsEncrypted, type NatsNode } from '../../config/config.ts';
+import { natsEncrypted, type Config, type NatsNode } from '../../config/config.ts';
 import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../platform/owned-file.ts';
 import { cacheDirectoryFor } from '../local/cache-directory.ts';
 import { ensureNatsServer } from './nats-binary.ts';
 import { issueNatsCertificate, natsAuthorityPem } from '../certificates/nats-certificates.ts';
 import { natsServerName, renderNatsConf, type NatsTlsFiles } from './nats-conf.ts';
 import { NatsSupervisor } from './nats-supervisor.ts';
+import { carryOverSingleServer } from './single-server-store.ts';
 import type { NodeSettings, Runtime } from '../node-settings.ts';
 
 const DIRECTORY_MODE = 0o700;
@@ -25,26 +26,28 @@ export async function startNatsServer(
   runtime: Runtime,
 ): Promise<NatsSupervisor> {
   const log = runtime.log.child({ part: 'nats-server' });
-  const { node, directory, masterKey } = plan;
-  const { config } = settings;
-  const tls = natsEncrypted(config) ? await writeCertificate(plan, runtime) : undefined;
+  const { directory, masterKey } = plan;
+  const tls = natsEncrypted(settings.config) ? await writeCertificate(plan, runtime) : undefined;
   const binary = await ensureNatsServer({
     cacheDirectory: await cacheDirectoryFor(settings.basePath, settings.natsServerEnvironment ?? {}),
     environmentPath: settings.natsServerBinary,
     log,
   });
-  return NatsSupervisor.start({
-    binary,
-    environment: settings.natsServerEnvironment,
-    directory,
-    conf: renderNatsConf({ config, node, directory, masterKey, ...(tls === undefined ? {} : { tls }) }),
-    serverName: natsServerName(node),
-    host: node.natsServer.host,
-    port: node.natsServer.port,
-    clock: runtime.clock,
-    random: runtime.random,
-    log,
-  });
+  const startServer = (config: Config, node: NatsNode): Promise<NatsSupervisor> =>
+    NatsSupervisor.start({
+      binary,
+      environment: settings.natsServerEnvironment,
+      directory,
+      conf: renderNatsConf({ config, node, directory, masterKey, ...(tls === undefined ? {} : { tls }) }),
+      serverName: natsServerName(node),
+      host: node.natsServer.host,
+      port: node.natsServer.port,
+      clock: runtime.clock,
+      random: runtime.random,
+      log,
+    });
+  await carryOverSingleServer({ ...plan, settings, startServer }, runtime);
+  return startServer(settings.config, plan.node);
 }
 
 async function writeCertificate(plan: NatsServerPlan, { random }: Runtime): Promise<NatsTlsFiles> {
