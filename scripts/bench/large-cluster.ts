@@ -166,10 +166,12 @@ async function fill(site: Site): Promise<void> {
   const bucketId = present(view.buckets.get(BUCKET), 'the bucket').record.id;
   const older = Math.max(0, site.objects - STREAMED);
   for (let at = 0; at < older; at += BURSTS_AT_ONCE * BURST) {
-    const batch = new ViewBatch({ tables: view.tables, logger, nowMs: clock.nowMs() });
-    for (let burst = 0; burst < BURSTS_AT_ONCE; burst += 1)
-      for (const message of burstOf(bucketId, at + burst * BURST, older)) batch.gather(message);
-    await batch.write();
+    await view.update((tables) => {
+      const batch = new ViewBatch({ tables, logger, nowMs: clock.nowMs() });
+      for (let burst = 0; burst < BURSTS_AT_ONCE; burst += 1)
+        for (const message of burstOf(bucketId, at + burst * BURST, older)) batch.gather(message);
+      return undefined;
+    });
     if (at % 1_000_000 === 0) report({ written: at, atSeconds: Math.round(performance.now() / 1000) });
   }
   await view.close();

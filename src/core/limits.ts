@@ -356,13 +356,6 @@ export const RECLAIM_GRACE_MIN_MS = 10_000;
  * its commit.
  */
 export const ORPHAN_GRACE_MIN_MS = 10_000;
-/**
- * A commit that references blobs of another record (a copy, a completion) begins within this of reading that
- * record; later than that it reads again. With the patience of the commit itself the blobs are referenced
- * anew before any grace is over.
- */
-export const REFERENCE_COMMIT_LIMIT_MS = 1_500;
-
 /** GETs of a process that open shards before the leader has answered (decision 0007): while it is silent each holds streams and memory. */
 export const EARLY_READS_MAX = 64;
 /** Encoded object records that are kept for the next read, with their decoded form, which is some ten times as much. */
@@ -414,18 +407,8 @@ export const TAIL_PULL_MESSAGES = 4_096;
 export const TAIL_PULL_BYTES = 8 * MIB;
 /** Messages applied in one transaction of the view: about 10 ms of the event loop. */
 export const TAIL_BATCH_MESSAGES = 1_024;
-/**
- * How long the stream keeps the trace of a deletion: a node that is away for less resumes its view, for more
- * rebuilds it.
- */
-export const TOMBSTONE_AGE_MS = 24 * 60 * 60 * 1000;
-/** The same while new objects are refused for lack of room: traces are a part of what fills it. */
-export const TOMBSTONE_AGE_TIGHT_MS = 60 * 60 * 1000;
-/**
- * How long after a deletion the records before it may be asked for: a commit without an answer, a publisher of
- * events that takes over.
- */
-export const HISTORY_NEEDED_MS = 30_000;
+/** Disk space that stays allocated beyond the end of the view: enough for some 30,000 new objects on a full disk. */
+export const VIEW_RESERVE_BYTES = 8 * MIB;
 /** So much of the room for metadata may be used before operators are warned; at 1 new objects are refused. */
 export const METADATA_LOW_FRACTION = 0.85;
 /** Callers that may wait for the view at once; the next one is refused. */
@@ -447,11 +430,6 @@ assert(CELL_BYTES % FRAGMENT_BODY_BYTES === 0, 'a cell is a whole number of frag
 assert(
   STREAMS_PER_CONNECTION_MAX * STREAM_WINDOW_CHUNKS * STREAM_CHUNK_BYTES_MAX <= 32 * MIB,
   'all windows of a connection together stay at half of the max_pending of a NATS server',
-);
-assert(HISTORY_NEEDED_MS > 2 * METADATA_PATIENCE_MS, 'whoever looks for a commit finds what came after it');
-assert(
-  REFERENCE_COMMIT_LIMIT_MS + METADATA_PATIENCE_MS < RECLAIM_GRACE_MIN_MS,
-  'a blob is referenced by its copy before it can be reclaimed',
 );
 assert(
   BUCKET_SETTINGS_BYTES_MAX + 64 * KIB < METADATA_RECORD_BYTES_MAX,

@@ -11,6 +11,7 @@
 //   2. Nothing is collected while the view cannot prove absence (fenced, unreadable records, another stream than the one the
 //      shards were written under), or when more shards look orphaned than an accident or an absence explains. Then it says so.
 //   3. What waits to be reclaimed is left alone.
+//   4. A quorum of views confirms every shard before it is deleted.
 
 import type { ShardKey } from '../core/shard-key.ts';
 import { shardKeyText } from '../core/shard-key.ts';
@@ -209,8 +210,10 @@ export class Orphans {
       if (!metadata.blobs.complete) return;
       const batch = ripe.slice(at, at + DELETE_KEYS).map(({ key }) => key);
       const doomed = batch.filter((key) => this.#judge(key) !== 'ours');
-      if (!(await this.#condemn(doomed.filter((key) => this.#judge(key) === 'unnamed')))) return;
-      await this.#collect(doomed.filter((key) => this.#judge(key) !== 'ours'));
+      if (!(await this.#condemn(doomed))) return;
+      const unused = await metadata.confirmUnused(doomed.filter((key) => this.#judge(key) !== 'ours'));
+      // A move to this node may have been recorded while the other nodes answered.
+      await this.#collect(unused.filter((key) => this.#judge(key) !== 'ours'));
     }
   }
 

@@ -15,7 +15,7 @@ import type { ShardClient } from '../shards/shard-client.ts';
 
 export interface ReclaimerOptions {
   readonly self: NodeId;
-  readonly metadata: Pick<MetadataPlane, 'reclaimable' | 'reclaimed'>;
+  readonly metadata: Pick<MetadataPlane, 'reclaimable' | 'confirmUnused' | 'reclaimed'>;
   readonly shards: ShardClient;
   /** How long a replaced blob is kept for readers that found it in an older record. */
   readonly graceMs: number;
@@ -62,7 +62,10 @@ export function startReclaimer(options: ReclaimerOptions): Reclaimer {
 async function reclaimBatch(options: ReclaimerOptions, count: (shards: number) => void): Promise<boolean> {
   const entries = await options.metadata.reclaimable(options.graceMs, BATCH_ENTRIES);
   if (entries.length === 0) return false;
-  const keys = entries.flatMap((entry) => ownShards(entry, options.self));
+  // A shard that is not confirmed leaves the queue too. If it is unused after all, it is collected as an orphan.
+  const keys = await options.metadata.confirmUnused(
+    entries.flatMap((entry) => ownShards(entry, options.self)),
+  );
   if (keys.length > 0) count(await options.shards.remove(options.self, keys));
   await options.metadata.reclaimed(entries.map((entry) => entry.id));
   return entries.length === BATCH_ENTRIES;

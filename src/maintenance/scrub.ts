@@ -1,4 +1,5 @@
-// Reads every shard of this node within a period, and authenticates every fragment of it.
+// Reads every shard of this node within a period, and authenticates every fragment of it. Each pass also verifies the
+// metadata view.
 //
 // Rot that nobody reads is found while there are enough good shards left to repair it, and not on the day they are needed.
 //
@@ -102,12 +103,13 @@ export class Scrub {
 
   /** One pass, from where the last one was interrupted; nothing when none is due and nobody asked. */
   async pass(): Promise<void> {
-    const { clock, logger } = this.#context;
+    const { clock, logger, metadata } = this.#context;
     if (this.restMs() > 0 && !this.#hurried) return;
     this.#running = true;
     try {
       if (this.#note.after === '') {
         this.#note = { ...this.#note, startedMs: clock.nowMs(), shards: 0, damaged: 0 };
+        await metadata.scrubView();
       }
       let keys = await this.#nextKeys();
       while (keys.length > 0 && !this.#stopping.aborted) {

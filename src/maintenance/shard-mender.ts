@@ -6,6 +6,7 @@
 //   2. A rotten shard stays until every byte of its replacement has been computed.
 //   3. A record stops calling a shard missing only after the shard was read back from this disk.
 //   4. At most one rebuild of a shard runs at a time, however many ask.
+//   5. A move is not recorded if the orphan collector condemned the copy meanwhile.
 
 import { PredastoreError, messageOf } from '../core/errors.ts';
 import type { WriteId } from '../core/ids.ts';
@@ -92,21 +93,41 @@ export class ShardMender {
   }
 
   async #adopt(write: WriteId, move: ShardMove): Promise<MendOutcome> {
-    const { metadata, ring, store } = this.#context;
-    const { index, from } = move;
+    const { metadata, ring } = this.#context;
     const { epoch } = ring;
-    const blob = (await this.#naming(write)).find(({ nodes }) => nodes[index] === from);
+    const blob = (await this.#naming(write)).find(({ nodes }) => nodes[move.index] === move.from);
     if (blob === undefined) return 'void';
-    if ((await rowStateOf(store, { writeId: write, index })) !== 'stored') {
-      const movedBytes = await this.#take(blob, move);
-      const { moved, movedBytes: before } = this.#totals;
-      this.#totals = { ...this.#totals, moved: moved + 1, movedBytes: before + movedBytes };
-      this.#movedBytes.add(movedBytes);
+    const watch = metadata.objects.watchWrite(write);
+    try {
+      await this.#takeIfAbsent(blob, move);
+      const isIntact = (): boolean => !watch.isCondemned();
+      const { revised, contended } = await metadata.blobs.revise(
+        write,
+        (named) => movedBlob(named, move, epoch),
+        isIntact,
+      );
+      if (contended > 0)
+        throw new PredastoreError(
+          'metadata-unavailable',
+          'a record of the blob keeps changing, or the copied shard was collected',
+        );
+      if (revised === 0) return 'rebuilt';
+    } finally {
+      watch.end();
     }
-    const { contended } = await metadata.blobs.revise(write, (named) => movedBlob(named, move, epoch));
-    if (contended > 0)
-      throw new PredastoreError('metadata-unavailable', 'a record of the blob keeps changing');
+    // A copy from an earlier attempt may have been condemned before the watch began, and deleted since.
+    await metadata.blobs.catchUp();
+    await this.#takeIfAbsent(blob, move);
     return 'rebuilt';
+  }
+
+  async #takeIfAbsent(blob: BlobRecord, move: ShardMove): Promise<void> {
+    const key = { writeId: blob.write, index: move.index };
+    if ((await rowStateOf(this.#context.store, key)) === 'stored') return;
+    const movedBytes = await this.#take(blob, move);
+    const { moved, movedBytes: before } = this.#totals;
+    this.#totals = { ...this.#totals, moved: moved + 1, movedBytes: before + movedBytes };
+    this.#movedBytes.add(movedBytes);
   }
 
   async #take(blob: BlobRecord, { index, from }: ShardMove): Promise<number> {

@@ -15,17 +15,23 @@ import { MetadataLog } from './log/metadata-log.ts';
 import { StreamTrust } from './log/stream-trust.ts';
 import { ViewFeed } from './log/view-feed.ts';
 import { openStreams, replicasOf, type StreamsOptions } from './open-streams.ts';
-import { ViewSender, type ViewLines } from './recovery/view-transfer.ts';
+import { DeletionQuorum } from './quorum/deletion-quorum.ts';
+import { ViewComparison } from './quorum/view-comparison.ts';
+import type { ViewLines } from './recovery/view-transfer.ts';
 import { MetadataRoom } from './space/metadata-room.ts';
 import { readRoom, type ServerStorage } from './space/room-readings.ts';
 import { ServerDisks } from './space/server-disks.ts';
 import { StreamTruncation, type TruncationOptions } from './space/stream-truncation.ts';
 import { StreamMetadata, type Durability } from './stream-metadata.ts';
 import { METADATA_STREAM, REPAIR_STREAM, repairSubject } from './subjects.ts';
+import { ViewUpkeep, type UpkeepParts } from './view/view-upkeep.ts';
 import { View } from './view/view.ts';
 
 export interface MetadataOptions
-  extends StreamsOptions, Pick<TruncationOptions, 'keepForStragglers' | 'publishedTo'> {
+  extends
+    StreamsOptions,
+    Pick<TruncationOptions, 'keepForStragglers' | 'publishedTo'>,
+    Pick<UpkeepParts, 'viewReserveBytes'> {
   /** To the same servers, for their system account; absent: there is none for us. */
   readonly system?: BusConnection;
   /** Answers reads by the word of a leader that may have been cut off. Default false. */
@@ -56,7 +62,9 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   reportDurability(options);
   const admin = await StreamAdmin.open(connection, options.clock);
   const view = await View.open(options);
+  const upkeep = new ViewUpkeep({ ...options, view });
   try {
+    await upkeep.checkAtStart();
     await openStreams(options, admin, view);
   } catch (error) {
     await view.close();
@@ -74,6 +82,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
     room,
     feed,
   });
+  const comparison = new ViewComparison({ ...options, view, feed, log });
   const plane = new StreamMetadata({
     ...options,
     view,
@@ -84,11 +93,14 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
     admin,
     room,
     disks,
-    sender: new ViewSender({ ...options, view, feed }),
+    upkeep,
+    comparison,
+    deletions: new DeletionQuorum({ ...options, view, feed, log }),
     truncation: new StreamTruncation({
       ...options,
       log,
       admin,
+      comparison,
       nodes: () => view.nodes(),
       room,
       keep: options.streamMessages ?? STREAM_MESSAGES_DEFAULT,

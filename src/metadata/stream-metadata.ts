@@ -8,6 +8,7 @@ import type { UsageTable } from '../contracts/usage.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
 import { METADATA_PATIENCE_MS } from '../core/limits.ts';
+import type { ShardKey } from '../core/shard-key.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import type { Metrics } from '../platform/metrics.ts';
@@ -15,19 +16,20 @@ import type { Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
 import { BlobLedger } from './blobs/blob-ledger.ts';
 import { ReclaimClock } from './blobs/reclaim-clock.ts';
-import type { ReclaimEntry } from './blobs/reclaim-queue.ts';
+import { releasedAt, type ReclaimEntry } from './blobs/reclaim-queue.ts';
 import type { QueuedRepair, RepairEntry, RepairJournal } from './blobs/repair-journal.ts';
 import type { Versioned } from './log/commits.ts';
 import type { MetadataLog } from './log/metadata-log.ts';
 import type { StreamTrust } from './log/stream-trust.ts';
 import type { ViewFeed } from './log/view-feed.ts';
 import { ViewFollower } from './log/view-follower.ts';
+import type { DeletionQuorum } from './quorum/deletion-quorum.ts';
+import type { ViewComparison } from './quorum/view-comparison.ts';
 import { healView, type HealerParts } from './recovery/view-healer.ts';
-import type { ViewLines, ViewSender } from './recovery/view-transfer.ts';
+import { ViewSender, type ViewLines, type ViewPosition } from './recovery/view-transfer.ts';
 import type { MetadataRoom, RoomReport } from './space/metadata-room.ts';
 import type { ServerDisks } from './space/server-disks.ts';
 import type { StreamTruncation } from './space/stream-truncation.ts';
-import { TombstoneCollector } from './space/tombstone-collector.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import { bucketTable, type BucketTable } from './tables/bucket-table.ts';
 import { accessKeyTable, kmsKeyTable, type AccessKeyTable, type KmsKeyTable } from './tables/key-tables.ts';
@@ -43,6 +45,7 @@ import { objectTable, type ObjectTable } from './tables/object-table.ts';
 import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
 import { versionTable, type VersionTable } from './tables/version-table.ts';
+import type { ViewUpkeep } from './view/view-upkeep.ts';
 import { warmView } from './view/view-warming.ts';
 import type { View, ViewSnapshot } from './view/view.ts';
 
@@ -52,6 +55,7 @@ const SNAPSHOT_ATTEMPTS = 5;
 const ELECTION_MS = 15_000;
 /** The rest of the start has the disk first. */
 const WARMING_AFTER_MS = 3_000;
+const REPLACEMENT_LOOK_MS = 200;
 
 /** How it is known that NATS syncs every write before it acknowledges (`sync_interval: always` is invisible to clients). */
 export type Durability =
@@ -68,7 +72,7 @@ export interface PlaneStatus {
   readonly fenced: boolean;
   /** Empty while the stream is trusted. */
   readonly fenceReason: string;
-  /** Part of the view cannot be read, until that of another node has replaced it. */
+  /** The view is corrupt or differs from the majority, and has not been replaced yet. */
   readonly rotten: boolean;
   readonly durability: Durability;
   /** Whether the stream answered just now. */
@@ -84,8 +88,6 @@ export interface PlaneStatus {
   readonly objects: number;
   readonly buckets: number;
   readonly reclaimQueue: number;
-  /** Deletions whose trace is still in the stream. */
-  readonly tombstones: number;
   readonly room: RoomReport;
 }
 
@@ -100,7 +102,10 @@ export interface PlaneParts {
   readonly room: MetadataRoom;
   readonly disks: Pick<ServerDisks, 'close'>;
   readonly connection: BusConnection;
-  readonly sender: Pick<ViewSender, 'close' | 'neededFrom'>;
+  readonly directory: string;
+  readonly upkeep: ViewUpkeep;
+  readonly comparison: ViewComparison;
+  readonly deletions: DeletionQuorum;
   readonly lines?: ViewLines;
   readonly truncation: Pick<StreamTruncation, 'run' | 'look'>;
   readonly clock: Clock;
@@ -125,7 +130,8 @@ export class StreamMetadata {
   /** Whether there is room for more metadata: asked before a body is taken. */
   readonly room: MetadataRoom;
   readonly #parts: PlaneParts;
-  readonly #collector: TombstoneCollector;
+  readonly #follower: ViewFollower;
+  readonly #sender: ViewSender;
   readonly #reclaimClock: ReclaimClock;
   readonly #closing = new AbortController();
   readonly #tail: StreamTail;
@@ -169,28 +175,34 @@ export class StreamMetadata {
     this.usage = usageTable(tables);
     this.blobs = new BlobLedger({ ...parts, ...tables });
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
-    this.#collector = new TombstoneCollector({ ...parts, rows: view.tombstones });
     const following = { ...parts, signal: this.#closing.signal, onMembers: () => this.members.notify() };
+    this.#follower = new ViewFollower(following);
+    this.#sender = new ViewSender({
+      ...parts,
+      allowsHandover: async () => this.viewProblem === undefined && (await parts.comparison.allowsHandover()),
+      progress: () => this.#progress,
+    });
     const tailing = {
       ...following,
       stream: METADATA_STREAM,
       filter: METADATA_SUBJECTS,
       name: `view-${parts.self}`,
-      follower: new ViewFollower(following),
+      follower: this.#follower,
     };
     this.#tail = new StreamTail({ ...tailing, start: view.position, comesNear: true });
-    this.#running = this.#run({ ...tailing, tail: this.#tail });
+    this.#running = this.#run({ ...tailing, tail: this.#tail, sender: this.#sender });
   }
 
   /** Feeds the view, keeps it whole, and keeps the stream small. */
   #run(healing: HealerParts): Promise<unknown> {
-    const { logger, room, truncation, view, feed, clock } = this.#parts;
+    const { logger, room, truncation, upkeep, comparison, view, feed, clock } = this.#parts;
     const { signal } = this.#closing;
     const running = Promise.all([
       // When the feed ends, nobody need wait for it any longer.
       this.#tail.run().finally(() => feed.dismiss()),
       clock.sleep(WARMING_AFTER_MS, signal).then(() => warmView({ path: view.path, logger, signal })),
-      this.#collector.run(signal),
+      upkeep.run(signal),
+      comparison.run(signal),
       healView(healing),
       room.run(signal),
       truncation.run(signal),
@@ -199,23 +211,52 @@ export class StreamMetadata {
     return running;
   }
 
-  /** Resolves when the view has everything that was there at the call: nothing can be read before. It takes as long as it takes. */
+  /**
+   * Resolves when the view has everything that was committed before the call, has been compared with the other nodes
+   * that answer, and has been replaced if it is unusable. There is no time limit.
+   */
   async completed(): Promise<void> {
-    const { log, feed, logger, trust } = this.#parts;
+    const { log, feed, view, comparison, clock, logger, trust } = this.#parts;
+    const { signal } = this.#closing;
     const upTo = await log.extent().catch((error: unknown) => {
       if (!trust.fenced) throw error;
       return 0;
     });
     while (!(await feed.delivered.reached(upTo, METADATA_PATIENCE_MS))) {
-      if (trust.fenced || this.#closing.signal.aborted) return;
+      if (trust.fenced || signal.aborted) return;
       logger.info('the metadata view is being filled', { at: feed.position, upTo });
     }
+    if (!trust.fenced) await comparison.compareQuietly();
+    while (view.unusable !== undefined && !trust.fenced && !signal.aborted)
+      await clock.sleep(REPLACEMENT_LOOK_MS, signal);
   }
 
   /** Why this node cannot answer reads from its view right now, as a full sentence; undefined if it can. */
   get viewProblem(): string | undefined {
-    const { trust, view } = this.#parts;
-    return trust.fenced ? `The metadata is fenced: ${view.fence}.` : undefined;
+    const { trust, view, feed } = this.#parts;
+    if (trust.fenced) return `The metadata is fenced: ${view.fence}.`;
+    if (view.unusable !== undefined) return `The metadata view is being replaced. ${view.unusable}.`;
+    if (this.#follower.fetch !== undefined)
+      return 'The metadata view is outdated and is being fetched from another node.';
+    const { stall } = feed;
+    return stall && `The metadata view cannot be written (${stall}). Check the disk and its free space.`;
+  }
+
+  get #progress(): ViewPosition['progress'] {
+    if (this.#follower.fetch === 'running') return 'fetching';
+    return this.viewProblem === undefined ? undefined : 'stalled';
+  }
+
+  /** Verifies the view from disk and compares it with the other nodes. A damaged view is then replaced in the background. */
+  async scrubView(): Promise<void> {
+    const { upkeep, comparison } = this.#parts;
+    await upkeep.check(this.#closing.signal);
+    await comparison.compareQuietly();
+  }
+
+  /** Returns those of this node's shards that a quorum of views agrees are unused. Rejects without a quorum. */
+  confirmUnused(keys: readonly ShardKey[]): Promise<readonly ShardKey[]> {
+    return this.#parts.deletions.confirmUnused(keys);
   }
 
   /** Durable once resolved. */
@@ -244,29 +285,19 @@ export class StreamMetadata {
     // A stream that lost records may have "replaced" what is the last copy.
     if (trust.fenced) return [];
     const beforeMs = this.#reclaimClock.ripeBeforeMs(graceMs);
-    if (view.read(() => view.reclaim.ripe(beforeMs, 1)).length === 0) return [];
-    // A copy may have been committed that the view has not seen yet: then the blob is in use again.
+    const ripe = view.read(() => view.reclaim.ripe(beforeMs, limit));
+    if (ripe.length === 0) return [];
+    // A delayed copy or completion may name these blobs. After this it is in the view, or is never stored.
+    const upTo = Math.max(...ripe.map(releasedAt));
+    await this.#parts.log.revokeGuards(upTo);
     await this.#catchUpWritten();
-    return view.read(() => view.reclaim.ripe(beforeMs, limit));
+    return view.read(() => view.reclaim.ripe(beforeMs, limit)).filter((entry) => releasedAt(entry) <= upTo);
   }
 
   async reclaimed(ids: readonly string[]): Promise<void> {
     const { view, feed } = this.#parts;
     await view.reclaim.remove(ids);
     feed.measure();
-  }
-
-  /**
-   * Removes the traces of up to `limit` deletions that this node saw at least `ageMs` ago, oldest first; returns how many. A
-   * node that was away for longer rebuilds its view, so the age is how long a node may be down cheaply: a day.
-   */
-  collectTombstones(ageMs: number, limit: number): Promise<number> {
-    return this.#parts.trust.fenced ? Promise.resolve(0) : this.#collector.collect(ageMs, limit);
-  }
-
-  /** Removes what up to `limit` deletions of that age left of their keys, and leaves their trace; returns how many it dealt with. */
-  trimHistory(ageMs: number, limit: number): Promise<number> {
-    return this.#collector.trim(ageMs, limit);
   }
 
   /** Has old records leave the stream, where there are too many and it is this node's turn; true when there may be more to do at once. */
@@ -281,6 +312,7 @@ export class StreamMetadata {
 
   /** The bucket's record as the local view has it (for the commit check after `reached`). */
   viewedBucket(name: string): Versioned<BucketRecord> | undefined {
+    this.#parts.view.refuseUnusable();
     return this.#parts.view.buckets.get(name);
   }
 
@@ -290,7 +322,7 @@ export class StreamMetadata {
     return {
       fenced: trust.fenced,
       fenceReason: view.fence,
-      rotten: view.rot !== undefined,
+      rotten: view.damage !== undefined,
       durability,
       reachable,
       appliedRevision: view.position.applied,
@@ -301,7 +333,6 @@ export class StreamMetadata {
       objects: view.objectCount,
       buckets: view.buckets.list().length,
       reclaimQueue: view.reclaim.length,
-      tombstones: view.tombstones.length,
       room: this.room.report,
     };
   }
@@ -334,29 +365,33 @@ export class StreamMetadata {
   }
 
   async close(): Promise<void> {
-    const { log, disks, sender, feed, view } = this.#parts;
+    const { log, disks, comparison, deletions, feed, view } = this.#parts;
     log.close();
     this.#closing.abort();
     feed.release();
     await this.#tail.stop();
     await this.#running;
     disks.close();
-    await sender.close();
+    comparison.close();
+    deletions.close();
+    await this.#sender.close();
     await feed.close();
     await view.close();
   }
 
   /** Waits until the view was delivered every commit acknowledged before now, anywhere. */
   async #catchUp(): Promise<void> {
-    const { trust, log, feed } = this.#parts;
+    const { trust, log, feed, view } = this.#parts;
     await feed.reach(await log.extent());
     trust.refuseFenced();
+    view.refuseUnusable();
   }
 
   /** The same for what is listed. */
   async #catchUpWritten(): Promise<void> {
-    const { trust, log, feed } = this.#parts;
+    const { trust, log, feed, view } = this.#parts;
     await feed.reachWritten(await log.extent());
     trust.refuseFenced();
+    view.refuseUnusable();
   }
 }

@@ -18,7 +18,7 @@ import { MULTIPART_PARTS_MAX, OBJECT_KEY_BYTES_MAX } from '../core/limits.ts';
 
 export const METADATA_STREAM = 'KV_s3';
 export const METADATA_SUBJECTS = '$KV.s3.>';
-/** The sequence below which deletions may be gone from the stream (tombstone-collector.ts). */
+/** Earlier versions purged old tombstones and noted here up to which sequence. This version only reads the note. */
 export const FLOOR_SUBJECT = '$KV.s3._m.floor';
 /** In a restored stream: which one it succeeds (stream-succession.ts). */
 export const SUCCESSION_SUBJECT = '$KV.s3._m.succession';
@@ -106,6 +106,9 @@ export function objectSubject(bucketId: string, key: string): string {
 
 export const isObjectSubject = (subject: string): boolean => subject.startsWith(OBJECTS);
 
+export const isNoteSubject = (subject: string): boolean =>
+  subject.startsWith(NOTES) || subject.startsWith(WITNESSES);
+
 /** An archived version; `version` is its id or `null`. */
 export function versionSubject(bucketId: string, version: string, key: string): string {
   assert(BUCKET_ID_PATTERN.test(bucketId), 'a bucket id is one subject token');
@@ -133,12 +136,6 @@ export function uploadSubject(bucketId: string, uploadId: string, key: string): 
 export function partSubject(bucketId: string, uploadId: string, number: number): string {
   assert(Number.isInteger(number) && number >= 1 && number <= MULTIPART_PARTS_MAX, 'a part has a number');
   return `${PARTS}${uploadTokens(bucketId, uploadId)}.${number}`;
-}
-
-/** All parts of the upload whose own subject this is; `undefined` for any other subject. */
-export function partsOfUpload(subject: string): string | undefined {
-  const name = parseSubject(subject);
-  return name.kind === 'upload' ? `${PARTS}${uploadTokens(name.bucketId, name.uploadId)}.*` : undefined;
 }
 
 /** Whether a text can be the id of an upload: whatever else a client sends names no upload. */

@@ -41,6 +41,7 @@ type Overrides = Partial<
     | 'fileStoreBytes'
     | 'serverDisk'
     | 'streamMessages'
+    | 'keepForStragglers'
   >
 >;
 

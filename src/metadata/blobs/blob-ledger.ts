@@ -4,13 +4,15 @@
 //   B1. What is said of blobs is as of the view; after `catchUp` that is everything committed before.
 //   B2. `revise` changes records by compare-and-set, each only where it still names the blob: it never brings an object back,
 //       undoes a write, or makes a record say what `change` has not seen.
-//   B3. After `condemn` no first record of the writes can be committed (`Uncondemned`); one that came before is in the view after
-//       the next `catchUp`.
+//   B3. After `condemn`, a commit that names the condemned shards is either in the view after the next `catchUp`, or is never
+//       stored (log/guards.ts).
 //   B4. Nothing may be concluded from the absence of a name while `complete` is false.
 
 import type { BlobRecord } from '../../contracts/records.ts';
+import { assert } from '../../core/assert.ts';
 import type { WriteId } from '../../core/ids.ts';
 import type { Logger } from '../../platform/log.ts';
+import type { ViewCondition } from '../log/commits.ts';
 import { REVISED } from '../log/event-note.ts';
 import type { StreamTrust } from '../log/stream-trust.ts';
 import { condemnedSubject } from '../subjects.ts';
@@ -41,7 +43,7 @@ export class BlobLedger extends ViewBlobs {
 
   /** The stream is trusted and every record can be read. */
   get complete(): boolean {
-    return !this.#parts.trust.fenced && this.#parts.view.rot === undefined && !this.hasUnreadable;
+    return !this.#parts.trust.fenced && this.#parts.view.damage === undefined && !this.hasUnreadable;
   }
 
   /** When the stream was made that the view pictures: its identity. Empty before it was seen. */
@@ -56,31 +58,44 @@ export class BlobLedger extends ViewBlobs {
   async revise(
     write: WriteId,
     change: (blob: BlobRecord) => BlobRecord,
+    condition?: ViewCondition,
   ): Promise<{ readonly revised: number; readonly contended: number }> {
     let revised = 0;
     let contended = 0;
     for (const subject of this.holders(write)) {
-      const ending = await this.#reviseAt(subject, (blob) => (blob.write === write ? change(blob) : blob));
+      const ending = await this.#reviseAt(
+        subject,
+        (blob) => (blob.write === write ? change(blob) : blob),
+        condition,
+      );
       if (ending === 'revised') revised += 1;
       if (ending === 'contended') contended += 1;
     }
     return { revised, contended };
   }
 
-  /** Forbids first records of writes that nobody named: what holds their shards is about to let them go. Lasts for a day at least. */
+  /** Refuses the pending commits of writes whose shards are about to be deleted, however long they are delayed. */
   async condemn(writes: readonly WriteId[]): Promise<void> {
     const { log } = this.#parts;
+    let lastMark = 0;
     const condemnOne = async (write: WriteId): Promise<void> => {
-      // Also over an earlier mark: it lasts longer then.
-      await log.commit({ subject: condemnedSubject(write), record: undefined, expected: 'any' });
+      const outcome = await log.commit({
+        subject: condemnedSubject(write),
+        record: undefined,
+        expected: 'any',
+      });
+      assert(outcome.kind === 'committed', 'a commit without expectation or condition has no conflict');
+      lastMark = Math.max(lastMark, outcome.revision);
     };
     for (let at = 0; at < writes.length; at += CONDEMN_AT_ONCE)
       await Promise.all(writes.slice(at, at + CONDEMN_AT_ONCE).map(condemnOne));
+    await log.revokeGuards(lastMark);
   }
 
   async #reviseAt(
     subject: string,
     change: (blob: BlobRecord) => BlobRecord,
+    condition: ViewCondition | undefined,
   ): Promise<'revised' | 'unchanged' | 'contended'> {
     const { log, read } = this.#parts;
     for (let tries = 0; tries < REVISE_TRIES_MAX; tries += 1) {
@@ -89,7 +104,7 @@ export class BlobLedger extends ViewBlobs {
       const record = withBlobs(subject, kept.record, change);
       if (record === undefined) return 'unchanged';
       const expected = { revision: kept.revision };
-      const outcome = await log.commit({ subject, record, expected, note: REVISED });
+      const outcome = await log.commit({ subject, record, expected, note: REVISED, condition });
       if (outcome.kind === 'committed') return 'revised';
     }
     return 'contended';

@@ -19,7 +19,8 @@ import { checked, fields } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { writeIdBytes, type WriteId } from '../../core/ids.ts';
 import { blob } from '../records/blob-pack.ts';
-import type { ChangedTables, Rows, ViewTables } from '../view/view-tables.ts';
+import type { RowGroups } from '../view/row-groups.ts';
+import type { ChangedTables, ViewTables } from '../view/view-tables.ts';
 import { blobsOf, type Naming } from '../records/record-codec.ts';
 
 const COUNT_BYTES = 4;
@@ -38,7 +39,7 @@ interface Reference {
   readonly holder?: string;
 }
 
-export function readReference(rows: Pick<Rows, 'getBinary'>, write: WriteId): Reference {
+export function readReference(rows: RowGroups, write: WriteId): Reference {
   return referenceIn(rows.getBinary(writeIdBytes(write)));
 }
 
@@ -65,7 +66,7 @@ export function holdersOf(
 }
 
 /** Whether some record of the view cannot be read. */
-export function hasUnreadable(rows: Rows): boolean {
+export function hasUnreadable(rows: RowGroups): boolean {
   return readReference(rows, UNREADABLE).count > 0;
 }
 

@@ -4,15 +4,22 @@
 //
 // Invariants:
 //   1. A blob that a record of the view names is not handed out.
-//   2. A row that cannot be read (a rotten page) holds up no other; its blob stays on the disks until the view is made anew.
+//   2. A row that cannot be decoded blocks no other; its blob stays on disk.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../core/errors.ts';
-import { lmdbCommit } from '../../platform/lmdb-commit.ts';
 import type { Logger } from '../../platform/log.ts';
 import { writeIdBytes } from '../../core/ids.ts';
-import { entryCount, type ViewTables, writeRow } from '../view/view-tables.ts';
-import { hasUnreadable, queuedBlob, queuedMsOf, queueKey, readReference } from './blob-references.ts';
+import type { ViewEdit } from '../view/view-store.ts';
+import type { ViewTables } from '../view/view-tables.ts';
+import {
+  hasUnreadable,
+  queuedBlob,
+  queuedMsOf,
+  queueKey,
+  readReference,
+  referenceIn,
+} from './blob-references.ts';
 
 const ID_PATTERN = /^[0-9a-f]{40}$/;
 
@@ -23,22 +30,32 @@ export interface ReclaimEntry {
   readonly queuedMs: number;
 }
 
+/** The revision of the commit that removed the last reference to the blob. */
+export function releasedAt({ id }: ReclaimEntry): number {
+  return Number(Buffer.from(id, 'hex').readBigUInt64BE(8));
+}
+
+interface QueueView {
+  readonly tables: ViewTables;
+  update(edit: ViewEdit): Promise<void>;
+}
+
 export class ReclaimQueue {
-  readonly #tables: ViewTables;
+  readonly #view: QueueView;
   readonly #logger: Logger;
 
-  constructor(tables: ViewTables, logger: Logger) {
-    this.#tables = tables;
+  constructor(view: QueueView, logger: Logger) {
+    this.#view = view;
     this.#logger = logger;
   }
 
   get length(): number {
-    return entryCount(this.#tables.reclaim);
+    return this.#view.tables.reclaim.count;
   }
 
   /** The oldest entries queued at or before `beforeMs`. */
   ripe(beforeMs: number, limit: number): readonly ReclaimEntry[] {
-    const { reclaim, references } = this.#tables;
+    const { reclaim, references } = this.#view.tables;
     const entries: ReclaimEntry[] = [];
     for (const { key, value } of reclaim.getRange({ end: queueKey(beforeMs + 1, 0, 0) })) {
       if (entries.length >= limit) break;
@@ -56,37 +73,19 @@ export class ReclaimQueue {
   }
 
   /** Takes entries out for good. One that left the queue meanwhile is in use again: its count stays. */
-  async remove(ids: readonly string[]): Promise<void> {
-    const { root, reclaim, references } = this.#tables;
+  remove(ids: readonly string[]): Promise<void> {
     const keys = ids.filter((id) => ID_PATTERN.test(id)).map((id) => Buffer.from(id, 'hex'));
-    await lmdbCommit(
-      root.transaction(() => {
-        for (const key of keys) {
-          const row = reclaim.getBinary(key);
-          if (row === undefined) continue;
-          const write = this.#readable(key, row)?.write;
-          writeRow(reclaim, key, undefined);
-          if (write !== undefined && readReference(references, write).queued?.equals(key) === true) {
-            writeRow(references, writeIdBytes(write), undefined);
-          }
-        }
-      }),
-    );
-  }
-
-  /** After the counts were thrown away: what is queued stays queued, unless a record turns up that names it. */
-  async recount(): Promise<void> {
-    const { root, reclaim, references } = this.#tables;
-    await lmdbCommit(
-      root.batch(() => {
-        for (const { key, value } of reclaim.getRange()) {
-          const blob = this.#readable(key, value);
-          // Let go of a row that nobody can read: with its count gone too, its shards are orphans.
-          if (blob === undefined) writeRow(reclaim, key, undefined);
-          else writeRow(references, writeIdBytes(blob.write), key);
-        }
-      }),
-    );
+    return this.#view.update(({ reclaim, references }) => {
+      for (const key of keys) {
+        const row = reclaim.get(key);
+        const write = row && this.#readable(key, row)?.write;
+        reclaim.set(key, undefined);
+        if (write === undefined) continue;
+        const { queued } = referenceIn(references.get(writeIdBytes(write)));
+        if (queued?.equals(key) === true) references.set(writeIdBytes(write), undefined);
+      }
+      return undefined;
+    });
   }
 
   #readable(key: Buffer, row: Buffer): BlobRecord | undefined {

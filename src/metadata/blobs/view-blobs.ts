@@ -4,11 +4,12 @@
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../core/errors.ts';
-import { parseWriteId, writeIdBytes, type WriteId } from '../../core/ids.ts';
+import { parseWriteId, writeIdBytes, type NodeId, type WriteId } from '../../core/ids.ts';
+import type { ShardKey } from '../../core/shard-key.ts';
 import type { Logger } from '../../platform/log.ts';
 import { storedRow } from '../view/stored-row.ts';
 import { storedRecord } from '../view/view-rows.ts';
-import { entryCount, type ViewTables } from '../view/view-tables.ts';
+import type { ViewTables } from '../view/view-tables.ts';
 import { hasUnreadable, holdersOf, readReference, referenceIn } from './blob-references.ts';
 import { namingRecord } from '../records/record-codec.ts';
 
@@ -39,7 +40,7 @@ export class ViewBlobs {
 
   /** Blobs that are named or wait to be reclaimed, about. */
   get count(): number {
-    return this.#view.read(({ references }) => entryCount(references));
+    return this.#view.read(({ references }) => references.count);
   }
 
   /** Whether some record cannot be read: it may name any blob. */
@@ -52,6 +53,13 @@ export class ViewBlobs {
     const { count, queued } = this.#view.read(({ references }) => readReference(references, write));
     if (count > 0) return 'named';
     return queued === undefined ? 'unknown' : 'queued';
+  }
+
+  /** Whether a record places this shard on this node. A record that cannot be read might. */
+  isInUse({ writeId, index }: ShardKey, node: NodeId): boolean {
+    if (this.fateOf(writeId) !== 'named') return false;
+    const named = this.naming(writeId);
+    return named.length === 0 || named.some(({ nodes }) => nodes[index] === node);
   }
 
   /** Different ways in which records name a blob, usually one; none when no record does. */
@@ -71,7 +79,7 @@ export class ViewBlobs {
       );
       const last = page.at(-1);
       if (last === undefined) return;
-      range = { start: writeIdBytes(last.write), exclusiveStart: true };
+      range = { start: Buffer.concat([writeIdBytes(last.write), Buffer.alloc(1)]) };
       const read = this.#reader();
       yield page.flatMap(({ write, subjects }) =>
         subjects.length === 0 ? [] : { write, blobs: differentOf(write, subjects, read) },

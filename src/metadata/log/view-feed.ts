@@ -91,6 +91,16 @@ export class ViewFeed {
     return this.#writer.delivered;
   }
 
+  /** When the stream stored the message at `position`, if that is known. */
+  get positionMs(): number | undefined {
+    return this.#writer.deliveredMs;
+  }
+
+  /** Why the view is not being written; undefined if it is. */
+  get stall(): string | undefined {
+    return this.#writer.stall;
+  }
+
   /** Up to here records may have left the stream, as far as the view knows. */
   get truncatedTo(): number {
     return this.#view.truncatedTo ?? 0;
@@ -98,6 +108,7 @@ export class ViewFeed {
 
   /** The record of a subject as of everything delivered. */
   recordAt(subject: string): Versioned<Buffer> | undefined {
+    this.#view.refuseUnusable();
     return this.#recent.get(subject) ?? this.#remember(subject, this.#find(subject));
   }
 
@@ -129,9 +140,14 @@ export class ViewFeed {
 
   /** Resolves when everything up to a revision can be listed. */
   async reachWritten(revision: number): Promise<void> {
-    const reaching = this.written.reached(revision, METADATA_PATIENCE_MS);
+    if (!(await this.isWrittenWithin(revision, METADATA_PATIENCE_MS))) throw behind(revision);
+  }
+
+  /** Resolves with true when everything up to a revision is on disk, or with false after `limitMs`. */
+  isWrittenWithin(revision: number, limitMs: number): Promise<boolean> {
+    const reaching = this.written.reached(revision, limitMs);
     this.#writer.flush();
-    if (!(await reaching)) throw behind(revision);
+    return reaching;
   }
 
   /** Takes a batch. Resolves at once, or when there is room again. */

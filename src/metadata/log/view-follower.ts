@@ -1,24 +1,37 @@
-// Feeds the view of this node from the stream, for ever: where it goes on, and what is done when it cannot.
+// Decides where the view of this node continues in the stream, and replaces a view that cannot continue.
 //
-// Invariant: a view that lacks what has left the stream is never gone on with. It is replaced by that of another node.
+// Invariants:
+//   1. A view never continues across messages that were truncated or purged. It is replaced by that of another node.
+//   2. A view never continues in another history of its stream. The node is fenced instead.
 
 import type { BusConnection } from '../../bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../bus/stream-admin.ts';
+import { StreamClient } from '../../bus/stream-client.ts';
 import type { TailMessage } from '../../bus/stream-session.ts';
 import type { TailBatch, TailFollower, TailPosition } from '../../bus/stream-tail.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
-import { decodeTruncation } from '../records/record-codec.ts';
-import { fetchView, type ViewLines } from '../recovery/view-transfer.ts';
+import { decodeFloor, decodeTruncation } from '../records/record-codec.ts';
+import { fetchOnce, type ViewLines } from '../recovery/view-transfer.ts';
 import type { MetadataRoom } from '../space/metadata-room.ts';
-import { readFloor } from '../space/tombstone-collector.ts';
-import { ALL_NOTES, ANY_ACCESS_KEY, METADATA_STREAM, TRUNCATION_SUBJECT } from '../subjects.ts';
+import {
+  ALL_NOTES,
+  ANY_ACCESS_KEY,
+  FLOOR_SUBJECT,
+  METADATA_STREAM,
+  METADATA_SUBJECTS,
+  TRUNCATION_SUBJECT,
+} from '../subjects.ts';
+import { removeView } from '../view/view-directory.ts';
 import type { View } from '../view/view.ts';
 import type { MetadataLog } from './metadata-log.ts';
 import type { StreamTrust } from './stream-trust.ts';
 import type { ViewFeed } from './view-feed.ts';
+
+const FETCH_RETRY_MS = 1_000;
 
 export interface FollowerParts {
   readonly self: NodeId;
@@ -40,6 +53,8 @@ export interface FollowerParts {
 
 export class ViewFollower implements TailFollower {
   readonly #parts: FollowerParts;
+  /** Set while the view is being fetched. `retrying`: an attempt has failed on this node's side or found no donor. */
+  fetch: 'running' | 'retrying' | undefined;
 
   constructor(parts: FollowerParts) {
     this.#parts = parts;
@@ -54,20 +69,42 @@ export class ViewFollower implements TailFollower {
     if (!(await trust.isSame(state))) return undefined;
     // A new leader may report less than it knows. An append is decided by a quorum, and fences if it went backwards.
     if (state.lastSequence < position.applied) await log.mark();
+    await this.#checkHistory();
     if (trust.fenced) return undefined;
-    const departedTo = await this.#departedTo();
-    if (position.applied < departedTo) return this.#fetchView(state.created, departedTo);
-    const missing = await this.#missingIn(position.applied);
+    const [departedTo, purgedTo] = await Promise.all([this.#departedTo(), this.#purgedTo()]);
+    const upTo = Math.max(departedTo, purgedTo);
+    if (position.applied < departedTo) return this.#fetchView(state.created, upTo);
+    const missing = await this.#missingIn(position.applied, purgedTo);
     if (missing === undefined) return position;
     logger.warn('the metadata view lacks records: rebuilding it', { applied: position.applied, missing });
-    // What has left the stream is filled in by another node alone.
-    if (departedTo > 0) return this.#fetchView(state.created, departedTo);
+    // Only another node has what was truncated.
+    if (departedTo > 0) return this.#fetchView(state.created, upTo);
     return this.replaceView(() => view.reset());
   }
 
   /** Whether the stream still has all that a view at this position lacks. */
   async canGoOn({ applied }: TailPosition): Promise<boolean> {
-    return applied >= Math.max(await this.#departedTo(), (await readFloor(this.#parts.log)).floor);
+    return applied >= Math.max(await this.#departedTo(), await this.#purgedTo());
+  }
+
+  /**
+   * A stream that was restored from a backup keeps its creation time, and soon grows past the view again. Its message at
+   * the view's position then has another timestamp. If that message is gone, the comparison of digests finds the difference.
+   */
+  async #checkHistory(): Promise<void> {
+    const { connection, feed, trust } = this.#parts;
+    const { position, positionMs } = feed;
+    if (positionMs === undefined) return;
+    const client = new StreamClient(connection, METADATA_STREAM);
+    const outcome = await client.next(METADATA_SUBJECTS, position, METADATA_REQUEST_TIMEOUT_MS);
+    if (outcome.kind === 'unanswered') throw new PredastoreError('metadata-unavailable', outcome.reason);
+    if (outcome.kind === 'none') return;
+    const { sequence, storedMs } = outcome.message;
+    if (sequence !== position || storedMs === positionMs) return;
+    const [theirs, ours] = [storedMs, positionMs].map((ms) => new Date(ms).toISOString());
+    await trust.fence(
+      `the stream has another history: its message ${position} is from ${theirs}, that of the view from ${ours}`,
+    );
   }
 
   /** Up to where records may have left the stream, from the leader. */
@@ -76,17 +113,54 @@ export class ViewFollower implements TailFollower {
     return last === undefined ? 0 : decodeTruncation(last.payload);
   }
 
-  /** Has the view of another node take the place of ours. */
+  /** Up to where an earlier version may have purged tombstones. */
+  async #purgedTo(): Promise<number> {
+    const last = await this.#parts.log.last(FLOOR_SUBJECT);
+    return last === undefined ? 0 : decodeFloor(last.payload);
+  }
+
+  /** Replaces the view by that of another node. Tries until that succeeds or the node closes. */
   async #fetchView(stream: string, upTo: number): Promise<TailPosition> {
-    const { view, logger } = this.#parts;
+    const { self, clock, logger, signal } = this.#parts;
     logger.warn('the metadata view lacks records that have left the stream: fetching that of another node', {
       upTo,
     });
+    const not = [self];
+    try {
+      for (this.fetch ??= 'running'; !signal.aborted; this.fetch = 'retrying') {
+        const asked = not.length;
+        try {
+          return await this.#fetchOnce(stream, upTo, not);
+        } catch (error) {
+          logger.warn('no other node hands over its metadata view yet', { reason: messageOf(error) });
+          // Nobody else offered a view. Those that sent a damaged one may have been repaired since.
+          if (not.length === asked) not.length = 1;
+          await clock.sleep(FETCH_RETRY_MS, signal);
+        }
+      }
+      throw new PredastoreError('store-closed', 'the node is closing');
+    } finally {
+      this.fetch = undefined;
+    }
+  }
+
+  /** Adds the node that sent its view to `not`. */
+  async #fetchOnce(stream: string, upTo: number, not: NodeId[]): Promise<TailPosition> {
+    const { view, signal } = this.#parts;
     const path = view.fetchedPath;
-    await fetchView({ ...this.#parts, stream, upTo, path, not: [this.#parts.self] });
-    const position = await this.replaceView(() => view.replaceWith(path));
-    if (position.applied >= upTo) return position;
-    throw new PredastoreError('metadata-unavailable', `the fetched view ends at ${position.applied}`);
+    try {
+      not.push(await fetchOnce({ ...this.#parts, stream, upTo, path, not }));
+      const other = await view.openFetched(path, signal);
+      await other.close();
+      if (other.position.applied < upTo)
+        throw new PredastoreError(
+          'metadata-unavailable',
+          `the fetched view ends at ${other.position.applied}`,
+        );
+      return await this.replaceView(() => view.replaceWith(path));
+    } finally {
+      await removeView(path);
+    }
   }
 
   /** Only while the tail delivers nothing. */
@@ -97,11 +171,10 @@ export class ViewFollower implements TailFollower {
   }
 
   /** What a view never heard of, and never will by following on; undefined: nothing. */
-  async #missingIn(applied: number): Promise<string | undefined> {
+  async #missingIn(applied: number, purgedTo: number): Promise<string | undefined> {
     const { log, view } = this.#parts;
     if (applied === 0) return undefined;
-    const { floor } = await readFloor(log);
-    if (applied < floor) return `deletions up to ${floor}`;
+    if (applied < purgedTo) return `deletions up to ${purgedTo}`;
     if (!view.knowsNotes) await view.learnNotes(await this.#notes());
     if (view.knowsAccessKeys) return undefined;
     // It was filled by a version that passed over them. Keys are newer than that version, so that most clusters have none.

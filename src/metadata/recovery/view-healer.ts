@@ -1,8 +1,11 @@
-// Replaces a view in which something has rotted by that of another node, while this one serves what it still can.
+// Replaces a view that is corrupt or differs from the majority, while the node serves what it still can.
+//
+// The replacement is the view of another node. A node that is alone rebuilds the derived tables from its own
+// records, provided that those are intact.
 //
 // Invariants:
-//   1. The other view is checked row by row before ours goes.
-//   2. The view of a node never goes back: the other one follows the stream until it has all that was delivered to ours.
+//   1. The replacement is verified completely before the old view goes.
+//   2. The view of a node never goes back: the replacement follows the stream until it has all that the old one had.
 
 import { StreamTail, type TailOptions } from '../../bus/stream-tail.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
@@ -11,13 +14,15 @@ import { METADATA_PATIENCE_MS } from '../../core/limits.ts';
 import { noMetrics, type Metrics } from '../../platform/metrics.ts';
 import { ViewFeed } from '../log/view-feed.ts';
 import type { FollowerParts, ViewFollower } from '../log/view-follower.ts';
-import { dropFetched } from '../view/view-file.ts';
+import { removeView } from '../view/view-directory.ts';
 import type { View } from '../view/view.ts';
 import { fetchOnce, type ViewSender } from './view-transfer.ts';
 
 const LOOK_MS = 1_000;
 /** A try may cost another node gigabytes of reading. */
 const PAUSE_MS_MAX = 10 * 60_000;
+/** The same while the node does not serve and no node has offered a view, which costs the others nothing. */
+const UNUSABLE_PAUSE_MS_MAX = 5_000;
 
 export interface HealerParts extends FollowerParts, Omit<TailOptions, 'start'> {
   readonly follower: ViewFollower;
@@ -28,33 +33,35 @@ export interface HealerParts extends FollowerParts, Omit<TailOptions, 'start'> {
 
 /** Until the node closes. */
 export async function healView(parts: HealerParts): Promise<void> {
-  const { view, sender, trust, self, clock, logger, metrics, signal } = parts;
+  const { view, sender, trust, follower, self, clock, logger, metrics, signal } = parts;
   const gauge = metrics.gauge(
     'predastore_metadata_view_rotten',
-    '1 while the local view is known to have rotted',
+    '1 while the local metadata view is corrupt or differs from the majority',
   );
   let not = [self];
   let pauseMs = LOOK_MS;
   for (;;) {
     await clock.sleep(pauseMs, signal);
     if (signal.aborted) return;
-    gauge.set(Number(view.rot !== undefined));
-    if (view.rot === undefined || trust.fenced) continue;
-    logger.error('the metadata view has rotted: fetching that of another node', { reason: view.rot });
+    gauge.set(Number(view.damage !== undefined));
+    if (view.damage === undefined || trust.fenced || follower.fetch !== undefined) continue;
+    logger.error('The metadata view is damaged. Replacing it.', { reason: view.damage });
+    const asked = not.length;
     try {
       sender.neededFrom = view.position.safe;
       // The others write their views a moment later.
       await clock.sleep(LOOK_MS / 2, signal);
       await exchange(parts, not);
-      logger.info('the metadata view is whole again');
+      logger.info('Replaced the damaged metadata view');
       [not, pauseMs] = [[self], LOOK_MS];
     } catch (error) {
-      logger.error('no other node gave a whole metadata view (docs/operate.md)', {
+      logger.error('Cannot replace the damaged metadata view yet (docs/operate.md)', {
         reason: messageOf(error),
       });
       // Theirs may have healed since.
-      if (not.length >= view.nodes().length) not = [self];
-      pauseMs = Math.min(PAUSE_MS_MAX, 2 * pauseMs);
+      if (not.length === asked) not = [self];
+      const isUrgent = view.unusable !== undefined && not.length === 1;
+      pauseMs = Math.min(isUrgent ? UNUSABLE_PAUSE_MS_MAX : PAUSE_MS_MAX, 2 * pauseMs);
     } finally {
       sender.neededFrom = Infinity;
     }
@@ -63,17 +70,18 @@ export async function healView(parts: HealerParts): Promise<void> {
 
 /** The node that gave its view is added to those that are `not` asked. */
 async function exchange(parts: HealerParts, not: NodeId[]): Promise<void> {
-  const { view, sender, signal } = parts;
+  const { view, sender, self, signal } = parts;
   const path = view.fetchedPath;
   let other: View | undefined;
   try {
-    not.push(await fetchOnce({ ...parts, stream: view.stream, upTo: sender.neededFrom, path, not }));
-    other = await view.openFetched(path);
-    await other.check(signal);
+    if (view.nodes().every(({ id }) => id === self) && view.unusable === undefined)
+      await view.rebuildAt(path, signal);
+    else not.push(await fetchOnce({ ...parts, stream: view.stream, upTo: sender.neededFrom, path, not }));
+    other = await view.openFetched(path, signal);
     await overtake(parts, other, path);
   } finally {
     await other?.close();
-    await dropFetched(path);
+    await removeView(path);
   }
 }
 

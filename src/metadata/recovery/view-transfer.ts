@@ -3,7 +3,9 @@
 // Asked on `s3.view.<node id>` and, to find a node, on `s3.view.any`. The view is handed over piece by piece as it was at one moment, until nobody
 // has asked for it for a while. Who asks is a node: nobody else may publish there. The pieces go past NATS where both nodes have a line for them.
 //
-// Invariant: what `fetchView` leaves at `path` is whole and durable; a fetch that breaks off goes on at another node, from the beginning.
+// Invariants:
+//   1. When `fetchOnce` resolves, the file at `path` is complete and durable. The caller verifies its contents.
+//   2. A view that is damaged, fenced, outdated or not compared with the other nodes is never handed over.
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,7 +23,8 @@ import type { Logger } from '../../platform/log.ts';
 import { settled } from '../../platform/supervise.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import type { ViewImage } from '../view/view-image.ts';
-import { FETCHED_FORMATS, PLAIN_FORMAT, type View } from '../view/view.ts';
+import { VIEW_FORMAT } from '../view/view-state.ts';
+import { FETCHED_FORMATS, type View } from '../view/view.ts';
 
 const ANY_VIEW = 's3.view.any';
 export const viewSubject = (node: NodeId): string => `s3.view.${node}`;
@@ -33,7 +36,6 @@ const COPIED_AFTER_MS = 3 * 60_000;
 /** Pieces on their way at once: more gain nothing, and make others wait. */
 const PIECES_AT_ONCE = 2;
 const LOOK_MS = 200;
-const RETRY_MS = 1_000;
 const PIECE_TRIES_MAX = 5;
 /** Enough for half a megabit a second, and less than IDLE_MS. */
 const PIECE_TIMEOUT_MS_MAX = 20_000;
@@ -85,6 +87,8 @@ export interface ViewPosition {
   readonly stream: string;
   /** Durable, and whole up to here. */
   readonly applied: number;
+  /** `fetching`: the node is receiving a view. `stalled`: its view does not advance. Earlier versions say neither. */
+  readonly progress?: 'fetching' | 'stalled' | undefined;
 }
 
 /** `bytes` is absent while an earlier version writes its file. */
@@ -94,7 +98,7 @@ interface WrittenView {
   readonly door?: ViewDoor | undefined;
 }
 
-type Handed = Awaited<ReturnType<View['image']>>;
+type Handed = Awaited<ReturnType<View['image']>> & { readonly generation: number };
 
 export interface ViewSenderOptions {
   readonly connection: BusConnection;
@@ -102,6 +106,8 @@ export interface ViewSenderOptions {
   readonly view: View;
   /** Absent: the view has all that was delivered. */
   readonly feed?: Pick<ViewFeed, 'delivered' | 'reachWritten'>;
+  readonly allowsHandover: () => Promise<boolean>;
+  readonly progress: () => ViewPosition['progress'];
   readonly directory: string;
   readonly lines?: ViewLines;
   readonly clock: Clock;
@@ -144,13 +150,18 @@ export class ViewSender {
     switch (question.ask) {
       case 'position': {
         const position = this.#position;
-        return JSON.stringify({ ...position, applied: Math.min(position.applied, this.neededFrom) });
+        const applied = Math.min(position.applied, this.neededFrom);
+        const progress = this.neededFrom === Infinity ? this.#options.progress() : 'fetching';
+        return JSON.stringify({ ...position, applied, progress });
       }
       case 'holding':
         await this.#writeUpTo(question.upTo);
-        return this.#holds(question) ? JSON.stringify(this.#position) : undefined;
+        if (!this.#holds(question) || !(await this.#options.allowsHandover())) return undefined;
+        return JSON.stringify(this.#position);
       case 'write':
-        return JSON.stringify(await this.#begin(question));
+        return (await this.#options.allowsHandover())
+          ? JSON.stringify(await this.#begin(question))
+          : undefined;
       case 'read':
         return this.#read(question);
     }
@@ -163,32 +174,27 @@ export class ViewSender {
       await feed?.reachWritten(revision);
   }
 
-  #holds({
-    stream,
-    upTo,
-    reads = [PLAIN_FORMAT],
-    not = [],
-  }: ViewQuestion & { readonly ask: 'holding' }): boolean {
+  #holds({ stream, upTo, reads = [], not = [] }: ViewQuestion & { readonly ask: 'holding' }): boolean {
     const position = this.#position;
-    const { format } = this.#options.view;
     return (
       !not.includes(position.node) &&
       position.stream === stream &&
       position.applied >= upTo &&
-      reads.includes(format)
+      reads.includes(VIEW_FORMAT)
     );
   }
 
   get #position(): ViewPosition {
     const { self, view } = this.#options;
     const { safe, applied } = view.position;
-    return { node: self, stream: view.stream, applied: Math.min(safe, applied) };
+    return { node: self, stream: view.stream, applied: view.isDurable ? Math.min(safe, applied) : 0 };
   }
 
   /** What was begun earlier may serve others as well, unless more has left the stream since. */
   async #begin({ upTo, guest }: ViewQuestion & { readonly ask: 'write' }): Promise<WrittenView> {
     const earlier = await this.#handed;
-    if (earlier !== undefined && earlier.applied < upTo) await this.#forget();
+    const isOutdated = earlier?.generation !== this.#options.view.generation || earlier.applied < upTo;
+    if (earlier !== undefined && isOutdated) await this.#forget();
     this.#stay();
     this.#handed ??= this.#hand();
     const { applied, image } = await this.#handed;
@@ -202,7 +208,7 @@ export class ViewSender {
   async #hand(): Promise<Handed> {
     const { view, clock, logger } = this.#options;
     try {
-      const handed = await view.image();
+      const handed = { generation: view.generation, ...(await view.image()) };
       const { applied, image } = handed;
       this.#copying = clock.after(COPIED_AFTER_MS, () => void this.#copyAway(image));
       logger.info('the metadata view is handed to another node', { applied, bytes: image.bytes });
@@ -271,22 +277,6 @@ export interface FetchOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-}
-
-/** Goes on until some node has handed over its view; rejects with `store-closed` when `signal` fires. */
-export async function fetchView(options: FetchOptions): Promise<void> {
-  const { clock, logger, signal, path } = options;
-  while (!signal.aborted) {
-    try {
-      await fetchOnce(options);
-      return;
-    } catch (error) {
-      logger.warn('no other node hands over its metadata view yet', { reason: messageOf(error) });
-      await rm(path, { force: true });
-      await clock.sleep(RETRY_MS, signal);
-    }
-  }
-  throw new PredastoreError('store-closed', 'the node is closing');
 }
 
 /** From the node that answers first; returns which one that was. */

@@ -1,9 +1,9 @@
 // How much room there is for metadata, and what the last of it is kept for.
 //
-// A JetStream without room refuses all that is appended: deletions, which would make room, and the barriers of reads. nats-servers
+// A JetStream without room refuses every append, including the note that truncation needs and the barriers of reads. nats-servers
 // of a cluster whose file store is full do not even elect a leader, so that nothing can be purged or read. What adds is stopped before that.
 //
-// Owns: the looks, the marks, and what operators are told of them. Refuses: making room (tombstone-collector.ts).
+// Owns: the looks, the marks, and what operators are told of them. Truncation makes room (stream-truncation.ts).
 // Invariants:
 //   R1. New objects go up to the limit. What changes records goes on into the reserve behind it, deletions almost to its end.
 //   R2. What reads need and what nodes note of themselves is never refused: each such record takes the place of an older one.
@@ -95,7 +95,7 @@ export class MetadataRoom {
     );
   }
 
-  /** Time to clear up at once what deletions leave behind. */
+  /** The stream should be truncated further than usual. */
   get isLow(): boolean {
     return this.#isLow || this.isFull;
   }
@@ -125,7 +125,7 @@ export class MetadataRoom {
   require(use: RoomUse): void {
     if (!this.refuses(use)) return;
     if (use === 'deletion')
-      throw new PredastoreError('overloaded', 'deletions wait until what the last ones left is cleared up');
+      throw new PredastoreError('overloaded', 'deletions wait until the metadata stream has been truncated');
     throw new PredastoreError('metadata-full', 'there is no room for more metadata');
   }
 

@@ -5,11 +5,12 @@
 //
 // Owns: when and how far. Refuses: reading and writing records that have left (log/metadata-log.ts).
 // Invariants:
-//   T1. A record leaves only when it is on the disks of most nodes, and of every node that was heard within VIEW_GIVEN_UP_MS.
+//   T1. A record leaves only when a majority of the nodes has it on disk, in views with equal digests.
 //   T2. Before the first one leaves, the stream has a setting that earlier versions refuse.
 //   T3. The note how far records may have left comes first. The oldest leave first: commits rely on it (`Guard` in log/metadata-log.ts).
-//   T4. For a node that was given up, and for events that are not published yet, the stream keeps more, but not without end.
-// One node does it, the first of those that answer; two at once do no harm.
+//   T4. Truncation waits for nodes that make progress, and for VIEW_GIVEN_UP_MS for a silent one. For a node that is stalled or
+//       was given up, and for unpublished events, the stream keeps more messages, up to a limit.
+// The node with the lowest id among those that make progress truncates; two at once do no harm.
 
 import type { BusConnection } from '../../bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../bus/stream-admin.ts';
@@ -23,6 +24,7 @@ import type { MetadataLog } from '../log/metadata-log.ts';
 import { decodeTruncation, encodeRecord } from '../records/record-codec.ts';
 import { viewSubject, type ViewPosition, type ViewQuestion } from '../recovery/view-transfer.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subjects.ts';
+import type { ViewComparison } from '../quorum/view-comparison.ts';
 import type { MetadataRoom } from './metadata-room.ts';
 
 /** What is written between two looks lies in the memory of the servers, on top of what they keep. */
@@ -39,6 +41,7 @@ export interface TruncationOptions {
   readonly log: Pick<MetadataLog, 'last' | 'commit'>;
   readonly admin: Pick<StreamAdmin, 'state' | 'truncate' | 'limitHistory'>;
   readonly connection: Pick<BusConnection, 'ask'>;
+  readonly comparison: Pick<ViewComparison, 'compare'>;
   readonly self: NodeId;
   readonly nodes: () => readonly { readonly id: NodeId }[];
   readonly room: Pick<MetadataRoom, 'isLow'>;
@@ -57,6 +60,8 @@ export class StreamTruncation {
   readonly #options: TruncationOptions;
   readonly #gauge: GaugeMetric;
   readonly #heardMs = new Map<NodeId, number>();
+  /** Since when each node has been at its position while the stream was further. */
+  readonly #behind = new Map<NodeId, { readonly applied: number; readonly sinceMs: number }>();
   readonly #startedMs: number;
 
   constructor(options: TruncationOptions) {
@@ -83,13 +88,14 @@ export class StreamTruncation {
 
   /** One look; true when there may be more to do at once. */
   async look(signal?: AbortSignal): Promise<boolean> {
-    const { admin, log, room, keep, logger } = this.#options;
+    const { admin, log, comparison, room, keep, logger } = this.#options;
     const state = await admin.state(METADATA_STREAM);
     if (state === undefined) return false;
     const wanted = room.isLow ? Math.min(keep, state.messages / 2) : keep;
     if (state.messages <= wanted * (1 + SLACK)) return false;
-    const positions = await this.#positions(state.created);
-    if (positions === undefined) return false;
+    const positions = await this.#positions(state);
+    const agreedTo = positions && (await comparison.compare());
+    if (positions === undefined || agreedTo === undefined) return false;
     const last = await log.last(TRUNCATION_SUBJECT);
     if (last === undefined) {
       await admin.limitHistory(METADATA_STREAM, METADATA_HISTORY);
@@ -105,7 +111,7 @@ export class StreamTruncation {
     }
     const before = decodeTruncation(last.payload);
     this.#gauge.set(before);
-    const upTo = await this.#lastToLeave(state, wanted, positions);
+    const upTo = Math.min(agreedTo, await this.#lastToLeave(state, wanted, positions));
     if (upTo <= before) return false;
     await this.#keepSuccession(upTo);
     const record = encodeRecord({ v: 1, upTo });
@@ -149,9 +155,9 @@ export class StreamTruncation {
     }
   }
 
-  /** How far the views are that count; undefined: it is another node's turn, or one has to be waited for. */
-  async #positions(created: string): Promise<readonly ViewPosition[] | undefined> {
-    const { connection, self, nodes, clock } = this.#options;
+  /** The positions of the nodes that make progress; undefined if it is another node's turn or one is waited for. */
+  async #positions(state: StreamState): Promise<readonly ViewPosition[] | undefined> {
+    const { connection, self, nodes, room, clock } = this.#options;
     const question: ViewQuestion = { ask: 'position' };
     const asked = nodes().map(async ({ id }) => {
       try {
@@ -167,14 +173,24 @@ export class StreamTruncation {
       }
     });
     const answers = await Promise.all(asked);
-    const positions = answers.filter((answer) => typeof answer === 'object');
+    const positions = answers
+      .filter((answer) => typeof answer === 'object')
+      .filter((position) => this.#makesProgress(position, state));
     const silent = answers.filter((answer) => typeof answer === 'number');
     const oldestMs = clock.monotonicMs() - VIEW_GIVEN_UP_MS;
-    const isWaitedFor = silent.some((id) => (this.#heardMs.get(id) ?? this.#startedMs) > oldestMs);
+    const isWaitedFor =
+      !room.isLow && silent.some((id) => (this.#heardMs.get(id) ?? this.#startedMs) > oldestMs);
     const isFirst = positions.every(({ node }) => node >= self);
-    // A fenced node says how far it is in another stream.
-    const holders = positions.filter(({ stream }) => stream === created);
-    return isFirst && !isWaitedFor && holders.length * 2 > answers.length ? positions : undefined;
+    return isFirst && !isWaitedFor ? positions : undefined;
+  }
+
+  #makesProgress({ node, stream, applied, progress }: ViewPosition, state: StreamState): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    const known = this.#behind.get(node);
+    const isWaiting = applied < state.lastSequence && progress !== 'fetching';
+    const sinceMs = isWaiting && known?.applied === applied ? known.sinceMs : nowMs;
+    this.#behind.set(node, { applied, sinceMs });
+    return stream === state.created && progress !== 'stalled' && nowMs - sinceMs < VIEW_GIVEN_UP_MS;
   }
 }
 

@@ -11,7 +11,7 @@
 import type { Versioned } from '../log/commits.ts';
 import { decodeSummary, type ObjectSummary } from '../records/record-codec.ts';
 import { escapedKey, ROW_KEY_BYTES_MAX, decodedRow, unescapeZeros, viewKey } from './view-rows.ts';
-import type { ReadableRows } from './row-groups.ts';
+import type { RowGroups } from './row-groups.ts';
 import type { ViewTables } from './view-tables.ts';
 
 export interface ListedObject extends Versioned<ObjectSummary> {
@@ -53,7 +53,7 @@ export const NUL = Buffer.from([0]);
 
 /** A table whose rows lie in the order of S3 keys. */
 export interface Source {
-  readonly rows: ReadableRows;
+  readonly rows: RowGroups;
   /** Where the rows of a key begin; of a prefix likewise. */
   readonly startOf: (key: Buffer) => Buffer;
   readonly keyOf: (rowKey: Buffer) => Buffer;
@@ -95,7 +95,7 @@ export function scanObjects(tables: ViewTables, query: ListQuery): ListPage {
 }
 
 /** A table with a row for each key. */
-export function plainSource(rows: ReadableRows, bucketId: string): Source {
+export function plainSource(rows: RowGroups, bucketId: string): Source {
   const headBytes = viewKey(bucketId, Buffer.alloc(0)).length;
   return {
     rows,
@@ -105,7 +105,7 @@ export function plainSource(rows: ReadableRows, bucketId: string): Source {
 }
 
 /** One with several rows for each key, whose `tailBytes` after it tell them apart. */
-export function manifoldSource(rows: ReadableRows, bucketId: string, tailBytes: number): Source {
+export function manifoldSource(rows: RowGroups, bucketId: string, tailBytes: number): Source {
   const headBytes = viewKey(bucketId, Buffer.alloc(0)).length;
   return {
     rows,

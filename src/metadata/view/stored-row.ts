@@ -3,15 +3,16 @@
 import type { Transaction } from 'lmdb';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { nodeId, NULL_VERSION } from '../../core/ids.ts';
-import { nextTurn } from '../../platform/clock.ts';
 import { decodeSummary } from '../records/record-codec.ts';
 import {
   accessKeySubject,
   bucketSubject,
+  isNoteSubject,
   nodeSubject,
   objectSubject,
   parseSubject,
   partSubject,
+  quotaAccount,
   RING_SUBJECT,
   uploadSubject,
   versionName,
@@ -19,8 +20,7 @@ import {
   type RecordName,
 } from '../subjects.ts';
 import {
-  checkedBytes,
-  storedRecord,
+  decodedRow,
   partNumberOf,
   partRowKey,
   RING_ROW,
@@ -32,14 +32,13 @@ import {
   versionRowKey,
   viewKey,
 } from './view-rows.ts';
-import { TABLES, type TableName, type ViewTables } from './view-tables.ts';
-
-/** A request takes several turns, and waits for so many rows in each. */
-const CHECKED_AT_ONCE = 50;
+import type { TableName, ViewTables } from './view-tables.ts';
 
 export interface ViewRecord {
   readonly subject: string;
   readonly payload: Buffer;
+  /** The revision of the record. */
+  readonly sequence: number;
 }
 
 /** The row of an archived version; `undefined` when the view has none. */
@@ -79,10 +78,7 @@ export function smallPlace(name: RecordName, subject: string): readonly [TableNa
   return name.kind === 'note' ? ['notes', Buffer.from(subject, 'latin1')] : undefined;
 }
 
-/**
- * Tables whose rows are records of the stream, and the subject of each row: uploads before their parts. Notes are left out: they are about
- * one stream, and made anew by themselves.
- */
+/** The record tables and the subject of each row. Uploads come before their parts. */
 const SUBJECTS: readonly (readonly [TableName, (rowKey: Buffer, record: Buffer) => string])[] = [
   ['buckets', (rowKey) => bucketSubject(rowKey.toString('utf8'))],
   ['objects', currentSubject],
@@ -96,40 +92,32 @@ const SUBJECTS: readonly (readonly [TableName, (rowKey: Buffer, record: Buffer) 
       rowKey.equals(RING_ROW) ? RING_SUBJECT : nodeSubject(nodeId(Number(rowKey.toString('utf8')))),
   ],
   ['accessKeys', (rowKey) => accessKeySubject(rowKey.toString('utf8'))],
+  ['notes', (rowKey) => rowKey.toString('latin1')],
 ];
 
 /**
- * Every record that the view holds, as the stream had it, in an order in which they can be applied. `transaction`: as of then, however long
- * the caller takes. Throws `metadata-corrupt` for a row that rotted, or of which no subject can be made.
+ * Every record of the view, in an order in which they can be applied, as of `transaction` if there is one. Throws
+ * `metadata-corrupt` for a corrupt row.
  */
-export function* recordsOf(tables: ViewTables, transaction?: Transaction): Generator<ViewRecord> {
+export function* allRecordsOf(tables: ViewTables, transaction?: Transaction): Generator<ViewRecord> {
   for (const [table, subjectOf] of SUBJECTS) {
     for (const { key, value } of tables[table].getRange(transaction && { transaction })) {
-      const payload = storedRecord(value);
+      const { record: payload, revision: sequence } = decodedRow(value, (record) => record);
       let subject: string;
       try {
         subject = subjectOf(key, payload);
       } catch (error) {
         throw new PredastoreError('metadata-corrupt', `a row without a name: ${messageOf(error)}`, error);
       }
-      yield { subject, payload };
+      yield { subject, payload, sequence };
     }
   }
 }
 
-/** Reads every row, and the check of every record. */
-export async function checkRows(tables: ViewTables, signal: AbortSignal): Promise<void> {
-  let rows = 0;
-  for (const table of TABLES) {
-    const hasRecords = table === 'notes' || SUBJECTS.some(([name]) => name === table);
-    for (const { value } of tables[table].getRange()) {
-      if (hasRecords) checkedBytes(value);
-      rows += 1;
-      if (rows % CHECKED_AT_ONCE !== 0) continue;
-      await nextTurn();
-      signal.throwIfAborted();
-    }
-  }
+/** The same without the notes that describe one particular stream. Quotas are the only notes that remain. */
+export function* recordsOf(tables: ViewTables, transaction?: Transaction): Generator<ViewRecord> {
+  for (const record of allRecordsOf(tables, transaction))
+    if (!isNoteSubject(record.subject) || quotaAccount(record.subject) !== undefined) yield record;
 }
 
 function currentSubject(rowKey: Buffer): string {

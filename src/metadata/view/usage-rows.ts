@@ -5,7 +5,7 @@
 
 import type { Usage } from '../../contracts/usage.ts';
 import type { Naming } from '../records/record-codec.ts';
-import type { RowChanges } from './view-tables.ts';
+import type { RowChanges } from './row-changes.ts';
 
 const NUMBERS = ['objects', 'bytes', 'versions', 'versionBytes', 'uploads', 'partBytes'] as const;
 const NUMBER_BYTES = 8;

@@ -12,15 +12,8 @@ import type { Logger } from '../../platform/log.ts';
 import { ReferenceChanges } from '../blobs/blob-references.ts';
 import { decodeSummary, isDeleteMarker, type Naming, namingRecord } from '../records/record-codec.ts';
 import { parseSubject, partSubject, type RecordName } from '../subjects.ts';
-import {
-  type ChangedTables,
-  changesOf,
-  type RowChanges,
-  type ViewTables,
-  writeChanges,
-} from './view-tables.ts';
+import type { ChangedTables } from './view-tables.ts';
 import { smallPlace } from './stored-row.ts';
-import { addTombstone } from './tombstone-rows.ts';
 import { addUsage, countRecord, type Counted } from './usage-rows.ts';
 import {
   openUploadKey,
@@ -36,42 +29,29 @@ import {
 } from './view-rows.ts';
 
 const NO_PAYLOAD = new Uint8Array(0);
-/** Records whose deletion leaves a trace in the stream, for the collector of tombstones. */
-const TRACED: ReadonlySet<RecordName['kind']> = new Set([
-  'object',
-  'version',
-  'upload',
-  'bucket',
-  'accessKey',
-]);
 
 type NameOf<K extends RecordName['kind']> = RecordName & { readonly kind: K };
 
 export interface BatchOptions {
-  readonly tables: ViewTables;
+  readonly tables: ChangedTables;
   readonly logger: Logger;
   readonly nowMs: number;
 }
 
 export class ViewBatch {
-  readonly #root: ViewTables['root'];
   readonly #logger: Logger;
-  readonly #nowMs: number;
   readonly tables: ChangedTables;
   readonly #references: ReferenceChanges;
 
   constructor({ tables, logger, nowMs }: BatchOptions) {
-    this.#root = tables.root;
     this.#logger = logger;
-    this.#nowMs = nowMs;
-    this.tables = changesOf(tables);
+    this.tables = tables;
     this.#references = new ReferenceChanges(this.tables, nowMs);
   }
 
   gather(message: TailMessage): void {
-    const { subject, payload } = message;
+    const { subject } = message;
     const name = parseSubject(subject);
-    if (name.kind === 'condemned' || (payload.length === 0 && TRACED.has(name.kind))) this.#trace(message);
     if (name.kind === 'object') this.#gatherObject(name, message);
     else if (name.kind === 'version') this.#gatherVersion(name, message);
     else if (name.kind === 'upload') this.#gatherUpload(name, message);
@@ -84,19 +64,11 @@ export class ViewBatch {
     }
   }
 
-  write(): Promise<void> {
-    return writeChanges(this.#root, Object.values(this.tables));
-  }
-
-  #trace(tombstone: TailMessage): void {
-    addTombstone(this.tables.tombstones, tombstone, this.#nowMs);
-  }
-
   #gatherObject(name: NameOf<'object'>, message: TailMessage): void {
     const { objects, markers } = this.tables;
     const rowKey = viewKey(name.bucketId, name.key);
-    const object = objects.get(rowKey);
-    const before = object ?? markers.get(rowKey);
+    const object = objects.getReplaced(rowKey);
+    const before = object ?? markers.getReplaced(rowKey);
     if (before !== undefined) (object === undefined ? markers : objects).set(rowKey, undefined);
     const row = rowOf(message);
     if (row !== undefined) (isDeleteMarker(message.payload) ? markers : objects).set(rowKey, row);
@@ -123,9 +95,9 @@ export class ViewBatch {
       return;
     }
     const keyBefore = nullBefore ?? rowKey;
-    const before = versions.get(keyBefore);
-    replaceRow(versions, keyBefore, undefined);
-    replaceRow(versions, rowKey, rowOf(message));
+    const before = versions.getReplaced(keyBefore);
+    versions.set(keyBefore, undefined);
+    versions.set(rowKey, rowOf(message));
     if (isNull) nullVersions.set(nullKey, message.payload.length === 0 ? undefined : rowKey);
     this.#rename(name, before, message);
   }
@@ -147,7 +119,7 @@ export class ViewBatch {
       return;
     }
     const isEnd = message.payload.length === 0;
-    const wasOpen = uploads.get(rowKey) !== undefined;
+    const wasOpen = uploads.getReplaced(rowKey) !== undefined;
     if (wasOpen === isEnd) addUsage(usage, bucketId, 'uploads', isEnd ? -1 : 1);
     uploads.set(rowKey, rowOf(message));
     openUploads.set(openUploadKey(bucketId, uploadId), isEnd ? undefined : rowKey);
@@ -164,16 +136,15 @@ export class ViewBatch {
     const { bucketId, uploadId, number } = name;
     if (openUploads.get(openUploadKey(bucketId, uploadId)) !== undefined) {
       const rowKey = partRowKey(bucketId, uploadId, number);
-      this.#rename(name, parts.get(rowKey), message);
+      this.#rename(name, parts.getReplaced(rowKey), message);
       parts.set(rowKey, rowOf(message));
       return;
     }
     const { payload, sequence, subject } = message;
     const naming = payload.length === 0 ? undefined : this.#naming(subject, () => payload);
-    // The upload has ended: what the part brought is garbage, its message too.
+    // The upload has ended: what the part brought is garbage.
     if (naming === 'unreadable') return;
     this.#references.discard(subject, naming, sequence);
-    this.#trace(message);
   }
 
   /** Unpacking a row may fail as well as reading a record: neither must hold up the view. */
@@ -193,11 +164,6 @@ export class ViewBatch {
 /** The row of a record; `undefined` for a tombstone. */
 export function rowOf(message: TailMessage): Buffer | undefined {
   return message.payload.length === 0 ? undefined : stored(message.sequence, message.payload);
-}
-
-/** Most rows that are taken away were never there: a lookup costs less than writing that. */
-function replaceRow(rows: RowChanges, key: Buffer, row: Buffer | undefined): void {
-  if (row !== undefined || rows.get(key) !== undefined) rows.set(key, row);
 }
 
 /** One that cannot be read is reported where its blobs are asked for; it lies with the oldest. */

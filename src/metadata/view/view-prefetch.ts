@@ -13,7 +13,7 @@ import type { Rows, ViewTables } from './view-tables.ts';
 const READERS = 8;
 const MESSAGES_AT_ONCE = 256;
 
-/** Changes nothing. What cannot be read is left to the batch, which knows what to do about it. */
+/** Changes nothing. Corrupt rows are left to the batch, which reports them. */
 export async function prefetchFor(tables: ViewTables, messages: readonly TailMessage[]): Promise<void> {
   const { objects, references } = tables;
   for (let at = 0; at < messages.length; at += MESSAGES_AT_ONCE) {
@@ -23,10 +23,10 @@ export async function prefetchFor(tables: ViewTables, messages: readonly TailMes
     await prefetch(objects.groups, keys);
     await prefetch(
       objects.groups,
-      keys.flatMap((key) => objects.groupKeyOf(key) ?? []),
+      keys.map((key) => objects.groupKeyOf(key)),
     );
     await prefetch(
-      references,
+      references.groups,
       keys.flatMap((key) => writesAt(tables, key)),
     );
   }

@@ -1,6 +1,6 @@
 // Rows of the view: how keys and values lie in LMDB.
 //
-//   objects      bucket id ‖ 00 ‖ key                                    → check (2 bytes) ‖ revision (6 bytes) ‖ record (packed-record.ts)
+//   objects      bucket id ‖ 00 ‖ key                                    → revision (6 bytes) ‖ record (packed-record.ts)
 //   markers      as objects, for keys whose current version is a delete marker
 //   versions     bucket id ‖ 00 ‖ key, 00 as 00 FF ‖ 00 01 ‖ version id, inverted → likewise; archived versions, newest first
 //   nullVersions bucket id ‖ 00 ‖ key                                    → row key in `versions` of the version named `null`
@@ -8,20 +8,15 @@
 //   openUploads  bucket id ‖ 00 ‖ upload id                              → row key in `uploads`
 //   parts        bucket id ‖ 00 ‖ upload id ‖ number (2 bytes)           → as objects
 //
-// Rows of `objects` and `versions` lie in groups (row-groups.ts).
-// Numbers are big-endian. The check is of what follows the revision: a row may be all that is left of a record. 0: an earlier version wrote the
-// row without one.
+// Rows are stored in checksummed groups (row-groups.ts). Numbers are big-endian.
 // FF occurs in no UTF-8 text, so the order of uploads and versions is by key bytes and then by id, also where a key holds a 00.
 
-import { crc32 } from 'node:zlib';
 import { PredastoreError } from '../../core/errors.ts';
 import { versionIdBytes } from '../../core/ids.ts';
 import type { Versioned } from '../log/commits.ts';
 import { packRecord, unpackRecord } from './packed-record.ts';
 
-/** With the check before it. */
-const REVISION_BYTES = 8;
-const CHECK_BYTES = 2;
+const REVISION_BYTES = 6;
 const SEPARATOR = Buffer.from([0]);
 export const UPLOAD_ID_BYTES = 32;
 /** Bytes after the key in the row key of an upload. */
@@ -38,15 +33,15 @@ export const VERSION_TAIL_BYTES = VERSION_SEPARATOR.length + VERSION_ID_BYTES;
 /** Row key of the ring, among the nodes: those have numbers. */
 export const RING_ROW = Buffer.from('ring');
 
-/** The disk gave other bytes than were written. The view of another node has them. */
+/** The disk returned other bytes than were written. */
 export class RotError extends PredastoreError {
   constructor(what: string) {
-    super('metadata-corrupt', `${what} of the metadata view has rotted`);
+    super('metadata-corrupt', `${what} of the metadata view is corrupt`);
   }
 }
 
-/** What LMDB says of damage to its own pages: not found, corrupted, and of every later step of that transaction. */
-const LMDB_ROT: ReadonlySet<unknown> = new Set([-30_797, -30_796, -30_782]);
+/** LMDB's errors for damaged pages: page not found, corrupted, invalid, cursor full, incompatible and bad transaction. */
+const LMDB_ROT: ReadonlySet<unknown> = new Set([-30_797, -30_796, -30_793, -30_787, -30_784, -30_782]);
 
 export function isRot(error: unknown): boolean {
   return error instanceof RotError || LMDB_ROT.has((error as { readonly code?: unknown } | undefined)?.code);
@@ -117,32 +112,19 @@ export function unescapeZeros(bytes: Buffer): Buffer {
 export function stored(revision: number, record: Uint8Array): Buffer {
   const packed = packRecord(record);
   const row = Buffer.allocUnsafe(REVISION_BYTES + packed.length);
-  row.writeUInt16BE(checkOf(packed), 0);
-  row.writeUIntBE(revision, CHECK_BYTES, REVISION_BYTES - CHECK_BYTES);
+  row.writeUIntBE(revision, 0, REVISION_BYTES);
   row.set(packed, REVISION_BYTES);
   return row;
 }
 
-/** What `decode` makes of the record of a row, and its revision. Throws a `RotError`. */
+/** What `decode` makes of the record of a row, and its revision. */
 export function decodedRow<T>(row: Buffer, decode: (record: Buffer) => T): Versioned<T> {
   const record = decode(storedRecord(row));
-  return { record, revision: row.readUIntBE(CHECK_BYTES, REVISION_BYTES - CHECK_BYTES) };
+  return { record, revision: row.readUIntBE(0, REVISION_BYTES) };
 }
 
-/** The record of a row, as the stream had it. Throws a `RotError`. */
+/** The record of a row, as the stream had it. */
 export function storedRecord(row: Buffer): Buffer {
-  return unpackRecord(checkedBytes(row));
-}
-
-/** The same, still packed. */
-export function checkedBytes(row: Buffer): Buffer {
-  const packed = row.subarray(REVISION_BYTES);
-  const check = packed.length === 0 ? undefined : row.readUInt16BE(0);
-  // A sector of zeros looks like a row without a check, but for its record.
-  if (check === 0 ? packed[0] === 0 : check !== checkOf(packed)) throw new RotError('a row');
-  return packed;
-}
-
-function checkOf(packed: Uint8Array): number {
-  return crc32(packed) & 0xffff || 1;
+  if (row.length <= REVISION_BYTES) throw new RotError('A row');
+  return unpackRecord(row.subarray(REVISION_BYTES));
 }

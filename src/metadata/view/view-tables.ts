@@ -1,50 +1,63 @@
-// The LMDB environment of the view, its tables, and what a batch does to them.
+// Names the tables of the view and opens their LMDB environment.
 
 import { open, type Database, type RootDatabase } from 'lmdb';
-import { FREE_PAGES_AT_HAND, lmdbCommit } from '../../platform/lmdb-commit.ts';
-import { settled } from '../../platform/supervise.ts';
-import { RowGroups, type ChangedRows } from './row-groups.ts';
+import { FREE_PAGES_AT_HAND } from '../../platform/lmdb-commit.ts';
+import type { RowChanges } from './row-changes.ts';
+import { RowGroups } from './row-groups.ts';
 
 const DATABASES_MAX = 32;
 /** Given to LMDB explicitly, so that the checks of view-file.ts hold on machines with larger pages too. */
 export const VIEW_PAGE_BYTES = 4_096;
+/** The largest value that LMDB stores in one overflow page. It suits tables that are listed. */
+const LARGE_GROUP_BYTES = VIEW_PAGE_BYTES - 24;
+/** A group of this size lies in a leaf page, so a change writes no more pages than a single row would. */
+const SMALL_GROUP_BYTES = 960;
 
 export type Rows = Database<Buffer, Buffer>;
 
-export const TABLES = [
+/** Tables that hold the records of the stream. At the same stream position they are equal on every node. */
+export const RECORD_TABLES = [
+  'buckets',
   'objects',
   'markers',
   'versions',
-  'nullVersions',
   'uploads',
-  'openUploads',
   'parts',
-  'buckets',
   'nodes',
   'accessKeys',
   'notes',
+] as const;
+
+/** The other tables are derived from the records. */
+export const TABLES = [
+  ...RECORD_TABLES,
+  'nullVersions',
+  'openUploads',
   'usage',
   'references',
   'holders',
   'reclaim',
-  'tombstones',
-  'state',
 ] as const;
 
 export type TableName = (typeof TABLES)[number];
-type Grouped = 'objects' | 'versions';
-export type ViewTables = Readonly<Record<Exclude<TableName, Grouped>, Rows> & Record<Grouped, RowGroups>> & {
+export type ViewTables = Readonly<Record<TableName, RowGroups>> & {
   readonly root: RootDatabase<Buffer, Buffer>;
+  /** Holds one row (view-state.ts). */
+  readonly state: Rows;
 };
+export type ChangedTables = Readonly<Record<TableName, RowChanges>>;
 
-export function openTables(path: string): ViewTables {
-  const tables = openRows(path, TABLES);
-  return { ...tables, objects: new RowGroups(tables.objects), versions: new RowGroups(tables.versions) };
+export function byTable<T>(valueOf: (name: TableName) => T): Record<TableName, T> {
+  return Object.fromEntries(TABLES.map((name) => [name, valueOf(name)])) as Record<TableName, T>;
 }
 
-/** A table as LMDB has it. */
-export function databaseOf(rows: Rows | RowGroups): Rows {
-  return rows instanceof RowGroups ? rows.groups : rows;
+export function openTables(path: string): ViewTables {
+  const rows = openRows(path, [...TABLES, 'state']);
+  const tables = byTable((name) => {
+    const isLarge = name === 'objects' || name === 'versions';
+    return new RowGroups(rows[name], name, isLarge ? LARGE_GROUP_BYTES : SMALL_GROUP_BYTES);
+  });
+  return { ...tables, root: rows.root, state: rows.state };
 }
 
 /** `noSync`: for tables that nobody needs after a crash. */
@@ -72,67 +85,4 @@ export function openRows<Name extends string>(
     root.openDB<Buffer, Buffer>({ name, encoding: 'binary', keyEncoding: 'binary' });
   const tables = names.map((name) => [name, table(name)] as const);
   return { root, ...(Object.fromEntries(tables) as Record<Name, Rows>) };
-}
-
-export function entryCount(rows: Rows): number {
-  return (rows.getStats() as { entryCount: number }).entryCount;
-}
-
-export type ChangedTables = Readonly<Record<TableName, RowChanges>>;
-
-export function changesOf(tables: ViewTables): ChangedTables {
-  return Object.fromEntries(TABLES.map((name) => [name, new RowChanges(tables[name])])) as ChangedTables;
-}
-
-/** In one transaction. */
-export async function writeChanges(root: ViewTables['root'], tables: readonly RowChanges[]): Promise<void> {
-  // Before the batch: it would commit what was written up to an error.
-  const writes = tables.map((changes) => [databaseOf(changes.rows), changes.writes()] as const);
-  const batch = root.batch(() => {
-    for (const [rows, changed] of writes)
-      for (const [key, row] of changed) writeRow(rows, Buffer.from(key, 'latin1'), row);
-  });
-  await lmdbCommit(batch);
-  root.resetReadTxn();
-}
-
-/** The last row of every key that a batch touches, over what the table holds. */
-export class RowChanges {
-  readonly rows: Rows | RowGroups;
-  /** By row key as latin1 text; `undefined`: removed. */
-  readonly #changed = new Map<string, Buffer | undefined>();
-
-  constructor(rows: Rows | RowGroups) {
-    this.rows = rows;
-  }
-
-  get(key: Buffer): Buffer | undefined {
-    const text = key.toString('latin1');
-    return this.#changed.has(text) ? this.#changed.get(text) : this.rows.getBinary(key);
-  }
-
-  set(key: Buffer, row: Buffer | undefined): void {
-    this.#changed.set(key.toString('latin1'), row);
-  }
-
-  /** The keys from `start` to before `end` that have a row. */
-  keys(start: Buffer, end: Buffer): readonly Buffer[] {
-    const found = Array.from(this.rows.getRange({ start, end }), ({ key }) => key).filter(
-      (key) => !this.#changed.has(key.toString('latin1')),
-    );
-    const [from, to] = [start.toString('latin1'), end.toString('latin1')];
-    for (const [text, row] of this.#changed) {
-      if (row !== undefined && text >= from && text < to) found.push(Buffer.from(text, 'latin1'));
-    }
-    return found;
-  }
-
-  writes(): ChangedRows {
-    return this.rows instanceof RowGroups ? this.rows.regroup(this.#changed) : this.#changed;
-  }
-}
-
-export function writeRow(rows: Rows, key: Buffer, row: Buffer | undefined): void {
-  const write = row === undefined ? rows.remove(key) : rows.put(key, row);
-  settled(write, 'the batch that holds it reports');
 }

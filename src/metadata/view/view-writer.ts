@@ -21,6 +21,9 @@ const COMPANY_MS = 250;
 /** While somebody copies the view no page is used anew, and a transaction writes dozens however little it carries. */
 const COMPANY_BESIDE_COPY_MS = 5_000;
 const RETRY_MS = 500;
+/** A transaction that has taken this long, or has failed this often in a row, counts as stalled. */
+const STALLED_MS = 30_000;
+const STALLED_FAILURES = 3;
 const GATHERED_MESSAGES_MAX = 4 * TAIL_BATCH_MESSAGES;
 
 export interface ViewWriterOptions {
@@ -39,7 +42,13 @@ export class ViewWriter {
   #messages: TailMessage[] = [];
   /** The last message of each subject that the view does not have yet. */
   readonly #gathered = new Map<string, TailMessage>();
+  /** Positions of gathered messages at which the view will be incomplete. */
+  readonly #incomplete = new Set<number>();
   #position: TailPosition;
+  #lastMessage: TailMessage | undefined;
+  #writingSinceMs = 0;
+  #failures = 0;
+  #failure = '';
   #company: Timer | undefined;
   #writing: Promise<void> | undefined;
   #isReleased = false;
@@ -51,6 +60,8 @@ export class ViewWriter {
 
   /** Takes a batch. Resolves at once, or when there is room again. */
   async add(batch: TailBatch): Promise<void> {
+    this.#noteIncomplete(batch);
+    this.#lastMessage = batch.messages.at(-1);
     this.#messages.push(...batch.messages);
     for (const message of batch.messages) this.#gathered.set(message.subject, message);
     this.#position = { applied: batch.applied, safe: batch.safe };
@@ -58,6 +69,25 @@ export class ViewWriter {
     while (this.#messages.length > GATHERED_MESSAGES_MAX && this.#writing !== undefined && !this.#isReleased)
       await this.#writing;
     this.#isReleased = false;
+  }
+
+  #noteIncomplete({ messages, applied, safe }: TailBatch): void {
+    const before = this.#position;
+    if (before.safe >= before.applied && messages.length === applied - before.applied) return;
+    for (const { sequence } of messages) if (sequence !== safe) this.#incomplete.add(sequence);
+  }
+
+  /** Why the view is not being written; undefined if it is. */
+  get stall(): string | undefined {
+    if (this.#failures >= STALLED_FAILURES) return this.#failure;
+    const isHung =
+      this.#writing !== undefined && this.#options.clock.monotonicMs() - this.#writingSinceMs > STALLED_MS;
+    return isHung ? `a transaction has taken more than ${STALLED_MS / 1_000} s` : undefined;
+  }
+
+  /** When the stream stored the last message that was delivered, if that is known. */
+  get deliveredMs(): number | undefined {
+    return this.#lastMessage === undefined ? this.#options.view.appliedMs : this.#lastMessage.storedMs;
   }
 
   /** Has one `add` end without room: a view that cannot be written never makes any. */
@@ -106,6 +136,9 @@ export class ViewWriter {
     this.#messages = [];
     this.#position = this.#options.view.position;
     this.#gathered.clear();
+    this.#incomplete.clear();
+    this.#lastMessage = undefined;
+    this.#failures = 0;
     await replace().finally(() => {
       this.#position = this.#options.view.position;
     });
@@ -127,14 +160,19 @@ export class ViewWriter {
     const messages = this.#messages;
     const position = this.#position;
     this.#messages = [];
+    this.#writingSinceMs = clock.monotonicMs();
     try {
-      await view.apply({ messages, ...position });
+      await view.apply({ messages, incomplete: this.#incomplete, ...position });
+      this.#failures = 0;
       for (const message of messages) {
+        this.#incomplete.delete(message.sequence);
         if (this.#gathered.get(message.subject) === message) this.#gathered.delete(message.subject);
       }
       written(position.safe);
     } catch (error) {
       logger.error('the metadata view cannot be written', { reason: messageOf(error) });
+      this.#failures += 1;
+      this.#failure = messageOf(error);
       this.#messages = messages.concat(this.#messages);
       await clock.sleep(RETRY_MS, this.#closing.signal);
     }

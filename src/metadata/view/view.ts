@@ -1,15 +1,13 @@
-// The local picture of the metadata stream: ordered, in LMDB, rebuildable at any time from the stream.
+// The view is a node's copy of all metadata records, ordered by key in LMDB and fed from the stream.
 //
-// Owns: objects in key order, open uploads and their parts, buckets, members, how many records name each blob, the reclaim queue,
-// the position in the stream and the identity of the stream it pictures. Refuses: deciding anything. Compare-and-set and "absent" are the leader's; this is for listing,
-// for waiting, and as a witness against the leader.
+// It answers every read and listing. Records that were truncated from the stream exist only in the views, so a view is
+// not a cache: it is checksummed (row-groups.ts), verified (view-check.ts) and compared with the other nodes (quorum/).
 //
 // Invariants:
-//   1. Rows and position change in one transaction (LMDB syncs it); a message at or below the position changes nothing.
-//   2. Rows of another format version are thrown away and made anew, never interpreted.
+//   1. Rows and position change in one transaction. A message at or below the position changes nothing.
+//   2. Reads refuse while the view may give wrong answers (`unusable`). Other corruption fails only the reads that meet it.
 
 import { renameSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Transaction } from 'lmdb';
 import type { TailMessage } from '../../bus/stream-session.ts';
@@ -25,10 +23,9 @@ import type {
 import type { Usage } from '../../contracts/usage.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { WriteId } from '../../core/ids.ts';
-import { nextTurn, type Clock } from '../../platform/clock.ts';
+import { nextTurn } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
-import { causeOfCommit, lmdbCommit } from '../../platform/lmdb-commit.ts';
-import type { Logger } from '../../platform/log.ts';
+import { causeOfCommit } from '../../platform/lmdb-commit.ts';
 import { pageWaits } from '../../platform/process-reading.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { ViewBlobs } from '../blobs/view-blobs.ts';
@@ -40,7 +37,6 @@ import {
   decodeQuota,
   decodeRing,
   decodeTruncation,
-  namingRecord,
 } from '../records/record-codec.ts';
 import { queuedBlob } from '../blobs/blob-references.ts';
 import { ReclaimQueue } from '../blobs/reclaim-queue.ts';
@@ -48,75 +44,41 @@ import type { Versioned } from '../log/commits.ts';
 import { kmsKeyOf, parseSubject, quotaAccount, TRUNCATION_SUBJECT, type RecordName } from '../subjects.ts';
 import { DecodedRows } from './decoded-rows.ts';
 import { ViewImage } from './view-image.ts';
-import {
-  databaseOf,
-  openTables,
-  RowChanges,
-  writeChanges,
-  type Rows,
-  type ViewTables,
-} from './view-tables.ts';
-import { checkRows, recordsOf, smallPlace, storedRow, type ViewRecord } from './stored-row.ts';
-import { TombstoneRows } from './tombstone-rows.ts';
-import { addUsage, countRecord, usageIn } from './usage-rows.ts';
+import { LEGACY_FORMATS } from './legacy-view.ts';
+import { recordsOf, smallPlace, storedRow, type ViewRecord } from './stored-row.ts';
+import { usageIn } from './usage-rows.ts';
 import { rowOf, ViewBatch } from './view-batch.ts';
+import { checkView, type ViewDamage } from './view-check.ts';
+import { digestOf, ViewDigests } from './view-digests.ts';
 import {
-  canBeOpened,
-  dropFetched,
-  dropFetches,
-  setAside,
-  takeEarlier,
-  tellOfLater,
-  VIEW_FILE,
-} from './view-file.ts';
+  convertFetched,
+  keepReplaced,
+  openViewStore,
+  removeView,
+  temporaryPath,
+  type ViewPlace,
+} from './view-directory.ts';
+import { VIEW_FILE } from './view-file.ts';
 import { prefetchFor } from './view-prefetch.ts';
+import { rebuildView } from './view-rebuild.ts';
 import { decodedRow, RING_ROW, isRot } from './view-rows.ts';
+import { BLANK_STATE, readState, VIEW_FORMAT, type ViewState } from './view-state.ts';
+import { ViewStore, type ViewEdit } from './view-store.ts';
+import type { ViewTables } from './view-tables.ts';
 
-const FORMAT = 'predastore-view-8';
-/** The keys in its groups of rows have no check. */
-const FIRST_GROUPED = 'predastore-view-7';
-/** Its rows lie alone, and every blob has a count. */
-const UNGROUPED = 'predastore-view-6';
-/** Its records are not packed either. */
-export const PLAIN_FORMAT = 'predastore-view-5';
-/** Its rows have no checks either, and nobody counted what is in each bucket. */
-const UNCHECKED = 'predastore-view-4';
 /** Formats of views that another node may hand over. */
-export const FETCHED_FORMATS: readonly string[] = [FORMAT, FIRST_GROUPED, UNGROUPED, PLAIN_FORMAT];
-/** Views whose state and reclaim queue can be read: emptied and filled again. The last is one that was being emptied. */
-const REFILLABLE: ReadonlySet<string> = new Set([
-  'predastore-view-1',
-  'predastore-view-2',
-  'predastore-view-3',
-  '',
-]);
+export const FETCHED_FORMATS: readonly string[] = [VIEW_FORMAT, ...LEGACY_FORMATS];
 /** Each may have to wait for the disk, on the one thread that requests and heartbeats have. */
 const GATHERED_AT_ONCE = 128;
 /** Waits for the disk in a batch, at least, and for each of its messages, from which on the next batch has its pages read ahead. */
 const COLD_WAITS_MIN = 16;
 const COLD_WAITS_PER_MESSAGE = 0.5;
-const COUNTED_AT_ONCE = 100_000;
 /** Ends of uploads that are kept in memory: more than the tail can deliver before LMDB has it (view-writer.ts). */
 const ENDED_UPLOADS_MAX = 16_384;
 
-export interface ViewOptions {
-  readonly directory: string;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
-
-/** What survives a restart beside the rows. */
-interface ViewState {
-  readonly format: string;
-  readonly position: TailPosition;
-  /** `created` of the pictured stream; empty before the first session. */
-  readonly stream: string;
-  /** Why the stream is not trusted any more; empty while it is. Only removing the view lifts a fence. */
-  readonly fence: string;
-  /** Absent: filled by a version that passed over access keys. */
-  readonly knowsAccessKeys?: true;
-  /** Up to where the view took the notes of the cluster as well: behind `position` where an earlier version went on with it. */
-  readonly notesTo?: number;
+export interface ViewChanges extends TailBatch {
+  /** Positions at which the view lacks messages that the stream has dropped in favour of later ones. */
+  readonly incomplete?: ReadonlySet<number>;
 }
 
 /** The view as it was at one moment. Pages that it sees are not used anew until `close`, so the file may grow: a copy has to end. */
@@ -130,24 +92,12 @@ export interface ViewSnapshot {
   close(): void;
 }
 
-const BLANK: ViewState = {
-  format: FORMAT,
-  position: { applied: 0, safe: 0 },
-  stream: '',
-  fence: '',
-  knowsAccessKeys: true,
-  notesTo: 0,
-};
-const STATE_KEY = Buffer.from('state');
-
 export class View {
-  readonly #tables: ViewTables;
-  readonly #clock: Clock;
-  readonly #logger: Logger;
-  readonly #directory: string;
+  readonly #place: ViewPlace;
+  readonly #digests = new ViewDigests();
+  #store: ViewStore;
   readonly blobs: ViewBlobs;
   readonly reclaim: ReclaimQueue;
-  readonly tombstones: TombstoneRows;
   // Decoded copies of small tables, as of the last message delivered: never behind the rows.
   readonly buckets: DecodedRows<BucketRecord>;
   readonly #nodes: DecodedRows<NodeRecord>;
@@ -165,21 +115,22 @@ export class View {
   readonly #endedUploads = new Map<string, number>();
   /** Of the snapshots that are open: resolve when they are closed. */
   readonly #snapshots = new Set<Promise<void>>();
-  #state: ViewState;
   /** The last batch found its pages on the disk. */
   #isCold = false;
-  /** What was found first to have rotted. */
+  #isDurable = true;
+  /** The first corruption that was found. */
   rot: string | undefined;
+  /** Corruption that lookups cannot detect. */
+  #hiddenDamage: string | undefined;
+  /** Counts the replacements of the file. What was found out about one file says nothing about the next. */
+  generation = 0;
 
-  private constructor(tables: ViewTables, options: ViewOptions) {
-    const { clock, logger, directory } = options;
-    this.#tables = tables;
-    this.#clock = clock;
-    this.#logger = logger;
-    this.#directory = directory;
+  private constructor(store: ViewStore, place: ViewPlace) {
+    const { logger } = place;
+    this.#store = store;
+    this.#place = place;
     this.blobs = new ViewBlobs(this, logger);
-    this.reclaim = new ReclaimQueue(tables, logger);
-    this.tombstones = new TombstoneRows(tables);
+    this.reclaim = new ReclaimQueue(this, logger);
     const onDamage = (id: string, error: unknown): void => {
       logger.error('unreadable record in the metadata view', { id, reason: messageOf(error) });
       this.#notice(error);
@@ -196,12 +147,22 @@ export class View {
     this.kmsKeys = new DecodedRows({ onDamage, decode: decodeKmsKey, nameOf: aliasOf, outlivesDamage: true });
     this.quotas = new DecodedRows({ onDamage, decode: decodeQuota });
     this.#truncation = new DecodedRows({ onDamage, decode: decodeTruncation });
-    this.#state = readState(tables.state);
-    this.#rememberAll();
+    this.#load();
+  }
+
+  #load(): void {
+    const { applied, safe } = this.position;
+    if (safe >= applied) this.#digests.add(applied, this.digest);
+    try {
+      this.#rememberAll();
+    } catch (error) {
+      // Buckets and keys are answered from memory, where a row that was not loaded would look absent.
+      this.#report({ reason: messageOf(error), isContained: false });
+    }
   }
 
   #rememberAll(): void {
-    const { buckets, nodes, accessKeys, notes } = this.#tables;
+    const { buckets, nodes, accessKeys, notes } = this.tables;
     for (const { key, value } of buckets.getRange()) this.buckets.take(key.toString('utf8'), value);
     for (const { key, value } of nodes.getRange())
       (key.equals(RING_ROW) ? this.#rings : this.#nodes).take(key.toString('utf8'), value);
@@ -215,76 +176,70 @@ export class View {
       rows.clear();
   }
 
-  /** Opens the view; a damaged or foreign one is set aside, and an empty one takes its place. */
-  static async open(options: ViewOptions): Promise<View> {
-    const path = join(options.directory, VIEW_FILE);
-    await mkdir(options.directory, { recursive: true });
-    await dropFetches(options.directory);
-    await tellOfLater(options);
-    await takeEarlier(options, async (earlier) => {
-      const [its, ours] = [await View.#stateAt(earlier, options), await View.#stateAt(path, options)];
-      return its.stream === ours.stream && its.position.applied > ours.position.applied;
-    });
-    if (await canBeOpened(path)) {
-      const view = View.#tryOpen(path, options);
-      if (view !== undefined && [...FETCHED_FORMATS, UNCHECKED].includes(view.#state.format)) {
-        if (view.#state.format === UNCHECKED) await view.#countUsage();
-        if (view.#state.format !== FORMAT) await view.#saveState({ ...view.#state, format: FORMAT });
-        return view;
-      }
-      if (view !== undefined && REFILLABLE.has(view.#state.format)) {
-        options.logger.warn('the metadata view is of an older format: filling it anew', { path });
-        await view.reset();
-        return view;
-      }
-      await view?.close();
-    }
-    const aside = await setAside(options.directory);
-    options.logger.error('the metadata view is damaged or of another format: making another one', { aside });
-    return new View(openTables(path), options);
-  }
-
-  /** `undefined` when LMDB refuses. */
-  static #tryOpen(path: string, options: ViewOptions): View | undefined {
-    try {
-      return new View(openTables(path), options);
-    } catch (error) {
-      options.logger.error('the metadata view does not open', { reason: messageOf(error) });
-      return undefined;
-    }
-  }
-
-  static async #stateAt(path: string, options: ViewOptions): Promise<ViewState> {
-    const view = (await canBeOpened(path)) ? View.#tryOpen(path, options) : undefined;
-    await view?.close();
-    return view === undefined ? BLANK : view.#state;
+  /** Opens the view. A file that cannot be opened is moved aside, and an empty view takes its place. */
+  static async open({ directory, clock, logger }: ViewPlace): Promise<View> {
+    const place = { directory, clock, logger };
+    return new View(await openViewStore(place), place);
   }
 
   get position(): TailPosition {
-    return this.#state.position;
+    return this.#store.state.position;
   }
 
-  /** How its rows are written. */
-  get format(): string {
-    return this.#state.format;
+  /** When the stream stored the last message of the view, if that is known. */
+  get appliedMs(): number | undefined {
+    return this.#store.state.appliedMs;
   }
 
   get stream(): string {
-    return this.#state.stream;
+    return this.#store.state.stream;
   }
 
   get fence(): string {
-    return this.#state.fence;
+    return this.#store.state.fence;
+  }
+
+  /** Why the view may give wrong answers; undefined if nothing of the kind is known. */
+  get unusable(): string | undefined {
+    return this.#hiddenDamage ?? this.#store.state.divergence;
+  }
+
+  /** Why the view has to be replaced; undefined if it is intact as far as is known. */
+  get damage(): string | undefined {
+    return this.unusable ?? this.rot;
+  }
+
+  refuseUnusable(): void {
+    if (this.unusable === undefined) return;
+    throw new PredastoreError(
+      'metadata-unavailable',
+      `this node's metadata view is unusable: ${this.unusable}`,
+    );
+  }
+
+  /** The digest of all records, as of the last transaction. */
+  get digest(): number {
+    return digestOf((name) => this.#store.tables[name].totals[1]);
+  }
+
+  /** Undefined if the view has not reached the position, passed it long ago, or was incomplete there. */
+  digestAt(position: number): number | undefined {
+    return this.#digests.at(position);
+  }
+
+  get usedBytes(): number {
+    return this.#store.usedBytes;
   }
 
   /** As of now: LMDB would go on showing what was there at the last look of this turn. */
   get tables(): ViewTables {
-    this.#tables.root.resetReadTxn();
-    return this.#tables;
+    this.#store.tables.root.resetReadTxn();
+    return this.#store.tables;
   }
 
   /** What `look` finds in the tables. The view learns of rot that it meets. */
   read<T>(look: (tables: ViewTables) => T): T {
+    this.refuseUnusable();
     try {
       return look(this.tables);
     } catch (error) {
@@ -306,20 +261,44 @@ export class View {
     }
   }
 
-  /** Reads everything; rejects where something has rotted. */
-  check(signal: AbortSignal): Promise<void> {
-    return checkRows(this.tables, signal);
+  #report({ reason, isContained }: ViewDamage): void {
+    this.rot ??= reason;
+    if (!isContained) this.#hiddenDamage ??= reason;
   }
 
+  /** Reads the whole file and recomputes its digests. Afterwards `damage` says what was found. */
+  async check(signal: AbortSignal): Promise<void> {
+    const { tables, generation } = this;
+    const { transaction, close } = this.#beginRead();
+    let damage: ViewDamage | undefined;
+    try {
+      damage = await checkView(tables, transaction, signal);
+    } catch (error) {
+      if (signal.aborted) throw error;
+      // LMDB and its binding fail in many ways on a corrupt page.
+      damage = { reason: messageOf(error), isContained: false };
+    } finally {
+      close();
+    }
+    if (damage !== undefined && generation === this.generation) this.#report(damage);
+  }
+
+  /** Zero if the counts cannot be read; `damage` then says why. */
   get objectCount(): number {
     let count = 0;
-    for (const { value } of this.#tables.usage.getRange()) count += usageIn(value).objects;
+    try {
+      for (const { value } of this.tables.usage.getRange()) count += usageIn(value).objects;
+    } catch (error) {
+      if (!isRot(error)) throw error;
+      this.#notice(error);
+      return 0;
+    }
     return count;
   }
 
   /** How much is in a bucket. */
   usage(bucketId: string): Usage {
-    return usageIn(this.tables.usage.getBinary(Buffer.from(bucketId, 'latin1')));
+    return this.read(({ usage }) => usageIn(usage.getBinary(Buffer.from(bucketId, 'latin1'))));
   }
 
   nodes(): readonly NodeRecord[] {
@@ -358,13 +337,35 @@ export class View {
   }
 
   /** Applies a batch and its position in one transaction. */
-  async apply(batch: TailBatch): Promise<void> {
+  async apply(batch: ViewChanges): Promise<void> {
+    const digests: (readonly [number, number])[] = [];
+    const waitsBefore = pageWaits();
+    await this.update(async (tables) => {
+      if (this.#isCold) await prefetchFor(this.#store.tables, batch.messages);
+      const { clock, logger } = this.#place;
+      const changes = new ViewBatch({ tables, logger, nowMs: clock.nowMs() });
+      const { applied } = this.position;
+      const sumOf = (name: keyof typeof tables): number => tables[name].sum;
+      for (const [at, message] of batch.messages.entries()) {
+        if (message.sequence <= applied) continue;
+        changes.gather(message);
+        if (batch.incomplete?.has(message.sequence) !== true)
+          digests.push([message.sequence, digestOf(sumOf)]);
+        if ((at + 1) % GATHERED_AT_ONCE === 0) await nextTurn();
+      }
+      const last = batch.messages.at(-1);
+      const appliedMs = last?.sequence === batch.applied ? last.storedMs : undefined;
+      return { position: { applied: batch.applied, safe: batch.safe }, appliedMs };
+    });
+    for (const [position, digest] of digests) this.#digests.add(position, digest);
+    const waitsMax = Math.max(COLD_WAITS_MIN, COLD_WAITS_PER_MESSAGE * batch.messages.length);
+    this.#isCold = pageWaits() - waitsBefore > waitsMax;
+  }
+
+  /** Runs one write transaction. */
+  async update(edit: ViewEdit): Promise<void> {
     try {
-      const waitsBefore = pageWaits();
-      if (this.#isCold) await prefetchFor(this.#tables, batch.messages);
-      await this.#apply(batch);
-      const waitsMax = Math.max(COLD_WAITS_MIN, COLD_WAITS_PER_MESSAGE * batch.messages.length);
-      this.#isCold = pageWaits() - waitsBefore > waitsMax;
+      await this.#store.update(edit);
     } catch (error) {
       this.#notice(error);
       causeOfCommit(error).catch((cause: unknown) => this.#notice(cause));
@@ -372,43 +373,31 @@ export class View {
     }
   }
 
-  async #apply(batch: TailBatch): Promise<void> {
-    const nowMs = this.#clock.nowMs();
-    const changes = new ViewBatch({ tables: this.#tables, logger: this.#logger, nowMs });
-    const { applied } = this.#state.position;
-    for (const [at, message] of batch.messages.entries()) {
-      if (message.sequence > applied) changes.gather(message);
-      if ((at + 1) % GATHERED_AT_ONCE === 0) await nextTurn();
-    }
-    const position = { applied: batch.applied, safe: batch.safe };
-    const state = { ...this.#state, position, ...(this.knowsNotes && { notesTo: batch.applied }) };
-    changes.tables.state.set(STATE_KEY, Buffer.from(JSON.stringify(state)));
-    await changes.write();
-    // What else was saved meanwhile stays.
-    this.#state = {
-      ...this.#state,
-      position,
-      ...(state.notesTo !== undefined && { notesTo: state.notesTo }),
-    };
+  /** Allocates disk space beyond the pages in use, so that the view can still be written when the disk is full. */
+  reserve(bytes: number): Promise<void> {
+    return this.#store.reserve(this.path, bytes);
   }
 
-  /** Empties the view, to be filled from the beginning of the same stream. What is queued for reclaim stays queued. */
-  async reset(): Promise<void> {
-    // A crash on the way leaves a view without a format, which `open` empties again.
-    const { stream, fence } = this.#state;
-    await this.#saveState({ ...this.#state, format: '' });
-    const { root, reclaim: _reclaim, state: _state, ...records } = this.#tables;
-    for (const rows of Object.values(records)) await lmdbCommit(databaseOf(rows).clearAsync());
-    await this.reclaim.recount();
-    this.#forgetAll();
-    await this.#saveState({ ...BLANK, stream, fence });
-    root.resetReadTxn();
+  /** Empties the view, to be filled from the beginning of the same stream. */
+  reset(): Promise<void> {
+    return this.#replaceByEmpty({ ...BLANK_STATE, stream: this.stream, fence: this.fence });
   }
 
-  /** Empties the view, to be filled from another stream that took the place of the one it pictured. */
-  async beginAnew(): Promise<void> {
-    await this.reset();
-    await this.#saveState(BLANK);
+  /** Empties the view, to be filled from another stream. The old file is kept. */
+  beginAnew(): Promise<void> {
+    return this.#replaceByEmpty(BLANK_STATE);
+  }
+
+  async #replaceByEmpty(state: ViewState): Promise<void> {
+    const path = this.fetchedPath;
+    await this.#switchTo(await ViewStore.create(path, state), path, true);
+  }
+
+  /** Writes a view to `path` that has the same records, and tables derived from them anew. Rejects if records are corrupt. */
+  async rebuildAt(path: string, signal: AbortSignal): Promise<void> {
+    const { tables } = this;
+    const { transaction, close } = this.#beginRead();
+    await rebuildView({ tables, transaction }, path, this.#place, signal).finally(close);
   }
 
   /** Every record, as the stream had it. */
@@ -418,25 +407,38 @@ export class View {
 
   /** The view as it is now, whatever is applied meanwhile. The caller closes it, soon. */
   snapshot(): ViewSnapshot {
-    const tables = { ...this.tables };
-    const transaction = tables.root.useReadTransaction();
+    this.refuseUnusable();
+    const { tables } = this;
+    const { transaction, close } = this.#beginRead();
+    try {
+      return {
+        state: readState(tables.state, transaction),
+        records: () => this.#noticing(recordsOf(tables, transaction)),
+        *replaced() {
+          for (const { value } of tables.reclaim.getRange({ transaction })) yield queuedBlob(value).write;
+        },
+        close,
+      };
+    } catch (error) {
+      close();
+      this.#notice(error);
+      throw error;
+    }
+  }
+
+  #beginRead(): { readonly transaction: Transaction; readonly close: () => void } {
+    const transaction = this.tables.root.useReadTransaction();
     let tellClosed: (() => void) | undefined;
     const closed = new Promise<void>((resolve) => {
       tellClosed = resolve;
     });
     this.#snapshots.add(closed);
-    return {
-      state: readState(tables.state, transaction),
-      records: () => this.#noticing(recordsOf(tables, transaction)),
-      *replaced() {
-        for (const { value } of tables.reclaim.getRange({ transaction })) yield queuedBlob(value).write;
-      },
-      close: () => {
-        if (!this.#snapshots.delete(closed)) return;
-        transaction.done();
-        tellClosed?.();
-      },
+    const close = (): void => {
+      if (!this.#snapshots.delete(closed)) return;
+      transaction.done();
+      tellClosed?.();
     };
+    return { transaction, close };
   }
 
   /** While one is open, every transaction makes the file longer. */
@@ -447,10 +449,10 @@ export class View {
   /** The file of the view as it is now. The caller closes it, soon. */
   async image(): Promise<{ readonly applied: number; readonly image: ViewImage }> {
     const snapshot = this.snapshot();
-    const { root } = this.#tables;
+    const store = this.#store;
     try {
       const image = await ViewImage.open(this.path, () => snapshot.close());
-      if (root === this.#tables.root) return { applied: snapshot.state.position.applied, image };
+      if (store === this.#store) return { applied: snapshot.state.position.applied, image };
       await image.close();
       throw new PredastoreError('metadata-unavailable', 'the view was replaced meanwhile');
     } catch (error) {
@@ -461,58 +463,78 @@ export class View {
 
   /** Where the rows lie. */
   get path(): string {
-    return join(this.#directory, VIEW_FILE);
+    return join(this.#place.directory, VIEW_FILE);
   }
 
   /** Where a view may be written that `replaceWith` takes. */
   get fetchedPath(): string {
-    return join(this.#directory, `records.fetching-${this.#clock.nowMs()}.lmdb`);
+    return temporaryPath(this.#place);
   }
 
-  /** The view of another node (`image`), which lies whole and durable at a `fetchedPath`. `server-unsuitable`: it is of another stream or format. */
-  async openFetched(path: string): Promise<View> {
-    const other = new View(openTables(path), {
-      directory: this.#directory,
-      clock: this.#clock,
-      logger: this.#logger,
-    });
-    const { stream, format } = other;
-    other.#state = { ...other.#state, format: FORMAT, fence: this.fence };
-    if (FETCHED_FORMATS.includes(format) && stream === this.stream) return other;
-    await other.close();
-    await dropFetched(path);
-    throw new PredastoreError('server-unsuitable', `a view of ${stream} (${format}) was fetched`);
+  /** Opens and verifies the complete view at a `fetchedPath`. Rejects if it is corrupt or follows another stream. */
+  async openFetched(path: string, signal: AbortSignal): Promise<View> {
+    await convertFetched(this.#place, path);
+    const other = new View(await ViewStore.open(path), this.#place);
+    try {
+      if (other.stream !== this.stream || other.fence !== '')
+        throw new PredastoreError(
+          'server-unsuitable',
+          `the fetched view is fenced or follows ${other.stream}`,
+        );
+      await other.check(signal);
+      if (other.damage === undefined) return other;
+      throw new PredastoreError('metadata-corrupt', `the fetched view is damaged: ${other.damage}`);
+    } catch (error) {
+      await other.close();
+      throw error;
+    }
   }
 
-  /** Has that take the place of this one, with all that is in it: a process that dies on the way has the one view or the other. */
+  /** Replaces this view by one that `openFetched` has accepted and that is closed. A crash leaves one of the two. */
   async replaceWith(path: string): Promise<void> {
-    const other = await this.openFetched(path);
-    const { root } = this.#tables;
-    // In one step: an image takes the file at `path` for that of the tables.
-    renameSync(path, this.path);
-    Object.assign(this.#tables, other.#tables);
-    this.rot = undefined;
-    this.#forgetAll();
-    this.#rememberAll();
-    supervise(
-      Promise.all(this.#snapshots).then(() => root.close()),
-      this.#logger,
-      'closing the replaced view',
-    );
-    // Before the others hear how far this view goes: they let records leave the stream for it.
-    await systemFiles.syncDirectory(this.#directory).finally(() => {
-      this.#state = { ...other.#state, fence: this.fence };
-    });
-    await dropFetched(path);
+    await this.#switchTo(await ViewStore.open(path), path, this.unusable !== undefined);
+  }
+
+  async #switchTo(store: ViewStore, path: string, keepsOld: boolean): Promise<void> {
+    const old = this.#store;
+    try {
+      if (keepsOld) await keepReplaced(this.#place);
+      // `image` and `reserve` take the file at `this.path` for that of the store, so both change in one step.
+      await old.exclusively(() => {
+        renameSync(path, this.path);
+        this.#store = store;
+        this.#isDurable = false;
+        this.generation += 1;
+        this.rot = this.#hiddenDamage = undefined;
+        this.#digests.clear();
+        this.#forgetAll();
+        this.#load();
+        return Promise.resolve();
+      });
+    } catch (error) {
+      await store.close();
+      throw error;
+    }
+    const closing = Promise.all(this.#snapshots).then(() => old.close());
+    supervise(closing, this.#place.logger, 'closing the replaced view');
+    if (old.state.fence !== '' && store.state.stream !== '') await store.save({ fence: old.state.fence });
+    await systemFiles.syncDirectory(this.#place.directory);
+    this.#isDurable = true;
+    await removeView(path);
+  }
+
+  /** False while a power loss could bring back the file that was just replaced. Nobody may rely on the position then. */
+  get isDurable(): boolean {
+    return this.#isDurable;
   }
 
   /** Binds the view to a stream that continues at its position. The rows stay, and a fence is lifted. */
-  async adopt(stream: string): Promise<void> {
-    await this.#saveState({ ...this.#state, stream, fence: '' });
+  adopt(stream: string): Promise<void> {
+    return this.#store.save({ stream, fence: '', divergence: undefined, appliedMs: undefined });
   }
 
   get knowsAccessKeys(): boolean {
-    return this.#state.knowsAccessKeys === true;
+    return this.#store.state.knowsAccessKeys === true;
   }
 
   /** Up to where records may have left the stream, where the view knows of any. A hint: commits find out by themselves. */
@@ -522,56 +544,37 @@ export class View {
 
   /** Whether the view has everything that the cluster noted of itself. */
   get knowsNotes(): boolean {
-    return this.#state.notesTo === this.#state.position.applied;
+    return this.#store.state.knowsNotes === true;
   }
 
   /** Takes notes that an earlier version passed over, as the leader has them now. */
   async learnNotes(notes: readonly TailMessage[]): Promise<void> {
-    for (const { subject, payload, sequence } of notes) {
-      const row = rowOf({ subject, payload, sequence });
-      if (row !== undefined) await lmdbCommit(this.#tables.notes.put(Buffer.from(subject, 'latin1'), row));
-      this.#rememberNote(subject, row);
-    }
-    await this.#saveState({ ...this.#state, notesTo: this.#state.position.applied });
+    await this.update((tables) => {
+      for (const note of notes) tables.notes.set(Buffer.from(note.subject, 'latin1'), rowOf(note));
+      return { knowsNotes: true };
+    });
+    for (const note of notes) this.#rememberNote(note.subject, rowOf(note));
+    this.#digests.clear();
+    if (this.position.safe >= this.position.applied) this.#digests.add(this.position.applied, this.digest);
   }
 
   /** From now on the view has every access key. */
-  async learnAccessKeys(): Promise<void> {
-    await this.#saveState({ ...this.#state, knowsAccessKeys: true });
+  learnAccessKeys(): Promise<void> {
+    return this.#store.save({ knowsAccessKeys: true });
   }
 
-  /** Remembers for good that the stream cannot be trusted. */
-  async raiseFence(reason: string): Promise<void> {
-    await this.#saveState({ ...this.#state, fence: reason });
+  /** Remembers across restarts that the stream cannot be trusted. */
+  raiseFence(reason: string): Promise<void> {
+    return this.#store.save({ fence: reason });
   }
 
-  async close(): Promise<void> {
-    await this.#tables.root.close();
+  /** Remembers across restarts that the view differs from the majority. It is unusable until it is replaced. */
+  markDiverged(reason: string): Promise<void> {
+    return this.#store.save({ divergence: reason });
   }
 
-  /** Counts all that is there, once. A crash on the way has it counted again. */
-  async #countUsage(): Promise<void> {
-    const { root, usage } = this.#tables;
-    await lmdbCommit(usage.clearAsync());
-    const changes = new RowChanges(usage);
-    let records = 0;
-    for (const { subject, payload } of this.records()) {
-      const name = parseSubject(subject);
-      if (name.kind === 'upload') addUsage(changes, name.bucketId, 'uploads', 1);
-      if (name.kind === 'object' || name.kind === 'version' || name.kind === 'part')
-        countRecord(changes, name, undefined, namingRecord(subject, payload));
-      records += 1;
-      if (records % COUNTED_AT_ONCE !== 0) continue;
-      this.#logger.info('counting what is in each bucket', { records });
-      await nextTurn();
-    }
-    await writeChanges(root, [changes]);
-  }
-
-  async #saveState(state: ViewState): Promise<void> {
-    // In memory first: a fence holds from here on, also when the disk refuses it.
-    this.#state = state;
-    await lmdbCommit(this.#tables.state.put(STATE_KEY, Buffer.from(JSON.stringify(state))));
+  close(): Promise<void> {
+    return this.#store.close();
   }
 
   #remember(name: RecordName, subject: string, row: Buffer | undefined): void {
@@ -610,9 +613,4 @@ function aliasOf({ account, alias, state }: KmsKeyRecord): string | undefined {
 
 export function aliasName(account: string, alias: string): string {
   return `${account}/${alias}`;
-}
-
-function readState(states: Rows, transaction?: Transaction): ViewState {
-  const bytes = states.get(STATE_KEY, transaction && { transaction });
-  return bytes === undefined ? BLANK : (JSON.parse(bytes.toString('utf8')) as ViewState);
 }

@@ -1,5 +1,5 @@
 // A cluster whose metadata reaches `max_file_store_bytes`: operators hear of it long before, new objects are refused with 507, reads and
-// deletions go on, and what is deleted makes room for new objects.
+// deletions go on, and truncation makes room again once a majority of the nodes is back.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamClient } from '../../../src/bus/stream-client.ts';
@@ -11,19 +11,20 @@ const LIMIT_BYTES = 64 * 1024 * 1024;
 const RECORD_BYTES = 500_000;
 const TAGS = Array.from({ length: 10 }, (_, n) => `${n}${'k'.repeat(120)}=${'v'.repeat(250)}`).join('&');
 let cluster: TestCluster;
-let wires: S3Wire[];
+let wire: S3Wire;
 let keys = 0;
 
 beforeAll(async () => {
   const config = `[nats]\nmax_file_store_bytes = ${LIMIT_BYTES}\n`;
   cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config });
-  wires = [1, 2].map((node) => cluster.wire(node, { silenceMs: 30_000 }));
+  wire = cluster.wire(1, { silenceMs: 30_000 });
 }, 120_000);
 
 afterAll(() => cluster?.close(), 60_000);
 
 async function send(...[call]: Parameters<S3Wire['send']>): Promise<WireReply> {
-  return wires[(keys += 1) % 2]!.send(call);
+  keys += 1;
+  return wire.send(call);
 }
 
 const usedPercent = async (): Promise<number> =>
@@ -51,17 +52,21 @@ async function fill(percent: number): Promise<void> {
   }
 }
 
-/** An object with a large record and a short name, which is what its deletion leaves for a day. */
+/** An object with a large record. */
 async function put(): Promise<WireReply & { readonly key: string }> {
   const key = `key-${keys}`;
   const headers = { 'x-amz-meta-filler': 'x'.repeat(1900), 'x-amz-tagging': TAGS };
   return { ...(await send({ method: 'PUT', path: `/full/${key}`, headers, body: Buffer.from(key) })), key };
 }
 
-test('at the limit of the metadata new objects get 507, the rest goes on, and deletions make room', async () => {
+test('at the limit of the metadata new objects get 507, the rest goes on, and truncation makes room', async () => {
   expect((await send({ method: 'PUT', path: '/full' })).status).toBe(200);
   expect(await cluster.probe(1, '/-/readyz')).toBe('ready\n');
-  // Old records would leave the stream and make room: not while a node that may lack them is away.
+  // Truncation would make room. It needs a majority of the members: with an absent fourth one, two are too few.
+  const bus = await cluster.nodeBus();
+  const absent = { v: 1, id: 4, host: '127.0.0.1', port: 9, peerId: 'ab'.repeat(32), startedAt: 'never' };
+  await bus.control.ask('$KV.s3.n.4', JSON.stringify(absent), 30_000);
+  await bus.close();
   await cluster.stop(3);
   await fill(86);
   expect(await cluster.probe(1, '/-/readyz')).toMatch(/^ready, but the room for metadata is \d+% used\n$/);
@@ -87,9 +92,9 @@ test('at the limit of the metadata new objects get 507, the rest goes on, and de
   expect((await send({ method: 'GET', path: `/full/${first}` })).body.toString()).toBe(first);
   expect((await send({ method: 'GET', path: '/full', query: { 'list-type': '2' } })).status).toBe(200);
 
-  await cluster.restart(3);
   const deleted = await Promise.all(written.map((key) => send({ method: 'DELETE', path: `/full/${key}` })));
   expect(deleted.filter(({ status }) => status !== 204)).toEqual([]);
+  await cluster.restart(3);
   await until(async () => (await put()).status === 200, 120_000);
   expect((await send({ method: 'GET', path: `/full/${first}` })).status).toBe(404);
 }, 300_000);

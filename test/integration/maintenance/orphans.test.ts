@@ -85,19 +85,19 @@ test('a writer that was frozen until its shards were collected replaces nothing,
   const before = someObject({ blobs: [someBlob({ write: oldWrite() })] });
   await plane.objects.put(at('frozen'), before, 'any');
   const blob = someBlob({ write: oldWrite() });
+  const watch = plane.objects.watchWrite(blob.write);
   await storeShard(store, blob.write);
   const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
   await orphans.pass();
   await looks(orphans);
   expect(orphans.report.collected).toBe(1);
-  const late = plane.objects.put(at('frozen'), someObject({ blobs: [blob] }), { uncondemned: blob.write });
-  await expect(late).rejects.toMatchObject({ code: 'shards-unavailable' });
+  const intact = { expected: 'any', condition: () => !watch.isCondemned() };
+  const late = plane.objects.put(at('frozen'), someObject({ blobs: [blob] }), intact);
+  expect(await late).toEqual({ kind: 'conflict' });
   expect((await plane.objects.get(at('frozen')))?.record).toEqual(before);
   const again = someBlob({ write: oldWrite() });
   const record = someObject({ blobs: [again] });
-  expect(await plane.objects.put(at('frozen'), record, { uncondemned: again.write })).toMatchObject({
-    kind: 'committed',
-  });
+  expect(await plane.objects.put(at('frozen'), record, 'any')).toMatchObject({ kind: 'committed' });
 });
 
 test('what waits to be reclaimed and what a record names is left alone, what moved away goes', async () => {

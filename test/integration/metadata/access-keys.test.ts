@@ -2,8 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { open } from 'lmdb';
-import { join } from 'node:path';
+import { downgradeView } from '../../support/legacy-view.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { until } from '../../support/until.ts';
 import { startNats } from '../../support/nats-server.ts';
@@ -87,20 +86,7 @@ test('keys survive a restart, and reach a view that was filled by a version with
   expect(again.plane.accessKeys.get('PDSKCCCC')).toEqual(keyRecord('PDSKCCCC'));
   await planes.close(again);
 
-  await forgetAccessKeys(join(opened.directory, 'view-8.lmdb'));
+  await downgradeView(opened.directory, { state: { knowsAccessKeys: undefined }, without: ['accessKeys'] });
   const updated = await planes.open(nats.urls, 4, opened.directory);
   await until(async () => updated.plane.accessKeys.get('PDSKCCCC') !== undefined);
 });
-
-/** The view as an older version leaves it: without their table, and without the mark that it knows them. */
-async function forgetAccessKeys(path) {
-  const settings = { encoding: 'binary', keyEncoding: 'binary' };
-  const root = open({ path, maxDbs: 32, ...settings });
-  await root.openDB({ name: 'accessKeys', ...settings }).clearAsync();
-  const states = root.openDB({ name: 'state', ...settings });
-  const key = Buffer.from('state');
-  const { knowsAccessKeys, ...older } = JSON.parse(states.get(key).toString());
-  expect(knowsAccessKeys).toBe(true);
-  await states.put(key, Buffer.from(JSON.stringify(older)));
-  await root.close();
-}

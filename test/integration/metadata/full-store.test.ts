@@ -1,5 +1,5 @@
-// A store of metadata that runs full: new objects are refused while there is still room for deletions and reads, and deletions make
-// room. Past the limit reads go on as long as the stream has a leader.
+// A store of metadata that runs full: new objects are refused while there is still room for deletions and reads, and truncation
+// makes room. Past the limit reads go on as long as the stream has a leader.
 
 import { afterEach, expect, test } from '@jest/globals';
 
@@ -35,7 +35,7 @@ afterEach(async () => {
 
 const address = (n: number) => ({ bucketId: 'full', key: `key-${n}` });
 
-test('new objects stop at the limit, reads and deletions go on, and deletions make room for new ones', async () => {
+test('new objects stop at the limit, reads and deletions go on, and truncation makes room for new ones', async () => {
   nats = await startNats({ fileStoreBytes: LIMIT_BYTES + reserveOf(LIMIT_BYTES) });
   const { plane } = await planes.open(nats.urls, 1, undefined, { fileStoreBytes: LIMIT_BYTES });
   const isRefused = (): boolean => {
@@ -62,7 +62,8 @@ test('new objects stop at the limit, reads and deletions go on, and deletions ma
   for (let n = 0; n < 10; n += 1)
     expect((await plane.objects.remove(address(n), 'r', 'any')).kind).toBe('committed');
   await keysOf(plane, 'full');
-  expect(await plane.trimHistory(0, 100)).toBe(10);
+  while (await plane.truncate());
+  await plane.room.look();
   expect(isRefused()).toBe(false);
   expect((await plane.objects.put(address(0), RECORD, 'absent')).kind).toBe('committed');
   expect(await keysOf(plane, 'full')).toHaveLength(written - 9);

@@ -279,7 +279,7 @@ describe('the view', () => {
     expect(await keysOf(one.plane, 'rebuild')).toEqual(['k']);
     await planes.close(one);
     const { writeFile } = await import('node:fs/promises');
-    await writeFile(`${one.directory}/view-8.lmdb`, Buffer.alloc(64 * 1024, 0x5a));
+    await writeFile(`${one.directory}/view-9.lmdb`, Buffer.alloc(64 * 1024, 0x5a));
     const again = await planes.open(nats.urls, 1, one.directory);
     expect(await keysOf(again.plane, 'rebuild')).toEqual(['k']);
   });
@@ -307,53 +307,19 @@ test('status tells where the view is and how durable the plane is', async () => 
   expect(status.safeRevision).toBe(status.lastRevision);
 });
 
-describe('tombstones', () => {
-  const messagesAt = async (subject: string, { bus }: TestPlane): Promise<unknown> => {
-    const query = JSON.stringify({ subjects_filter: subject });
-    const reply = await bus.control.nats.request('$JS.API.STREAM.INFO.KV_s3', query);
-    return reply.json<{ state: { subjects?: unknown } }>().state.subjects;
-  };
-
-  test('go after their age with the history before them; a key that lives again keeps its record', async () => {
-    const one = await planes.open(nats.urls, 1);
-    const two = await planes.open(nats.urls, 2);
-    const gone = { bucketId: 'tombs', key: 'gone' };
-    const back = { bucketId: 'tombs', key: 'back' };
-    for (const address of [gone, back]) {
-      await one.plane.objects.put(address, someObject(), 'any');
-      await one.plane.objects.remove(address, 'r', 'any');
-    }
-    await one.plane.objects.put(back, someObject(), 'any');
-    for (const { plane } of [one, two]) await keysOf(plane, 'tombs');
-    expect(await one.plane.collectTombstones(60_000, 10_000)).toBe(0);
-    expect(await messagesAt('$KV.s3.o.tombs.gone', one)).toBeDefined();
-    expect(await one.plane.collectTombstones(0, 10_000)).toBeGreaterThanOrEqual(2);
-    expect(await two.plane.collectTombstones(0, 10_000)).toBeGreaterThanOrEqual(2);
-    expect(await messagesAt('$KV.s3.o.tombs.gone', one)).toBeUndefined();
-    for (const { plane } of [one, two]) {
-      expect((await plane.status()).tombstones).toBe(0);
-      expect(await plane.objects.get(gone)).toBeUndefined();
-      expect(await plane.objects.get(back)).toBeDefined();
-      expect(await keysOf(plane, 'tombs')).toEqual(['back']);
-    }
-    expect((await two.plane.objects.put(gone, someObject(), 'absent')).kind).toBe('committed');
-  });
-
-  test.each(['collectTombstones', 'trimHistory'] as const)(
-    'a view that was away during %s shows no ghost',
-    async (clearUp) => {
-      const one = await planes.open(nats.urls, 1);
-      const two = await planes.open(nats.urls, 2);
-      for (const key of ['ghost', 'stays'])
-        await one.plane.objects.put({ bucketId: clearUp, key }, someObject(), 'any');
-      expect(await keysOf(two.plane, clearUp)).toEqual(['ghost', 'stays']);
-      await planes.close(two);
-      await one.plane.objects.remove({ bucketId: clearUp, key: 'ghost' }, 'r', 'any');
-      await keysOf(one.plane, clearUp);
-      expect(await one.plane[clearUp](0, 10_000)).toBeGreaterThan(0);
-      const again = await planes.open(nats.urls, 2, two.directory);
-      expect(await keysOf(again.plane, clearUp)).toEqual(['stays']);
-      expect(await again.plane.objects.get({ bucketId: clearUp, key: 'ghost' })).toBeUndefined();
-    },
-  );
+test('a view that was away while an earlier version purged tombstones shows no deleted key', async () => {
+  const one = await planes.open(nats.urls, 1);
+  const two = await planes.open(nats.urls, 2);
+  const at = (key: string) => ({ bucketId: 'purged', key });
+  for (const key of ['gone', 'stays']) await one.plane.objects.put(at(key), someObject(), 'any');
+  expect(await keysOf(two.plane, 'purged')).toEqual(['gone', 'stays']);
+  await planes.close(two);
+  await one.plane.objects.remove(at('gone'), 'r', 'any');
+  await keysOf(one.plane, 'purged');
+  const floor = (await one.plane.status()).appliedRevision;
+  await one.bus.control.ask('$KV.s3._m.floor', JSON.stringify({ v: 1, floor }), 2_000);
+  await one.bus.control.ask('$JS.API.STREAM.PURGE.KV_s3', '{"filter":"$KV.s3.o.purged.gone"}', 2_000);
+  const again = await planes.open(nats.urls, 2, two.directory);
+  expect(await keysOf(again.plane, 'purged')).toEqual(['stays']);
+  expect(await again.plane.objects.get(at('gone'))).toBeUndefined();
 });

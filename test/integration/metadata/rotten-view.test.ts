@@ -100,7 +100,7 @@ test('a view that cannot be written for its rot is replaced, however much waits 
   expect(await keysOf(two.plane, 'many', { limit: 100_000 })).toHaveLength(6_001);
 });
 
-test('a node whose note of the truncation has rotted starts with its view, and heals', async () => {
+test('a node whose note of the truncation is corrupt replaces its view before it serves', async () => {
   const { directory } = two;
   await planes.close(two);
   await rot({ directory }, 'upTo');
@@ -109,8 +109,7 @@ test('a node whose note of the truncation has rotted starts with its view, and h
   expect(await two.plane.objects.put(at('n0'), someObject(), { revision })).toMatchObject({
     kind: 'committed',
   });
-  await healed(two);
-  await until(async () => (await readdir(directory)).every((name) => name.startsWith(VIEW_FILE)));
+  expect(await isRotten(two)).toBe(false);
 });
 
 test('it is not given up for one that has rotted elsewhere', async () => {

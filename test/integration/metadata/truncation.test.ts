@@ -133,7 +133,7 @@ test('a commit that was decided before others wrote does not replace them, thoug
 test('a node that does not know the form of our records is not given the view', async () => {
   const { stream } = JSON.parse((await ask(1_000, { ask: 'position' })).toString());
   const question = { ask: 'holding', stream, upTo: 0 };
-  const reads = ['predastore-view-8'];
+  const reads = ['predastore-view-9'];
   expect(JSON.parse((await ask(1_000, { ...question, reads })).toString())).toMatchObject({ stream });
   await expect(ask(300, question)).rejects.toThrow();
 });
@@ -159,7 +159,7 @@ test('a node with an empty disk gets the view of another one', async () => {
   const three = await open(3);
   expect((await three.plane.objects.get(at('for the new one'))).record).toEqual(record);
   expect(await keysOf(three.plane, 'old', { prefix: 'for' })).toEqual(['for the new one']);
-  expect((await readdir(three.directory)).sort()).toEqual(['view-8.lmdb', 'view-8.lmdb-lock']);
+  expect((await readdir(three.directory)).sort()).toEqual(['view-9.lmdb', 'view-9.lmdb-lock']);
   // Away for long, and given up: forgotten as a member is the same.
   await planes.close(three);
   await one.plane.members.forget(nodeId(3));

@@ -1,7 +1,6 @@
 // Multipart uploads in the metadata plane over one real nats-server: what `objects/` relies on.
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import { open } from 'lmdb';
 
 import { createBucketStore } from '../../../src/buckets/stored-buckets.ts';
 import type { BlobRecord, UploadRecord } from '../../../src/contracts/records.ts';
@@ -263,64 +262,8 @@ describe('a view that is made from the beginning', () => {
     };
     const want = await namedBy(live);
     expect(await namedBy(await planes.open(nats.urls, 3))).toEqual(want);
-
-    // A day later.
-    await live.plane.collectTombstones(0, 100_000);
-    expect(await subjectsOf(live, `$KV.s3.p.${bucketId}.>`)).toEqual([
-      partSubject(bucketId, kept.upload.id, 1),
-      partSubject(bucketId, kept.upload.id, 2),
-    ]);
-    expect(await subjectsOf(live, `$KV.s3.u.${bucketId}.>`)).toEqual([
-      uploadSubject(bucketId, kept.upload.id, 'key'),
-    ]);
-    expect(await namedBy(await planes.open(nats.urls, 4))).toEqual(want);
     expect(await namedBy(other)).toEqual(want);
   });
-
-  async function subjectsOf({ bus }: TestPlane, subjects_filter: string): Promise<string[]> {
-    const query = JSON.stringify({ subjects_filter });
-    const reply = await bus.control.nats.request('$JS.API.STREAM.INFO.KV_s3', query);
-    return Object.keys(reply.json<{ state: { subjects?: object } }>().state.subjects ?? {}).sort();
-  }
-
-  test('from one of the first format, and keeps its reclaim queue and its fence', async () => {
-    const first = await planes.open(nats.urls, 1);
-    const [gone, inUse] = [someBlob(), someBlob()];
-    await first.plane.objects.put({ bucketId: 'older', key: 'k' }, someObject({ blobs: [inUse] }), 'any');
-    await keysOf(first.plane, 'older');
-    await planes.close(first);
-    await makeOld(first.directory, [gone, inUse], '');
-    const second = await planes.open(nats.urls, 1, first.directory);
-    expect(await keysOf(second.plane, 'older')).toEqual(['k']);
-    const queued = await reclaimable(second.plane);
-    expect([queued.has(gone.write), queued.has(inUse.write)]).toEqual([true, false]);
-    await planes.close(second);
-    await makeOld(first.directory, [], 'a reason');
-    const third = await planes.open(nats.urls, 1, first.directory);
-    expect(await third.plane.status()).toMatchObject({ fenced: true, fenceReason: 'a reason' });
-  });
-
-  /** Turns a view into one of the first format, with blobs in its queue. */
-  async function makeOld(directory: string, queue: readonly BlobRecord[], fence: string): Promise<void> {
-    const root = open<Buffer, Buffer>({
-      path: `${directory}/view-8.lmdb`,
-      pageSize: 4_096,
-      maxDbs: 16,
-      encoding: 'binary',
-      keyEncoding: 'binary',
-    });
-    const table = (name: string) =>
-      root.openDB<Buffer, Buffer>({ name, encoding: 'binary', keyEncoding: 'binary' });
-    const state = JSON.parse(table('state').get(Buffer.from('state'))!.toString('utf8')) as object;
-    const old = { ...state, format: 'predastore-view-1', fence };
-    await table('state').put(Buffer.from('state'), Buffer.from(JSON.stringify(old)));
-    for (const name of ['uploads', 'openUploads', 'parts', 'references']) await table(name).drop();
-    for (const [at, blob] of queue.entries()) {
-      const value = Buffer.from(JSON.stringify({ at: 'ab', blob }));
-      await table('reclaim').put(Buffer.concat([Buffer.alloc(19), Buffer.from([at])]), value);
-    }
-    await root.close();
-  }
 });
 
 test('open uploads go with their bucket, and not with one that is not empty', async () => {

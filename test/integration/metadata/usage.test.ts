@@ -11,6 +11,7 @@ import {
   somePart,
   someUpload,
 } from '../../support/metadata-planes.ts';
+import { downgradeView } from '../../support/legacy-view.ts';
 import { startNats } from '../../support/nats-server.ts';
 
 const planes = new MetadataPlanes();
@@ -62,18 +63,7 @@ test('is counted with every change, and by an upgrade from a view that nobody co
 
   // As version 4 left it: another name, no checks, and no table of usage.
   await planes.close(one);
-  const path = join(one.directory, 'view-8.lmdb');
-  const earlier = join(one.directory, 'view.lmdb');
-  await rename(path, earlier);
-  const root = open({ path: earlier, pageSize: 4096, maxDbs: 32, encoding: 'binary', keyEncoding: 'binary' });
-  const state = root.openDB({ name: 'state', encoding: 'binary', keyEncoding: 'binary' });
-  const kept = JSON.parse(state.get(Buffer.from('state')).toString());
-  await state.put(
-    Buffer.from('state'),
-    Buffer.from(JSON.stringify({ ...kept, format: 'predastore-view-4' })),
-  );
-  await root.openDB({ name: 'usage', encoding: 'binary', keyEncoding: 'binary' }).clearAsync();
-  await root.close();
+  await downgradeView(one.directory);
   const again = await planes.open(nats.urls, 1, one.directory);
   expect(await usageIn(again)).toEqual(expected);
 

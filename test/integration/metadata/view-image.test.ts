@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { canBeOpened } from '../../../src/metadata/view/view-file.ts';
 import { ViewImage } from '../../../src/metadata/view/view-image.ts';
-import { openTables } from '../../../src/metadata/view/view-tables.ts';
+import { openRows } from '../../../src/metadata/view/view-tables.ts';
 import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 
 const ROWS = 2_000;
@@ -32,7 +32,7 @@ async function copied(image, path, between) {
   }
   await writeFile(path, Buffer.concat(pieces));
   expect(await canBeOpened(path)).toBe(true);
-  const tables = openTables(path);
+  const tables = openRows(path, ['markers']);
   const generations = [...tables.markers.getRange({})].map(({ value }) => value[0]);
   const isUniform = [...tables.markers.getRange({})].every(({ value }) =>
     value.every((byte) => byte === value[0]),
@@ -47,7 +47,7 @@ test.each([
 ])('%s', async (_how, turn) => {
   await inTemporaryDirectory(async (directory) => {
     const path = join(directory, 'view.lmdb');
-    const tables = openTables(path);
+    const tables = openRows(path, ['markers']);
     for (let generation = 1; generation <= 5; generation += 1) await write(tables, generation);
     const transaction = tables.root.useReadTransaction();
     let releases = 0;

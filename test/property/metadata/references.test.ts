@@ -181,10 +181,12 @@ describe('a blob', () => {
           const address = { bucketId: BUCKET, key: 'k', uploadId: id };
           expect(scanParts(view.tables, address, 0, 100).parts).toEqual([]);
         }
+        const path = view.fetchedPath;
+        await view.rebuildAt(path, new AbortController().signal);
+        await view.replaceWith(path);
+        for (const write of model.seen.keys())
+          expect(view.blobs.fateOf(write)).toBe(model.named().has(write) ? 'named' : 'unknown');
         await view.reset();
-        expect(queued(view).sort()).toEqual(
-          [...model.seen.keys()].filter((w) => !model.named().has(w)).sort(),
-        );
         await feed(view, model.messages);
         expectExact(view, model);
         await view.close();

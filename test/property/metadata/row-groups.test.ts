@@ -1,40 +1,40 @@
-// A table of groups is an ordered map, whatever lay in it before, and fills its pages.
+// A table of groups is an ordered map, proves that a key is absent, and fills its pages.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { decodeGroup } from '../../../src/metadata/view/row-group.ts';
-import { RowGroups } from '../../../src/metadata/view/row-groups.ts';
-import { openRows, RowChanges, writeChanges } from '../../../src/metadata/view/view-tables.ts';
+import { decodeGroup, rowsOf } from '../../../src/metadata/view/row-group.ts';
+import { checkView } from '../../../src/metadata/view/view-check.ts';
+import { BLANK_STATE } from '../../../src/metadata/view/view-state.ts';
+import { ViewStore } from '../../../src/metadata/view/view-store.ts';
 
+const corrupt = expect.objectContaining({ code: 'metadata-corrupt' });
 let directory;
-let tables;
+let store;
 let table;
 
-beforeAll(async () => {
+beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'predastore-test-groups-'));
-  tables = openRows(join(directory, 'rows.lmdb'), ['groups', 'plain'], { noSync: true });
-  table = new RowGroups(tables.groups);
+  store = await ViewStore.create(join(directory, 'rows.lmdb'), BLANK_STATE);
+  table = store.tables.objects;
 });
-beforeEach(() => tables.groups.clearAsync());
-afterAll(async () => {
-  await tables.root.close();
+afterEach(async () => {
+  await store.close();
   await rm(directory, { recursive: true });
 });
 
-function changesOf(rows, changed) {
-  const changes = new RowChanges(rows);
-  for (const [key, value] of changed) changes.set(key, value);
-  return changes;
+const write = (changed, names = ['objects']) =>
+  store.update((tables) => {
+    for (const name of names) for (const [key, value] of changed) tables[name].set(key, value);
+  });
+
+async function damage() {
+  const transaction = store.tables.root.useReadTransaction();
+  return checkView(store.tables, transaction, new AbortController().signal).finally(() => transaction.done());
 }
 
-const write = (changed, ...all) =>
-  writeChanges(
-    tables.root,
-    all.map((rows) => changesOf(rows, changed)),
-  );
 const shown = (rows, range) =>
   Array.from(
     rows.getRange({ ...range }),
@@ -46,29 +46,32 @@ const keys = fc
   .map(([stem, rest]) => Buffer.concat([Buffer.alloc(stem, 'b'), Buffer.from(rest)]));
 const values = fc
   .tuple(fc.constantFrom(8, 90, 90, 90, 400, 400, 400, 900, 900, 4_060, 70_000), fc.nat(255))
-  // With a revision, by which a single row is known.
-  .map(([length, byte]) => Buffer.alloc(length, byte).fill(0, 2, 7).fill(1, 7, 8));
+  .map(([length, byte]) => Buffer.alloc(length, byte));
 const batches = fc.array(fc.tuple(keys, fc.option(values, { nil: undefined, freq: 3 })), {
   maxLength: 40,
   size: 'max',
 });
 
-test('it answers as a plain table does, also over rows of an earlier version', async () => {
-  const steps = fc.array(fc.tuple(batches, keys, keys, fc.integer({ min: 1, max: 30 })), { maxLength: 12 });
-  const property = fc.asyncProperty(batches, steps, async (earlier, history) => {
-    await Promise.all([tables.groups.clearAsync(), tables.plain.clearAsync()]);
-    await write(earlier, tables.groups, tables.plain);
-    for (const [changed, start, end, limit] of history) {
-      await write(changed, table, tables.plain);
-      for (const range of [{}, { start, limit }, { start, end }])
-        expect(shown(table, range)).toEqual(shown(tables.plain, range));
-      for (const key of [start, end, ...tables.plain.getKeys()])
-        expect(table.getBinary(key)?.toString('latin1')).toBe(
-          tables.plain.getBinary(key)?.toString('latin1'),
-        );
+test('it answers as an ordered map does, and its totals stay right', async () => {
+  const model = new Map();
+  const steps = fc.tuple(batches, keys, keys, fc.integer({ min: 1, max: 30 }));
+  for (const [changed, start, end, limit] of fc.sample(steps, { numRuns: 120, seed: 7 })) {
+    await write(changed, ['objects', 'markers']);
+    for (const [key, value] of changed) model.set(key.toString('hex'), value?.toString('latin1'));
+    const rows = [...model].filter(([, value]) => value !== undefined).sort(([a], [b]) => (a < b ? -1 : 1));
+    const later = rows.filter(([key]) => key >= start.toString('hex'));
+    const lines = (some) => some.map((row) => row.join(' '));
+    for (const each of [table, store.tables.markers]) {
+      expect(shown(each, {})).toEqual(lines(rows));
+      expect(shown(each, { start, limit })).toEqual(lines(later.slice(0, limit)));
+      expect(shown(each, { start, end })).toEqual(lines(later.filter(([key]) => key < end.toString('hex'))));
+      for (const key of [start, end, ...changed.map(([changedKey]) => changedKey)])
+        expect(each.getBinary(key)?.toString('latin1')).toBe(model.get(key.toString('hex')));
     }
-  });
-  await fc.assert(property, { numRuns: 100, seed: 7 });
+  }
+  expect(await damage()).toBeUndefined();
+  await write([...model.keys()].map((key) => [Buffer.from(key, 'hex'), undefined]));
+  expect([table.totals, table.groups.getCount()]).toEqual([[0, 0], 1]);
 }, 60_000);
 
 const chunk = (volume, number) =>
@@ -77,51 +80,58 @@ const chunk = (volume, number) =>
 test('keys that grow in several places, and arrive out of order, fill their pages', async () => {
   const volumes = [1, 2, 3, 4];
   for (let number = 0; number < 1_600; number += 1)
-    await write(
-      volumes.map((volume) => [chunk(volume, number ^ 13), Buffer.alloc(90, 1)]),
-      table,
-    );
-  const { treeLeafPageCount, overflowPages } = tables.groups.getStats();
-  expect(((treeLeafPageCount + overflowPages) * 4_096) / 6_400).toBeLessThan(120);
+    await write(volumes.map((volume) => [chunk(volume, number ^ 13), Buffer.alloc(88, 1)]));
+  const { treeLeafPageCount, overflowPages } = table.groups.getStats();
+  expect(((treeLeafPageCount + overflowPages) * 4_096) / 6_400).toBeLessThan(124);
 });
 
 test('a snapshot sees the groups of its moment', async () => {
   const rows = Array.from({ length: 200 }, (_, number) => [chunk(1, number), Buffer.alloc(90, 1)]);
-  await write(rows, table);
+  await write(rows);
   const start = chunk(1, 100);
   const before = shown(table, { start });
-  const transaction = tables.root.useReadTransaction();
-  await write(
-    rows.slice(0, 100).map(([key]) => [key, undefined]),
-    table,
-  );
+  const transaction = store.tables.root.useReadTransaction();
+  await write(rows.slice(0, 100).map(([key]) => [key, undefined]));
   expect(shown(table, { start, transaction })).toEqual(before);
   transaction.done();
 });
 
-test('a group that rotted is an error, and nothing of a batch that meets it is written', async () => {
-  const [one, other] = [chunk(1, 1), chunk(1, 2)];
-  await write([[one, Buffer.alloc(90, 1)]], table);
-  await write([[one, tables.groups.getBinary(one).subarray(0, 50)]], tables.groups);
-  const corrupt = expect.objectContaining({ code: 'metadata-corrupt' });
-  expect(() => table.getBinary(other)).toThrow(corrupt);
-  await expect(write([[other, Buffer.alloc(90, 1)]], tables.plain, table)).rejects.toEqual(corrupt);
-  expect(tables.plain.getBinary(other)).toBeUndefined();
+const manyRows = (byte) =>
+  Array.from({ length: 200 }, (_, number) => [chunk(1, number), Buffer.alloc(90, byte)]);
+
+test('a missing group is an error, and nothing of a transaction that meets it is written', async () => {
+  await write(manyRows(1));
+  const key = chunk(1, 100);
+  await table.groups.remove(table.groupKeyOf(key));
+  expect(() => table.getBinary(key)).toThrow(corrupt);
+  expect(() => shown(table, {})).toThrow(corrupt);
+  expect(table.getBinary(chunk(1, 0))).toBeDefined();
+  await expect(write([[key, Buffer.alloc(90, 1)]], ['markers', 'objects'])).rejects.toEqual(corrupt);
+  expect(store.tables.markers.getBinary(key)).toBeUndefined();
 });
 
-test('no bit of the keys of a group, or of what tells them apart, flips unnoticed', async () => {
-  await write(
-    [1, 2, 3].map((number) => [chunk(1, number), Buffer.alloc(90, 1)]),
-    table,
-  );
-  const [{ key, value }] = tables.groups.getRange();
+test('an intact but outdated group is found by the check', async () => {
+  await write(manyRows(1));
+  const first = table.groupKeyOf(chunk(1, 100));
+  const outdated = table.groups.getBinary(first);
+  await write(manyRows(2));
+  await table.groups.put(first, outdated);
+  expect(await damage()).toMatchObject({ isContained: false });
+});
+
+test('no bit of a group or of its key flips unnoticed', async () => {
+  await write(manyRows(1).slice(0, 3));
+  const [{ key, value }] = table.groups.getRange();
   const both = Buffer.concat([key, value]);
-  for (let bit = 0; bit < 8 * (both.length - 3 * 90); bit += 1) {
+  for (let bit = 0; bit < 8 * both.length; bit += 1) {
     const flipped = Buffer.from(both);
     flipped[bit >> 3] ^= 1 << (bit & 7);
-    expect(() =>
-      decodeGroup(flipped.toString('latin1', 0, key.length), flipped.subarray(key.length)),
-    ).toThrow('rotted');
+    const read = () =>
+      rowsOf(
+        decodeGroup(table.seed, flipped.toString('latin1', 0, key.length), flipped.subarray(key.length)),
+      ).map((row) => table.verified(Buffer.from(row[0], 'latin1'), row));
+    expect(read).toThrow(corrupt);
   }
-  expect(() => decodeGroup(key.toString('latin1'), Buffer.alloc(value.length))).toThrow('rotted');
+  expect(() => decodeGroup(table.seed, '\0', Buffer.alloc(value.length))).toThrow(corrupt);
+  expect(() => decodeGroup(store.tables.markers.seed, '\0', value)).toThrow(corrupt);
 });

@@ -241,9 +241,8 @@ export class World {
   async #put(at: Operation): Promise<void> {
     const action: RegisterAction = { kind: 'write', value: this.#value() };
     const record = recordOf(action.value);
-    const expected = { uncondemned: record.blobs[0]!.write };
     await this.#record(at, action, async () => {
-      const { kind } = await at.plane.objects.put(addressOf(at), record, expected);
+      const { kind } = await at.plane.objects.put(addressOf(at), record, 'any');
       if (kind === 'conflict') this.violations.push(`${at.by}: a write without a condition was refused`);
       return action;
     });

@@ -1,5 +1,5 @@
 // The rows of the metadata view: a real LMDB in which one row of one table is whatever the input says, given to everything that reads
-// rows. (Pages of LMDB carry no checksums: a disk that rots shows up as rows like these.)
+// rows. The row has valid checksums, so that it reaches the decoders.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,14 @@ import { ViewBlobs } from '../../../src/metadata/blobs/view-blobs.ts';
 import { queueKey, queueRow } from '../../../src/metadata/blobs/blob-references.ts';
 import { scanObjects } from '../../../src/metadata/view/listing.ts';
 import { ReclaimQueue } from '../../../src/metadata/blobs/reclaim-queue.ts';
-import { TombstoneRows } from '../../../src/metadata/view/tombstone-rows.ts';
+import {
+  encodeGroup,
+  FIRST_KEY,
+  groupOf,
+  NO_NEXT,
+  rowChecksum,
+  textOf,
+} from '../../../src/metadata/view/row-group.ts';
 import { scanParts, scanUploads } from '../../../src/metadata/view/upload-listing.ts';
 import { scanVersions } from '../../../src/metadata/view/version-listing.ts';
 import { recordsOf } from '../../../src/metadata/view/stored-row.ts';
@@ -20,7 +27,7 @@ import {
   versionRowKey,
   viewKey,
 } from '../../../src/metadata/view/view-rows.ts';
-import { databaseOf, openTables, type ViewTables } from '../../../src/metadata/view/view-tables.ts';
+import { openTables, TABLES as ALL_TABLES, type ViewTables } from '../../../src/metadata/view/view-tables.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { isRefusal, type FuzzTarget } from './target.ts';
 import { blob, bucket, member, object, part, ring, upload } from './record-samples.ts';
@@ -36,7 +43,6 @@ const TABLES = [
   'references',
   'holders',
   'reclaim',
-  'tombstones',
 ] as const;
 type Table = (typeof TABLES)[number];
 
@@ -54,11 +60,25 @@ function rowInput(table: Table, rowKey: Buffer, row: Buffer): Buffer {
 
 let view: { readonly tables: ViewTables; readonly directory: string } | undefined;
 
+function putRows(
+  { groups, seed }: ViewTables['objects'],
+  rows: readonly (readonly [Buffer, Buffer])[],
+): void {
+  const entries = rows.map(
+    ([key, value]) => [textOf(key), textOf(value), rowChecksum(seed, key, value)] as const,
+  );
+  groups.putSync(
+    Buffer.from(FIRST_KEY),
+    encodeGroup(seed, groupOf({ first: FIRST_KEY, next: NO_NEXT }, entries)),
+  );
+}
+
 /** Opened when the first input comes; `closeView` removes it. */
 function openOnce(): ViewTables {
   if (view === undefined) {
     const directory = mkdtempSync(join(tmpdir(), 'fuzz-view-'));
     view = { directory, tables: openTables(join(directory, 'view.mdb')) };
+    for (const name of ALL_TABLES) putRows(view.tables[name], []);
   }
   return view.tables;
 }
@@ -90,8 +110,7 @@ function readersOf(all: ViewTables): readonly (() => unknown)[] {
     () => blobs.naming(blob.write),
     () => blobs.fateOf(blob.write),
     () => blobs.hasUnreadable,
-    () => new ReclaimQueue(all, silentLogger).ripe(Number.MAX_SAFE_INTEGER, LIMIT),
-    () => new TombstoneRows(all).seenBefore(Number.MAX_SAFE_INTEGER, LIMIT),
+    () => new ReclaimQueue({ tables: all } as never, silentLogger).ripe(Number.MAX_SAFE_INTEGER, LIMIT),
   ];
 }
 
@@ -101,7 +120,7 @@ function readWith(input: Buffer): void {
   const rowKey = Buffer.concat([input.subarray(3, 3 + keyBytes), Buffer.alloc(input.length > 3 ? 0 : 1)]);
   const row = input.subarray(3 + keyBytes);
   const all = openOnce();
-  databaseOf(all[table]).putSync(rowKey, row);
+  putRows(all[table], [[rowKey, row]]);
   all.root.resetReadTxn();
   let refusal: Error | undefined;
   try {
@@ -114,7 +133,7 @@ function readWith(input: Buffer): void {
       }
     }
   } finally {
-    databaseOf(all[table]).removeSync(rowKey);
+    putRows(all[table], []);
   }
   if (refusal !== undefined) throw refusal;
 }
@@ -123,18 +142,11 @@ const text = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 const key = Buffer.from('a/k');
 const writeKey = Buffer.from(parseWriteId(blob.write), 'hex');
 
-/** Of `key` and the one behind it. */
-function groupOf(row: Buffer): Buffer {
-  const head = (rest: number): Buffer => Buffer.from([6, 0, rest, 0, row.length >> 8, row.length & 0xff]);
-  return Buffer.concat([Buffer.from([0, 0, 0xff]), head(0), row, head(1), Buffer.from('2'), row]);
-}
-
 export const VIEW_TARGETS: readonly FuzzTarget[] = [
   {
     name: 'view-rows',
     seeds: [
       rowInput('objects', viewKey(BUCKET, key), stored(7, text(object))),
-      rowInput('objects', viewKey(BUCKET, key), groupOf(stored(7, text(object)))),
       rowInput('references', writeKey, Buffer.from('$KV.s3.o.b1.a.k')),
       rowInput(
         'markers',
@@ -150,11 +162,6 @@ export const VIEW_TARGETS: readonly FuzzTarget[] = [
       rowInput('references', writeKey, Buffer.from([0, 0, 0, 1])),
       rowInput('holders', Buffer.concat([writeKey, Buffer.alloc(16, 5)]), Buffer.from('$KV.s3.o.b1.a.k')),
       rowInput('reclaim', queueKey(1_000, 7, 0), queueRow(blob)),
-      rowInput(
-        'tombstones',
-        Buffer.alloc(8, 1),
-        Buffer.concat([Buffer.alloc(8, 1), Buffer.from('$KV.s3.o.b1.a')]),
-      ),
     ],
     parse: readWith,
   },

@@ -38,6 +38,7 @@ test('which stream this one succeeds stays in it, however much is written later'
       truncate: async (_stream, upTo) => (left = upTo),
     },
     connection: { ask: async () => Buffer.from(JSON.stringify({ node: 1, applied: messages.length })) },
+    comparison: { compare: async () => messages.length },
     self: nodeId(1),
     nodes: () => [{ id: nodeId(1) }],
     room: { isLow: false },
@@ -58,6 +59,8 @@ async function leftOf({
   streams = ['ours', 'ours', 'ours'],
   publishedTo = Infinity,
   isLow = false,
+  hasQuorum = true,
+  third = {},
 }) {
   let left = 0;
   const clock = new ManualClock();
@@ -74,9 +77,12 @@ async function leftOf({
       ask: async (subject) => {
         const node = Number(subject.at(-1));
         if (node > streams.length) throw new Error('no responders');
-        return Buffer.from(JSON.stringify({ node, stream: streams[node - 1], applied: messages }));
+        return Buffer.from(
+          JSON.stringify({ node, stream: streams[node - 1], applied: messages, ...(node === 3 && third) }),
+        );
       },
     },
+    comparison: { compare: async () => (hasQuorum ? messages : undefined) },
     self: nodeId(1),
     nodes: () => [1, 2, 3].map((id) => ({ id })),
     room: { isLow },
@@ -87,14 +93,19 @@ async function leftOf({
     logger: silentLogger,
     metrics: noMetrics,
   });
+  if (third.applied !== undefined) await truncation.look();
   await clock.advance(3_600_000);
   await truncation.look();
   return left;
 }
 
 test.each([
-  ['most views are of this stream', { streams: ['ours', 'ours', 'lost'] }, 75],
-  ['most views are of another stream', { streams: ['ours', 'lost', 'lost'] }, 0],
+  ['all views agree', {}, 75],
+  ['no majority of the views agrees', { hasQuorum: false }, 0],
+  ['one view is of another stream', { streams: ['ours', 'ours', 'lost'], messages: 250 }, 125],
+  ['one view is stalled', { third: { applied: 9, progress: 'stalled' }, messages: 250 }, 125],
+  ['one view has not moved for an hour', { third: { applied: 9 }, messages: 250 }, 125],
+  ['one node is fetching a view', { third: { applied: 9, progress: 'fetching' }, messages: 250 }, 9],
   ['events are not published yet', { publishedTo: 30 }, 30],
   ['the publisher is too far behind', { publishedTo: 30, messages: 250 }, 125],
   ['a node was given up', { streams: ['ours', 'ours'] }, 0],

@@ -1,4 +1,4 @@
-// A view that an earlier version wrote may be the only place that has its records: it opens as it is, for ever.
+// A view that an earlier version wrote may be the only place that has its records: it opens whole, for ever.
 
 import { readdirSync } from 'node:fs';
 import { copyFile, mkdtemp, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
@@ -11,11 +11,20 @@ import { packRecord } from '../../../src/metadata/view/packed-record.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
+import { downgradeView } from '../../support/legacy-view.ts';
 
 const sampleOf = (version) =>
   fileURLToPath(new URL(`../../golden/metadata-view/${version}.lmdb`, import.meta.url));
 const UPLOAD = 'ab'.repeat(16);
 const CAT = subjects.objectSubject('b1', 'a/cat.jpg');
+/** The samples from version 7 on have one more record. */
+const DIGESTS = {
+  v5: 20_224_052_809,
+  v6: 20_224_052_809,
+  v7: 21_572_751_439,
+  v8: 21_572_751_439,
+  v9: 21_572_751_439,
+};
 let directory;
 let view;
 
@@ -44,6 +53,7 @@ describe.each([
   ['v6', 'records.lmdb', packRecord],
   ['v7', 'rows.lmdb', packRecord],
   ['v8', 'view-8.lmdb', packRecord],
+  ['v9', 'view-9.lmdb', packRecord],
 ])('of %s', (version, file, written) => {
   beforeEach(() => openWith({ [file]: version }));
 
@@ -89,11 +99,17 @@ describe.each([
     expect(view.blobs.fateOf(write)).toBe('queued');
   });
 
-  test('a row that rotted is an error', async () => {
+  test('its digest depends on the records and not on the format', async () => {
+    await view.check(new AbortController().signal);
+    expect([view.damage, view.digest]).toEqual([undefined, DIGESTS[version]]);
+  });
+
+  test('a corrupt row is an error, also after the conversion', async () => {
     const row = written(view.recordAt(CAT).record);
     await view.close();
-    const path = join(directory, 'view-8.lmdb');
-    const bytes = await readFile(path);
+    await rm(view.path);
+    const path = join(directory, file);
+    const bytes = await readFile(sampleOf(version));
     // Another size, in every page that has the record.
     for (let at = bytes.indexOf(row); at >= 0; at = bytes.indexOf(row, at + 1))
       bytes.write('6', at + row.indexOf('5'));
@@ -103,12 +119,11 @@ describe.each([
   });
 });
 
-test('a row that cannot be unpacked is written over, and holds up nothing', async () => {
+test('a corrupt row is written over, and holds up nothing', async () => {
   await openWith({ 'records.lmdb': 'v6' });
   const { record } = view.recordAt(CAT);
-  const { groups } = view.tables.objects;
-  const [{ key, value }] = groups.getRange();
-  await groups.put(key, value.subarray(0, 30));
+  const [{ key, value }] = view.tables.objects.getRange();
+  await view.update(({ objects }) => objects.setCorrupt(key, value.subarray(0, 30)));
   await apply(CAT, record);
   expect(view.recordAt(CAT)).toEqual({ record, revision: 9 });
 });
@@ -125,10 +140,10 @@ test('where an earlier version was used again, the view that has more of the str
   await openWith({ 'metadata.lmdb': 'v5' });
   expect(JSON.parse(view.recordAt(CAT).record).size).toBe(9);
   await view.close();
-  await rename(join(directory, 'view-8.lmdb'), join(directory, 'metadata.lmdb'));
+  await downgradeView(directory);
   await openWith({ 'records.lmdb': 'v6' });
   expect(JSON.parse(view.recordAt(CAT).record).size).toBe(9);
-  expect((await readdir(directory)).sort()).toEqual(['view-8.lmdb', 'view-8.lmdb-lock']);
+  expect((await readdir(directory)).sort()).toEqual(['view-9.lmdb', 'view-9.lmdb-lock']);
 });
 
 test('that there is no way back is said before a view is taken over, and only then', async () => {
@@ -137,7 +152,9 @@ test('that there is no way back is said before a view is taken over, and only th
   await openWith({ 'metadata.lmdb': 'v5' }, logger);
   await view.close();
   await openWith({}, logger);
-  expect(said).toEqual([[expect.stringContaining('no way back'), ['metadata.lmdb']]]);
+  expect(said).toEqual([
+    [expect.stringContaining('cannot read the result'), ['metadata.lmdb', 'metadata.lmdb-lock']],
+  ]);
 });
 
 test('the view of a later version is named, and neither read nor touched', async () => {
@@ -154,7 +171,7 @@ test('a view whose last transaction gave back pages at the end is whole', async 
   await openWith({ 'records.lmdb': 'v6' });
   await view.close();
   // LMDB counts them, and does not write them: one in two hundred transactions leaves such a file.
-  const path = join(directory, 'view-8.lmdb');
+  const path = view.path;
   const bytes = await readFile(path);
   for (const lastPageAt of [144, 4096 + 144])
     bytes.writeBigUInt64LE(bytes.readBigUInt64LE(lastPageAt) + 1n, lastPageAt);
@@ -167,14 +184,14 @@ test('a view whose last transaction gave back pages at the end is whole', async 
 test('a view that cannot be read is kept beside the one that is made anew', async () => {
   await openWith({ 'records.lmdb': 'v6' });
   await view.close();
-  const path = join(directory, 'view-8.lmdb');
+  const path = view.path;
   await truncate(path, 8192);
   await openWith({});
   expect(view.position.applied).toBe(0);
   expect((await readdir(directory)).sort()).toEqual([
-    'records.damaged.lmdb',
-    'view-8.lmdb',
-    'view-8.lmdb-lock',
+    expect.stringMatching(/^damaged-\d+-view-9\.lmdb$/),
+    'view-9.lmdb',
+    'view-9.lmdb-lock',
   ]);
 });
 
@@ -185,7 +202,7 @@ describe('a fetch', () => {
     await view.close();
     await openWith({});
     expect(view.recordAt(CAT)).toBeDefined();
-    expect((await readdir(directory)).sort()).toEqual(['view-8.lmdb', 'view-8.lmdb-lock']);
+    expect((await readdir(directory)).sort()).toEqual(['view-9.lmdb', 'view-9.lmdb-lock']);
   }
 
   test('that was killed halfway leaves the view as it was, also one of an earlier version', async () => {
@@ -193,6 +210,15 @@ describe('a fetch', () => {
       await copyFile(sampleOf('v6'), path);
       await truncate(path, 3 * 4096);
     }
+    await expectOurViewAfterRestart();
+  });
+
+  test('of the view of an earlier version is converted', async () => {
+    const path = view.fetchedPath;
+    await copyFile(sampleOf('v8'), path);
+    await (await view.openFetched(path, new AbortController().signal)).close();
+    await view.replaceWith(path);
+    expect(view.digest).toBe(DIGESTS.v8);
     await expectOurViewAfterRestart();
   });
 
@@ -204,7 +230,7 @@ describe('a fetch', () => {
     const path = view.fetchedPath;
     await rename(other.path, path);
     await rm(elsewhere, { recursive: true });
-    await expect(view.replaceWith(path)).rejects.toThrow('another stream');
+    await expect(view.openFetched(path, new AbortController().signal)).rejects.toThrow('another stream');
     await expectOurViewAfterRestart();
   });
 });

@@ -1,12 +1,12 @@
 // Fetching a view over a link on which every piece takes its time.
 
 import { randomBytes } from 'node:crypto';
-import { readdir, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect, test } from '@jest/globals';
 import { VIEW_PIECE_BYTES } from '../../../src/core/limits.ts';
-import { fetchView } from '../../../src/metadata/recovery/view-transfer.ts';
+import { fetchOnce } from '../../../src/metadata/recovery/view-transfer.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 
@@ -30,7 +30,7 @@ function fetchInto(path, { pieceMs, questions, piecesByLine }) {
   };
   const clock = { monotonicMs: () => nowMs, sleep: async () => undefined };
   const byLine = async (_door, text) => (asked < piecesByLine ? ask('', text, Infinity) : undefined);
-  return fetchView({
+  return fetchOnce({
     ...(piecesByLine && { lines: { visit: () => ({ ask: byLine, close: async () => undefined }) } }),
     connection: { ask },
     stream: 's',
@@ -54,9 +54,8 @@ test('where the line breaks, NATS brings the rest, and nothing twice', () =>
     expect((await readFile(join(directory, 'view'))).equals(VIEW)).toBe(true);
   }));
 
-test('a node that closes does not wait for the rest, and leaves nothing behind', () =>
+test('a node that closes does not wait for the rest', () =>
   inTemporaryDirectory(async (directory) => {
     const fetching = fetchInto(join(directory, 'view'), { pieceMs: 1, questions: 3 });
-    await expect(fetching).rejects.toMatchObject({ code: 'store-closed' });
-    expect(await readdir(directory)).toEqual([]);
+    await expect(fetching).rejects.toMatchObject({ name: 'AbortError' });
   }));

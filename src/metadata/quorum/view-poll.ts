@@ -1,0 +1,135 @@
+// Sends one kind of question to the views of all members, and answers it for this node's view.
+//
+// Every question names a stream and a position in it. A view answers only if it is intact, follows that stream and has
+// that position on disk; otherwise it abstains. Nodes of earlier versions do not listen, which counts as abstaining.
+
+import type { BusConnection } from '../../bus/connection.ts';
+import { checked, count, fields, text, type Check } from '../../contracts/stored-fields.ts';
+import { messageOf } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/log.ts';
+import type { ViewFeed } from '../log/view-feed.ts';
+import type { View } from '../view/view.ts';
+
+/** How long a view may take to reach the position. The rest of the request timeout is for the network. */
+const REACH_TIMEOUT_MS = 1_500;
+/** Gives the other nodes of a slow cluster time to wait for their views and still be heard. */
+const POLL_TIMEOUT_MS = REACH_TIMEOUT_MS + METADATA_REQUEST_TIMEOUT_MS;
+/** How long the remaining nodes are waited for once the answers suffice. */
+const STRAGGLER_MS = 200;
+
+const place = fields({ stream: text, position: count }, {});
+
+export interface PollParts {
+  readonly connection: Pick<BusConnection, 'ask' | 'subscribe'>;
+  readonly self: NodeId;
+  readonly view: View;
+  readonly feed: Pick<ViewFeed, 'isWrittenWithin'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export interface PollKind<Question, Answer> {
+  /** Questions go to `<subject>.<node id>`. */
+  readonly subject: string;
+  readonly question: Check<Question>;
+  readonly answer: Check<Answer>;
+  /** Called when the view has reached the position. Undefined abstains. */
+  readonly answerOf: (question: Question, position: number) => Answer | undefined;
+}
+
+export interface PollResult<Answer> {
+  /** This node's answer, also if it is not a member yet. */
+  readonly own: Answer | undefined;
+  /** The answers of the members, including this node. */
+  readonly answers: readonly Answer[];
+  readonly members: number;
+  /** The smallest majority of the members. */
+  readonly quorum: number;
+}
+
+export class ViewPoll<Question extends object, Answer> {
+  readonly #parts: PollParts;
+  readonly #kind: PollKind<Question, Answer>;
+  readonly #subscription: { unsubscribe(): void };
+
+  constructor(parts: PollParts, kind: PollKind<Question, Answer>) {
+    this.#parts = parts;
+    this.#kind = kind;
+    this.#subscription = parts.connection.subscribe(`${kind.subject}.${parts.self}`, {
+      onMessage: (message) => {
+        this.#answerMessage(message.data)
+          .then((answer) => message.respond(JSON.stringify({ answer })))
+          .catch((error: unknown) =>
+            parts.logger.warn('Could not answer a question about the metadata view', {
+              subject: kind.subject,
+              reason: messageOf(error),
+            }),
+          );
+      },
+    });
+  }
+
+  /** Resolves when every member has answered or timed out, or shortly after `suffice` says that the answers are enough. */
+  async ask(
+    position: number,
+    question: Question,
+    suffice: (answers: readonly Answer[], quorum: number) => boolean,
+  ): Promise<PollResult<Answer>> {
+    const { self, view, clock } = this.#parts;
+    const { stream } = view;
+    const known = view.nodes().map(({ id }) => id);
+    // A new cluster has no members until its first node has registered.
+    const members = known.length === 0 ? [self] : known;
+    const quorum = Math.floor(members.length / 2) + 1;
+    const payload = JSON.stringify({ stream, position, ...question });
+    const own = this.#answer(stream, position, question);
+    const answers: Answer[] = [];
+    let timer: Timer | undefined;
+    const heard = new Promise<void>((resolve, reject) => {
+      const asked = members.map(async (node) => {
+        const answer = await (node === self ? own : this.#askNode(node, payload));
+        if (answer !== undefined) answers.push(answer);
+        if (suffice(answers, quorum)) timer ??= clock.after(STRAGGLER_MS, resolve);
+      });
+      Promise.all(asked).then(() => resolve(), reject);
+    });
+    const [ownAnswer] = await Promise.all([own, heard]).finally(() => timer?.cancel());
+    return { own: ownAnswer, answers: [...answers], members: members.length, quorum };
+  }
+
+  close(): void {
+    this.#subscription.unsubscribe();
+  }
+
+  async #askNode(node: NodeId, payload: string): Promise<Answer | undefined> {
+    const { connection, logger } = this.#parts;
+    const { subject, answer } = this.#kind;
+    try {
+      const reply = await connection.ask(`${subject}.${node}`, payload, POLL_TIMEOUT_MS);
+      return checked(fields({}, { answer }), JSON.parse(reply.toString('utf8')), 'answer').answer;
+    } catch (error) {
+      logger.debug('A node did not answer a question about its view', { node, reason: messageOf(error) });
+      return undefined;
+    }
+  }
+
+  async #answerMessage(data: Uint8Array): Promise<Answer | undefined> {
+    const body: unknown = JSON.parse(Buffer.from(data).toString('utf8'));
+    const { stream, position } = checked(place, body, 'question');
+    return this.#answer(stream, position, checked(this.#kind.question, body, 'question'));
+  }
+
+  async #answer(stream: string, position: number, question: Question): Promise<Answer | undefined> {
+    const { view, feed } = this.#parts;
+    const canVote = (): boolean =>
+      view.stream === stream && view.fence === '' && view.damage === undefined && view.isDurable;
+    if (!canVote() || !(await feed.isWrittenWithin(position, REACH_TIMEOUT_MS)) || !canVote())
+      return undefined;
+    const answer = this.#kind.answerOf(question, position);
+    // Computing the answer may have found corruption.
+    return canVote() ? answer : undefined;
+  }
+}

@@ -1,0 +1,177 @@
+// Collects the changes that one transaction makes to one table of the view, and computes the groups to write.
+//
+// Invariant: `totals` always describes the table with the changes so far, so the view knows its digest after each message.
+
+import {
+  bytesOf,
+  covers,
+  divided,
+  encodedBytes,
+  encodeGroup,
+  FIRST_KEY,
+  rowChecksum,
+  rowIn,
+  rowsOf,
+  spliced,
+  textOf,
+  type Group,
+  type Row,
+} from './row-group.ts';
+import { SUM_MODULUS, type RowGroups, type Totals } from './row-groups.ts';
+import { RotError } from './view-rows.ts';
+
+/** For more changes to one group it is cheaper to take the group apart. */
+const SPLICES_MAX = 8;
+
+/** Stands for a corrupt value. Decoding it as a record throws. */
+const CORRUPT = Buffer.alloc(0);
+
+interface Slot {
+  readonly key: string;
+  /** The stored group that covers the key. */
+  readonly group: Group;
+  row: Row | undefined;
+  isChanged: boolean;
+}
+
+export class RowChanges {
+  readonly rows: RowGroups;
+  /** Every key that was read or changed. */
+  readonly #slots = new Map<string, Slot>();
+  #lastGroup: Group | undefined;
+  #count: number;
+  #sum: number;
+
+  constructor(rows: RowGroups) {
+    this.rows = rows;
+    [this.#count, this.#sum] = rows.totals;
+  }
+
+  get totals(): Totals {
+    return [this.#count, this.#sum];
+  }
+
+  get sum(): number {
+    return this.#sum;
+  }
+
+  /** Throws a `RotError` for a corrupt value. */
+  get(key: Buffer): Buffer | undefined {
+    const { row, isChanged } = this.#slotOf(key);
+    return row && (isChanged ? bytesOf(row[1]) : this.rows.verified(key, row));
+  }
+
+  /** For a record that is about to be replaced: a corrupt value must not prevent that. */
+  getReplaced(key: Buffer): Buffer | undefined {
+    const { row } = this.#slotOf(key);
+    try {
+      return row && this.rows.verified(key, row);
+    } catch (error) {
+      if (error instanceof RotError) return CORRUPT;
+      throw error;
+    }
+  }
+
+  /** `undefined` removes the row. */
+  set(key: Buffer, value: Buffer | undefined): void {
+    const slot = this.#slotOf(key);
+    this.#put(slot, value && [slot.key, textOf(value), rowChecksum(this.rows.seed, key, value)]);
+  }
+
+  /** Stores a value that is known to be corrupt, so that reading it remains an error. */
+  setCorrupt(key: Buffer, value: Buffer): void {
+    const slot = this.#slotOf(key);
+    this.#put(slot, [slot.key, textOf(value), ~rowChecksum(this.rows.seed, key, value) >>> 0]);
+  }
+
+  /** The keys from `start` up to but excluding `end` that have a row. */
+  keys(start: Buffer, end: Buffer): readonly Buffer[] {
+    const found = Array.from(this.rows.getRange({ start, end }), ({ key }) => key).filter(
+      (key) => this.#slots.get(textOf(key))?.isChanged !== true,
+    );
+    const [from, to] = [textOf(start), textOf(end)];
+    for (const { key, row, isChanged } of this.#slots.values())
+      if (isChanged && row !== undefined && key >= from && key < to) found.push(bytesOf(key));
+    return found;
+  }
+
+  /** The groups to write, by key; `undefined` removes one. */
+  writes(): ReadonlyMap<string, Buffer | undefined> {
+    const made = new Map<string, Group | undefined>();
+    let previous: Group | undefined;
+    const groupBefore = (group: Group): Group =>
+      previous?.next === group.first ? previous : this.rows.groupBefore(group);
+    for (const [group, changes] of this.#byGroup()) {
+      const parts = changed(group, changes, this.rows.groupBytes, groupBefore);
+      made.set(group.first, undefined);
+      for (const part of parts) made.set(part.first, part);
+      previous = parts.at(-1);
+    }
+    return new Map(Array.from(made, ([key, group]) => [key, group && encodeGroup(this.rows.seed, group)]));
+  }
+
+  #put(slot: Slot, row: Row | undefined): void {
+    if (row === undefined && slot.row === undefined) return;
+    this.#count += Number(row !== undefined) - Number(slot.row !== undefined);
+    this.#sum = (this.#sum + SUM_MODULUS + (row?.[2] ?? 0) - (slot.row?.[2] ?? 0)) % SUM_MODULUS;
+    slot.row = row;
+    slot.isChanged = true;
+  }
+
+  #slotOf(bytes: Buffer): Slot {
+    const key = textOf(bytes);
+    const known = this.#slots.get(key);
+    if (known !== undefined) return known;
+    const last = this.#lastGroup;
+    const group = last !== undefined && covers(last, key) ? last : this.rows.groupOf(bytes);
+    this.#lastGroup = group;
+    const slot = { key, group, row: rowIn(group, key), isChanged: false };
+    this.#slots.set(key, slot);
+    return slot;
+  }
+
+  /** In key order. */
+  #byGroup(): readonly (readonly [Group, readonly Slot[]])[] {
+    const changes = [...this.#slots.values()].filter(({ isChanged }) => isChanged);
+    const groups: (readonly [Group, Slot[]])[] = [];
+    for (const slot of changes.sort((one, other) => (one.key < other.key ? -1 : 1))) {
+      const last = groups.at(-1);
+      if (last?.[0].first === slot.group.first) last[1].push(slot);
+      else groups.push([slot.group, [slot]]);
+    }
+    return groups;
+  }
+}
+
+/** The groups that replace `group`. The first of them may also replace the group before it. */
+function changed(
+  group: Group,
+  changes: readonly Slot[],
+  groupBytes: number,
+  groupBefore: (group: Group) => Group,
+): readonly Group[] {
+  if (changes.length <= SPLICES_MAX) {
+    const whole = changes.reduce((result, { key, row }) => spliced(result, key, row), group);
+    if (whole.index !== '' && encodedBytes(whole) <= groupBytes) return [whole];
+  }
+  const rows = merged(rowsOf(group), changes);
+  const parts = divided(group, rows, groupBytes);
+  if (group.first === FIRST_KEY || (rows.length > 0 && parts.length === 1)) return parts;
+  // The group before it takes over an empty range. Before a split it is filled up, because ascending keys never go there.
+  const before = groupBefore(group);
+  return divided({ first: before.first, next: group.next }, rowsOf(before).concat(rows), groupBytes);
+}
+
+/** Both lists are in key order. */
+function merged(rows: readonly Row[], changes: readonly Slot[]): Row[] {
+  const all: Row[] = [];
+  let at = 0;
+  for (const { key, row: changedRow } of changes) {
+    for (let row = rows[at]; row !== undefined && row[0] <= key; row = rows[at]) {
+      if (row[0] !== key) all.push(row);
+      at += 1;
+    }
+    if (changedRow !== undefined) all.push(changedRow);
+  }
+  return all.concat(rows.slice(at));
+}

@@ -1,0 +1,106 @@
+// Reads a whole view from disk and compares it with its checksums and totals.
+//
+// Lookups detect corrupt groups and rows by themselves. They cannot detect an intact but outdated page, which a lost
+// write or a corrupt page number can expose. Recomputing the totals of each table does.
+
+import type { Transaction } from 'lmdb';
+import { nextTurn } from '../../platform/clock.ts';
+import {
+  bytesOf,
+  decodeGroup,
+  FIRST_KEY,
+  NO_NEXT,
+  rowChecksum,
+  rowsOf,
+  textOf,
+  type Group,
+} from './row-group.ts';
+import { SUM_MODULUS, type RowGroups, type Totals } from './row-groups.ts';
+import { RotError } from './view-rows.ts';
+import { readState } from './view-state.ts';
+import { TABLES, type ViewTables } from './view-tables.ts';
+
+/** About half a millisecond of work between two turns of the event loop. */
+const BYTES_PER_TURN = 32 * 1024;
+
+export interface ViewDamage {
+  readonly reason: string;
+  /** True if lookups detect all of the damage, so that the rest of the view can still be served. */
+  readonly isContained: boolean;
+}
+
+/** Returns the worst damage, or undefined if the view is intact. */
+export async function checkView(
+  tables: ViewTables,
+  transaction: Transaction,
+  signal: AbortSignal,
+): Promise<ViewDamage | undefined> {
+  const { totals } = readState(tables.state, transaction);
+  let contained: ViewDamage | undefined;
+  for (const name of TABLES) {
+    const found = await checkTable(tables[name], totals[name], transaction, signal);
+    if (!found.isConsistent)
+      return { reason: `The table "${name}" does not match its digest`, isContained: false };
+    if (found.corruptKey === undefined) continue;
+    const key = JSON.stringify(bytesOf(found.corruptKey).toString('utf8'));
+    contained ??= { reason: `The table "${name}" has a checksum error at the key ${key}`, isContained: true };
+  }
+  return contained;
+}
+
+interface Found {
+  rows: number;
+  sum: number;
+  corruptGroups: number;
+  /** The first row or group with a wrong checksum. */
+  corruptKey?: string;
+}
+
+async function checkTable(
+  table: RowGroups,
+  totals: Totals,
+  transaction: Transaction,
+  signal: AbortSignal,
+): Promise<{ readonly isConsistent: boolean; readonly corruptKey?: string }> {
+  const found: Found = { rows: 0, sum: 0, corruptGroups: 0 };
+  /** Undefined after a corrupt group. */
+  let expected: string | undefined = FIRST_KEY;
+  let bytes = 0;
+  for (const { key, value } of table.groups.getRange({ transaction })) {
+    const group = intactGroup(table, key, value);
+    if (group === undefined) {
+      found.corruptGroups += 1;
+      found.corruptKey ??= textOf(key);
+    } else if (group.first === (expected ?? group.first)) addRows(found, table, group);
+    else return { isConsistent: false };
+    expected = group?.next;
+    bytes += value.length;
+    if (bytes < BYTES_PER_TURN) continue;
+    bytes = 0;
+    await nextTurn();
+    signal.throwIfAborted();
+  }
+  return { ...found, isConsistent: (expected ?? NO_NEXT) === NO_NEXT && explains(found, totals) };
+}
+
+/** One corrupt group explains wrong totals. Several suggest that a whole page is not the one that was written. */
+function explains({ rows, sum, corruptGroups }: Found, totals: Totals): boolean {
+  return corruptGroups === 1 || (corruptGroups === 0 && rows === totals[0] && sum === totals[1]);
+}
+
+function addRows(found: Found, { seed }: RowGroups, group: Group): void {
+  for (const [key, value, checksum] of rowsOf(group)) {
+    found.rows += 1;
+    found.sum = (found.sum + checksum) % SUM_MODULUS;
+    if (rowChecksum(seed, bytesOf(key), bytesOf(value)) !== checksum) found.corruptKey ??= key;
+  }
+}
+
+function intactGroup({ seed }: RowGroups, key: Buffer, value: Buffer): Group | undefined {
+  try {
+    return decodeGroup(seed, textOf(key), value);
+  } catch (error) {
+    if (error instanceof RotError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,154 @@
+// Manages the files in the directory of a view: opens the current one, converts an old one, and moves damaged ones aside.
+//
+// A view may be the only copy of its records. A file is therefore removed only after a verified or newer view has
+// taken its place, and every step can be interrupted.
+
+import { existsSync } from 'node:fs';
+import { link, mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { messageOf, wrapError } from '../../core/errors.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { systemFiles } from '../../platform/files.ts';
+import type { Logger } from '../../platform/log.ts';
+import { convertView, legacyStateOf } from './legacy-view.ts';
+import { canBeOpened, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
+import { isRot, RotError } from './view-rows.ts';
+import { BLANK_STATE } from './view-state.ts';
+import { ViewStore } from './view-store.ts';
+
+/** The files of earlier versions, newest first. */
+const EARLIER_FILES = ['view-8.lmdb', 'rows.lmdb', 'records.lmdb', 'metadata.lmdb', 'view.lmdb'] as const;
+/** A view that is being fetched, converted or created, also by an earlier version. It may be incomplete. */
+const TEMPORARY = /^(?:metadata|records)\.fetch(?:ed|ing)-[0-9]+\.lmdb(?:-lock)?$/;
+const REPLACED_FILE = 'replaced.lmdb';
+
+export interface ViewPlace {
+  readonly directory: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+let temporaries = 0;
+
+/** A path for a new file that the next start removes. */
+export function temporaryPath({ directory, clock }: ViewPlace): string {
+  temporaries += 1;
+  return join(directory, `records.fetching-${Math.floor(clock.nowMs())}${temporaries}.lmdb`);
+}
+
+export async function removeView(path: string): Promise<void> {
+  // The lock file goes first, because nobody looks for it once the view is gone.
+  for (const file of [`${path}-lock`, path]) await rm(file, { force: true });
+}
+
+/** Opens the view of a directory, or creates an empty one if there is no usable view. */
+export async function openViewStore(place: ViewPlace): Promise<ViewStore> {
+  const { directory, logger } = place;
+  await mkdir(directory, { recursive: true });
+  const names = await readdir(directory);
+  for (const name of names) {
+    if (TEMPORARY.test(name)) await rm(join(directory, name));
+    if (Number(/^view-([0-9]+)\.lmdb$/.exec(name)?.[1] ?? 0) <= VIEW_VERSION) continue;
+    logger.error(
+      'This version cannot read the metadata view of a later version. If the node does not become ready, install that version again.',
+      { path: join(directory, name) },
+    );
+  }
+  for (const name of EARLIER_FILES) if (names.includes(name)) await takeEarlier(place, name);
+  const store = await openCurrent(place);
+  if (store !== undefined) return store;
+  await install(place, async (path) => (await ViewStore.create(path, BLANK_STATE)).close());
+  return ViewStore.open(join(directory, VIEW_FILE));
+}
+
+/** Converts a fetched view of an earlier format in place. */
+export async function convertFetched(place: ViewPlace, path: string): Promise<void> {
+  if (!(await canBeOpened(path))) throw new RotError('The file');
+  const state = await legacyStateOf(path);
+  if (state === undefined) return;
+  await produce(place, path, (made) => convertView(path, state, made, place.logger));
+}
+
+/** Keeps the current view under another name before it is replaced. The view that was kept before is removed. */
+export async function keepReplaced({ directory, logger }: ViewPlace): Promise<void> {
+  const path = join(directory, REPLACED_FILE);
+  await rm(path, { force: true });
+  await link(join(directory, VIEW_FILE), path);
+  logger.warn('Kept the metadata view that is being replaced', { path });
+}
+
+/** Undefined if there is no file, or if it was damaged and has been moved aside. */
+async function openCurrent(place: ViewPlace): Promise<ViewStore | undefined> {
+  const path = join(place.directory, VIEW_FILE);
+  if (!existsSync(path)) return undefined;
+  try {
+    if (!(await canBeOpened(path))) throw new RotError('The file');
+    return await ViewStore.open(path);
+  } catch (error) {
+    // A full disk or a lack of file descriptors says nothing against the file.
+    if (!isRot(error)) throw error;
+    await setAside(place, VIEW_FILE, messageOf(error));
+    return undefined;
+  }
+}
+
+/** Converts the view of an earlier version, unless the current view is at least as far along in the same stream. */
+async function takeEarlier(place: ViewPlace, name: string): Promise<void> {
+  const { directory, logger } = place;
+  const path = join(directory, name);
+  const current = await openCurrent(place);
+  await current?.close();
+  try {
+    const state = (await canBeOpened(path)) ? await legacyStateOf(path) : undefined;
+    if (state === undefined) throw new RotError('The file');
+    const { stream = state.stream, position } = current?.state ?? {};
+    if (stream !== state.stream) return await setAside(place, name, 'It follows another stream');
+    if (state.position.applied > (position?.applied ?? -1)) {
+      logger.warn(
+        'Converting the metadata view of an earlier version. That version cannot read the result (docs/deploy.md, Upgrade).',
+        { path },
+      );
+      await install(place, (made) => convertView(path, state, made, logger));
+    }
+  } catch (error) {
+    if (isRot(error)) return setAside(place, name, messageOf(error));
+    const advice = 'it is unchanged; the conversion needs free space for a second copy';
+    throw wrapError('metadata-unavailable', `cannot convert the metadata view ${path} (${advice})`, error);
+  }
+  await removeView(path);
+}
+
+function install(place: ViewPlace, write: (path: string) => Promise<void>): Promise<void> {
+  return produce(place, join(place.directory, VIEW_FILE), write);
+}
+
+/** Lets `write` make a complete, closed view, and then moves it to `path` durably. */
+async function produce(
+  place: ViewPlace,
+  path: string,
+  write: (made: string) => Promise<void>,
+): Promise<void> {
+  const made = temporaryPath(place);
+  try {
+    await write(made);
+    await rm(`${path}-lock`, { force: true });
+    await rename(made, path);
+    await systemFiles.syncDirectory(place.directory);
+  } finally {
+    await removeView(made);
+  }
+}
+
+async function setAside(
+  { directory, clock, logger }: ViewPlace,
+  name: string,
+  reason: string,
+): Promise<void> {
+  const aside = join(directory, `damaged-${Math.floor(clock.nowMs())}-${name}`);
+  await rm(join(directory, `${name}-lock`), { force: true });
+  await rename(join(directory, name), aside);
+  logger.error('Moved a metadata view aside that cannot be used. Keep it until the node is ready again.', {
+    reason,
+    aside,
+  });
+}

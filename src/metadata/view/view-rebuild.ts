@@ -1,0 +1,45 @@
+// Writes a new view from the records of an existing one, deriving references, usage and indexes again.
+//
+// This repairs corruption outside the record tables on a node that has no other node to fetch a view from. The reclaim
+// queue cannot be derived; the shards that waited in it are collected as orphans.
+
+import type { Transaction } from 'lmdb';
+import { PredastoreError } from '../../core/errors.ts';
+import { allRecordsOf, type ViewRecord } from './stored-row.ts';
+import { ViewBatch } from './view-batch.ts';
+import { digestOf } from './view-digests.ts';
+import type { ViewPlace } from './view-directory.ts';
+import { readState } from './view-state.ts';
+import { ViewStore } from './view-store.ts';
+import type { ViewTables } from './view-tables.ts';
+
+/** About 10 ms of the event loop. */
+const RECORDS_PER_TRANSACTION = 500;
+
+/** Rejects with `metadata-corrupt` if a record is corrupt or missing. */
+export async function rebuildView(
+  { tables, transaction }: { readonly tables: ViewTables; readonly transaction: Transaction },
+  path: string,
+  { clock, logger }: ViewPlace,
+  signal: AbortSignal,
+): Promise<void> {
+  const { totals, ...state } = readState(tables.state, transaction);
+  const store = await ViewStore.create(path, state);
+  const records: ViewRecord[] = [];
+  const flush = (): Promise<void> =>
+    store.update((changes) => {
+      signal.throwIfAborted();
+      const batch = new ViewBatch({ tables: changes, logger, nowMs: clock.nowMs() });
+      for (const record of records.splice(0)) batch.gather(record);
+      return undefined;
+    });
+  try {
+    for (const record of allRecordsOf(tables, transaction))
+      if (records.push(record) === RECORDS_PER_TRANSACTION) await flush();
+    await flush();
+    if (digestOf((name) => store.tables[name].totals[1]) !== digestOf((name) => totals[name][1]))
+      throw new PredastoreError('metadata-corrupt', 'the records of the view do not match its digest');
+  } finally {
+    await store.close();
+  }
+}

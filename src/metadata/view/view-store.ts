@@ -1,0 +1,133 @@
+// Owns one LMDB file of a view and runs its write transactions, one at a time.
+//
+// Invariants:
+//   1. Rows, their totals and the state change in one transaction, which LMDB syncs.
+//   2. A transaction sees the result of the one before it.
+
+import { appendFile, stat } from 'node:fs/promises';
+import { Limiter } from '../../platform/limiter.ts';
+import { lmdbCommit } from '../../platform/lmdb-commit.ts';
+import { settled } from '../../platform/supervise.ts';
+import { RowChanges } from './row-changes.ts';
+import { bytesOf, encodeGroup, FIRST_KEY, groupOf, NO_NEXT } from './row-group.ts';
+import { encodeState, readState, STATE_KEY, type ViewState } from './view-state.ts';
+import {
+  byTable,
+  openTables,
+  TABLES,
+  VIEW_PAGE_BYTES,
+  type ChangedTables,
+  type Rows,
+  type ViewTables,
+} from './view-tables.ts';
+
+/** Changes rows. The result, if any, is merged into the state. */
+export type ViewEdit = (
+  tables: ChangedTables,
+) => Partial<ViewState> | undefined | Promise<Partial<ViewState> | undefined>;
+
+type Writes = readonly (readonly [Rows, ReadonlyMap<string, Buffer | undefined>])[];
+
+export class ViewStore {
+  readonly tables: ViewTables;
+  readonly #turns = new Limiter(1, Infinity);
+  #state: ViewState;
+
+  private constructor(tables: ViewTables, state: ViewState) {
+    this.tables = tables;
+    this.#state = state;
+  }
+
+  /** Creates an empty view at a path that does not exist yet. */
+  static async create(path: string, state: ViewState): Promise<ViewStore> {
+    const store = new ViewStore(openTables(path), state);
+    const empty = groupOf({ first: FIRST_KEY, next: NO_NEXT }, []);
+    const writes = TABLES.map((name) => {
+      const { groups, seed } = store.tables[name];
+      return [groups, new Map([[FIRST_KEY, encodeGroup(seed, empty)]])] as const;
+    });
+    try {
+      await store.#commit(writes, encodeState({ ...state, totals: byTable(() => [0, 0]) }));
+    } catch (error) {
+      await store.close();
+      throw error;
+    }
+    return store;
+  }
+
+  static async open(path: string): Promise<ViewStore> {
+    const tables = openTables(path);
+    try {
+      const { totals, ...state } = readState(tables.state);
+      for (const name of TABLES) tables[name].totals = totals[name];
+      return new ViewStore(tables, state);
+    } catch (error) {
+      await tables.root.close();
+      throw error;
+    }
+  }
+
+  get state(): ViewState {
+    return this.#state;
+  }
+
+  /** The size of the pages in use. */
+  get usedBytes(): number {
+    const { lastPageNumber } = this.tables.root.getStats() as { readonly lastPageNumber: number };
+    return (lastPageNumber + 1) * VIEW_PAGE_BYTES;
+  }
+
+  /** Runs one transaction. Nothing changes if it fails. */
+  update(edit: ViewEdit): Promise<void> {
+    return this.#turns.run(async () => {
+      const { tables } = this;
+      tables.root.resetReadTxn();
+      const changes = byTable((name) => new RowChanges(tables[name]));
+      const patch = await edit(changes);
+      const totals = byTable((name) => changes[name].totals);
+      const writes = TABLES.map((name) => [tables[name].groups, changes[name].writes()] as const);
+      await this.#commit(writes, encodeState({ ...this.#state, ...patch, totals }));
+      for (const name of TABLES) tables[name].totals = totals[name];
+      this.#state = { ...this.#state, ...patch };
+    });
+  }
+
+  /** Changes the state in memory first, so that a fence holds even if the disk refuses the write. */
+  save(patch: Partial<ViewState>): Promise<void> {
+    this.#state = { ...this.#state, ...patch };
+    return this.update(() => undefined);
+  }
+
+  /** Extends the file at `path` with zeros to `reserveBytes` beyond the pages in use. LMDB grows into that space. */
+  reserve(path: string, reserveBytes: number): Promise<void> {
+    return this.#turns.run(async () => {
+      const missingBytes = this.usedBytes + reserveBytes - (await stat(path)).size;
+      if (missingBytes > 0) await appendFile(path, Buffer.alloc(missingBytes));
+    });
+  }
+
+  /** Runs `work` while no transaction is in progress. */
+  exclusively<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(work);
+  }
+
+  close(): Promise<void> {
+    return this.#turns.run(() => this.tables.root.close());
+  }
+
+  /** All values are computed beforehand, because LMDB would commit the part of a batch that precedes an exception. */
+  async #commit(writes: Writes, state: Buffer): Promise<void> {
+    const { root } = this.tables;
+    const batch = root.batch(() => {
+      for (const [rows, groups] of writes) {
+        for (const [key, group] of groups) {
+          const write = group === undefined ? rows.remove(bytesOf(key)) : rows.put(bytesOf(key), group);
+          settled(write, 'the batch reports the error');
+        }
+      }
+      settled(this.tables.state.put(STATE_KEY, state), 'the batch reports the error');
+    });
+    await lmdbCommit(batch);
+    root.resetReadTxn();
+  }
+}
