@@ -29,7 +29,7 @@ export class PendingWrite {
     if (this.isIntact()) return;
     throw new PredastoreError(
       'shards-unavailable',
-      'the write was delayed until its shards were collected as orphans; nothing was changed, send it again',
+      'the commit came too late: its shards may have been collected as orphans. Nothing was changed; write again',
     );
   }
 

@@ -38,7 +38,12 @@ export async function putObject(
       throw error;
     });
     // If this throws, the commit may have taken place. The shards are left to the orphan collector.
-    const outcome = await commit(context, request, { record, pending }, before);
+    const outcome = await commit(
+      context,
+      request,
+      { record: withoutDefaultRetention(request, record), pending },
+      before,
+    );
     if (outcome.kind !== 'committed') {
       // Where the bucket went the record was there for a moment, and a copy may have taken the blobs over: they are left to
       // the reclaim queue, which knows.
@@ -85,6 +90,18 @@ function store(
         request: request.requestId,
       }),
   });
+}
+
+/** The default may have changed while the body was stored. The commit applies the one that is in force then. */
+function withoutDefaultRetention({ properties }: PutRequest, record: ObjectRecord): ObjectRecord {
+  if (
+    record.retention === undefined ||
+    properties?.retention !== undefined ||
+    record.replication === 'REPLICA'
+  )
+    return record;
+  const { retention: _default, ...rest } = record;
+  return rest;
 }
 
 type Committed = CommitEnding & { readonly kind: 'committed' };
