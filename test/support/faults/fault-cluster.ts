@@ -284,10 +284,10 @@ export class FaultCluster {
     await rm(join(this.dataOf(node).segments, 'index'), { recursive: true, force: true });
   }
 
-  /** Flips single bits all over the segments of a node; resolves with how many. */
+  /** Flips single bits all over the segments and sidecars of a node; resolves with how many. */
   async rot(node: number, bits: number, chance: SeededChance): Promise<number> {
     const directory = join(this.dataOf(node).segments, 'segments');
-    const names = (await readdir(directory)).filter((name) => name.endsWith('.seg'));
+    const names = (await readdir(directory)).filter((name) => /\.(seg|idx)$/.test(name));
     const files = await Promise.all(names.sort().map((name) => stat(join(directory, name))));
     const total = files.reduce((sum, { size }) => sum + size, 0);
     let flipped = 0;

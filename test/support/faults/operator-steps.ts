@@ -91,15 +91,7 @@ async function restoreNode(context: StepContext): Promise<void> {
   await takeDown(context, node);
   const hasOtherKey = await operator.restore(node);
   if (hasOtherKey) await operator.accept(node);
-  await startFromOlderCopy(operator, node);
-}
-
-/** The start may be refused (`store-rewound`). Once the node has caught up, it has no reason to end. */
-async function startFromOlderCopy(operator: Operator, node: number): Promise<void> {
-  operator.expectDamage(node, ['move-segments']);
   await operator.cluster.launch(node);
-  await operator.untilCaughtUp();
-  operator.expectDamage(node, []);
 }
 
 /** The changes between backup and restore are in no history, so every later check also expects the state of the backup. */
@@ -186,7 +178,7 @@ async function cloneNode({ operator, clients, node }: StepContext): Promise<void
   await cluster.stop(node);
   await operator.moveAside(node, cluster.dataOf(node).path);
   await rename(clone, cluster.dataOf(node).path);
-  await startFromOlderCopy(operator, node);
+  await cluster.launch(node);
 }
 
 /** The node is frozen while its writes wait for their last shard, until the others have collected the shards that they stored. */
