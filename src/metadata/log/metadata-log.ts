@@ -283,12 +283,6 @@ export class MetadataLog {
     return isExpected ? { ...place, over: last.sequence } : place;
   }
 
-  /** The oldest message that the leader still has of a subject. */
-  oldest(subject: string): Promise<LastMessage | undefined> {
-    this.#refuse();
-    return this.#ask((timeoutMs) => this.#options.client.next(subject, 1, timeoutMs));
-  }
-
   /** The last message of a subject as the leader has it, tombstones included. */
   last(subject: string): Promise<LastMessage | undefined> {
     this.#refuse();

@@ -109,6 +109,7 @@ export class SimMetadata {
       blobs: this.#ledger(life, view),
       // There is one truth here, so the views of a quorum cannot disagree.
       confirmUnused: (keys) => this.#ask(life, () => keys),
+      scrubView: async () => undefined,
       reclaimable: async (graceMs, limit) => {
         await this.#barrier(life, view);
         return view.ripe(this.#time.nowMs - graceMs, limit);
