@@ -10,7 +10,7 @@ import { METADATA_STREAM } from '../subjects.ts';
 
 export interface ReadingSources {
   readonly admin: Pick<StreamAdmin, 'look' | 'accountStorage'>;
-  /** Copies of the stream. */
+  /** The number of replicas that the stream should have. */
   readonly replicas: number;
   /** What the operator allows on each server of ours, which takes a little more (`reserveOf`); Infinity: they are not ours. */
   readonly fileStoreBytes: number;
@@ -42,7 +42,7 @@ export async function readRoom(sources: ReadingSources): Promise<readonly RoomRe
   if (Number.isFinite(fileStoreBytes))
     readings.push({
       of: 'server',
-      usedBytes: Math.max(streamBytes, onOneServer(account, replicas)),
+      usedBytes: Math.max(streamBytes, onOneServer(account, typeof stream === 'string' ? replicas : stream.replicas.configured)),
       limitBytes: fileStoreBytes,
       reserveBytes: reserveOf(fileStoreBytes),
     });
@@ -50,7 +50,7 @@ export async function readRoom(sources: ReadingSources): Promise<readonly RoomRe
   return readings;
 }
 
-/** Our streams have as many copies as there are servers, up to three. */
+/** All our streams have the same number of replicas. */
 function onOneServer({ storedBytes }: AccountStorage, replicas: number): number {
   return storedBytes / replicas;
 }

@@ -21,6 +21,7 @@ let store: ShardStore;
 let directory: string;
 let context: MaintenanceContext;
 const looked: string[] = [];
+let viewScrubs = 0;
 
 beforeEach(async () => {
   directory = await temporaryDirectory();
@@ -36,7 +37,9 @@ beforeEach(async () => {
     },
   });
   looked.length = 0;
-  context = await maintenanceContext({ directory, plane: {} as MetadataPlane, store });
+  viewScrubs = 0;
+  const plane = { scrubView: async () => void (viewScrubs += 1) } as MetadataPlane;
+  context = await maintenanceContext({ directory, plane, store });
 });
 afterEach(async () => {
   await store.close();
@@ -76,6 +79,7 @@ test('a pass that is not due does nothing, unless somebody asks', async () => {
   scrub.hurry();
   await scrub.pass();
   expect(looked).toHaveLength(2 * SHARDS);
+  expect(viewScrubs).toBe(2);
 });
 
 test('a rotten shard that cannot be repaired yet is owed as rotten: its row looks sound', async () => {
@@ -87,6 +91,7 @@ test('a rotten shard that cannot be repaired yet is owed as rotten: its row look
       naming: (write: string) => (write === blob.write ? [blob] : []),
       catchUp: async () => undefined,
     },
+    scrubView: async () => undefined,
     oweRepair: async (entry: unknown) => owed.push(entry),
   };
   const verify = store.verify.bind(store);
