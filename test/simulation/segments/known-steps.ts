@@ -33,9 +33,10 @@ export const WIDE_SEGMENT_BYTES_MAX = 4_000_000;
 export const WIDE_FAULT_HISTORY: readonly Step[] = [
   ...together(
     { do: 'store', key: 0, length: 900_000, portion: 270_000 },
-    { do: 'store', key: 1, length: 100, portion: 100 },
+    { do: 'store', key: 1, length: 9001, portion: 9001 },
     { do: 'store', key: 2, length: 600_000, portion: 600_000 },
-    { do: 'store', key: 3, length: 8192, portion: 8192 },
+    { do: 'store', key: 3, length: 16_384, portion: 8192 },
+    { do: 'store', key: 5, length: 100, portion: 100 },
   ),
   ...together({ do: 'store', key: 4, length: 300_000, portion: 300_000 }, { do: 'delete', keys: [1] }),
 ];
