@@ -38,8 +38,7 @@ function textOf({ comparison, ...report }: RebuildReport): string {
     `${report.shards} shards with ${report.liveBytes} bytes in ${report.segments} segments.`,
     `${report.supersededRows} rows were superseded by later ones; ${report.damagedBytes} bytes of sidecars cannot be read.`,
   ];
-  if (report.oldIndex !== undefined)
-    lines.push(`The old index is ${report.oldIndex}: remove it when the node runs well.`);
+  if (report.oldIndex !== undefined) lines.push(`The old index was moved to ${report.oldIndex}.`);
   if (comparison !== undefined) {
     const { same, moved, added, missing } = comparison;
     lines.push(
