@@ -381,17 +381,15 @@ export class StreamMetadata {
 
   /** Waits until the view was delivered every commit acknowledged before now, anywhere. */
   async #catchUp(): Promise<void> {
-    const { trust, log, feed, view } = this.#parts;
+    const { trust, log, feed } = this.#parts;
     await feed.reach(await log.extent());
     trust.refuseFenced();
-    view.refuseUnusable();
   }
 
   /** The same for what is listed. */
   async #catchUpWritten(): Promise<void> {
-    const { trust, log, feed, view } = this.#parts;
+    const { trust, log, feed } = this.#parts;
     await feed.reachWritten(await log.extent());
     trust.refuseFenced();
-    view.refuseUnusable();
   }
 }

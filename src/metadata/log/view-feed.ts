@@ -133,14 +133,16 @@ export class ViewFeed {
     this.#recentBytes = 0;
   }
 
-  /** Resolves when everything up to a revision was delivered. */
+  /** Resolves when everything up to a revision was delivered. Like `reachWritten`, it rejects if the view is unusable. */
   async reach(revision: number): Promise<void> {
     if (!(await this.delivered.reached(revision, METADATA_PATIENCE_MS))) throw behind(revision);
+    this.#view.refuseUnusable();
   }
 
   /** Resolves when everything up to a revision can be listed. */
   async reachWritten(revision: number): Promise<void> {
     if (!(await this.isWrittenWithin(revision, METADATA_PATIENCE_MS))) throw behind(revision);
+    this.#view.refuseUnusable();
   }
 
   /** Resolves with true when everything up to a revision is on disk, or with false after `limitMs`. */
