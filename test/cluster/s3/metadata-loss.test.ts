@@ -1,6 +1,8 @@
-// JetStream is gone, with everything in it: the stream is restored from a view, and every object reads back.
+// The recovery procedures of docs/operate.md and docs/deploy.md, run with the commands that the pages print.
+//
+// The tests share one cluster and build on each other. It grows from one node first, which truncates its stream.
 
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   CompleteMultipartUploadCommand,
@@ -18,15 +20,18 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
+import { documentedCommands } from '../../support/documented-commands.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
 const Bucket = 'remembered';
 const NODES = [1, 2, 3];
 const MIB = 1024 * 1024;
+const CONFIG = '[reclaim]\ngrace_seconds = 10';
 const objects = new Map<string, Buffer>();
 let cluster: TestCluster;
 /** Of `versioned`. */
@@ -34,8 +39,7 @@ let older: string | undefined;
 let olderBody: Buffer;
 
 beforeAll(async () => {
-  const config = '[reclaim]\ngrace_seconds = 10';
-  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config });
+  cluster = await TestCluster.start({ nodes: 1, later: 2, dataShards: 1, parityShards: 0, config: CONFIG });
 }, 120_000);
 afterAll(async () => {
   await cluster.close();
@@ -53,14 +57,76 @@ async function bodyOf(client: S3Client, Key: string, VersionId?: string): Promis
   return Buffer.from(await reply.Body!.transformToByteArray());
 }
 
-async function loseJetStream(): Promise<void> {
-  await Promise.all(NODES.map((node) => cluster.stop(node)));
-  for (const node of NODES) await rm(join(cluster.directory, `node-${node}`, 'nats'), { recursive: true });
+const pathOf = (node: number, ...names: string[]): string =>
+  join(cluster.directory, `node-${node}`, ...names);
+const stopAll = (): Promise<unknown> => Promise.all(NODES.map((node) => cluster.stop(node)));
+const startAll = (): Promise<unknown> => Promise.all(NODES.map((node) => cluster.restart(node)));
+
+/** Runs commands on a node, expects them to succeed, and returns their output. */
+async function run(node: number, commands: string | undefined): Promise<string> {
+  const { code, text } = await cluster.shell(node, commands!);
+  expect({ commands, code, text }).toMatchObject({ code: 0 });
+  return text;
 }
 
-test('after JetStream was lost everything is as it was: plain, in parts, copied, older versions, open uploads; the deleted stays deleted', async () => {
+function runOnAll(commands: string | undefined): Promise<string[]> {
+  return Promise.all(NODES.map((node) => run(node, commands)));
+}
+
+/** Also checks that the record of the bucket is in the views only. */
+async function expectObjectsAt(node: number): Promise<void> {
+  const reader = cluster.s3(node, 6);
+  for (const [Key, bytes] of objects)
+    expect({ Key, same: (await bodyOf(reader, Key)).equals(bytes) }).toEqual({ Key, same: true });
+  const { Contents } = await reader.send(new ListObjectsV2Command({ Bucket }));
+  expect(Contents?.map(({ Key }) => Key).sort()).toEqual([...objects.keys()].sort());
+  const bus = await cluster.nodeBus();
+  try {
+    expect(await (await StreamAdmin.open(bus.control)).subjects('KV_s3', `$KV.s3.b.${Bucket}`)).toEqual([]);
+  } finally {
+    await bus.close();
+  }
+}
+
+async function orphansOf(request: object) {
+  return (await cluster.ask<ReplyOf<'AdminMaintenance'>>(1, 'AdminMaintenance', request)).orphans;
+}
+
+async function expectQuota(): Promise<void> {
+  expect(await run(2, 'predastore du')).toMatch(/12.?345/);
+}
+
+/** Steps 1 to 3 of "Restore from a copy". Returns the commands of steps 4 and 5. */
+async function gatherRecords(): Promise<string[]> {
+  const [moveAside, exportRecords, ...rest] = documentedCommands('operate.md', 'Restore from a copy', 4);
+  await stopAll();
+  await runOnAll(moveAside);
+  for (const node of [2, 3]) {
+    await run(node, exportRecords);
+    const name = `node-${node}.records.gz`;
+    await rename(pathOf(node, 'rebuild', name), pathOf(1, 'rebuild', name));
+  }
+  return rest;
+}
+
+test('one server grows to three by the configuration alone, also after a crash', async () => {
   const client = cluster.s3(1, 6);
   await client.send(new CreateBucketCommand({ Bucket }));
+  await run(1, `predastore quota --account ${TEST_CREDENTIALS.accountId} --objects 12345`);
+  await cp(pathOf(1, 'view'), pathOf(1, 'view.before'), { recursive: true });
+  await put(client, 'from one server', 20_000);
+  await cluster.powerOff(1);
+  // The view had not written the last commit yet.
+  await rm(pathOf(1, 'view'), { recursive: true });
+  await rename(pathOf(1, 'view.before'), pathOf(1, 'view'));
+  await cluster.reconfigure({ nodes: 3, dataShards: 2, parityShards: 1, config: CONFIG });
+  await startAll();
+  for (const node of NODES) await expectObjectsAt(node);
+  expect(await readdir(pathOf(1, 'nats'))).toContainEqual(expect.stringMatching(/^store\.aside-/));
+}, 240_000);
+
+test('"Restore lost metadata" brings back everything: plain, in parts, copied, older versions, open uploads, quotas; the deleted stays deleted', async () => {
+  const client = cluster.s3(1, 6);
   await put(client, 'plain', 3 * MIB + 17);
   await put(client, 'small/one', 100);
   await put(client, 'overwritten', 5_000);
@@ -68,7 +134,7 @@ test('after JetStream was lost everything is as it was: plain, in parts, copied,
   await put(client, 'deleted', 50_000);
   await client.send(new DeleteObjectCommand({ Bucket, Key: 'deleted' }));
   objects.delete('deleted');
-  await client.send(new PutObjectCommand({ Bucket, Key: 'empty' }));
+  await client.send(new PutObjectCommand({ Bucket, Key: 'empty', Body: '' }));
   objects.set('empty', Buffer.alloc(0));
   const parts = [verifiableBytes(5 * MIB), verifiableBytes(123_456)];
   const { UploadId } = await client.send(
@@ -104,21 +170,24 @@ test('after JetStream was lost everything is as it was: plain, in parts, copied,
   await client.send(new DeleteObjectCommand({ Bucket, Key: 'marked' }));
   objects.delete('marked');
 
-  await loseJetStream();
+  // The first pass records which stream the shards belong to.
+  await orphansOf({ start: 'orphans' });
+  const [look, moveAside, apply, accept] = documentedCommands('operate.md', 'Restore lost metadata', 4);
+  await stopAll();
   const looked = await cluster.predastore('rebuild-metadata');
   expect(looked).toMatchObject({ code: 0 });
   expect(looked.text).toMatch(/node 3 {2}change \d+ of the stream made at .*: 1 bucket, \d+ objects/);
   expect(looked.text).toMatch(/Nothing was changed/);
-  expect(await cluster.predastore('rebuild-metadata', '--apply')).toMatchObject({ code: 0 });
-  await Promise.all(NODES.map((node) => cluster.restart(node)));
+  const changes = (await runOnAll(look)).map((text) => Number(/^change (\d+) of/m.exec(text)![1]));
+  await runOnAll(moveAside);
+  await run(NODES[changes.indexOf(Math.max(...changes))]!, apply);
+  await startAll();
 
+  await expectQuota();
   for (const node of NODES) {
+    await expectObjectsAt(node);
     const reader = cluster.s3(node, 6);
-    for (const [Key, bytes] of objects)
-      expect({ Key, same: (await bodyOf(reader, Key)).equals(bytes) }).toEqual({ Key, same: true });
     expect((await bodyOf(reader, 'versioned', older)).equals(olderBody)).toBe(true);
-    const { Contents } = await reader.send(new ListObjectsV2Command({ Bucket }));
-    expect(Contents?.map(({ Key }) => Key).sort()).toEqual([...objects.keys()].sort());
     for (const Key of ['deleted', 'marked']) await expect(bodyOf(reader, Key)).rejects.toThrow();
   }
   const listed = await cluster.s3(2, 6).send(new ListPartsCommand(openPart));
@@ -126,10 +195,67 @@ test('after JetStream was lost everything is as it was: plain, in parts, copied,
   await put(cluster.s3(3, 6), 'afterwards', 40_000);
   expect((await bodyOf(cluster.s3(1, 6), 'afterwards')).equals(objects.get('afterwards')!)).toBe(true);
   // Shards were written under another stream: an operator has to say that they may be judged by this one.
-  const { orphans } = await cluster.ask<ReplyOf<'AdminMaintenance'>>(1, 'AdminMaintenance', {
-    start: 'orphans',
+  await until(async () => (await orphansOf({ start: 'orphans' })).held.includes('written under'));
+  await run(1, accept);
+  await until(async () => (await orphansOf({})).held === '');
+}, 240_000);
+
+test('"Replace a disk or a machine" refills an empty node', async () => {
+  const [accept, waitForRepair] = documentedCommands('operate.md', 'Replace a disk or a machine', 2);
+  await cluster.stop(2);
+  await rm(pathOf(2), { recursive: true });
+  await run(1, accept);
+  await cluster.restart(2);
+  await run(1, waitForRepair);
+  // Without node 3, every object needs its shard on node 2.
+  await cluster.stop(3);
+  await expectObjectsAt(2);
+}, 240_000);
+
+test('"Rebuild a damaged index" and "Replace a view" bring back a node with both files overwritten', async () => {
+  const [rebuildIndex] = documentedCommands('operate.md', 'Rebuild a damaged index', 1);
+  const [replaceView] = documentedCommands('operate.md', 'Replace a view', 1);
+  const view = (await readdir(pathOf(3, 'view'))).find((name) => /^view-\d+\.lmdb$/.test(name))!;
+  for (const file of [pathOf(3, 'segments', 'index', 'data.mdb'), pathOf(3, 'view', view)])
+    await writeFile(file, (await readFile(file)).fill(0xa5));
+  expect(await run(3, rebuildIndex)).toMatch(/^[1-9]\d* shards with/m);
+  await run(3, replaceView);
+  await cluster.restart(3);
+  await expectObjectsAt(3);
+}, 240_000);
+
+test('"Back up the data directories" restores the cluster; a view that survived is fenced until "Replace a view"', async () => {
+  const commands = documentedCommands('deploy.md', 'Back up the data directories', 2);
+  const [replaceView] = documentedCommands('operate.md', 'Replace a view', 1);
+  const [backUp, restore] = commands.map((text) => async () => {
+    // The nodes share a base path here, so each one has it to itself for a moment.
+    for (const node of NODES) {
+      const [base, backup] = [
+        join(cluster.directory, `base-${node}`),
+        join(cluster.directory, `backup-${node}`),
+      ];
+      for (const path of [base, backup]) await mkdir(path, { recursive: true });
+      const own = text.replaceAll('/var/lib/predastore', base).replaceAll('/backup/', `${backup}/`);
+      await run(node, `cd ..; mv node-${node} ${base}\n${own}\nmv ${base}/node-${node} .`);
+    }
   });
-  expect(orphans.collected).toBe(0);
+  await stopAll();
+  await backUp!();
+  await startAll();
+  for (let at = 0; at < 30; at += 1)
+    await cluster.s3(3, 6).send(new PutObjectCommand({ Bucket, Key: `after the backup ${at}`, Body: 'x' }));
+  await stopAll();
+  const survivor = join(cluster.directory, 'surviving-view');
+  await cp(pathOf(3, 'view'), survivor, { recursive: true });
+  await restore!();
+  await rm(pathOf(3, 'view'), { recursive: true });
+  await rename(survivor, pathOf(3, 'view'));
+  await Promise.all([cluster.restart(1), cluster.restart(2), cluster.launch(3)]);
+  await until(async () => (await cluster.ask<ReplyOf<'AdminStatus'>>(3, 'AdminStatus')).state === 'Fenced');
+  await cluster.stop(3);
+  await run(3, replaceView);
+  await cluster.restart(3);
+  for (const node of NODES) await expectObjectsAt(node);
 }, 240_000);
 
 /** Has these nodes copy their metadata now; resolves when they have. */
@@ -153,7 +279,7 @@ async function damageNewestCopy(node: number): Promise<void> {
   await writeFile(newest, bytes);
 }
 
-test('from a copy of the metadata and what was sealed since: all is back, what was deleted since is told, a damaged copy is passed over', async () => {
+test('"Restore from a copy": all is back, what was deleted since is told, a damaged copy is passed over', async () => {
   const client = cluster.s3(1, 6);
   const plain = new Map<string, Buffer>();
   const putPlain = async (Key: string, bytes: number, bucket = 'plainly'): Promise<void> => {
@@ -182,26 +308,26 @@ test('from a copy of the metadata and what was sealed since: all is back, what w
     );
   }
 
-  await loseJetStream();
-  for (const node of NODES) await rm(join(cluster.directory, `node-${node}`, 'view'), { recursive: true });
+  const [dryRun, apply] = await gatherRecords();
+  const newest = (await readdir(pathOf(2, 'metadata-copies'))).sort().at(-1)!;
+  await cp(pathOf(2, 'metadata-copies', newest), pathOf(1, 'rebuild', newest));
   const without = await cluster.predastore('rebuild-metadata');
   expect(without).toMatchObject({ code: 2 });
-  expect(without.text).toMatch(/node 1 {2}2 copies of the metadata, the newest 0 minutes old/);
-  const looked = await cluster.predastore('rebuild-metadata', '--from-copies');
-  expect(looked).toMatchObject({ code: 0 });
-  expect(looked.text).toContain('1 objects of the copy are left out');
-  expect(looked.text).toContain('  plainly/deleted since\n');
-  expect(looked.text).toMatch(/Passed over: .*node-1.*\.copy/);
-  expect(looked.text).toMatch(/1 buckets, 4 objects, 1 older versions, 0 open uploads/);
-  expect(looked.text).not.toContain('newer write though');
-  expect(looked.text).toMatch(/Nothing was changed/);
-  expect(await cluster.predastore('rebuild-metadata', '--from-copies', '--apply')).toMatchObject({ code: 0 });
-  await Promise.all(NODES.map((node) => cluster.restart(node)));
+  expect(without.text).toMatch(/node 1 {2}\d+ copies of the metadata, the newest 0 minutes old/);
+  const told = await run(1, dryRun);
+  expect(told).toContain('1 objects of the copy are left out');
+  expect(told).toContain('  plainly/deleted since\n');
+  expect(told).toMatch(/Passed over: .*node-1.*\.copy/);
+  expect(told).toMatch(/1 buckets, 4 objects, 1 older versions, 0 open uploads/);
+  expect(told).not.toContain('newer write though');
+  expect(told).toMatch(/Nothing was changed/);
+  await run(1, apply);
+  await startAll();
 
+  await expectQuota();
   for (const node of NODES) {
+    await expectObjectsAt(node);
     const reader = cluster.s3(node, 6);
-    for (const [Key, bytes] of objects)
-      expect({ Key, same: (await bodyOf(reader, Key)).equals(bytes) }).toEqual({ Key, same: true });
     for (const [name, bytes] of plain) {
       const [bucket, Key] = name.split('/');
       const { Body } = await reader.send(new GetObjectCommand({ Bucket: bucket, Key }));
@@ -210,8 +336,6 @@ test('from a copy of the metadata and what was sealed since: all is back, what w
     }
     expect((await bodyOf(reader, 'versioned', older)).equals(olderBody)).toBe(true);
     expect((await bodyOf(reader, 'twice', first)).equals(firstBody)).toBe(true);
-    const { Contents } = await reader.send(new ListObjectsV2Command({ Bucket }));
-    expect(Contents?.map(({ Key }) => Key).sort()).toEqual([...objects.keys()].sort());
     const { Contents: others } = await reader.send(new ListObjectsV2Command({ Bucket: 'plainly' }));
     expect(others?.map(({ Key }) => Key)).toEqual(['overwritten', 'stays', 'written since']);
   }
@@ -247,25 +371,16 @@ test('a stream that is lost and remade while nodes run is answered with 503, ala
   expect(await cluster.probe(2, '/-/readyz')).toBe('');
 }, 120_000);
 
-test('with every view lost too, objects come back from what is sealed beside their shards', async () => {
-  await loseJetStream();
-  for (const node of NODES) await rm(join(cluster.directory, `node-${node}`, 'view'), { recursive: true });
-  const refused = await cluster.predastore('rebuild-metadata');
-  expect(refused).toMatchObject({ code: 2 });
-  const looked = await cluster.predastore('rebuild-metadata', '--from-shards', '--complete-uploads');
-  expect(looked).toMatchObject({ code: 0 });
-  expect(looked.text).toMatch(
-    /shards of nodes 1, 2, 3: 3 buckets, \d+ objects, \d+ older versions, 0 open uploads/,
+test('"Restore from the shards alone" brings back the objects that have bytes of their own', async () => {
+  const [commands] = documentedCommands('operate.md', 'Restore from the shards alone', 1);
+  await gatherRecords();
+  // On one machine the other program finds the shards by itself, and refuses to read a node twice.
+  const twice = await cluster.predastore('rebuild-metadata', '--from-shards');
+  expect(twice.text).toContain('which was read already');
+  expect(await run(1, commands)).toMatch(
+    /shards of nodes 1, 2, 3: 3 buckets, \d+ objects, \d+ older versions, 0 open uploads.*Nothing was changed/s,
   );
-  expect(looked.text).toMatch(/Nothing was changed/);
-  const applied = await cluster.predastore(
-    'rebuild-metadata',
-    '--from-shards',
-    '--complete-uploads',
-    '--apply',
-  );
-  expect(applied).toMatchObject({ code: 0 });
-  await Promise.all(NODES.map((node) => cluster.restart(node)));
+  await startAll();
 
   const unknownToShards = ['copy', 'empty'];
   for (const node of NODES) {
