@@ -7,6 +7,7 @@ import { keepReplicas, type ReplicaPlan } from '../../bus/replica-keeper.ts';
 import { StreamAdmin } from '../../bus/stream-admin.ts';
 import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { VIEW_RESERVE_BYTES } from '../../core/limits.ts';
 import { publishedTo, resumePublisherAt } from '../../events/publisher-lease.ts';
 import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
 import { openMetadata } from '../../metadata/open-metadata.ts';
@@ -54,6 +55,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   const restores = existsSync(restoreMarker);
   const leases = leaseBucket(plan, runtime);
   const plane = await openMetadata({
+    viewReserveBytes: VIEW_RESERVE_BYTES,
     restores,
     onRestore: (upTo) => resumePublisherAt(leases, self, upTo),
     peers: peersOf(config, self),
