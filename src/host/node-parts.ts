@@ -323,7 +323,7 @@ export class NodeParts {
     { adminKeys, keyService }: ClusterKeys,
   ): Promise<void> {
     const { config, node } = this.#settings;
-    const { clock, random, log, metrics } = this.#runtime;
+    const { clock, random, log } = this.#runtime;
     const self = node.id;
     const ring = new ClusterRing(config, metadata.members);
     const objects = createObjectContext(
@@ -383,6 +383,13 @@ export class NodeParts {
       () => startEvents({ config, self, bus, metadata }, this.#runtime),
       (events) => events.stop(),
     );
+    await this.#startReclaimer({ metadata, shards });
+  }
+
+  async #startReclaimer({ metadata, shards }: Pick<Planes, 'metadata' | 'shards'>): Promise<void> {
+    const { config, node } = this.#settings;
+    const { clock, log, metrics } = this.#runtime;
+    const self = node.id;
     const logger = log.child({ part: 'reclaimer' });
     const { graceMs } = config.reclaim;
     const intervalMs = RECLAIM_INTERVAL_MS;
