@@ -1,8 +1,10 @@
 // predastore node [list|add|drain|remove|accept] …: which nodes take shards, and how far their moving is.
 
+import { storageNodes, type Config } from '../../config/config.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { nodeId, type NodeId } from '../../core/ids.ts';
+import type { Membership } from '../../health/verdict.ts';
 import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
 import { parseLine, say, type Command } from './command.ts';
 import { NodeCalls, type NodeAnswer } from './node-calls.ts';
@@ -26,10 +28,11 @@ export const node: Command = {
       count: { type: 'boolean' },
     });
     const { word, request, names } = parse(positionals, values.force === true);
-    const calls = await NodeCalls.connect(clusterAccess(values, names));
+    const access = clusterAccess(values, names);
+    const calls = await NodeCalls.connect(access);
     try {
-      const nodes = await calls.storageNodes();
-      if (word !== 'list') await first(calls, nodes, request);
+      const { ids: nodes, membership } = await calls.members();
+      if (word !== 'list') await first(calls, nodes, withPlacement(request, access.config, membership));
       // Programs read the counts, however long they take.
       const count = values.count === true || !process.stdout.isTTY || (await isSoonCounted(calls, nodes));
       const ring = await first(calls, nodes, { count });
@@ -45,6 +48,21 @@ export const node: Command = {
     }
   },
 };
+
+/** A node joins with the weight and failure domain of the file. One that is only draining keeps those of the ring. */
+function withPlacement(
+  request: RequestOf<'AdminMembership'>,
+  config: Config | undefined,
+  membership: Membership | undefined,
+): RequestOf<'AdminMembership'> {
+  const isDraining = membership?.nodes.some(
+    ({ node: id, state }) => id === request.node && state === 'draining',
+  );
+  const configured = config && storageNodes(config).find(({ id }) => id === request.node);
+  if (request.action !== 'add' || configured === undefined || isDraining === true) return request;
+  const { weight, domain } = configured.storage;
+  return { ...request, weight, ...(domain !== undefined && { domain }) };
+}
 
 async function isSoonCounted(calls: NodeCalls, nodes: readonly NodeId[]): Promise<boolean> {
   for (const id of nodes) {

@@ -65,10 +65,13 @@ test('a node that starts takes nothing until it is added; then it gets its part 
   await cluster.restart(4);
   await put(cluster.s3(1, 6), 'between', 100_000);
   expect((await shardsOf(1)).get(4)).toBe(0);
+  const file = join(cluster.directory, 'later.toml');
+  const entry = '[[storage]]\nid = 4\n';
+  await writeFile(file, (await readFile(file, 'utf8')).replace(entry, `${entry}domain = "rack-b"\n`));
   const { code, text } = await cluster.predastore('node', 'add', '4');
   expect({ code, text }).toMatchObject({
     code: 0,
-    text: expect.stringMatching(/node 4 {2}active/) as unknown,
+    text: expect.stringMatching(/node 4 {2}active.*domain rack-b/) as unknown,
   });
   // About three quarters of the objects belong partly to the new node.
   await until(async () => ((await shardsOf(2)).get(4) ?? 0) > OBJECTS / 2, MOVE_LIMIT_MS);
