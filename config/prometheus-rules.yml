@@ -33,8 +33,18 @@ groups:
         expr: max by (instance) (predastore_metadata_view_rotten) == 1
         labels: { severity: warning }
         annotations:
-          summary: 'The disk of node {{ $labels.instance }} has damaged part of its metadata.'
-          action: 'Check that disk. If the alert stays, follow docs/operate.md, "A view that has rotted".'
+          summary: 'The metadata view of node {{ $labels.instance }} is damaged or differs from the majority.'
+          action: 'Check that disk. If the alert stays, follow docs/operate.md, "Replace a view".'
+      - alert: PredastoreMetadataViewsDiffer
+        # The series appears with its first increment, which increase() does not see.
+        expr: >-
+          increase(predastore_metadata_view_comparisons_total{outcome=~"contested|diverged"}[1h]) > 0
+          or (predastore_metadata_view_comparisons_total{outcome=~"contested|diverged"} > 0
+          unless predastore_metadata_view_comparisons_total offset 1h)
+        labels: { severity: warning }
+        annotations:
+          summary: 'The metadata view of node {{ $labels.instance }} differed from those of other nodes ({{ $labels.outcome }}).'
+          action: 'A diverged view is replaced automatically: check that disk. Contested views have no majority: start every node so that one can form, and delete no view.'
       - alert: PredastoreMetadataNearlyFull
         expr: max(predastore_metadata_used_fraction) > 0.85
         for: 10m
