@@ -1,0 +1,150 @@
+// Three nodes in simulated time with the real write path, metadata log, views, truncation, reclaimer and orphan
+// collector. NATS is simulated, and shards are kept in memory.
+
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { nodeId } from '../../../src/core/ids.ts';
+import { shardKeyText } from '../../../src/core/shard-key.ts';
+import { createStores } from '../../../src/host/start/start-objects.ts';
+import { Orphans } from '../../../src/maintenance/orphans.ts';
+import { Pace } from '../../../src/maintenance/pace.ts';
+import { startReclaimer } from '../../../src/maintenance/reclaimer.ts';
+import { ShardMender } from '../../../src/maintenance/shard-mender.ts';
+import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
+import { BodyTurns } from '../../../src/objects/body-turns.ts';
+import { CommitTurns } from '../../../src/objects/commit/commit-turns.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
+import { noMetrics } from '../../../src/platform/metrics.ts';
+import { createErasureCode } from '../../../src/shards/reed-solomon.ts';
+import { MemoryShards } from '../../support/memory-shards.ts';
+import { SeededChance } from '../../support/seeded-chance.ts';
+import { closeAll, settled } from '../metadata/real-io.ts';
+import { SimBus } from '../metadata/sim-bus.ts';
+import { SimNode } from '../metadata/sim-node.ts';
+import { SimServers } from '../metadata/sim-servers.ts';
+import { SimTime } from '../protocol/sim-time.ts';
+import { addShardPoints } from './pause-points.ts';
+
+const GRACE_MS = 10_000;
+const INTERVAL_MS = 5_000;
+const STORY_LIMIT_MS = 3_600_000;
+/** Node 1 writes and is paused. It holds no shards, so the other two can collect all of them. */
+const RING = { epoch: 1, members: new Map(), order: () => [nodeId(2), nodeId(3)] };
+
+export const SECRET = { bytes: Buffer.alloc(32, 7) };
+
+export class Cluster {
+  readonly time = new SimTime();
+  readonly shards = new MemoryShards(3);
+  /** Writer, then two others. */
+  nodes = [];
+  readonly #chance = new SeededChance(1);
+  readonly #servers = new SimServers(this.time, this.#chance.fork('servers'));
+  readonly #directory = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'predastore-sim-'));
+  readonly #simulated: readonly SimNode[];
+
+  constructor(streamMessages: number) {
+    const { time } = this;
+    time.settled = settled;
+    addShardPoints(this.shards);
+    const bus = new SimBus(time, this.#servers, this.#chance.fork('bus'));
+    this.#simulated = this.#servers.all.map((server, index) => {
+      const chance = this.#chance.fork(`node ${index}`);
+      const parts = { time, bus, server, chance, directory: this.#directory, logger: silentLogger };
+      return new SimNode({ id: index + 1, options: { streamMessages }, ...parts });
+    });
+  }
+
+  get stream() {
+    return this.#servers.all[0].stream(METADATA_STREAM);
+  }
+
+  start(): Promise<void> {
+    return this.run(async () => {
+      while (this.#simulated.some(({ plane }) => plane === undefined)) await this.time.sleep(100);
+      this.nodes = this.#simulated.map((node) => this.#assemble(node));
+    });
+  }
+
+  /** Lets simulated time pass until the story has ended. */
+  async run<T>(story: () => Promise<T>): Promise<T> {
+    let isOver = false;
+    const result = story();
+    const end = () => (isOver = true);
+    result.then(end, end);
+    await this.time.run(
+      this.time.nowMs + STORY_LIMIT_MS,
+      () => isOver,
+      () => undefined,
+    );
+    if (!isOver) throw new Error('the story does not end');
+    return result;
+  }
+
+  async close(): Promise<void> {
+    for (const { process } of this.#simulated) process.kill();
+    await closeAll();
+    rmSync(this.#directory, { recursive: true });
+  }
+
+  #assemble({ id, plane: metadata, process }: SimNode) {
+    const { clock } = process;
+    const self = nodeId(id);
+    const random = this.#chance.fork(`objects ${id}`);
+    const common = {
+      self,
+      metadata,
+      clock,
+      random,
+      shards: this.shards,
+      logger: silentLogger,
+      metrics: noMetrics,
+    };
+    const context = {
+      ...common,
+      coding: { k: 1, m: 1, floor: 2 },
+      ring: () => RING,
+      turns: new CommitTurns(),
+      bodyTurns: new BodyTurns(clock),
+      erasureCode: createErasureCode,
+      kmsSecrets: { secretOf: () => SECRET },
+    };
+    const state = { notes: { stream: metadata.blobs.stream } };
+    const pace = new Pace(clock, 1e12);
+    const maintenance = { ...common, store: this.#storeOf(self), objects: context, ring: RING, state, pace };
+    const stopping = new AbortController().signal;
+    startReclaimer({ ...common, graceMs: GRACE_MS, intervalMs: INTERVAL_MS });
+    void collectForever(new Orphans(maintenance, { graceMs: GRACE_MS, stopping }), clock);
+    return {
+      process,
+      metadata,
+      ...createStores(context),
+      mender: new ShardMender(maintenance, stopping),
+    };
+  }
+
+  #storeOf(node) {
+    const held = this.shards.stored.get(node);
+    return {
+      keys: async (after, limit) =>
+        [...held.keys()]
+          .sort()
+          .filter((name) => after === undefined || name > shardKeyText(after))
+          .slice(0, limit)
+          .map((name) => ({ writeId: name.slice(0, 32), index: Number(name.slice(33)) })),
+      stat: async (key) => (held.has(shardKeyText(key)) ? {} : undefined),
+      delete: (keys) => this.shards.remove(node, keys),
+    };
+  }
+}
+
+async function collectForever(orphans: Orphans, clock): Promise<never> {
+  for (;;) {
+    await clock.sleep(INTERVAL_MS);
+    // A pass that is interrupted by a pause times out, and is repeated.
+    await orphans.pass().catch((error) => {
+      if (error.retryable !== true) throw error;
+    });
+  }
+}
