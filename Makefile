@@ -5,7 +5,7 @@ CLUSTER ?= 3node
 SECONDS ?= 300
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test test-without-core test-faults test-kills test-simulation test-sanitized check preflight audit certs bench clean \
+.PHONY: help build dev test test-without-core test-faults test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench clean \
 	docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -39,6 +39,9 @@ test-faults: build ## real clusters under faults for SECONDS (300) each; SEED=..
 
 test-kills: build ## kill -9 a storage engine under load, KILLS (250) times
 	KILLS=$(or $(KILLS),250) npm test -- test/faults/segments/kill -w 1
+
+test-bit-flips: build ## flip one bit in a view or a store, in RUNS (10000) trials each
+	BIT_FLIPS=$(or $(RUNS),10000) FLIPS=$(or $(RUNS),10000) npm test -- bit-flips -w 1
 
 test-simulation: build ## power cuts in RUNS (2000) random histories of the engine; SEED=... begins elsewhere
 	SIMULATION_RUNS=$(or $(RUNS),2000) $(if $(SEED),SIMULATION_SEED=$(SEED)) npm test -- test/simulation/segments/canaries -t 'without a bug' -w 1
