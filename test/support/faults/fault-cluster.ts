@@ -240,7 +240,7 @@ export class FaultCluster {
     await until(hasAgreed, READY_LIMIT_MS).finally(() => bus.close());
   }
 
-  /** Writes messages that name nothing until every message that the metadata stream holds now has been truncated away. */
+  /** Writes barrier messages, which views ignore, until every message that the metadata stream holds now has been truncated away. */
   async truncateStream(limitMs = READY_LIMIT_MS, isNodeAway = false): Promise<void> {
     const bus = await nodeBusOf(this.cluster);
     const name = systemRandom.bytes(4).toString('hex');
@@ -256,7 +256,7 @@ export class FaultCluster {
       else {
         // Messages that are lost in an election are made up for by the next look.
         const mark = (): Promise<Buffer> =>
-          bus.control.ask(`$KV.s3._g.crowd-${name}.${(marks += 1)}`, '.', 2_000);
+          bus.control.ask(`$KV.s3._b.crowd-${name}.${(marks += 1)}`, '.', 2_000);
         await Promise.allSettled(Array.from({ length: MARKS_AT_ONCE }, mark));
       }
       return false;
