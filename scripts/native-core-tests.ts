@@ -4,8 +4,8 @@
 //   1. Tests that import the loader of the core, directly or through test helpers. A test that expects
 //      different results with and without the core needs the loader to know which.
 //   2. Tests named after a source file that imports the loader, and so chooses between core and fallback.
-//   3. Tests of a source folder with such a file, if their imports lead to the loader. Whole clusters and
-//      simulations are left out, because they take minutes and reach the same fallbacks.
+//   3. Tests of a source folder with such a file, if their imports lead to the loader. Whole clusters,
+//      simulations and disk faults are left out, because they are slow and reach the same fallbacks.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -15,7 +15,7 @@ type Imports = ReadonlyMap<string, readonly string[]>;
 const LOADER = 'src/native/addon.ts';
 /** Relative imports of values. Importing only types runs no code. */
 const IMPORT = /^(?:import|export) (?!type )[^;]*?'(\.[^']+\.ts)';/gm;
-const SLOW = /^test\/(cluster|simulation)\//;
+const SLOW = /^test\/(cluster|simulation|faults\/segments)\//;
 
 function importsBelow(directory: string): Imports {
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
