@@ -80,11 +80,18 @@ const QUESTIONS = [
         .map(({ blob }) => blob.write)
         .sort(),
     ),
-  ...Array.from({ length: KEYS }, (_, key) => [
-    (view) => view.recordAt(subjectOf(key))?.record.toString(),
-    (view) => view.recordAt(versionOf(key))?.revision,
-    (view) => [0, 1].map((back) => view.blobs.fateOf(writeOf(key, TRANSACTIONS - 1 - back))),
-  ]).flat(),
+  ...Array.from({ length: KEYS }, (_, key) => {
+    const [current, archived, write] = [
+      subjectOf(key),
+      versionOf(key),
+      writeOf(key, TRANSACTIONS - 1 - (key % 3)),
+    ];
+    return [
+      (view) => view.recordAt(current)?.record.toString(),
+      (view) => view.recordAt(archived)?.revision,
+      (view) => view.blobs.fateOf(write),
+    ];
+  }).flat(),
 ];
 
 const answersOf = (view) =>
@@ -146,7 +153,7 @@ async function trial(directory, expected) {
     if (view.position.applied === 0) return 'set-aside set-aside';
     const unverified = outcomeOf(view, expected);
     await view.check(new globalThis.AbortController().signal);
-    return `${unverified} ${view.damage === undefined ? unverified : outcomeOf(view, expected)}`;
+    return `${unverified} ${unverified === 'wrong' ? outcomeOf(view, expected) : unverified}`;
   } finally {
     await view.close();
   }

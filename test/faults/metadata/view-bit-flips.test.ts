@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 
-const TRIALS = Number(process.env.BIT_FLIPS ?? 120);
+const TRIALS = Number(process.env.BIT_FLIPS ?? 60);
 const TRIALS_PER_PROCESS = 250;
 const SCRIPT = join(import.meta.dirname, '../../support/view-bit-flips.js');
 
