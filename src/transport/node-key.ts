@@ -120,7 +120,7 @@ async function readNodeKey(path: string, file: FileHandle): Promise<NodeKey> {
   } catch (error) {
     throw invalid(
       path,
-      'is not a PKCS#8 PEM key: restore it from a backup, or remove it to get a new identity',
+      'is not a PKCS#8 PEM key: restore it from a backup, or move it aside to get a new identity',
       error,
     );
   }

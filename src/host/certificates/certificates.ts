@@ -108,7 +108,7 @@ async function openAuthorityKey(keyFile: string, caFile: string): Promise<webcry
 }
 
 function unusable(file: string, problem: string, cause?: unknown): PredastoreError {
-  const mend = `Bring the file back, or remove ca.pem and ca.key there and let clients trust the cluster's authority (predastore ca)`;
+  const mend = `Bring the file back, or move ca.pem and ca.key aside and let clients trust the cluster's authority (predastore ca)`;
   return new PredastoreError('invalid-key-file', `${file}: ${problem}. ${mend}.`, cause);
 }
 
