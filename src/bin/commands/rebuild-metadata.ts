@@ -59,13 +59,14 @@ export const rebuildMetadata: Command = {
     for (const { id, directory } of directories) {
       const report = await reportView(directory, id);
       say(`node ${id}  ${describeView(report)}`);
-      found.push({ id, directory, report });
+      if (report.unusable === undefined) found.push({ id, directory, report });
     }
-    const [best] = found.sort((a, b) => b.report.applied - a.report.applied);
+    const intact = found.filter(({ report }) => report.damage === undefined);
+    const [best] = (intact.length > 0 ? intact : found).sort((a, b) => b.report.applied - a.report.applied);
     if (best === undefined)
       throw new PredastoreError(
         'invalid-config',
-        `no view of a node is in ${placesOf(nodes)}. Is --base-path right? Else what is left is --from-copies, and without any copy --from-shards`,
+        `no view of a node that can be used is in ${placesOf(nodes)}. Is --base-path right? Else what is left is --from-copies, and without any copy --from-shards`,
       );
     if (values.apply !== true) {
       say(`Nothing was changed. --apply: node ${best.id} restores the stream when it is started.`);

@@ -1,6 +1,7 @@
 // s3d rebuild-metadata: what the view of a stopped node could restore of a lost metadata stream; with
 // --apply, its next start does it.
 
+import { PredastoreError } from '../../core/errors.ts';
 import { dataDirectoryOf } from '../../host/data/data-directory.ts';
 import { withStoreKeys, type StoreKeyFiles } from '../../host/data/node-keys.ts';
 import { systemClock } from '../../platform/clock.ts';
@@ -33,6 +34,11 @@ export const rebuildMetadata: MaintenanceCommand = {
     const known = describeCopies(copies, systemClock.nowMs());
     if (!flags.has('--json')) process.stdout.write(`${known}\n`);
     const report = await reportView(directory, node.id);
+    if (report.unusable !== undefined)
+      throw new PredastoreError(
+        'invalid-config',
+        `${describeView(report)}. Ask another node, or use --from-copies.`,
+      );
     const isApplied = flags.has('--apply');
     if (isApplied) await markForRestoring(directory);
     const text = `${describeView(report)}\n${isApplied ? APPLIED : LOOKED}\n`;

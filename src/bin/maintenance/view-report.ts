@@ -2,7 +2,6 @@
 // node's next start.
 
 import type { NodeId } from '../../core/ids.ts';
-import { PredastoreError } from '../../core/errors.ts';
 import {
   claimDataDirectory,
   releaseDataDirectory,
@@ -21,16 +20,19 @@ export interface ViewReport {
   readonly applied: number;
   /** Why the node does not trust the stream that is there; empty: it does. */
   readonly fence: string;
+  /** Empty for a damaged view. */
   readonly records: Readonly<Record<string, number>>;
+  /** What is wrong with the view; absent if it is intact. */
+  readonly damage?: string;
+  /** Why nothing can be restored from the view; absent if it can be used. */
+  readonly unusable?: string;
 }
 
-/** Refuses a node that runs, and one whose view is empty. */
+/** Reads and verifies the whole view. Refuses a node that runs. */
 export async function reportView(directory: DataDirectory, node: NodeId): Promise<ViewReport> {
   await claimDataDirectory(directory);
   try {
-    const report = await look(directory.view, node);
-    if (report.stream !== '' && report.applied > 0) return report;
-    throw new PredastoreError('invalid-config', `${directory.view} pictures no stream: ask another node`);
+    return await look(directory.view, node);
   } finally {
     await releaseDataDirectory(directory);
   }
@@ -44,19 +46,39 @@ export function markForRestoring(directory: DataDirectory): Promise<void> {
 async function look(directory: string, node: NodeId): Promise<ViewReport> {
   const view = await View.open({ directory, clock: systemClock, logger: createLogger('warn', { node }) });
   try {
-    const records: Record<string, number> = {};
-    for (const { subject } of view.records()) {
-      const kind = quotaAccount(subject) === undefined ? parseSubject(subject).kind : 'quota';
-      records[kind] = (records[kind] ?? 0) + 1;
-    }
-    return { stream: view.stream, applied: view.position.applied, fence: view.fence, records };
+    await view.check(new AbortController().signal);
+    const { stream, fence, damage, position } = view;
+    const isEmpty = stream === '' || position.applied === 0;
+    const unusable = isEmpty ? `${directory} pictures no stream` : view.unusable;
+    return {
+      stream,
+      applied: position.applied,
+      fence,
+      records: damage === undefined ? countRecords(view) : {},
+      ...(damage !== undefined && { damage }),
+      ...(unusable !== undefined && { unusable }),
+    };
   } finally {
     await view.close();
   }
 }
 
-export function describeView({ stream, applied, fence, records }: ViewReport): string {
+function countRecords(view: View): Record<string, number> {
+  const records: Record<string, number> = {};
+  for (const { subject } of view.records()) {
+    const kind = quotaAccount(subject) === undefined ? parseSubject(subject).kind : 'quota';
+    records[kind] = (records[kind] ?? 0) + 1;
+  }
+  return records;
+}
+
+export function describeView({ stream, applied, fence, records, damage, unusable }: ViewReport): string {
+  if (unusable !== undefined) return `nothing can be restored from this view: ${unusable}`;
   const counts = Object.entries(records).map(([kind, count]) => `${count} ${kind}${count === 1 ? '' : 's'}`);
   const why = fence === '' ? '' : ` The node is fenced: ${fence}.`;
-  return `change ${applied} of the stream made at ${stream}: ${counts.join(', ')}.${why}`;
+  const content =
+    damage === undefined
+      ? counts.join(', ')
+      : `DAMAGED (${damage}); use it only if no node has an intact view`;
+  return `change ${applied} of the stream made at ${stream}: ${content}.${why}`;
 }

@@ -117,6 +117,12 @@ function isUnfinishedSuccessor({ startSequence, lastSequence }: StreamState): bo
 /** Creates the successor of the stream that the view has followed, and binds the view to it. */
 export async function restore(parts: RestoreParts, existing: StreamState | undefined): Promise<void> {
   const { view, logger, log, admin, settings } = parts;
+  if (view.unusable !== undefined) {
+    throw new PredastoreError(
+      'server-unsuitable',
+      `the metadata cannot be restored from the view of this node: ${view.unusable}. Restore it from another node or from a copy.`,
+    );
+  }
   const upTo = view.position.applied;
   const { stream: from, applied } = originOf(view);
   const startSequence = upTo + 1;

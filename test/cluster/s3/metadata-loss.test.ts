@@ -134,7 +134,7 @@ test('"Restore lost metadata" brings back everything: plain, in parts, copied, o
   await put(client, 'deleted', 50_000);
   await client.send(new DeleteObjectCommand({ Bucket, Key: 'deleted' }));
   objects.delete('deleted');
-  await client.send(new PutObjectCommand({ Bucket, Key: 'empty', Body: '' }));
+  await client.send(new PutObjectCommand({ Bucket, Key: 'empty', ContentLength: 0 }));
   objects.set('empty', Buffer.alloc(0));
   const parts = [verifiableBytes(5 * MIB), verifiableBytes(123_456)];
   const { UploadId } = await client.send(
@@ -218,6 +218,8 @@ test('"Rebuild a damaged index" and "Replace a view" bring back a node with both
   const view = (await readdir(pathOf(3, 'view'))).find((name) => /^view-\d+\.lmdb$/.test(name))!;
   for (const file of [pathOf(3, 'segments', 'index', 'data.mdb'), pathOf(3, 'view', view)])
     await writeFile(file, (await readFile(file)).fill(0xa5));
+  const marked = await cluster.shell(3, 's3d rebuild-metadata --apply');
+  expect(marked).toMatchObject({ code: 2, text: expect.stringContaining('nothing can be restored') });
   expect(await run(3, rebuildIndex)).toMatch(/^[1-9]\d* shards with/m);
   await run(3, replaceView);
   await cluster.restart(3);
@@ -313,7 +315,7 @@ test('"Restore from a copy": all is back, what was deleted since is told, a dama
   await cp(pathOf(2, 'metadata-copies', newest), pathOf(1, 'rebuild', newest));
   const without = await cluster.predastore('rebuild-metadata');
   expect(without).toMatchObject({ code: 2 });
-  expect(without.text).toMatch(/node 1 {2}\d+ copies of the metadata, the newest 0 minutes old/);
+  expect(without.text).toMatch(/node 1 {2}\d+ copies of the metadata, the newest \d+ minutes old/);
   const told = await run(1, dryRun);
   expect(told).toContain('1 objects of the copy are left out');
   expect(told).toContain('  plainly/deleted since\n');

@@ -24,7 +24,7 @@ async function states(): Promise<StreamState[]> {
 async function start(options: TestClusterOptions): Promise<void> {
   cluster = await TestCluster.start(options);
   await cluster.s3(1, 6).send(new CreateBucketCommand({ Bucket }));
-  await cluster.s3(1, 6).send(new PutObjectCommand({ Bucket, Key: 'empty', Body: '' }));
+  await cluster.s3(1, 6).send(new PutObjectCommand({ Bucket, Key: 'empty', ContentLength: 0 }));
 }
 
 async function restartOneByOne(options: TestClusterOptions): Promise<void> {
@@ -44,7 +44,9 @@ function untilAllStreams(holds: (state: StreamState) => boolean): Promise<void> 
 async function expectServiceWithout(dead: readonly number[]): Promise<void> {
   await Promise.all(dead.map((node) => cluster.powerOff(node)));
   const client = cluster.s3(cluster.nodeIds.find((node) => !dead.includes(node)));
-  await until(() => client.send(new PutObjectCommand({ Bucket, Key: 'later', Body: '' })).then(() => true));
+  await until(() =>
+    client.send(new PutObjectCommand({ Bucket, Key: 'later', ContentLength: 0 })).then(() => true),
+  );
   expect((await client.send(new GetObjectCommand({ Bucket, Key: 'empty' }))).ContentLength).toBe(0);
 }
 
