@@ -25,6 +25,8 @@ export interface OutgoingMessage {
   readonly payload: Uint8Array;
   /** Repeats with the same id are stored once (within the stream's duplicate window). */
   readonly messageId?: string;
+  /** Followers see it as the message id, but the stream does not treat it as one. */
+  readonly label?: string | undefined;
   /** Sequence of the subject's last message for the append to happen; 0: the subject has none. */
   readonly expectedSequence?: number;
   /** The subject that `expectedSequence` speaks of, where it is another one. */
@@ -340,11 +342,12 @@ export class StreamClient {
 }
 
 function headersOf(message: OutgoingMessage): MsgHdrs | undefined {
-  const { messageId, expectedSequence, expectedSubject, tombstone, note } = message;
-  const isPlain = messageId === undefined && expectedSequence === undefined && note === undefined;
+  const { messageId, label, expectedSequence, expectedSubject, tombstone, note } = message;
+  const isPlain = (messageId ?? label) === undefined && expectedSequence === undefined && note === undefined;
   if (isPlain && tombstone !== true) return undefined;
   const lines = headers();
   if (messageId !== undefined) lines.append(MESSAGE_ID_HEADER, messageId);
+  if (label !== undefined) lines.append(BATCH_ID_HEADER, label);
   if (expectedSequence !== undefined) {
     lines.append('Nats-Expected-Last-Subject-Sequence', String(expectedSequence));
     if (expectedSubject !== undefined)

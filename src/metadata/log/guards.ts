@@ -18,8 +18,11 @@ import type { Clock } from '../../platform/clock.ts';
 import { guardSubject } from '../subjects.ts';
 import type { Attempt } from './attempt.ts';
 import type { StreamTrust } from './stream-trust.ts';
+import type { CommitWatch, ViewFeed } from './view-feed.ts';
 
 const ALL_GUARDS = '$KV.s3._g.>';
+/** The label of the messages that revoke guards. */
+const REVOCATION = 'revocation';
 const NO_PAYLOAD = new Uint8Array(0);
 const REVOCATIONS_AT_ONCE = 32;
 /**
@@ -41,6 +44,7 @@ export interface GuardOptions {
   readonly client: Pick<StreamClient, 'append' | 'info' | 'thin'>;
   readonly self: NodeId;
   readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures'>;
+  readonly feed?: Pick<ViewFeed, 'reach' | 'watch'>;
   readonly clock: Clock;
 }
 
@@ -52,6 +56,11 @@ export class Guards {
   #made = 0;
   /** Every guard up to this revision is known to be revoked. */
   #revokedTo = 0;
+  /**
+   * The subjects that this process has revoked, and what was written to them since. A subject that got no new guard is
+   * not revoked again, so truncation can remove the guards that a burst of commits left behind.
+   */
+  readonly #revoked = new Map<string, CommitWatch>();
   #revoking: Promise<void> | undefined;
 
   constructor(options: GuardOptions, begin: () => Attempt) {
@@ -106,12 +115,32 @@ export class Guards {
   }
 
   async #revokeAll(upTo: number): Promise<void> {
-    const subjects = await this.#subjects(upTo);
+    const all = new Set(await this.#subjects(upTo));
+    await this.#options.feed?.reach(upTo);
+    for (const [subject, watch] of this.#revoked) {
+      if (watch.others === 0 && all.has(subject)) continue;
+      watch.end();
+      this.#revoked.delete(subject);
+    }
+    const subjects = [...all].filter((subject) => !this.#revoked.has(subject));
     for (let at = 0; at < subjects.length; at += REVOCATIONS_AT_ONCE) {
       const some = subjects.slice(at, at + REVOCATIONS_AT_ONCE);
-      await Promise.all(some.map((subject) => this.#overwrite(subject, this.#begin())));
+      await Promise.all(some.map((subject) => this.#revokeOne(subject)));
     }
     this.#revokedTo = upTo;
+  }
+
+  async #revokeOne(subject: string): Promise<void> {
+    const watch = this.#options.feed?.watch([subject], REVOCATION);
+    try {
+      await this.#overwrite(subject, this.#begin(), REVOCATION);
+    } catch (error) {
+      watch?.end();
+      throw error;
+    }
+    if (watch === undefined) return;
+    this.#revoked.get(subject)?.end();
+    this.#revoked.set(subject, watch);
   }
 
   /** The subjects of all guards, from a server that has the stream at least up to `revision`. */
@@ -129,9 +158,9 @@ export class Guards {
   }
 
   /** Returns the revision of the new message, or undefined if the stream was full and the subject was purged instead. */
-  async #overwrite(subject: string, attempt: Attempt): Promise<number | undefined> {
+  async #overwrite(subject: string, attempt: Attempt, label?: string): Promise<number | undefined> {
     for (;;) {
-      const outcome = await this.#append(subject, attempt);
+      const outcome = await this.#append(subject, attempt, label);
       if (outcome.kind === 'stored') return outcome.sequence;
       if (outcome.kind === 'full') {
         const purge = await this.#options.client.thin(subject, attempt.timeoutMs(), 0);
@@ -141,10 +170,10 @@ export class Guards {
     }
   }
 
-  async #append(subject: string, attempt: Attempt): Promise<AppendOutcome> {
+  async #append(subject: string, attempt: Attempt, label?: string): Promise<AppendOutcome> {
     const { client, trust } = this.#options;
     const appliedBefore = trust.applied;
-    const outcome = await client.append({ subject, payload: NO_PAYLOAD }, attempt.timeoutMs());
+    const outcome = await client.append({ subject, payload: NO_PAYLOAD, label }, attempt.timeoutMs());
     if (outcome.kind === 'stored') await trust.check(outcome.sequence, appliedBefore);
     return outcome;
   }
