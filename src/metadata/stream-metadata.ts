@@ -26,7 +26,7 @@ import { ViewFollower } from './log/view-follower.ts';
 import type { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import type { ViewComparison } from './quorum/view-comparison.ts';
 import { healView, type HealerParts } from './recovery/view-healer.ts';
-import { ViewSender, type ViewLines, type ViewPosition } from './recovery/view-transfer.ts';
+import { ViewSender, type ViewLines } from './recovery/view-transfer.ts';
 import type { MetadataRoom, RoomReport } from './space/metadata-room.ts';
 import type { ServerDisks } from './space/server-disks.ts';
 import type { StreamTruncation } from './space/stream-truncation.ts';
@@ -139,6 +139,7 @@ export class StreamMetadata {
   readonly #running: Promise<unknown>;
   /** When the stream had a leader, as far as anybody asked for the status. */
   #ledMs = -Infinity;
+  #fetchedBytes = 0;
 
   constructor(parts: PlaneParts) {
     const { log, view, feed, clock, admin, room } = parts;
@@ -175,12 +176,17 @@ export class StreamMetadata {
     this.usage = usageTable(tables);
     this.blobs = new BlobLedger({ ...parts, ...tables });
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
-    const following = { ...parts, signal: this.#closing.signal, onMembers: () => this.members.notify() };
+    const following = {
+      ...parts,
+      signal: this.#closing.signal,
+      onMembers: () => this.members.notify(),
+      onFetched: (bytes: number) => void (this.#fetchedBytes += bytes),
+    };
     this.#follower = new ViewFollower(following);
     this.#sender = new ViewSender({
       ...parts,
       allowsHandover: async () => this.viewProblem === undefined && (await parts.comparison.allowsHandover()),
-      progress: () => this.#progress,
+      progress: () => ({ fetchedBytes: this.#fetchedBytes, isStalled: this.#isStalled }),
     });
     const tailing = {
       ...following,
@@ -242,9 +248,9 @@ export class StreamMetadata {
     return stall && `The metadata view cannot be written (${stall}). Check the disk and its free space.`;
   }
 
-  get #progress(): ViewPosition['progress'] {
-    if (this.#follower.fetch === 'running') return 'fetching';
-    return this.viewProblem === undefined ? undefined : 'stalled';
+  get #isStalled(): boolean {
+    const isBeingReplaced = this.#follower.fetch === 'running' || this.#sender.neededFrom !== Infinity;
+    return this.viewProblem !== undefined && !isBeingReplaced;
   }
 
   /** Verifies the view from disk and compares it with the other nodes. A damaged view is then replaced in the background. */

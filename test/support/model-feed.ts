@@ -14,6 +14,7 @@ export class ModelFeed {
     truncatedTo: 0,
     reclaim: { length: 0 },
     refuseUnusable: () => undefined,
+    requireWritable: () => undefined,
     recordAt: (subject) => this.rows.get(subject),
     apply: async ({ messages, applied, safe }) => {
       for (const { subject, payload: record, sequence: revision } of messages)

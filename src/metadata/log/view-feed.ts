@@ -183,8 +183,9 @@ export class ViewFeed {
     this.#writer.release();
   }
 
-  /** Looks out for a commit, from before it is sent until `end`. */
+  /** Looks out for a commit, from before it is sent until `end`. Throws if the view could not apply the commit. */
   watch(subjects: readonly string[], messageId: string): CommitWatch {
+    for (const subject of subjects) this.#view.requireWritable(subject);
     const watch: CommitWatch = {
       messageId,
       own: [],

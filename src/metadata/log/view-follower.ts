@@ -47,6 +47,7 @@ export interface FollowerParts {
   readonly logger: Logger;
   /** Called after every change of the members and of the ring. */
   readonly onMembers: () => void;
+  readonly onFetched: (bytes: number) => void;
   /** The node is closing. */
   readonly signal: AbortSignal;
 }

@@ -7,6 +7,7 @@
 import { count, fields, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { nodeId, parseWriteId } from '../../core/ids.ts';
+import { METADATA_PATIENCE_MS } from '../../core/limits.ts';
 import type { ShardKey } from '../../core/shard-key.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { ViewPoll, type PollParts } from './view-poll.ts';
@@ -55,8 +56,7 @@ export class DeletionQuorum {
   }
 
   async #confirm(shards: readonly ShardKey[]): Promise<readonly ShardKey[]> {
-    const { self, log, view, logger } = this.#parts;
-    const { generation } = view;
+    const { self, log, logger } = this.#parts;
     const { own, answers, members, quorum } = await this.#poll.ask(
       await log.extent(),
       { node: self, shards },
@@ -73,9 +73,18 @@ export class DeletionQuorum {
     const kept = shards.filter((_shard, at) => objections.has(at) && !own.includes(at));
     if (kept.length > 0)
       logger.warn('Kept shards that the views of other nodes still use', { shards: kept.length });
-    const isOutvoted = [...objections].some(([at, votes]) => votes >= quorum && !own.includes(at));
-    if (isOutvoted && generation === view.generation)
-      view.rot ??= 'It lacks references to shards that the majority of the nodes have';
+    await this.#judgeOwnView(
+      shards.filter((_shard, at) => (objections.get(at) ?? 0) >= quorum && !own.includes(at)),
+    );
     return shards.filter((_shard, at) => !objections.has(at) && !own.includes(at));
+  }
+
+  /** The majority uses these shards. Either a record named them while the nodes answered, or this view is wrong. */
+  async #judgeOwnView(disputed: readonly ShardKey[]): Promise<void> {
+    const { self, log, feed, view } = this.#parts;
+    if (disputed.length === 0 || !(await feed.isWrittenWithin(await log.extent(), METADATA_PATIENCE_MS)))
+      return;
+    if (disputed.some((key) => !view.blobs.isInUse(key, self)))
+      view.rot ??= 'It lacks references to shards that the majority of the nodes have';
   }
 }

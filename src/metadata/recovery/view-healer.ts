@@ -1,7 +1,7 @@
 // Replaces a view that is corrupt or differs from the majority, while the node serves what it still can.
 //
-// The replacement is the view of another node. A node that is alone rebuilds the derived tables from its own
-// records, provided that those are intact.
+// The replacement is the view of another node. If no node sends one, the derived tables are rebuilt from the
+// view's own records, provided that those are intact.
 //
 // Invariants:
 //   1. The replacement is verified completely before the old view goes.
@@ -70,18 +70,30 @@ export async function healView(parts: HealerParts): Promise<void> {
 
 /** The node that gave its view is added to those that are `not` asked. */
 async function exchange(parts: HealerParts, not: NodeId[]): Promise<void> {
-  const { view, sender, self, signal } = parts;
+  const { view, signal } = parts;
   const path = view.fetchedPath;
   let other: View | undefined;
   try {
-    if (view.nodes().every(({ id }) => id === self) && view.unusable === undefined)
-      await view.rebuildAt(path, signal);
-    else not.push(await fetchOnce({ ...parts, stream: view.stream, upTo: sender.neededFrom, path, not }));
+    await obtain(parts, path, not);
     other = await view.openFetched(path, signal);
     await overtake(parts, other, path);
   } finally {
     await other?.close();
     await removeView(path);
+  }
+}
+
+async function obtain(parts: HealerParts, path: string, not: NodeId[]): Promise<void> {
+  const { view, sender, logger, signal } = parts;
+  try {
+    not.push(await fetchOnce({ ...parts, stream: view.stream, upTo: sender.neededFrom, path, not }));
+  } catch (error) {
+    if (view.unusable !== undefined) throw error;
+    logger.warn('No other node sent its metadata view. Rebuilding this one from its own records.', {
+      reason: messageOf(error),
+    });
+    await removeView(path);
+    await view.rebuildAt(path, signal);
   }
 }
 
@@ -118,7 +130,7 @@ async function overtake(parts: HealerParts, other: View, path: string): Promise<
       await itsFeed.reachWritten(feed.position);
       await stop();
       await other.close();
-      await follower.replaceView(() => view.replaceWith(path));
+      await follower.replaceView(() => view.replaceWith(path, view.unusable === undefined));
     });
     feed.release();
     await exchanged;

@@ -8,7 +8,7 @@
 //   2. A view that is damaged, fenced, outdated or not compared with the other nodes is never handed over.
 
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { BusConnection } from '../../bus/connection.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
@@ -36,6 +36,7 @@ const COPIED_AFTER_MS = 3 * 60_000;
 /** Pieces on their way at once: more gain nothing, and make others wait. */
 const PIECES_AT_ONCE = 2;
 const LOOK_MS = 200;
+const SPACE_MARGIN = 1.1;
 const PIECE_TRIES_MAX = 5;
 /** Enough for half a megabit a second, and less than IDLE_MS. */
 const PIECE_TIMEOUT_MS_MAX = 20_000;
@@ -87,8 +88,12 @@ export interface ViewPosition {
   readonly stream: string;
   /** Durable, and whole up to here. */
   readonly applied: number;
-  /** `fetching`: the node is receiving a view. `stalled`: its view does not advance. Earlier versions say neither. */
-  readonly progress?: 'fetching' | 'stalled' | undefined;
+  /** The remaining fields are absent in the answers of earlier versions. This one is the size of the view. */
+  readonly bytes?: number;
+  /** Grows while the node receives a view. */
+  readonly fetchedBytes?: number;
+  /** The view does not advance, and no replacement is on its way. */
+  readonly isStalled?: boolean;
 }
 
 /** `bytes` is absent while an earlier version writes its file. */
@@ -107,7 +112,7 @@ export interface ViewSenderOptions {
   /** Absent: the view has all that was delivered. */
   readonly feed?: Pick<ViewFeed, 'delivered' | 'reachWritten'>;
   readonly allowsHandover: () => Promise<boolean>;
-  readonly progress: () => ViewPosition['progress'];
+  readonly progress: () => Pick<ViewPosition, 'fetchedBytes' | 'isStalled'>;
   readonly directory: string;
   readonly lines?: ViewLines;
   readonly clock: Clock;
@@ -119,6 +124,8 @@ export class ViewSender {
   readonly #subscriptions: readonly { unsubscribe(): void }[];
   #handed: Promise<Handed> | undefined;
   #idle: Timer | undefined;
+  /** When a transfer that is not near its end read its latest piece. */
+  #readMs = -Infinity;
   #copying: Timer | undefined;
   /** What comes after this has to stay in the stream, however far our view is: the one that replaces it needs that. */
   neededFrom = Infinity;
@@ -151,13 +158,12 @@ export class ViewSender {
       case 'position': {
         const position = this.#position;
         const applied = Math.min(position.applied, this.neededFrom);
-        const progress = this.neededFrom === Infinity ? this.#options.progress() : 'fetching';
-        return JSON.stringify({ ...position, applied, progress });
+        return JSON.stringify({ ...position, applied, ...this.#options.progress() });
       }
       case 'holding':
         await this.#writeUpTo(question.upTo);
         if (!this.#holds(question) || !(await this.#options.allowsHandover())) return undefined;
-        return JSON.stringify(this.#position);
+        return JSON.stringify({ ...this.#position, bytes: this.#options.view.usedBytes });
       case 'write':
         return (await this.#options.allowsHandover())
           ? JSON.stringify(await this.#begin(question))
@@ -194,6 +200,9 @@ export class ViewSender {
   async #begin({ upTo, guest }: ViewQuestion & { readonly ask: 'write' }): Promise<WrittenView> {
     const earlier = await this.#handed;
     const isOutdated = earlier?.generation !== this.#options.view.generation || earlier.applied < upTo;
+    // Two nodes that need different positions would otherwise cancel each other's transfer again and again.
+    const isBeingRead = this.#options.clock.monotonicMs() - this.#readMs < PIECE_TIMEOUT_MS_MAX;
+    if (earlier !== undefined && isOutdated && isBeingRead) return { applied: 0, bytes: 0 };
     if (earlier !== undefined && isOutdated) await this.#forget();
     this.#stay();
     this.#handed ??= this.#hand();
@@ -225,6 +234,8 @@ export class ViewSender {
     const handed = await this.#handed;
     if (handed?.applied !== applied)
       throw new PredastoreError('peer-protocol', 'this view is not there any more');
+    const isLast = offset + VIEW_PIECE_BYTES * PIECES_AT_ONCE >= handed.image.bytes;
+    this.#readMs = isLast ? -Infinity : this.#options.clock.monotonicMs();
     const piece = bodyBuffers.take(PIECE_ANSWER_BYTES_MAX);
     const bytes = piece.subarray(0, 4 + (await handed.image.read(piece.subarray(4), offset)));
     bytes.writeUInt32BE(crc32(bytes.subarray(4)), 0);
@@ -274,6 +285,8 @@ export interface FetchOptions {
   readonly upTo: number;
   readonly not: readonly NodeId[];
   readonly path: string;
+  /** Called with the size of every piece that has been written. */
+  readonly onFetched?: (bytes: number) => void;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly signal: AbortSignal;
@@ -299,6 +312,7 @@ async function fetchOn(options: FetchOptions, visit: ViewVisit | undefined): Pro
   const found = read(
     await ask(ANY_VIEW, { ask: 'holding', stream, upTo, not, reads: FETCHED_FORMATS }),
   ) as ViewPosition;
+  await requireSpace(path, found.bytes ?? 0);
   const subject = viewSubject(found.node);
   let written = read(await ask(subject, { ask: 'write', upTo, guest: visit?.guest })) as WrittenView;
   while (written.bytes === undefined && !signal.aborted) {
@@ -323,10 +337,20 @@ async function fetchOn(options: FetchOptions, visit: ViewVisit | undefined): Pro
   }
 }
 
+/** A fetch that fills the disk would also stop the NATS server on it, and would be repeated at once. */
+async function requireSpace(path: string, bytes: number): Promise<void> {
+  const { availableBytes } = await systemFiles.statfs(dirname(path));
+  if (availableBytes >= bytes * SPACE_MARGIN) return;
+  throw new PredastoreError(
+    'metadata-unavailable',
+    `the view of another node has ${bytes} bytes, but ${dirname(path)} has only ${availableBytes} free: free some space there`,
+  );
+}
+
 async function fetchPieces(
   file: OpenFile,
   bytes: number,
-  { clock, logger, signal }: FetchOptions,
+  { clock, logger, signal, onFetched }: FetchOptions,
   ask: (offset: number, timeoutMs: number) => Promise<Buffer>,
 ): Promise<void> {
   let timeoutMs = METADATA_REQUEST_TIMEOUT_MS;
@@ -360,6 +384,7 @@ async function fetchPieces(
       next += VIEW_PIECE_BYTES;
       const piece = await pieceAt(offset);
       await file.pwrite(piece, offset);
+      onFetched?.(piece.length);
       bodyBuffers.give(piece);
       if (offset % SYNC_BYTES === 0) await file.datasync();
       if (offset % PROGRESS_BYTES === 0 && offset > 0)

@@ -36,6 +36,7 @@ const SLACK = 0.1;
  */
 const STEP_MESSAGES = 100_000;
 const PAUSE_MS = 1_000;
+const COMPARISONS_MAX = 3;
 
 export interface TruncationOptions {
   readonly log: Pick<MetadataLog, 'last' | 'commit'>;
@@ -60,8 +61,8 @@ export class StreamTruncation {
   readonly #options: TruncationOptions;
   readonly #gauge: GaugeMetric;
   readonly #heardMs = new Map<NodeId, number>();
-  /** Since when each node has been at its position while the stream was further. */
-  readonly #behind = new Map<NodeId, { readonly applied: number; readonly sinceMs: number }>();
+  /** Since when each node has neither applied nor fetched anything although the stream was further. */
+  readonly #behind = new Map<NodeId, { readonly work: number; readonly sinceMs: number }>();
   readonly #startedMs: number;
 
   constructor(options: TruncationOptions) {
@@ -88,13 +89,13 @@ export class StreamTruncation {
 
   /** One look; true when there may be more to do at once. */
   async look(signal?: AbortSignal): Promise<boolean> {
-    const { admin, log, comparison, room, keep, logger } = this.#options;
+    const { admin, log, room, keep, logger } = this.#options;
     const state = await admin.state(METADATA_STREAM);
     if (state === undefined) return false;
     const wanted = room.isLow ? Math.min(keep, state.messages / 2) : keep;
     if (state.messages <= wanted * (1 + SLACK)) return false;
     const positions = await this.#positions(state);
-    const agreedTo = positions && (await comparison.compare());
+    const agreedTo = positions && (await this.#agreedPosition());
     if (positions === undefined || agreedTo === undefined) return false;
     const last = await log.last(TRUNCATION_SUBJECT);
     if (last === undefined) {
@@ -122,6 +123,15 @@ export class StreamTruncation {
     await this.#truncate(state.firstSequence, upTo, signal);
     logger.info('records left the metadata stream', { upTo, kept: state.lastSequence - upTo });
     return false;
+  }
+
+  /** A view that has just skipped superseded messages of a busy key has no digest for that moment, so this tries again. */
+  async #agreedPosition(): Promise<number | undefined> {
+    for (let tries = 0; tries < COMPARISONS_MAX; tries += 1) {
+      const position = await this.#options.comparison.compare();
+      if (position !== undefined) return position;
+    }
+    return undefined;
   }
 
   async #lastToLeave(
@@ -184,13 +194,14 @@ export class StreamTruncation {
     return isFirst && !isWaitedFor ? positions : undefined;
   }
 
-  #makesProgress({ node, stream, applied, progress }: ViewPosition, state: StreamState): boolean {
+  #makesProgress(position: ViewPosition, state: StreamState): boolean {
+    const { node, stream, applied, fetchedBytes = 0, isStalled = false } = position;
     const nowMs = this.#options.clock.monotonicMs();
     const known = this.#behind.get(node);
-    const isWaiting = applied < state.lastSequence && progress !== 'fetching';
-    const sinceMs = isWaiting && known?.applied === applied ? known.sinceMs : nowMs;
-    this.#behind.set(node, { applied, sinceMs });
-    return stream === state.created && progress !== 'stalled' && nowMs - sinceMs < VIEW_GIVEN_UP_MS;
+    const work = applied + fetchedBytes;
+    const sinceMs = applied < state.lastSequence && known?.work === work ? known.sinceMs : nowMs;
+    this.#behind.set(node, { work, sinceMs });
+    return stream === state.created && !isStalled && nowMs - sinceMs < VIEW_GIVEN_UP_MS;
   }
 }
 

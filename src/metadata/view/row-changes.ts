@@ -18,7 +18,7 @@ import {
   type Row,
 } from './row-group.ts';
 import { SUM_MODULUS, type RowGroups, type Totals } from './row-groups.ts';
-import { RotError } from './view-rows.ts';
+import { CorruptRowError } from './view-rows.ts';
 
 /** For more changes to one group it is cheaper to take the group apart. */
 const SPLICES_MAX = 8;
@@ -67,7 +67,7 @@ export class RowChanges {
     try {
       return row && this.rows.verified(key, row);
     } catch (error) {
-      if (error instanceof RotError) return CORRUPT;
+      if (error instanceof CorruptRowError) return CORRUPT;
       throw error;
     }
   }
@@ -99,7 +99,7 @@ export class RowChanges {
   writes(): ReadonlyMap<string, Buffer | undefined> {
     const made = new Map<string, Group | undefined>();
     let previous: Group | undefined;
-    const groupBefore = (group: Group): Group =>
+    const groupBefore = (group: Group): Group | undefined =>
       previous?.next === group.first ? previous : this.rows.groupBefore(group);
     for (const [group, changes] of this.#byGroup()) {
       const parts = changed(group, changes, this.rows.groupBytes, groupBefore);
@@ -148,7 +148,7 @@ function changed(
   group: Group,
   changes: readonly Slot[],
   groupBytes: number,
-  groupBefore: (group: Group) => Group,
+  groupBefore: (group: Group) => Group | undefined,
 ): readonly Group[] {
   if (changes.length <= SPLICES_MAX) {
     const whole = changes.reduce((result, { key, row }) => spliced(result, key, row), group);
@@ -159,6 +159,7 @@ function changed(
   if (group.first === FIRST_KEY || (rows.length > 0 && parts.length === 1)) return parts;
   // The group before it takes over an empty range. Before a split it is filled up, because ascending keys never go there.
   const before = groupBefore(group);
+  if (before === undefined) return parts;
   return divided({ first: before.first, next: group.next }, rowsOf(before).concat(rows), groupBytes);
 }
 

@@ -22,7 +22,7 @@ import {
   type Group,
   type Row,
 } from './row-group.ts';
-import { RotError } from './view-rows.ts';
+import { CorruptRowError, RotError } from './view-rows.ts';
 
 /** Sums stay exact in a JavaScript number. */
 export const SUM_MODULUS = 2 ** 48;
@@ -40,7 +40,7 @@ interface RowRange extends Pick<RangeOptions, 'limit' | 'transaction'> {
   readonly end?: Buffer;
 }
 
-/** Every method throws a `RotError` when it meets corruption. */
+/** Lookups and scans throw a `RotError` when they meet corruption. */
 export class RowGroups {
   readonly groups: Database<Buffer, Buffer>;
   /** Starts every checksum of this table. */
@@ -84,7 +84,7 @@ export class RowGroups {
   /** The value of a row. */
   verified(key: Buffer, [, text, checksum]: Row): Buffer {
     const value = bytesOf(text);
-    if (rowChecksum(this.seed, key, value) !== checksum) throw new RotError('A row');
+    if (rowChecksum(this.seed, key, value) !== checksum) throw new CorruptRowError();
     return value;
   }
 
@@ -95,11 +95,15 @@ export class RowGroups {
     return group;
   }
 
-  /** The group that precedes another one, which must not be the first. */
-  groupBefore({ first }: Group): Group {
-    const group = this.#groupAt(this.groupKeyOf(bytesOf(first), { offset: 1 }));
-    if (group.next !== first) throw brokenChain();
-    return group;
+  /** The group that precedes another one, which must not be the first. Undefined if it is corrupt. */
+  groupBefore({ first }: Group): Group | undefined {
+    try {
+      const group = this.#groupAt(this.groupKeyOf(bytesOf(first), { offset: 1 }));
+      return group.next === first ? group : undefined;
+    } catch (error) {
+      if (error instanceof RotError) return undefined;
+      throw error;
+    }
   }
 
   /** The key of the group in which LMDB would look for a row. */

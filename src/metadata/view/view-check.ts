@@ -43,7 +43,8 @@ export async function checkView(
       return { reason: `The table "${name}" does not match its digest`, isContained: false };
     if (found.corruptKey === undefined) continue;
     const key = JSON.stringify(bytesOf(found.corruptKey).toString('utf8'));
-    contained ??= { reason: `The table "${name}" has a checksum error at the key ${key}`, isContained: true };
+    const what = found.corruptGroups > 0 ? 'range of keys that begins at' : 'record at the key';
+    contained ??= { reason: `The table "${name}" has a corrupt ${what} ${key}`, isContained: true };
   }
   return contained;
 }
@@ -52,7 +53,7 @@ interface Found {
   rows: number;
   sum: number;
   corruptGroups: number;
-  /** The first row or group with a wrong checksum. */
+  /** A group with a wrong checksum, or else the first such row. */
   corruptKey?: string;
 }
 
@@ -61,7 +62,7 @@ async function checkTable(
   totals: Totals,
   transaction: Transaction,
   signal: AbortSignal,
-): Promise<{ readonly isConsistent: boolean; readonly corruptKey?: string }> {
+): Promise<Found & { readonly isConsistent: boolean }> {
   const found: Found = { rows: 0, sum: 0, corruptGroups: 0 };
   /** Undefined after a corrupt group. */
   let expected: string | undefined = FIRST_KEY;
@@ -70,9 +71,9 @@ async function checkTable(
     const group = intactGroup(table, key, value);
     if (group === undefined) {
       found.corruptGroups += 1;
-      found.corruptKey ??= textOf(key);
+      found.corruptKey = textOf(key);
     } else if (group.first === (expected ?? group.first)) addRows(found, table, group);
-    else return { isConsistent: false };
+    else return { ...found, isConsistent: false };
     expected = group?.next;
     bytes += value.length;
     if (bytes < BYTES_PER_TURN) continue;

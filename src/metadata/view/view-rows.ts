@@ -40,6 +40,13 @@ export class RotError extends PredastoreError {
   }
 }
 
+/** Only the value of one row is corrupt. Its neighbours can be read, and the row can be replaced. */
+export class CorruptRowError extends RotError {
+  constructor() {
+    super('A row');
+  }
+}
+
 /** LMDB's errors for damaged pages: page not found, corrupted, invalid, cursor full, incompatible and bad transaction. */
 const LMDB_ROT: ReadonlySet<unknown> = new Set([-30_797, -30_796, -30_793, -30_787, -30_784, -30_782]);
 
@@ -125,6 +132,6 @@ export function decodedRow<T>(row: Buffer, decode: (record: Buffer) => T): Versi
 
 /** The record of a row, as the stream had it. */
 export function storedRecord(row: Buffer): Buffer {
-  if (row.length <= REVISION_BYTES) throw new RotError('A row');
+  if (row.length <= REVISION_BYTES) throw new CorruptRowError();
   return unpackRecord(row.subarray(REVISION_BYTES));
 }

@@ -61,7 +61,7 @@ import {
 import { VIEW_FILE } from './view-file.ts';
 import { prefetchFor } from './view-prefetch.ts';
 import { rebuildView } from './view-rebuild.ts';
-import { decodedRow, RING_ROW, isRot } from './view-rows.ts';
+import { CorruptRowError, decodedRow, RING_ROW, isRot } from './view-rows.ts';
 import { BLANK_STATE, readState, VIEW_FORMAT, type ViewState } from './view-state.ts';
 import { ViewStore, type ViewEdit } from './view-store.ts';
 import type { ViewTables } from './view-tables.ts';
@@ -318,6 +318,16 @@ export class View {
     });
   }
 
+  /** Throws `metadata-corrupt` if a message of this subject could not be applied, and would block all that follow it. */
+  requireWritable(subject: string): void {
+    if (this.rot === undefined) return;
+    try {
+      this.recordAt(subject);
+    } catch (error) {
+      if (!(error instanceof CorruptRowError)) throw error;
+    }
+  }
+
   /** When an upload ended that ended lately: the revision of that, as of the last message delivered. */
   uploadEnd(uploadId: string): number | undefined {
     return this.#endedUploads.get(uploadId);
@@ -490,15 +500,18 @@ export class View {
     }
   }
 
-  /** Replaces this view by one that `openFetched` has accepted and that is closed. A crash leaves one of the two. */
-  async replaceWith(path: string): Promise<void> {
-    await this.#switchTo(await ViewStore.open(path), path, this.unusable !== undefined);
+  /**
+   * Replaces this view by one that `openFetched` has accepted and that is closed. A crash leaves one of the two. The old
+   * file is kept unless the new view is known to continue it: it may hold records of another history.
+   */
+  async replaceWith(path: string, isContinuation = false): Promise<void> {
+    await this.#switchTo(await ViewStore.open(path), path, !isContinuation);
   }
 
   async #switchTo(store: ViewStore, path: string, keepsOld: boolean): Promise<void> {
     const old = this.#store;
     try {
-      if (keepsOld) await keepReplaced(this.#place);
+      if (keepsOld && old.state.position.applied > 0) await keepReplaced(this.#place);
       // `image` and `reserve` take the file at `this.path` for that of the store, so both change in one step.
       await old.exclusively(() => {
         renameSync(path, this.path);
@@ -530,7 +543,7 @@ export class View {
 
   /** Binds the view to a stream that continues at its position. The rows stay, and a fence is lifted. */
   adopt(stream: string): Promise<void> {
-    return this.#store.save({ stream, fence: '', divergence: undefined, appliedMs: undefined });
+    return this.#store.save({ stream, fence: '', appliedMs: undefined });
   }
 
   get knowsAccessKeys(): boolean {

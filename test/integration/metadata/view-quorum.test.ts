@@ -185,6 +185,30 @@ test('a view of another history of the same stream is fenced', async () => {
   await expect(plane.objects.get(at('n0'))).rejects.toMatchObject({ code: 'metadata-fenced' });
 });
 
+test('a view that is replaced because it is outdated is kept', async () => {
+  await stop(3);
+  await nodes[1].plane.members.forget(nodeId(3));
+  await fill(60);
+  await until(async () => (await truncate()) > 10);
+  await open(3);
+  expect(await readdir(nodes[3].directory)).toContain('replaced.lmdb');
+});
+
+test('a node that is alone refuses writes into a corrupt range of keys, and goes on with the others', async () => {
+  await fill(200);
+  await stop(2, 3);
+  for (const id of [2, 3]) await nodes[1].plane.members.forget(nodeId(id));
+  await stop(1);
+  const view = await View.open({ directory: nodes[1].directory, clock: systemClock, logger: silentLogger });
+  const { objects } = view.tables;
+  await objects.groups.put(objects.groupKeyOf(viewKey('b', Buffer.from('precious'))), Buffer.alloc(100));
+  await view.close();
+  const plane = await open(1);
+  await expect(plane.objects.put(at('precious'), someObject(), 'any')).rejects.toThrow(RotError);
+  await plane.objects.put(at('a'), someObject(), 'any');
+  expect(await keysOf(plane, 'b', { prefix: 'a' })).toEqual(['a']);
+});
+
 test('a node that is alone rebuilds corrupt derived tables from its records', async () => {
   await stop(2, 3);
   for (const id of [2, 3]) await nodes[1].plane.members.forget(nodeId(id));

@@ -76,6 +76,7 @@ async function leftOf({
     connection: {
       ask: async (subject) => {
         const node = Number(subject.at(-1));
+        if (third.isFetching) third.fetchedBytes = clock.monotonicMs();
         if (node > streams.length) throw new Error('no responders');
         return Buffer.from(
           JSON.stringify({ node, stream: streams[node - 1], applied: messages, ...(node === 3 && third) }),
@@ -103,9 +104,10 @@ test.each([
   ['all views agree', {}, 75],
   ['no majority of the views agrees', { hasQuorum: false }, 0],
   ['one view is of another stream', { streams: ['ours', 'ours', 'lost'], messages: 250 }, 125],
-  ['one view is stalled', { third: { applied: 9, progress: 'stalled' }, messages: 250 }, 125],
+  ['one view is stalled', { third: { applied: 9, isStalled: true }, messages: 250 }, 125],
   ['one view has not moved for an hour', { third: { applied: 9 }, messages: 250 }, 125],
-  ['one node is fetching a view', { third: { applied: 9, progress: 'fetching' }, messages: 250 }, 9],
+  ['one node is fetching a view', { third: { applied: 9, isFetching: true }, messages: 250 }, 9],
+  ['the fetch of one node hangs', { third: { applied: 9, fetchedBytes: 5 }, messages: 250 }, 125],
   ['events are not published yet', { publishedTo: 30 }, 30],
   ['the publisher is too far behind', { publishedTo: 30, messages: 250 }, 125],
   ['a node was given up', { streams: ['ours', 'ours'] }, 0],

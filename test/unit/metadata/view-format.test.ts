@@ -217,7 +217,7 @@ describe('a fetch', () => {
     const path = view.fetchedPath;
     await copyFile(sampleOf('v8'), path);
     await (await view.openFetched(path, new AbortController().signal)).close();
-    await view.replaceWith(path);
+    await view.replaceWith(path, true);
     expect(view.digest).toBe(DIGESTS.v8);
     await expectOurViewAfterRestart();
   });
