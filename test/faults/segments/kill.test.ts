@@ -56,17 +56,23 @@ interface Said {
   readonly deleted: Set<number>;
 }
 
-/** Runs the load for `runMs` after it is ready and kills it; adds what it said to `said`. */
-async function runAndKill(directory: string, first: number, runMs: number, said: Said): Promise<void> {
+/** Runs the load and kills it `runMs` after its first line of kind `from`; adds what it said to `said`. */
+async function runAndKill(
+  directory: string,
+  first: number,
+  { from, runMs }: { from: string; runMs: number },
+  said: Said,
+): Promise<void> {
   const program = join(scratch, 'program/test/support', basename(LOAD.pathname, '.ts') + '.js');
   const child = spawn(process.execPath, [program, directory, String(first)], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const gone = once(child, 'exit');
   const killer = new AbortController();
+  let killing: Promise<unknown> | undefined;
   for await (const line of createInterface({ input: child.stdout })) {
     const [word, number = '', length = ''] = line.split(' ');
-    if (word === 'ready') void systemClock.sleep(runMs, killer.signal).then(() => child.kill('SIGKILL'));
+    if (word === from) killing ??= systemClock.sleep(runMs, killer.signal).then(() => child.kill('SIGKILL'));
     if (word === '+') said.stored.set(Number(number), Number(length));
     if (word === '-') said.deleting.add(Number(number));
     if (word === 'x') said.deleted.add(Number(number));
@@ -126,7 +132,9 @@ test(
     const said: Said = { stored: new Map(), deleting: new Set(), deleted: new Set() };
     for (let kill = 0; kill < KILLS; kill += 1) {
       const first = kill * NUMBERS_PER_RUN;
-      await runAndKill(directory, first, 20 + ((kill * 37) % 180), said);
+      // Every other life lasts until its first delete, so that a busy machine still tests something.
+      const from = kill % 2 === 0 ? 'ready' : 'x';
+      await runAndKill(directory, first, { from, runMs: 20 + ((kill * 37) % 180) }, said);
       const shards = await openStore(directory);
       await verify(shards, said, first);
       await shards.close();
