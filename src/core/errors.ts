@@ -19,7 +19,7 @@ export const ERROR_CATALOGUE = {
   'store-full': { retryable: false, meaning: 'a storage node is below its full watermark' },
   'store-failed': { retryable: true, meaning: 'the disk under a store refused an operation' },
   'store-closed': { retryable: true, meaning: 'the store is shutting down' },
-  'store-rewound': { retryable: false, meaning: 'the state file is older than the index or a segment' },
+  'store-rewound': { retryable: false, meaning: 'state, index and segments are from different times' },
   'index-missing': { retryable: false, meaning: 'a data directory holds segments but no index of them' },
   'store-damaged': { retryable: false, meaning: 'a file of the data directory cannot be understood' },
   overloaded: { retryable: true, meaning: 'a bounded queue is full' },

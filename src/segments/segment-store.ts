@@ -28,6 +28,7 @@ import { lockDirectory, type DirectoryLock } from './directory-lock.ts';
 import { onDisk } from './disk-errors.ts';
 import { extentBytes } from './format/extent.ts';
 import { FileCache } from './read/file-cache.ts';
+import { refuseForeignSegments } from './foreign-segments.ts';
 import { FreeSpace } from './free-space.ts';
 import { randomNonces, type NonceSource } from './format/nonces.ts';
 import { ShardNumbers } from './write/shard-numbers.ts';
@@ -51,7 +52,7 @@ import type {
 } from './shard-store.ts';
 import { SegmentShardWriter } from './write/shard-writer.ts';
 import { tornTailBytes } from './format/sidecar.ts';
-import { StateFile, stateRewound } from './format/state-file.ts';
+import { StateFile, storeRewound } from './format/state-file.ts';
 import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from './store-directory.ts';
 import { storeMetrics, type StoreMetrics } from './store-metrics.ts';
 import {
@@ -129,7 +130,9 @@ async function assemble(
   const state = await loadOrCreateState(options, index);
   const { storeId, keySlots } = state.current;
   const { keys, isCurrent } = unwrapWith(masterKeysOf(options), storeId, keySlots);
-  if (index.stateSequence > state.current.sequence) throw stateRewound('the index');
+  await refuseForeignSegments(files, segmentsDirectory, storeId);
+  if (index.stateSequence > state.current.sequence)
+    throw storeRewound('the state file is older than the index');
   // This also replaces a version 1 state, before anything of format 2 is written.
   const { sequence } = await state.update(() => ({}));
   await index.setStateSequence(sequence);
@@ -142,21 +145,19 @@ async function assemble(
     });
   }
   const cache = new FileCache(files, options.openFilesMax, logger);
-  const segments = await SegmentSet.open(
-    {
-      files,
-      clock,
-      logger,
-      state,
-      cache,
-      keys,
-      random,
-      inlineBytesMax: options.inlineBytesMax,
-      directory: segmentsDirectory,
-      segmentBytesMax: options.segmentBytesMax,
-    },
+  const segments = await SegmentSet.open({
+    files,
+    clock,
+    logger,
+    state,
     index,
-  );
+    cache,
+    keys,
+    random,
+    inlineBytesMax: options.inlineBytesMax,
+    directory: segmentsDirectory,
+    segmentBytesMax: options.segmentBytesMax,
+  });
   await reportTornTail(options, keys, segments);
   return { options, lock, state, keys, index, segments, cache };
 }
@@ -358,8 +359,7 @@ class SegmentStore implements ShardStore {
   stat(key: ShardKey): Promise<ShardStat | undefined> {
     return attempt(() => {
       this.#assertOpen();
-      const entry = this.#parts.index.get(key);
-      return entry === undefined ? undefined : statOf(entry);
+      return this.#access.stat(key);
     });
   }
 

@@ -83,6 +83,7 @@ export interface ShardStore {
   append(request: AppendRequest): Promise<ShardWriter>;
   /** `undefined` when no such shard is committed. A range is clamped to the shard. */
   read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined>;
+  /** Rejects with `shard-corrupt` when the index row is damaged, or a file of the shard was missing or too short at the start. */
   stat(key: ShardKey): Promise<ShardStat | undefined>;
   /** The object record that was committed with the shard. */
   record(key: ShardKey): Promise<Uint8Array | undefined>;

@@ -75,10 +75,10 @@ function damaged(how: string): PredastoreError {
   return new PredastoreError('store-damaged', `the state file ${how}`);
 }
 
-/** The files of a directory are from different times, so its index may not know all segments. `newer` names the evidence. */
-export function stateRewound(newer: string): PredastoreError {
+/** The files of a directory are from different times, so its index may not know all segments. */
+export function storeRewound(cause: string): PredastoreError {
   const remedy = 'Run `s3d rebuild-index`, which keeps every shard.';
-  return new PredastoreError('store-rewound', `the state file is older than ${newer}. ${remedy}`);
+  return new PredastoreError('store-rewound', `${cause}. ${remedy}`);
 }
 
 type StateChange = (state: StoreState) => Partial<StoreState>;

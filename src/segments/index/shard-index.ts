@@ -80,6 +80,7 @@ const MARK_BYTES = 16;
 const MARKS_VERSION = 1;
 const MARKS_KEY = Buffer.from('sidecar marks');
 const SEQUENCE_KEY = Buffer.from('state sequence');
+const NEXT_SEGMENT_KEY = Buffer.from('next segment');
 const OWNER_KEY = Buffer.from('owner');
 
 export class ShardIndex {
@@ -227,17 +228,34 @@ export class ShardIndex {
 
   /** The sequence of the state file that was in force when this index was last opened. */
   get stateSequence(): number {
-    const row = this.#tables.about.get(SEQUENCE_KEY);
-    if (row === undefined) return 0;
+    return this.#number(SEQUENCE_KEY) ?? 0;
+  }
+
+  setStateSequence(sequence: number): Promise<void> {
+    return this.#setNumber(SEQUENCE_KEY, sequence);
+  }
+
+  /** Segments from this number on were created after this index was last written. `undefined`: not recorded yet. */
+  get nextSegment(): number | undefined {
+    return this.#number(NEXT_SEGMENT_KEY);
+  }
+
+  setNextSegment(segment: number): Promise<void> {
+    return this.#setNumber(NEXT_SEGMENT_KEY, segment);
+  }
+
+  #number(key: Buffer): number | undefined {
+    const row = this.#tables.about.get(key);
+    if (row === undefined) return undefined;
     if (row.length !== 8)
-      throw new PredastoreError('store-damaged', 'the state sequence in the index is damaged');
+      throw new PredastoreError('store-damaged', `the ${key.toString()} in the index is damaged`);
     return readUint64(row, 0);
   }
 
-  async setStateSequence(sequence: number): Promise<void> {
+  async #setNumber(key: Buffer, number: number): Promise<void> {
     const row = zeros(8);
-    writeUint64(row, sequence, 0);
-    await committed(this.#tables.write(() => this.#tables.about.put(SEQUENCE_KEY, row)));
+    writeUint64(row, number, 0);
+    await committed(this.#tables.write(() => this.#tables.about.put(key, row)));
   }
 
   /**

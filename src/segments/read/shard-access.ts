@@ -51,6 +51,19 @@ export class ShardAccess {
     return entry === undefined ? undefined : this.#reader(entry, range, this.#pace);
   }
 
+  /** Throws `shard-corrupt` when a file of the shard was missing or too short at the start. */
+  stat(key: ShardKey): ShardStat | undefined {
+    const entry = this.#parts.index.get(key);
+    if (entry === undefined) return undefined;
+    if (!this.#parts.segments.get(entry.extent.segment).covers(entry)) {
+      throw new PredastoreError(
+        'shard-corrupt',
+        `a file of shard ${shardKeyText(key)} is missing or cut short`,
+      );
+    }
+    return statOf(entry);
+  }
+
   /** Reads a whole shard without ever blocking the thread on the disk. The caller holds the segment, or has just looked `entry` up. */
   openInBackground(entry: IndexEntry): SegmentShardReader {
     return this.#reader(entry, undefined, this.#unhurried);

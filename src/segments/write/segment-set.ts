@@ -4,7 +4,7 @@
 // Refuses: what is written into an extent, when an extent becomes readable.
 // Invariants:
 //   G1. Extents do not overlap: a reservation is one synchronous step of the position.
-//   G2. A segment number is durable in the state before its file exists, and never used again.
+//   G2. A segment number is durable in the state and in the index before its file exists, and never used again.
 //   G3. A segment is unlinked only when no row of the index, no reader and no writer needs it. Nobody waits for readers.
 //   G4. Every process begins a new segment; it never appends to a file that another process wrote. What lies behind the last
 //       synced byte of an old file is unknown, and 6 fsyncs per start are cheaper than finding out.
@@ -31,7 +31,8 @@ import {
   segmentNumbersIn,
 } from './segment.ts';
 import { totalsIn, type LiveCount, type ShardIndex } from '../index/shard-index.ts';
-import { removeIfPresent, stateRewound, type StateFile } from '../format/state-file.ts';
+import { removeIfPresent, storeRewound, type StateFile } from '../format/state-file.ts';
+import { ENTRY_STEP_BYTES } from '../format/sidecar-row.ts';
 import { wholePages } from './window-outlet.ts';
 
 export interface SegmentSetParts {
@@ -41,6 +42,7 @@ export interface SegmentSetParts {
   /** `segments/` of the data directory. */
   readonly directory: string;
   readonly state: StateFile;
+  readonly index: ShardIndex;
   readonly cache: FileCache;
   readonly keys: KeyRing;
   readonly random: Random;
@@ -90,9 +92,11 @@ export class SegmentSet {
   }
 
   /** Takes stock of the directory, and removes the segments in which nothing is alive. */
-  static async open(parts: SegmentSetParts, index: ShardIndex): Promise<SegmentSet> {
+  static async open(parts: SegmentSetParts): Promise<SegmentSet> {
+    const { index, state } = parts;
     const set = new SegmentSet(parts);
     await set.#discover();
+    if (index.nextSegment === undefined) await index.setNextSegment(state.current.nextSegment);
     const totals = index.totals();
     const isAllAlive =
       totals !== undefined && [...set.#segments.keys()].every((number) => totals.has(number));
@@ -258,9 +262,10 @@ export class SegmentSet {
   }
 
   async #bear(lane: Lane): Promise<Segment> {
-    const { state, directory, files, keys, random } = this.#parts;
+    const { state, directory, files, keys, random, index } = this.#parts;
     const { nextSegment } = await state.update((current) => ({ nextSegment: current.nextSegment + 1 }));
     const number = nextSegment - 1;
+    await index.setNextSegment(state.current.nextSegment);
     const key = keys.newSegmentKey(random);
     const opened: OpenFile[] = [];
     try {
@@ -298,14 +303,17 @@ export class SegmentSet {
   }
 
   async #discover(): Promise<void> {
-    const { files, directory, state, logger } = this.#parts;
+    const { files, directory, state, index, logger } = this.#parts;
     const names = await onDisk('listing segments', files.readdir(directory));
     for (const name of names) {
       if (parseSegmentFileName(name) === undefined)
         logger.warn('a foreign file lies among the segments', { name });
     }
     for (const number of segmentNumbersIn(names)) {
-      if (number >= state.current.nextSegment) throw stateRewound(`segment ${number}`);
+      if (number >= state.current.nextSegment)
+        throw storeRewound(`the state file is older than segment ${number}`);
+      if (number >= (index.nextSegment ?? Infinity))
+        throw storeRewound(`the index is older than segment ${number}`);
       this.#segments.set(number, await onDisk('opening a segment', this.#inspect(number)));
     }
   }
@@ -316,7 +324,8 @@ export class SegmentSet {
     const segment = new Segment(this.#parts.directory, number, data.end);
     const header = data.header ?? sidecar.header;
     const isFormat1 = header !== undefined && header.salt === undefined;
-    if (!isFormat1) segment.sidecarEnd = sidecar.end;
+    // A crash can cut off only the padding of the last entry, which is then still whole and counts with its padding.
+    if (!isFormat1) segment.sidecarEnd = Math.ceil(sidecar.end / ENTRY_STEP_BYTES) * ENTRY_STEP_BYTES;
     return segment;
   }
 

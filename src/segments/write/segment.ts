@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { systemCodeOf, type PredastoreError } from '../../core/errors.ts';
 import type { DirectWrites, Files, OpenFile } from '../../platform/files.ts';
 import type { SegmentKey } from '../format/data-key.ts';
-import { FILE_HEADER_BYTES, type Extent } from '../format/extent.ts';
-import { NOTHING_ALIVE, type SegmentTotals } from '../index/shard-index.ts';
+import { FILE_HEADER_BYTES, extentBytes, type Extent } from '../format/extent.ts';
+import { NOTHING_ALIVE, type IndexEntry, type SegmentTotals } from '../index/shard-index.ts';
 
 const NAME_PATTERN = /^([0-9a-f]{16})\.(seg|idx)$/;
 
@@ -84,6 +84,13 @@ export class Segment {
   /** The file that holds the fragments of an extent. */
   pathOf({ isInline }: Extent): string {
     return isInline ? this.sidecarPath : this.path;
+  }
+
+  /** Whether the files are long enough for the fragments of a shard and, in format 2, reach its row. */
+  covers({ extent, rowOffset }: IndexEntry): boolean {
+    if (extent.format === 2 && rowOffset >= this.sidecarEnd) return false;
+    const fileEnd = extent.isInline ? this.sidecarEnd : this.end;
+    return extent.lengthBytes === 0 || extent.offset + extentBytes(extent) <= fileEnd;
   }
 
   /** All extents and sidecar entries: committed, being written, dead. */

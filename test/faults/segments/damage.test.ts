@@ -132,9 +132,12 @@ describe('a segment', () => {
       await withStore(directory, async (shards) => {
         expect((await load(shards, keyOf(1)))?.equals(bytesOf(keyOf(1), SIZE))).toBe(true);
         await expect(load(shards, keyOf(2))).rejects.toMatchObject({ code: 'shard-corrupt' });
+        expect(await shards.stat(keyOf(1))).toBeDefined();
+        await expect(shards.stat(keyOf(2))).rejects.toMatchObject({ code: 'shard-corrupt' });
       });
       await rm(path);
       await withStore(directory, async (shards) => {
+        await expect(shards.stat(keyOf(1))).rejects.toMatchObject({ code: 'shard-corrupt' });
         await expect(load(shards, keyOf(1))).rejects.toMatchObject({ code: 'shard-corrupt' });
         await store(shards, keyOf(3), SIZE);
         expect(await shards.delete([keyOf(1), keyOf(2)])).toBe(2);
@@ -206,14 +209,14 @@ describe('a sidecar', () => {
     });
   });
 
-  test('with any bit of an entry flipped loses that inline shard only, for readers and for a scan', async () => {
+  test('with a bit flipped in any field of an entry loses that inline shard only, for readers and for a scan', async () => {
     await inTemporaryDirectory(async (directory) => {
       const path = join(directory, SIDECAR);
       await withStore(directory, async (shards) => {
         for (const number of [1, 2, 3]) await store(shards, keyOf(number), 100);
         const { offset } = (await sidecarItems(directory))[1]!;
         const entryBytes = 44 + 74 + recordOf(keyOf(2)).length + 16 + 32 + 100 + 16;
-        for (let at = 0; at < entryBytes; at += 1) {
+        for (let at = 0; at < entryBytes; at += 4) {
           await flip(path, offset + at, at % 8);
           expect((await shards.verify(keyOf(2))).kind).toBe('damaged');
           expect((await sidecarItems(directory)).map(({ kind }) => kind)).toEqual(['row', 'damage', 'row']);

@@ -7,6 +7,9 @@ import { startStore } from '../../../src/host/start/start-storage.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
+import { systemFiles } from '../../../src/platform/files.ts';
+import { openLmdbTables } from '../../../src/segments/index/lmdb-tables.ts';
+import { rebuildIndex } from '../../../src/segments/index/rebuild-index.ts';
 import { Chance } from '../../simulation/chance.ts';
 import {
   FAST_DISK,
@@ -64,6 +67,19 @@ test('a restored backup starts, and repeats no nonce of what was written after t
     expect(revealsSecret(lost, await writeAll(directory, 0))).toBe(false);
   }));
 
+test('the state file of another store is refused by a start and by a rebuild, and no file is removed', () =>
+  withBackup(async (directory, backup) => {
+    await writeAll(directory, SECRET);
+    await rm(backup, { recursive: true });
+    await (await openStore(backup)).close();
+    await cp(join(backup, 'state'), join(directory, 'state'));
+    const refusal = { code: 'store-damaged', message: expect.stringContaining('belongs to store') };
+    await expect(openStore(directory)).rejects.toMatchObject(refusal);
+    const parts = { files: systemFiles, openIndexTables: openLmdbTables, logger: silentLogger };
+    await expect(rebuildIndex({ directory, masterKey: MASTER_KEY, ...parts })).rejects.toMatchObject(refusal);
+    expect((await readdir(join(directory, 'segments'))).length).toBeGreaterThanOrEqual(4);
+  }));
+
 test('two copies whose random generators have the same state repeat no nonce', () =>
   withBackup(async (directory, clone) => {
     const first = await writeAll(directory, SECRET, { random: new Chance(1) });
@@ -73,7 +89,7 @@ test('two copies whose random generators have the same state repeat no nonce', (
     expect(revealsSecret(first, second)).toBe(false);
   }));
 
-test.each([[['state']], [['state', 'index']]])(
+test.each([[['state']], [['index']], [['state', 'index']]])(
   'a node whose %j went back starts and keeps its newer shards',
   (names) =>
     withBackup(async (directory, backup) => {
