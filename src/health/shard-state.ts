@@ -69,7 +69,8 @@ function sweepOfEarlierVersion(repair: Repair | undefined, ring: Ring | undefine
   // A running sweep hides what the previous one failed to rebuild.
   const isRetrying = running && repair.failures + moving > 0;
   // Both times are ISO 8601 in UTC, or empty for "never".
-  const isCurrent = completed > (ring?.changed ?? '') && !isRetrying;
-  const incomplete = 'its repair sweep has not finished ("predastore repair start" speeds it up)';
+  const isCurrent = completed > (ring?.changed ?? '') && !isRetrying && missing === 0;
+  // These versions do not retry before their next periodic sweep.
+  const incomplete = 'no repair sweep has found all of them yet ("predastore repair start" runs one now)';
   return { missing, incomplete: isCurrent ? undefined : incomplete };
 }
