@@ -54,10 +54,17 @@ export function healthOf(observed: Observations): Health {
     caught_up: caughtUp,
     ...(tolerated !== undefined && { failures_tolerated: tolerated }),
     ...(best !== undefined && { failures_tolerated_max: best }),
+    ...(hasUnprotectedObjects(statuses) && { unprotected_objects: true }),
     summary: outage ?? summaryOf(state, tolerated),
     reasons: [...faults, ...unknowns, ...aspects.flatMap(({ limits }) => limits)].slice(0, REASONS_MAX),
     ...(replicas && { metadata_servers: [...replicas.servers], metadata_nodes: [...replicas.nodes] }),
   };
+}
+
+function hasUnprotectedObjects(statuses: readonly Status[]): boolean {
+  return statuses.some(
+    ({ lowest_parity: stored, parity_shards: configured = 0 }) => stored === 0 && configured > 0,
+  );
 }
 
 /** Until the metadata has a ring, each node places shards by its own file, so any member may hold some. */
@@ -144,7 +151,7 @@ function parityLimits(parity: number | undefined, statuses: readonly Status[]): 
   const domains = new Set(statuses.flatMap(({ critical_domains: names = [] }) => names));
   const older =
     `Some stored objects have ${counted(parity, 'parity shard')}, although new ones get ${configured}. ` +
-    'Write them again to protect them equally.';
+    'Upload them again to protect them equally; a server-side copy keeps the old shards.';
   return [
     ...(parity < configured ? [older] : []),
     ...[...domains].map((name) => `Some objects become unreadable if all of failure domain ${name} fails.`),

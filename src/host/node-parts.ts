@@ -332,13 +332,8 @@ export class NodeParts {
     );
     const stores = createStores(objects);
     await withStartPatience(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
-    const { maintenance, sweeps } = await this.#startMaintenance(bus, {
-      metadata,
-      store,
-      objects,
-      ring,
-      stores,
-    });
+    const upkeep = { metadata, store, objects, ring, stores };
+    const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
     const localBodies = new LocalBodies(clock, random);
     const sources = { config, self, metadata, membership, store, sweeps, certificate: this.#certificate };
     const reports = await this.#startReports(bus, ring, sources);
@@ -416,7 +411,7 @@ export class NodeParts {
   }
 
   async #startMaintenance(
-    bus: Bus,
+    peers: Pick<Planes, 'bus' | 'membership'>,
     planes: Omit<MaintenanceParts, 'config' | 'stateFile' | 'copiesDirectory'> & {
       readonly ring: ClusterRing;
     },
@@ -430,7 +425,7 @@ export class NodeParts {
     );
     const coverage = await this.#parts.start(
       'sweep coverage',
-      () => startSweepCoverage({ config, bus, maintenance, ...planes }, this.#runtime),
+      () => startSweepCoverage({ config, maintenance, ...peers, ...planes }, this.#runtime),
       (started) => started.stop(),
     );
     return { maintenance, sweeps: { coverage, report: () => maintenance.report.repair } };

@@ -2,8 +2,8 @@
 //
 // The repair journal alone cannot show that a node has all its shards: it knows nothing of a replaced disk,
 // and writers drop entries when it is full or slow. So a sweep must have started after the last event that
-// may have cost the node shards: its start, a membership change, a pause, a lost connection to NATS, or a
-// view that could not be read.
+// may have cost the node shards: the start of any node, a membership change, a pause, a lost connection to
+// NATS, or a view that could not be read.
 
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
@@ -64,13 +64,8 @@ export class SweepCoverage {
   invalidate(event: string): void {
     this.#neededPass = this.#parts.report().startedPass + 1;
     this.#event = event;
-    this.retrySoon();
-    this.#parts.requestSweep();
-  }
-
-  /** Resets the backoff, because shards that could not be rebuilt may have their sources back. */
-  retrySoon(): void {
     this.#retries = 0;
+    this.#parts.requestSweep();
   }
 
   async stop(): Promise<void> {

@@ -164,17 +164,20 @@ export class RepairSweep {
   /** What other nodes have and this one should: computed alike everywhere, so that each node does its own. */
   #movesTo({ blobs, write }: BlobNames, census: ProtectionCensus): readonly Finding[] {
     const { ring, self } = this.#context;
-    const [blob] = blobs;
-    if (blob === undefined) return [];
-    const all = movesOf(blob, ring);
-    census.add(blob, ring, all);
-    const moves = all.filter(({ to }) => to === self);
-    if (moves.length > 0) this.#report = { ...this.#report, moving: this.#report.moving + moves.length };
-    return moves.map((move) => {
-      const { index, from } = move;
-      const isGone = !ring.members.has(from) || blob.missing?.includes(index) === true;
-      return { write, index, move, isMissing: isGone && shardBytes(shapeOf(blob), index) > 0 };
-    });
+    const findings = new Map<string, Finding>();
+    // Records that share a blob disagree after a move that was interrupted, so each variant is checked.
+    for (const blob of blobs) {
+      const moves = movesOf(blob, ring);
+      census.add(blob, ring, moves);
+      for (const move of moves.filter(({ to }) => to === self)) {
+        const { index, from } = move;
+        const isGone = !ring.members.has(from) || blob.missing?.includes(index) === true;
+        const isMissing = isGone && shardBytes(shapeOf(blob), index) > 0;
+        findings.set(`${index} from ${from}`, { write, index, move, isMissing });
+      }
+    }
+    if (findings.size > 0) this.#report = { ...this.#report, moving: this.#report.moving + findings.size };
+    return [...findings.values()];
   }
 
   async #findingsOf(page: readonly BlobNames[], census: ProtectionCensus): Promise<readonly Finding[]> {

@@ -8,6 +8,7 @@ import type { Maintenance } from '../../maintenance/maintenance.ts';
 import { SweepCoverage } from '../../maintenance/repair-coverage.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ClusterRing } from '../cluster/cluster-ring.ts';
+import type { ClusterMembership } from '../cluster/membership.ts';
 import { describeMembers } from '../cluster/ring-changes.ts';
 import type { Runtime } from '../node-settings.ts';
 
@@ -16,6 +17,11 @@ interface HealthPlan {
   readonly bus: Bus;
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
+}
+
+interface CoveragePlan extends HealthPlan {
+  readonly maintenance: Maintenance;
+  readonly membership: ClusterMembership;
 }
 
 export function startHealthMonitor(plan: HealthPlan, { clock, log, metrics }: Runtime): HealthMonitor {
@@ -30,7 +36,7 @@ export function startHealthMonitor(plan: HealthPlan, { clock, log, metrics }: Ru
 }
 
 export function startSweepCoverage(
-  { config, bus, metadata, ring, maintenance }: HealthPlan & { readonly maintenance: Maintenance },
+  { config, bus, metadata, ring, maintenance, membership }: CoveragePlan,
   { clock, log }: Runtime,
 ): SweepCoverage {
   const coverage = new SweepCoverage({
@@ -47,6 +53,7 @@ export function startSweepCoverage(
   });
   // The sweep also moves the shards that belong elsewhere under the new ring.
   ring.onEpoch(() => coverage.invalidate('the last membership change'));
-  metadata.members.onChange(() => coverage.retrySoon());
+  // A node that stopped may have committed degraded writes without adding them to the repair journal.
+  membership.onReturn((id) => coverage.invalidate(`node ${id} started`));
   return coverage;
 }

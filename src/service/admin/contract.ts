@@ -171,6 +171,7 @@ export const adminHealth = operation('AdminHealth', {
       SHARDS_MAX,
       'The same with all nodes up and nothing missing; absent while it is not known.',
     ).optional(),
+    unprotected_objects: flag('Some stored objects have no parity, although new ones get some.').optional(),
     summary: text(1024, 'The verdict, for people.'),
     reasons: list(100, text(2048), 'What is missing, what is not known yet, and what limits the layout.'),
     metadata_servers: metadataServers,

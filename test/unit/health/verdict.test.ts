@@ -118,6 +118,8 @@ describe('with RS(2,1) on three nodes', () => {
     const health = verdict([up(1), up(2, { lowest_parity: 0 }), up(3)]);
     expect(brief(health)).toEqual(['healthy', 0, true]);
     expect(health.summary).toMatch(/tolerates no node failure/);
+    expect(health.unprotected_objects).toBe(true);
+    expect(verdict([up(1, { lowest_parity: 0, parity_shards: 0 })]).unprotected_objects).toBeUndefined();
     expect(health.reasons).toEqual([expect.stringMatching(/have 0 parity shards, although new ones get 1/)]);
   });
 

@@ -77,10 +77,10 @@ test('shards that could not be rebuilt are retried with backoff, and rarely wher
   node.sweep({ missing: 1 });
   await node.wait(70);
   expect(node.requests).toBe(1 + 6);
+  coverage.invalidate('node 2 started');
   node.sweep({ missing: 1, walkMs: 15 * 60_000 });
-  coverage.retrySoon();
   await node.wait(70);
-  expect(node.requests).toBe(1 + 6);
+  expect(node.requests).toBe(1 + 6 + 1);
 });
 
 test('with repair disabled the shards are never called checked', () => {

@@ -66,3 +66,21 @@ test('a shard counts as missing from the sweep that finds it until one rebuilds 
   await second;
   expect([seen, sweep.report.missing]).toEqual([[1, 1], 0]);
 });
+
+test('a move that reached only one of two records of a blob is finished', async () => {
+  const left = someBlob({ nodes: [1, 2, 3] });
+  const page = [{ write: left.write, blobs: [{ ...left, nodes: [4, 2, 3] }, left] }];
+  const members = new Map([2, 3, 4].map((id) => [id, { state: 'active' }]));
+  const context = {
+    self: 4,
+    metadata: { blobs: { count: 1, catchUp: async () => undefined, pages: () => [page] } },
+    ring: { epoch: 0, members, order: () => [2, 3, 4] },
+    store: { stat: async () => ({}) },
+    clock: { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined },
+    metrics: noMetrics,
+  };
+  const adopted = [];
+  const mender = { adopt: async (_write, move) => adopted.push(move) };
+  await new RepairSweep(context, mender, { stopping: new AbortController().signal, workers: 1 }).pass();
+  expect(adopted).toEqual([{ index: 0, from: 1, to: 4 }]);
+});
