@@ -185,12 +185,14 @@ export class StreamAdmin {
     await this.#manager.streams.purge(stream, { filter: subject, seq: sequence + 1 });
   }
 
-  /** Changes the number of replicas. A placement that names too few servers would forbid that. */
+  /** Raises the number of replicas. A placement that names too few servers would forbid that. */
   async resize(
     stream: string,
     replicas: number,
     options: { readonly dropsPlacement: boolean },
   ): Promise<void> {
+    // The caller may have been paused while another node went further.
+    if ((await this.#manager.streams.info(stream)).config.num_replicas >= replicas) return;
     const placement = options.dropsPlacement && { placement: {} as Placement };
     await this.#manager.streams.update(stream, { num_replicas: replicas, ...placement });
   }

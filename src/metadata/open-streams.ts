@@ -26,7 +26,7 @@ import { withStartPatience, wordOf } from '../platform/start-patience.ts';
 import { supervise } from '../platform/supervise.ts';
 import { repairStreamSettings } from './blobs/repair-journal.ts';
 import { MetadataLog } from './log/metadata-log.ts';
-import { answerPeers, askPeers, type Peer } from './recovery/peer-data.ts';
+import { answerPeers, askPeers, type Peer, type PeerAnswer } from './recovery/peer-data.ts';
 import {
   follow,
   isBeingRestored,
@@ -73,7 +73,12 @@ export interface StreamsOptions {
 /** Afterwards the streams are there, and the view is of them, or fenced, or empty. */
 export async function openStreams(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
   const { connection, self, peers, holdsShards = false } = options;
-  if (peers !== undefined) answerPeers(connection, self, () => ({ ...originOf(view), holdsShards }));
+  if (peers !== undefined)
+    answerPeers(connection, self, () => ({
+      ...originOf(view),
+      holdsShards,
+      isDamaged: view.damage !== undefined,
+    }));
   await succeed(options, admin, view);
   await prepareStreams(options, admin, view);
 }
@@ -140,7 +145,7 @@ async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View):
         const seen = await judge(options, parts, state);
         if (seen !== 'lost') return seen;
         if (options.restores === true) {
-          await requireFurthestView(options, view);
+          await requireBestView(options, view);
           await restore({ ...parts, admin, settings, onRestore: options.onRestore }, state);
           return 'followed';
         }
@@ -198,17 +203,32 @@ async function requireEmptyPeers({ connection, peers = [] }: StreamsOptions): Pr
   );
 }
 
-/** Waits for the operator or for that node. A node that does not answer now is checked when it starts (S3 in stream-succession.ts). */
-async function requireFurthestView({ connection, peers = [] }: StreamsOptions, view: View): Promise<void> {
-  const ours = originOf(view);
-  for (const { id, stored } of await askPeers(connection, peers)) {
-    if (stored?.stream !== ours.stream || stored.applied <= ours.applied) continue;
-    throw new PredastoreError(
-      'metadata-unavailable',
-      `this node would restore the metadata up to change ${ours.applied}, but the view of node ${id} goes to ${stored.applied}. ` +
-        `Run "s3d rebuild-metadata --apply" on node ${id}, or move its view/ aside to do without the later changes.`,
-    );
+/** Waits while another node has a better view. One that does not answer now is checked when it starts (S3 in stream-succession.ts). */
+async function requireBestView({ connection, peers = [] }: StreamsOptions, view: View): Promise<void> {
+  for (const answer of await askPeers(connection, peers)) {
+    const objection =
+      view.damage === undefined ? objectionToIntact(view, answer) : objectionToDamaged(view, answer);
+    if (objection !== undefined) throw new PredastoreError('metadata-unavailable', objection);
   }
+}
+
+function objectionToIntact(view: View, { id, stored }: PeerAnswer): string | undefined {
+  const { stream, applied } = originOf(view);
+  if (stored?.stream !== stream || stored.applied <= applied) return undefined;
+  const remedy = stored.isDamaged
+    ? 'That view is damaged and cannot be handed over: move its view/ aside'
+    : `Run "s3d rebuild-metadata --apply" on node ${id}, or move its view/ aside`;
+  return `this node would restore the metadata up to change ${applied}, but the view of node ${id} goes to ${stored.applied}. ${remedy} to do without the later changes.`;
+}
+
+/** Nodes that are behind could never fetch a damaged view, so it is the last resort. */
+function objectionToDamaged(view: View, { id, isRequired, stored }: PeerAnswer): string | undefined {
+  if (stored === undefined)
+    return isRequired
+      ? `the view of this node is damaged, and node ${id} may have an intact one: start it`
+      : undefined;
+  if (stored.stream !== originOf(view).stream || stored.isDamaged) return undefined;
+  return `the view of this node is damaged, and that of node ${id} is intact. Move view/ of this node aside, and run "s3d rebuild-metadata --apply" on the intact node with the highest change.`;
 }
 
 /** JetStream answers, and what this node knows is not there. It may just be about to be restored. */

@@ -78,8 +78,9 @@ async function completeView(plan: CarryOverPlan, directory: string, runtime: Run
       metrics: noMetrics,
     });
     cleanups.push(() => plane.close());
-    const { fenced, fenceReason } = await plane.status();
+    const { fenced, fenceReason, rotten } = await plane.status();
     if (fenced) throw refusal(`the metadata is fenced (${fenceReason})`);
+    if (rotten) throw refusal('the view of this node is damaged, so the new nodes could not fetch it');
     // A snapshot waits until every acknowledged commit is written to the view.
     (await plane.snapshot()).close();
   } finally {

@@ -10,7 +10,7 @@ import type { NodeId } from '../../core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
 import type { ViewOrigin } from './stream-succession.ts';
 
-const storedData = fields({ stream: text, applied: count, holdsShards: flag }, {});
+const storedData = fields({ stream: text, applied: count, holdsShards: flag, isDamaged: flag }, {});
 const subjectOf = (node: NodeId): string => `s3.stored.${node}`;
 
 export interface Peer {
@@ -21,6 +21,8 @@ export interface Peer {
 
 export interface StoredData extends ViewOrigin {
   readonly holdsShards: boolean;
+  /** Corruption was found in its view, so no other node can fetch that view. */
+  readonly isDamaged: boolean;
 }
 
 export interface PeerAnswer extends Peer {

@@ -38,6 +38,7 @@ test('a stream with too few replicas is used, gains one, and keeps its identity 
   await until(async () => (await admin.state('growing'))?.replicas.following === 3);
   stopping.abort();
   await running;
+  await admin.resize('growing', 2, { dropsPlacement: true });
   expect(await admin.state('growing')).toMatchObject({ created, messages: 1, replicas: { configured: 3 } });
 }, 90_000);
 
