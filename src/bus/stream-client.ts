@@ -35,12 +35,16 @@ export interface OutgoingMessage {
   readonly tombstone?: boolean;
   /** A note for followers of the stream (`TailMessage.note`). */
   readonly note?: string;
+  /** Asked immediately before the message is sent. If it is true, nothing is sent. */
+  readonly isExpired?: () => boolean;
 }
 
 export interface OutgoingBatch {
   /** Without ids of their own; the last one commits. */
   readonly messages: readonly OutgoingMessage[];
   readonly batchId: string;
+  /** As for a single message: if it is true, the batch is not committed. */
+  readonly isExpired?: () => boolean;
   readonly messageId: string;
 }
 
@@ -91,6 +95,11 @@ export type ExtentOutcome =
       readonly group: string;
     }
   | Unanswered;
+
+interface SendOptions {
+  readonly lines?: MsgHdrs | undefined;
+  readonly isExpired?: (() => boolean) | undefined;
+}
 
 interface ApiError {
   readonly code: number;
@@ -192,7 +201,10 @@ export class StreamClient {
 
   /** Appends one message; `stored` means it is on a quorum of disks. */
   async append(message: OutgoingMessage, timeoutMs: number): Promise<AppendOutcome> {
-    const answer = await this.#request(message.subject, message.payload, timeoutMs, headersOf(message));
+    const answer = await this.#request(message.subject, message.payload, timeoutMs, {
+      lines: headersOf(message),
+      isExpired: message.isExpired,
+    });
     if (!Buffer.isBuffer(answer)) return answer;
     const reply = parseReply(answer) as AppendReply | undefined;
     if (reply?.error !== undefined) return failedAppend(reply.error);
@@ -229,12 +241,10 @@ export class StreamClient {
     } catch (error) {
       return unansweredOf(error);
     }
-    const answer = await this.#request(
-      commit.message.subject,
-      commit.message.payload,
-      timeoutMs,
-      commit.lines,
-    );
+    const answer = await this.#request(commit.message.subject, commit.message.payload, timeoutMs, {
+      lines: commit.lines,
+      isExpired: batch.isExpired,
+    });
     if (!Buffer.isBuffer(answer)) return answer;
     const reply = parseReply(answer) as AppendReply | undefined;
     if (reply?.error !== undefined) return failedAppend(reply.error);
@@ -318,9 +328,11 @@ export class StreamClient {
     subject: string,
     payload: Uint8Array,
     timeoutMs: number,
-    withHeaders?: MsgHdrs,
+    { lines: withHeaders, isExpired }: SendOptions = {},
   ): Promise<Buffer | Unanswered> {
     await this.#connection.outbox.turn();
+    if (isExpired?.() === true)
+      return { kind: 'unanswered', reason: 'the deadline passed before it was sent' };
     const timeout = Math.max(1, Math.ceil(timeoutMs));
     const options = withHeaders === undefined ? { timeout } : { timeout, headers: withHeaders };
     return new Promise((resolve, reject) => {

@@ -207,11 +207,13 @@ export class MetadataLog {
     assert(first !== undefined, 'a commit has a record');
     pending.tries += 1;
     const appliedBefore = trust.applied;
+    // Nodes of earlier releases delete shards without revoking guards, so a commit is not sent after a long pause.
+    const isExpired = (): boolean => attempt.timeoutMs() <= 0;
     const sending =
       messages.length === 1
-        ? client.append({ messageId, ...first }, attempt.timeoutMs())
+        ? client.append({ messageId, isExpired, ...first }, attempt.timeoutMs())
         : client.appendBatch(
-            { messages, messageId, batchId: `${messageId}.${pending.tries.toString(36)}` },
+            { messages, messageId, isExpired, batchId: `${messageId}.${pending.tries.toString(36)}` },
             attempt.timeoutMs(),
           );
     this.#answers.offer(sending, newSequenceOf);

@@ -40,6 +40,8 @@ export function addPoints(target, names: readonly string[], adapt = (result, _pa
     target[name] = async function (...parameters) {
       const pause = current.getStore();
       if (pause === undefined) return original.apply(this, parameters);
+      // The pause may also come after the last look at the clock, or in the network.
+      if (parameters[0]?.isExpired !== undefined) parameters[0] = { ...parameters[0], isExpired: undefined };
       await pause.point();
       // Requests that the method sends may be shared with other operations.
       const result = await current.exit(() => original.apply(this, parameters));

@@ -1,4 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
+import { StreamClient } from '../../../src/bus/stream-client.ts';
 import { METADATA_HISTORY, METADATA_PATIENCE_MS } from '../../../src/core/limits.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -35,6 +36,32 @@ test('after a pause of the machine, which stops one clock only, a commit is not 
   for (let step = 0; step < 20; step += 1) await clock.advance(100);
   await ended;
   expect(sent).toBe(1);
+});
+
+test.each([1, 2])('a commit of %i records is not sent after a pause beyond its deadline', async (count) => {
+  const clock = new ManualClock();
+  let pausedMs = 0;
+  let sent = 0;
+  const connection = {
+    outbox: { turn: async () => (pausedMs = 3_600_000) },
+    nats: { publish: () => undefined, request: async () => ((sent += 1), { data: Buffer.from('{}') }) },
+  };
+  const log = new MetadataLog({
+    client: new StreamClient(connection, 'KV_s3'),
+    trust: { refuseFenced: () => undefined, applied: 0 },
+    room: { refuses: () => false },
+    clock: { nowMs: () => pausedMs, monotonicMs: () => 0, sleep: (ms, signal) => clock.sleep(ms, signal) },
+    random: systemRandom,
+    logger: silentLogger,
+    metrics: noMetrics,
+  });
+  const commit = { subject: '$KV.s3.o.b.k', record: Buffer.from('{}'), expected: 'any' };
+  const ended = expect(log.commitAll(Array(count).fill(commit))).rejects.toMatchObject({
+    code: 'metadata-unavailable',
+  });
+  await clock.advance(1_000);
+  await ended;
+  expect(sent).toBe(0);
 });
 
 test('a read that is under way when the log is closed does not try until patience is over', async () => {
