@@ -181,6 +181,12 @@ export class MetadataLog {
       const written = await this.#guards.write(guard, attempt);
       if (written.kind !== 'stored') return written;
     }
+    return this.#sendGuarded(pending, guard);
+  }
+
+  async #sendGuarded(pending: Pending, guard: Guard): Promise<TryOutcome> {
+    const { feed } = this.#options;
+    const { places } = pending;
     const { subject, revision } = guard;
     assert(revision !== undefined, 'a guard that was written has a revision');
     await feed?.reach(revision);
