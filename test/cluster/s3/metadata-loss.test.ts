@@ -123,6 +123,8 @@ test('one server grows to three by the configuration alone, also after a crash',
   await startAll();
   for (const node of NODES) await expectObjectsAt(node);
   expect(await readdir(pathOf(1, 'nats'))).toContainEqual(expect.stringMatching(/^store\.aside-/));
+  // It has no parity until it is uploaded again, and `status --caught-up` waits for that.
+  await put(cluster.s3(2, 6), 'from one server', 20_000);
 }, 240_000);
 
 test('"Restore lost metadata" brings back everything: plain, in parts, copied, older versions, open uploads, quotas; the deleted stays deleted', async () => {
