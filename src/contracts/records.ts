@@ -216,18 +216,6 @@ export interface KmsKeyRecord {
   readonly secrets: readonly string[];
 }
 
-/** How far the counters of a node's data directory had gone when it last said so. */
-export interface StoreWitnessRecord {
-  readonly v: 1;
-  /** Identity of the data directory, 32 hex digits. */
-  readonly storeId: string;
-  readonly node: NodeId;
-  readonly sequence: number;
-  readonly fragmentHighWater: number;
-  /** Drawn at every start of a process. */
-  readonly process: string;
-}
-
 /** Who carries out the lifecycle rules of all buckets, and how far it has come. One record of the cluster. */
 export interface LifecycleRecord {
   readonly v: 1;

@@ -34,13 +34,7 @@ import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import { bucketTable, type BucketTable } from './tables/bucket-table.ts';
 import { accessKeyTable, kmsKeyTable, type AccessKeyTable, type KmsKeyTable } from './tables/key-tables.ts';
 import { memberTable, type MemberTable } from './tables/member-table.ts';
-import {
-  lifecycleTable,
-  usageTable,
-  witnessTable,
-  type LifecycleTable,
-  type WitnessTable,
-} from './tables/note-tables.ts';
+import { lifecycleTable, usageTable, type LifecycleTable } from './tables/note-tables.ts';
 import { objectTable, type ObjectTable } from './tables/object-table.ts';
 import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
@@ -123,7 +117,6 @@ export class StreamMetadata {
   readonly members: MemberTable;
   readonly accessKeys: AccessKeyTable;
   readonly kmsKeys: KmsKeyTable;
-  readonly witnesses: WitnessTable;
   readonly lifecycle: LifecycleTable;
   readonly usage: UsageTable;
   readonly blobs: BlobLedger;
@@ -171,7 +164,6 @@ export class StreamMetadata {
     this.members = memberTable(tables);
     this.accessKeys = accessKeyTable(tables);
     this.kmsKeys = kmsKeyTable(tables, admin);
-    this.witnesses = witnessTable(tables);
     this.lifecycle = lifecycleTable(tables);
     this.usage = usageTable(tables);
     this.blobs = new BlobLedger({ ...parts, ...tables });

@@ -41,6 +41,7 @@ const NODES = `${ROOT}n.`;
 const ACCESS_KEYS = `${ROOT}k.`;
 const KMS_KEYS = 'kms/';
 const BARRIERS = `${ROOT}_b.`;
+/** Written by earlier versions only: the nonce counters of a data directory. */
 const WITNESSES = `${ROOT}_w.`;
 const CONDEMNED = `${ROOT}_x.`;
 const GUARDS = `${ROOT}_g.`;
@@ -55,7 +56,6 @@ export const ANY_ACCESS_KEY = `${ACCESS_KEYS}>`;
 
 const BUCKET_ID_PATTERN = /^[A-Za-z0-9_-]{1,64}$/;
 const NODE_ID_PATTERN = /^[0-9]{1,10}$/;
-const STORE_ID_PATTERN = /^[0-9a-f]{32}$/;
 const UPLOAD_ID_PATTERN = /^[0-9a-f]{32}$/;
 const PART_NUMBER_PATTERN = /^[1-9][0-9]{0,4}$/;
 const PLAIN_SEGMENT = /^[A-Za-z0-9_-]+$/;
@@ -187,11 +187,6 @@ export function quotaSubject(account: string): string {
 /** Whose quota a subject names. */
 export function quotaAccount(subject: string): string | undefined {
   return subject.startsWith(QUOTAS) ? decodeName(subject.slice(QUOTAS.length))?.toString('utf8') : undefined;
-}
-
-export function witnessSubject(storeId: string): string {
-  assert(STORE_ID_PATTERN.test(storeId), 'a store id is 32 hex digits');
-  return WITNESSES + storeId;
 }
 
 /** Where a write is condemned (blob-ledger.ts). */

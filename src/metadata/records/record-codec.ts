@@ -19,7 +19,6 @@ import type {
   PartRecord,
   QuotaRecord,
   RingRecord,
-  StoreWitnessRecord,
   SuccessionRecord,
   TruncationRecord,
   UploadRecord,
@@ -64,7 +63,6 @@ export function encodeRecord(
     | PartRecord
     | QuotaRecord
     | RingRecord
-    | StoreWitnessRecord
     | SuccessionRecord
     | TruncationRecord
     | UploadRecord,
@@ -186,7 +184,7 @@ const ring = fields(
   { epoch: count, changed: text, nodes: that(list(ringMember), ({ length }) => length > 0) },
   {},
 );
-const witness = fields({ storeId: text, process: text, node, sequence: count, fragmentHighWater: count }, {});
+
 const day = { day: count, newest: count };
 const reached = fields(
   { table: oneOf('versions', 'uploads'), bucket: text, bucketId: text, after: text },
@@ -223,8 +221,6 @@ export const decodeKmsKey = (bytes: Uint8Array) => decode('encryption key', kmsK
 export const decodeAccessKey = (bytes: Uint8Array) =>
   decode('access key', accessKey, bytes) as AccessKeyRecord;
 export const decodeRing = (bytes: Uint8Array) => decode('ring', ring, bytes) as RingRecord;
-export const decodeWitness = (bytes: Uint8Array) =>
-  decode('store witness', witness, bytes) as StoreWitnessRecord;
 export const decodeLifecycle = (bytes: Uint8Array) =>
   decode('lifecycle', lifecycle, bytes) as LifecycleRecord;
 export const decodeSuccession = (bytes: Uint8Array) =>

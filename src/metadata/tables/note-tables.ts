@@ -1,28 +1,11 @@
-// What the cluster notes of itself: how far data directories had gone, who carries out lifecycle rules, what accounts may have.
+// What the cluster notes of itself: who carries out lifecycle rules, what accounts may have.
 
-import type { LifecycleRecord, StoreWitnessRecord } from '../../contracts/records.ts';
+import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
-import { decoded, decodeLifecycle, decodeWitness, encodeRecord } from '../records/record-codec.ts';
-import { LIFECYCLE_SUBJECT, quotaSubject, witnessSubject } from '../subjects.ts';
+import { decoded, decodeLifecycle, encodeRecord } from '../records/record-codec.ts';
+import { LIFECYCLE_SUBJECT, quotaSubject } from '../subjects.ts';
 import { commitSeen, type TableParts } from './table-parts.ts';
-
-export type WitnessTable = ReturnType<typeof witnessTable>;
-
-/**
- * How far the data directories of the nodes had gone, by store id: a directory that knows less is an older copy. Judging that is
- * segments/state-witness.ts's business.
- */
-export function witnessTable({ log, read }: TableParts) {
-  return {
-    get: async (storeId: string): Promise<Versioned<StoreWitnessRecord> | undefined> =>
-      decoded(await read(witnessSubject(storeId)), decodeWitness),
-
-    /** Replaces the record at `revision`, or writes the first one. */
-    put: (record: StoreWitnessRecord, revision: number | undefined): Promise<CommitOutcome> =>
-      putAt(log, witnessSubject(record.storeId), record, revision),
-  };
-}
 
 export interface KeptLifecycle extends Versioned<LifecycleRecord> {
   /** When it was written, by the clock of the stream's leader: milliseconds since 1970; 0: so long ago that it has left the stream. */
@@ -45,19 +28,11 @@ export function lifecycleTable({ log, read }: TableParts) {
     },
 
     /** Replaces the record at `revision`, or writes the first one. */
-    put: (record: LifecycleRecord, revision: number | undefined): Promise<CommitOutcome> =>
-      putAt(log, LIFECYCLE_SUBJECT, record, revision),
+    put: (record: LifecycleRecord, revision: number | undefined): Promise<CommitOutcome> => {
+      const expected = revision === undefined ? 'absent' : { revision };
+      return log.commit({ subject: LIFECYCLE_SUBJECT, record: encodeRecord(record), expected });
+    },
   };
-}
-
-function putAt(
-  log: TableParts['log'],
-  subject: string,
-  record: LifecycleRecord | StoreWitnessRecord,
-  revision: number | undefined,
-): Promise<CommitOutcome> {
-  const expected = revision === undefined ? 'absent' : { revision };
-  return log.commit({ subject, record: encodeRecord(record), expected });
 }
 
 export function usageTable(parts: TableParts): UsageTable {

@@ -66,7 +66,7 @@ export class RowGroups {
   }
 
   *getRange({ start, end, limit = Infinity, ...asOf }: RowRange = {}): Generator<StoredRow> {
-    const from = start === undefined || start.length === 0 ? FIRST_KEY : textOf(start);
+    const from = lowerBound(start);
     const to = end && textOf(end);
     let left = limit;
     for (const group of this.#groupsBetween(from, to, asOf)) {
@@ -133,6 +133,10 @@ export class RowGroups {
     }
     throw brokenChain();
   }
+}
+
+function lowerBound(start: Buffer | undefined): string {
+  return start === undefined || start.length === 0 ? FIRST_KEY : textOf(start);
 }
 
 function brokenChain(): RotError {

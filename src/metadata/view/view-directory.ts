@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs';
 import { link, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { TailPosition } from '../../bus/stream-tail.ts';
 import { messageOf, wrapError } from '../../core/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
@@ -98,12 +99,12 @@ async function takeEarlier(place: ViewPlace, name: string): Promise<void> {
   const path = join(directory, name);
   const current = await openCurrent(place);
   await current?.close();
+  let isOtherStream: boolean;
   try {
     const state = (await canBeOpened(path)) ? await legacyStateOf(path) : undefined;
     if (state === undefined) throw new RotError('The file');
-    const { stream = state.stream, position } = current?.state ?? {};
-    if (stream !== state.stream) return await setAside(place, name, 'It follows another stream');
-    if (state.position.applied > (position?.applied ?? -1)) {
+    isOtherStream = current !== undefined && current.state.stream !== state.stream;
+    if (!isOtherStream && isAhead(state.position, current)) {
       logger.warn(
         'Converting the metadata view of an earlier version. That version cannot read the result (docs/deploy.md, Upgrade).',
         { path },
@@ -115,7 +116,11 @@ async function takeEarlier(place: ViewPlace, name: string): Promise<void> {
     const advice = 'it is unchanged; the conversion needs free space for a second copy';
     throw wrapError('metadata-unavailable', `cannot convert the metadata view ${path} (${advice})`, error);
   }
-  await removeView(path);
+  await (isOtherStream ? setAside(place, name, 'It follows another stream') : removeView(path));
+}
+
+function isAhead({ applied }: TailPosition, current: ViewStore | undefined): boolean {
+  return current === undefined || applied > current.state.position.applied;
 }
 
 function install(place: ViewPlace, write: (path: string) => Promise<void>): Promise<void> {

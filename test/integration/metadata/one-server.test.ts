@@ -5,14 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { nodeId } from '../../../src/core/ids.ts';
 import type { ReclaimEntry } from '../../../src/metadata/metadata-store.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
-import {
-  keysOf,
-  MetadataPlanes,
-  someBlob,
-  someBucket,
-  someObject,
-  type TestPlane,
-} from '../../support/metadata-planes.ts';
+import { keysOf, MetadataPlanes, someBlob, someBucket, someObject } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 
 let nats: TestNats;

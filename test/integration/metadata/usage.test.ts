@@ -1,9 +1,6 @@
 // How much is in a bucket: counted with every change, and the same when it is counted anew.
 
-import { rename } from 'node:fs/promises';
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { open } from 'lmdb';
 import {
   MetadataPlanes,
   someBucket,

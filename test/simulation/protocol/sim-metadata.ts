@@ -249,11 +249,7 @@ export class SimMetadata {
       return expected.condition?.() === false
         ? { kind: 'conflict' }
         : this.#commit(name, record, expected.expected);
-    const current = this.truth.get(name);
-    const fits =
-      expected === 'any' ||
-      (expected === 'absent' ? current === undefined : current?.revision === expected.revision);
-    if (!fits) return { kind: 'conflict' };
+    if (!this.#fits(name, expected)) return { kind: 'conflict' };
     this.#revision += 1;
     const commit = { revision: this.#revision, name, record };
     if (record === undefined) this.truth.delete(name);
@@ -261,6 +257,12 @@ export class SimMetadata {
     this.#time.note(`commit ${commit.revision} ${name} ${record?.request ?? 'gone'}`);
     for (const [node, view] of this.views) void this.#show(node, view, commit);
     return { kind: 'committed', revision: commit.revision };
+  }
+
+  #fits(name: string, expected: Expectation): boolean {
+    const current = this.truth.get(name);
+    if (expected === 'any') return true;
+    return expected === 'absent' ? current === undefined : current?.revision === expected.revision;
   }
 
   /** Views see commits in order, each at its own time, and none while they are cut off. */

@@ -193,7 +193,7 @@ export const SCENARIOS = {
   'repair while the object is overwritten': {
     prepare: async (place) => {
       await putOld(place);
-      const { writer, other, bucket, shards } = place;
+      const { other, bucket, shards } = place;
       const address = { bucketId: bucket.id, key: 'key' };
       const { record, revision } = await other.metadata.objects.get(address);
       const [blob] = record.blobs;

@@ -90,7 +90,6 @@ const DECODERS: readonly ((bytes: Buffer) => unknown)[] = [
   records.decodeTruncation,
   records.decodeFloor,
   records.decodeQuota,
-  records.decodeWitness,
 ];
 
 /** Every decoder gets every input: what is stored under a wrong subject is read by the wrong one. */

@@ -70,7 +70,7 @@ describe.each([
       subjects.uploadSubject('b1', UPLOAD, 'big'),
       subjects.partSubject('b1', UPLOAD, 1),
       subjects.nodeSubject(1),
-      subjects.witnessSubject('cd'.repeat(16)),
+      `$KV.s3._w.${'cd'.repeat(16)}`,
     ].map((subject) => {
       const { record, revision } = view.recordAt(subject);
       const { name, size, key, id, sequence } = JSON.parse(record);
