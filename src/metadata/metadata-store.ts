@@ -1,7 +1,7 @@
 // The truth about buckets and objects: what `objects/` and `buckets/` may ask of the metadata plane.
 //
 // Invariants:
-//   M1. A commit that resolved is on a quorum of disks (JetStream R3, sync_interval always).
+//   M1. A commit that resolved is on a quorum of disks (JetStream replicas, sync_interval always).
 //   M2. `get` and `list` answer from the local view, once that holds every commit that resolved anywhere before the call.
 //   M3. Whatever cannot be answered truthfully is `metadata-unavailable` or `metadata-fenced`, never "absent".
 

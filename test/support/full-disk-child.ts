@@ -50,11 +50,11 @@ function indexWriter(directory: string): Write {
 }
 
 function anyEntry(): IndexEntry {
-  const numbers = { offset: 4096, firstFragment: 1, shardNumber: 1, lengthBytes: 1, keyEpoch: 1 };
+  const numbers = { offset: 4096, shardNumber: 1, lengthBytes: 1, keyEpoch: 1 };
   return {
     key: { writeId: parseWriteId(randomBytes(16).toString('hex')), index: 0 },
     objectHash: randomBytes(32),
-    extent: { segment: 1, ...numbers },
+    extent: { format: 2, salt: 'ab'.repeat(16), isInline: false, segment: 1, ...numbers },
     rowOffset: 4096,
     rowBytes: 128,
   };

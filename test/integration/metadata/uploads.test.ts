@@ -218,7 +218,7 @@ async function pictureOf(
 }
 
 describe('a view that is made from the beginning', () => {
-  test('ends where a live one is: late parts, history that was dropped, messages that were purged', async () => {
+  test('ends where a live one is: late parts, history that was dropped', async () => {
     const live = await planes.open(nats.urls, 1);
     const other = await planes.open(nats.urls, 2);
     const bucketId = 'fresh';
@@ -263,7 +263,8 @@ describe('a view that is made from the beginning', () => {
     const want = await namedBy(live);
     expect(await namedBy(await planes.open(nats.urls, 3))).toEqual(want);
     expect(await namedBy(other)).toEqual(want);
-  });
+    // Every view also takes in the object of 10,000 parts from the test before.
+  }, 90_000);
 });
 
 test('open uploads go with their bucket, and not with one that is not empty', async () => {

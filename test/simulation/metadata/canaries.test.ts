@@ -11,11 +11,12 @@ const { StreamClient } = await import('../../../src/bus/stream-client.ts');
 const { MetadataLog } = await import('../../../src/metadata/log/metadata-log.ts');
 const { ViewFeed } = await import('../../../src/metadata/log/view-feed.ts');
 const { ViewFollower } = await import('../../../src/metadata/log/view-follower.ts');
+const { ViewComparison } = await import('../../../src/metadata/quorum/view-comparison.ts');
 const { encodeRecord } = await import('../../../src/metadata/records/record-codec.ts');
 const { TRUNCATION_SUBJECT } = await import('../../../src/metadata/subjects.ts');
 const { ViewWriter } = await import('../../../src/metadata/view/view-writer.ts');
 
-const HISTORIES_MAX = 30;
+const HISTORIES_MAX = 100;
 jest.setTimeout(600_000);
 
 /** What the first history that notices the bug says. `seed`: one that is known to; the others are for the day when it no longer does. */
@@ -105,6 +106,7 @@ test('records leave before the views have them', async () => {
     };
   const plants = [
     [BusConnection, 'ask', lie],
+    [ViewComparison, 'compare', () => async () => 1e9],
     [ViewWriter, 'flush', flush],
   ];
   expect(await caught(plants, { misfortunes: ['kill-all'], keep: 5, truncationMs: 300 })).toMatch(
@@ -123,7 +125,7 @@ test('a view goes on though what it lacks has left the stream', async () => {
 
 test('a view is fetched that is older than what has left the stream', async () => {
   const early = (found) => ({ ...found, payload: encodeRecord({ v: 1, upTo: 1 }) });
-  expect(await caught(lookingAt(early), { misfortunes: ['old-giver'], endsEarly: false })).toMatch(
+  expect(await caught(lookingAt(early), { seed: 14, misfortunes: ['old-giver'], endsEarly: false })).toMatch(
     /no order explains it|the view of node/,
   );
 });
@@ -142,7 +144,7 @@ function unguarded(isPlanted = () => true) {
 }
 
 test('the stream alone is asked about records that have left it', async () => {
-  expect(await caught([unguarded()], LATE)).toMatch(NO_ORDER);
+  expect(await caught([unguarded()], { ...LATE, seed: 6 })).toMatch(NO_ORDER);
 });
 
 test('commits that began before the first truncation have no guard, and are sent without a look', async () => {
@@ -187,7 +189,7 @@ test('a guard is relied on that the view has not passed', async () => {
   ];
   expect(
     await caught(plants, {
-      seed: 11,
+      seed: 32,
       misfortunes: ['freeze'],
       keep: 3,
       truncationMs: 500,

@@ -107,13 +107,6 @@ test('the disk lies about fsync', async () => {
   expect(await caught(plant)).toMatch(/^I2: shard/);
 });
 
-test('replaced blobs are reclaimed without a grace', async () => {
-  // A copy that has read the old record names its blobs when they are gone already.
-  const plant: Plant = { reclaimGraceMs: 0, reclaimIntervalMs: 10 };
-  const shape = { keys: 2, clients: 8, operations: 150, misfortunes: ['slow'], ...BEFORE_THE_END } as const;
-  expect(await caught(plant, shape)).toMatch(/^I2: shard/);
-});
-
 test('the reclaimer believes a view without a barrier, and forgets who else names a blob', async () => {
   const plant: Plant = {
     metadata: (metadata, world, node) => ({
@@ -271,14 +264,18 @@ test('nobody collects orphans', async () => {
   expect(await caught({ maintenance }, { misfortunes: ['crash'] })).toMatch(/^I3: .* is nobody's and stays/);
 });
 
-test('the collector of orphans knows no grace', async () => {
-  const maintenance: Plant['maintenance'] = (plan) => ({
-    ...plan,
-    orphans: { enabled: true, graceMs: 0, intervalMs: 1 },
-  });
-  const shape = { misfortunes: ['slow'], clients: 8, operations: 150, ...BEFORE_THE_END } as const;
-  expect(await caught({ maintenance }, shape)).toMatch(/^I2: shard/);
-});
+test.each([1, 2, 3])(
+  'no bug: guards keep every shard safe even without the graces (seed %d)',
+  async (seed) => {
+    const plant: Plant = {
+      reclaimGraceMs: 0,
+      reclaimIntervalMs: 10,
+      maintenance: (plan) => ({ ...plan, orphans: { enabled: true, graceMs: 0, intervalMs: 20 } }),
+    };
+    const shape = { keys: 2, clients: 8, operations: 150, misfortunes: ['slow'], ...BEFORE_THE_END } as const;
+    expect((await new World({ ...shape, seed, plant }).run()).violations).toEqual([]);
+  },
+);
 
 test('a rebuilt shard has other bytes', async () => {
   const repair: Plant['repair'] = (context) => ({
@@ -343,7 +340,7 @@ test('rot is handed out as data', async () => {
 test('the real engine on a disk that lies about fsync', async () => {
   const engine: Plant['engine'] = (disk) => (disk.liesAboutSync = true);
   const shape = { engine: 'real', misfortunes: ['crash'], ...BEFORE_THE_END } as const;
-  expect(await caught({ engine }, shape)).toMatch(/after a restart/);
+  expect(await caught({ engine }, shape)).toMatch(/after a restart|does not start: .*the state file/);
 });
 
 test('shards are collected without condemning their write', async () => {

@@ -316,8 +316,8 @@ test('on top of a copy: what is newer is added, what has no shards left is left 
   expect(etagOf('deleted')).toBeUndefined();
   expect(etagOf('empty')).toBeDefined();
   expect(view.buckets.get('kept')?.record.settings).toEqual({ tags: [{ Key: 'a', Value: 'b' }] });
-  // As far as the lost stream went; and nothing is deleted on the way.
-  expect(view.position.applied).toBe(5_000);
+  // Beyond every view that the copy includes; and nothing is deleted on the way.
+  expect(view.position.applied).toBe(5_001);
   expect(view.reclaim.length).toBe(0);
 });
 
