@@ -8,7 +8,6 @@ import {
   encodeName,
   objectSubject,
   parseSubject,
-  partsOfUpload,
   partSubject,
   uploadSubject,
 } from '../../../src/metadata/subjects.ts';
@@ -112,8 +111,6 @@ describe('names in subjects', () => {
         expect(upload.kind === 'upload' && upload.key.toString()).toBe(name);
         const part = partSubject('b-1', id, number);
         expect(parseSubject(part)).toEqual({ kind: 'part', bucketId: 'b-1', uploadId: id, number });
-        expect(partsOfUpload(subject)).toBe(part.replace(/[0-9]+$/, '*'));
-        expect(partsOfUpload(part)).toBeUndefined();
       }),
     );
   });

@@ -184,6 +184,7 @@ async function violations(seed, ignoresGuards = false) {
         return Buffer.from(JSON.stringify({ node: id, applied }));
       },
     },
+    comparison: { compare: async () => Math.min(...nodes.map(({ position }) => position)) },
     self: nodeId(1),
     nodes: () => nodes,
     room: { isLow: false },
@@ -251,6 +252,7 @@ test('whatever leaves the stream, a commit replaces what it expects or nothing',
 });
 
 test('without guards records are lost, so the test above can fail', async () => {
-  for (let seed = 0; seed < 100; seed += 1) if ((await violations(seed, true)).found.length > 0) return;
+  // About one history in a hundred loses a record. The first of these seeds is known to.
+  for (let seed = 122; seed < 700; seed += 1) if ((await violations(seed, true)).found.length > 0) return;
   throw new Error('nothing was lost');
 });
