@@ -42,7 +42,10 @@ export async function readRoom(sources: ReadingSources): Promise<readonly RoomRe
   if (Number.isFinite(fileStoreBytes))
     readings.push({
       of: 'server',
-      usedBytes: Math.max(streamBytes, onOneServer(account, typeof stream === 'string' ? replicas : stream.replicas.configured)),
+      usedBytes: Math.max(
+        streamBytes,
+        onOneServer(account, typeof stream === 'string' ? replicas : stream.replicas.configured),
+      ),
       limitBytes: fileStoreBytes,
       reserveBytes: reserveOf(fileStoreBytes),
     });

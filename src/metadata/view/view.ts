@@ -118,6 +118,8 @@ export class View {
   /** The last batch found its pages on the disk. */
   #isCold = false;
   #isDurable = true;
+  /** Notes that were taken from the leader may be this far ahead of the position. */
+  #learnedTo = 0;
   /** The first corruption that was found. */
   rot: string | undefined;
   /** Corruption that lookups cannot detect. */
@@ -224,7 +226,8 @@ export class View {
 
   /** Undefined if the view has not reached the position, passed it long ago, or was incomplete there. */
   digestAt(position: number): number | undefined {
-    return this.#digests.at(position);
+    const isComplete = this.knowsNotes && this.knowsAccessKeys && position >= this.#learnedTo;
+    return isComplete ? this.#digests.at(position) : undefined;
   }
 
   get usedBytes(): number {
@@ -520,6 +523,7 @@ export class View {
         this.generation += 1;
         this.rot = this.#hiddenDamage = undefined;
         this.#digests.clear();
+        this.#learnedTo = 0;
         this.#forgetAll();
         this.#load();
         return Promise.resolve();
@@ -562,6 +566,7 @@ export class View {
 
   /** Takes notes that an earlier version passed over, as the leader has them now. */
   async learnNotes(notes: readonly TailMessage[]): Promise<void> {
+    this.#learnedTo = Infinity;
     await this.update((tables) => {
       for (const note of notes) tables.notes.set(Buffer.from(note.subject, 'latin1'), rowOf(note));
       return { knowsNotes: true };
@@ -569,6 +574,7 @@ export class View {
     for (const note of notes) this.#rememberNote(note.subject, rowOf(note));
     this.#digests.clear();
     if (this.position.safe >= this.position.applied) this.#digests.add(this.position.applied, this.digest);
+    this.#learnedTo = Math.max(0, ...notes.map(({ sequence }) => sequence));
   }
 
   /** From now on the view has every access key. */

@@ -10,6 +10,7 @@ import { RotError, viewKey } from '../../../src/metadata/view/view-rows.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
+import { downgradeView } from '../../support/legacy-view.ts';
 import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
@@ -183,6 +184,17 @@ test('a view of another history of the same stream is fenced', async () => {
     fenceReason: expect.stringContaining('another history'),
   });
   await expect(plane.objects.get(at('n0'))).rejects.toMatchObject({ code: 'metadata-fenced' });
+});
+
+test('a view of the first release is not compared before it has the notes that that release ignored', async () => {
+  await nodes[1].plane.usage.setQuota('account', { objects: 1 });
+  await stop(3);
+  await downgradeView(nodes[3].directory);
+  const plane = await open(3);
+  await until(async () => plane.usage.quotaOf('account') !== undefined);
+  await plane.scrubView();
+  expect(await readdir(nodes[3].directory)).not.toContain('replaced.lmdb');
+  expect(plane.viewProblem).toBeUndefined();
 });
 
 test('a view that is replaced because it is outdated is kept', async () => {
