@@ -49,7 +49,8 @@ beforeAll(async () => {
     (role) => `{ nkey: ${deriveNkey(MASTER, role).publicKey}, permissions: ${permissionsConf(role)} }`,
   );
   nats = await startNats({
-    config: `authorization { users: [ { nkey: ${ADMIN.publicKey} }\n${users.join('\n')} ] }`,
+    // The client library signs in JavaScript. On a busy machine that outlasts the server's default of 2 s.
+    config: `authorization { timeout: 15, users: [ { nkey: ${ADMIN.publicKey} }\n${users.join('\n')} ] }`,
   });
   directory = await mkdtemp(join(tmpdir(), 'predastore-permissions-'));
   const seedFile = join(directory, 'node.nk');
