@@ -10,7 +10,9 @@ test('a core that does not load is left out, and said to be', () =>
   inTemporaryDirectory(async (directory) => {
     await transpileSources(directory, ['src/native']);
     const script = "import('./src/native/addon.js').then((addon) => console.log(addon.nativeCore))";
-    const start = () => spawnSync(process.execPath, ['-e', script], { cwd: directory, encoding: 'utf8' });
+    const { PREDASTORE_NATIVE: _switch, ...env } = process.env;
+    const start = () =>
+      spawnSync(process.execPath, ['-e', script], { cwd: directory, env, encoding: 'utf8' });
     expect(start()).toMatchObject({ stdout: 'null\n', stderr: '' });
     await mkdir(join(directory, 'dist/native'), { recursive: true });
     await writeFile(join(directory, 'dist/native', `${platformName()}.node`), 'cut short');
