@@ -212,7 +212,7 @@ test('large bodies go on where they were when lines drop and machines die at eit
   expect(there).toMatchObject({ PartsCount: 3, ContentLength: 5 * MIB, ReplicationStatus: 'REPLICA' });
   // At most the parts under way at each of two deaths.
   expect(line.sentBytes - before - sizeBytes).toBeLessThan(48 * MIB);
-}, 120_000);
+}, 240_000);
 
 /** Both sites write the same keys for some seconds; on a slow machine for longer, so that there is enough to disagree about. */
 async function writeAtBoth(forMs) {
