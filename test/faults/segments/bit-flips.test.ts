@@ -72,7 +72,9 @@ async function runTrials(directory, seed, results) {
       throw new Error(`the trials ended with ${code ?? signal}: ${stderr}`);
     return;
   }
-  const outcome = signal === null ? 'exception' : signal === 'SIGKILL' ? 'hang' : 'crash';
+  // After a corrupt page the LMDB binding may also end the process by throwing from a callback of its own.
+  const isOurs = signal === null && !stderr.includes('Can not abort this transaction');
+  const outcome = isOurs ? 'exception' : signal === 'SIGKILL' ? 'hang' : 'crash';
   results.push({ ...running, outcome, stderr });
   await rm(join(directory, String(running.seed)), { recursive: true, force: true });
 }
