@@ -29,7 +29,7 @@ import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 import type { Random } from '../../platform/random.ts';
 import { Attempt } from './attempt.ts';
 import { encodeNote } from './event-note.ts';
-import type { Commit, CommitOutcome, RequestBarrier, Versioned, WriteWatch } from './commits.ts';
+import type { Commit, CommitOutcome, RequestBarrier, WriteWatch } from './commits.ts';
 import { Guards, type Guard } from './guards.ts';
 import { SharedAnswers } from './shared-answers.ts';
 import type { MetadataRoom } from '../space/metadata-room.ts';
@@ -295,13 +295,6 @@ export class MetadataLog {
   last(subject: string): Promise<LastMessage | undefined> {
     this.#refuse();
     return this.#last(subject);
-  }
-
-  /** The record of a subject as the leader has it, or our view where it has left the stream. */
-  async record(subject: string): Promise<Versioned<Buffer> | undefined> {
-    const last = await this.last(subject);
-    if (last === undefined) return this.#options.feed?.recordAt(subject);
-    return last.payload.length === 0 ? undefined : { record: last.payload, revision: last.sequence };
   }
 
   /** Appends a message that says nothing: its sequence is above that of every commit acknowledged before the call. */
