@@ -22,7 +22,7 @@ export interface Observations {
 
 /** What one aspect of the cluster contributes to the verdict. */
 interface Assessment {
-  /** Further failures tolerated; negative if too many have happened. Undefined if nobody reports it. */
+  /** Further failures tolerated; negative if too many have happened. Undefined if no node reports it. */
   readonly margin: number | undefined;
   /** The margin with every node up and nothing missing. */
   readonly best: number | undefined;

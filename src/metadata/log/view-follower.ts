@@ -134,7 +134,7 @@ export class ViewFollower implements TailFollower {
           return await this.#fetchOnce(stream, upTo, not);
         } catch (error) {
           logger.warn('no other node hands over its metadata view yet', { reason: messageOf(error) });
-          // Nobody else offered a view. Those that sent a damaged one may have been repaired since.
+          // No other node offered a view. Those that sent a damaged one may have been repaired since.
           if (not.length === asked) not.length = 1;
           await clock.sleep(FETCH_RETRY_MS, signal);
         }

@@ -38,7 +38,7 @@ export function temporaryPath({ directory, clock }: ViewPlace): string {
 }
 
 export async function removeView(path: string): Promise<void> {
-  // The lock file goes first, because nobody looks for it once the view is gone.
+  // The lock file goes first, because no start looks for it once the view is gone.
   for (const file of [`${path}-lock`, path]) await rm(file, { force: true });
 }
 

@@ -406,7 +406,7 @@ export class View {
     await this.#switchTo(await ViewStore.create(path, state), path, true);
   }
 
-  /** Writes a view to `path` that has the same records, and tables derived from them anew. Rejects if records are corrupt. */
+  /** Writes a view to `path` that has the same records, and tables derived from them again. Rejects if records are corrupt. */
   async rebuildAt(path: string, signal: AbortSignal): Promise<void> {
     const { tables } = this;
     const { transaction, close } = this.#beginRead();
@@ -540,7 +540,7 @@ export class View {
     await removeView(path);
   }
 
-  /** False while a power loss could bring back the file that was just replaced. Nobody may rely on the position then. */
+  /** False while a power loss could bring back the file that was just replaced. No node may rely on the position then. */
   get isDurable(): boolean {
     return this.#isDurable;
   }
