@@ -123,8 +123,9 @@ function written(exchange: HttpExchange, part: Uint8Array): Promise<void> {
     exchange.onSent(part.length);
     const isTaken = response.write(part, (error) => {
       settle();
-      // A broken socket is closed at once, and `onClose` has told.
-      if (!(error instanceof Error)) resolve();
+      // A failed write calls back before the response emits `close`.
+      if (error instanceof Error) reject(wentAway());
+      else resolve();
     });
     if (!isTaken) readInOrder(request.socket);
   });

@@ -2,7 +2,7 @@
 
 import { EventEmitter } from 'node:events';
 import { expect, test } from '@jest/globals';
-import { LentBody, once } from '../../../src/core/body.ts';
+import { LentBody, once, releasing } from '../../../src/core/body.ts';
 import { sendBody } from '../../../src/gateway/send-body.ts';
 import { nextTurn } from '../../../src/platform/clock.ts';
 
@@ -46,4 +46,18 @@ test('a client that takes 9 KiB a second gets everything', async () => {
 
 test('one that takes less than 256 KiB in the timeout is given up', async () => {
   expect(await sendTo(240 * 1024)).toEqual({ outcome: 'cancelled', isAllSent: false });
+});
+
+test('a write that fails before the response closes ends the request and releases the source', async () => {
+  const response = Object.assign(new EventEmitter(), {
+    write: (_part, done) => setImmediate(done, new Error('EPIPE')),
+  });
+  const clock = { after: () => ({ cancel: () => undefined }) };
+  const exchange = { request: { socket: {} }, response, clock, idleTimeoutMs: IDLE_MS, onSent: () => 0 };
+  let isReleased = false;
+  const source = releasing(once(Buffer.alloc(LENGTH_BYTES)), () => (isReleased = true));
+  await expect(sendBody(exchange, new LentBody(LENGTH_BYTES, source))).rejects.toMatchObject({
+    code: 'cancelled',
+  });
+  expect(isReleased).toBe(true);
 });
