@@ -47,8 +47,7 @@ async function outcomeOf(shards, { writeId, index, sha256, record }) {
     if (createHash('sha256').update(bytes).digest('hex') !== sha256) return 'wrong';
     return Buffer.from(await shards.record({ writeId, index })).toString() === record ? 'correct' : 'wrong';
   } catch (error) {
-    // LMDB reports its own errors with a numeric code.
-    if (isPredastoreError(error) || typeof error.code === 'number') return 'error';
+    if (isPredastoreError(error)) return 'error';
     throw error;
   }
 }

@@ -6,6 +6,7 @@
 import { open, type Database, type RangeOptions, type RootDatabase } from 'lmdb';
 import { FREE_PAGES_AT_HAND, lmdbCommit } from '../../platform/lmdb-commit.ts';
 import { settled } from '../../platform/supervise.ts';
+import { diskError } from '../disk-errors.ts';
 import type { IndexTable, IndexTableRow, IndexTables } from './index-tables.ts';
 
 /** Readers of the environment: one per process at a time; more only while somebody looks with a tool. */
@@ -23,19 +24,23 @@ class LmdbTable implements IndexTable {
   }
 
   get(key: Buffer): Buffer | undefined {
-    return this.#database.getBinaryFast(key);
+    const row = reading((): Uint8Array | undefined => this.#database.getBinaryFast(key));
+    // If corruption has made the length of a row very large, the binding returns a plain Uint8Array.
+    return row === undefined || Buffer.isBuffer(row)
+      ? row
+      : Buffer.from(row.buffer, row.byteOffset, row.length);
   }
 
   has(key: Buffer): boolean {
-    return this.#database.doesExist(key);
+    return reading(() => this.#database.doesExist(key));
   }
 
   range(after: Buffer | undefined): Iterable<IndexTableRow> {
-    return this.#database.getRange(rangeBehind(after));
+    return iterating(this.#database.getRange(rangeBehind(after)));
   }
 
   keys(after: Buffer | undefined): Iterable<Buffer> {
-    return this.#database.getKeys(rangeBehind(after));
+    return iterating(this.#database.getKeys(rangeBehind(after)));
   }
 
   put(key: Buffer, value: Buffer): void {
@@ -105,6 +110,23 @@ function openTables(directory: string, readOnly: boolean): IndexTables {
     ...FREE_PAGES_AT_HAND,
   });
   return new LmdbTables(root);
+}
+
+/** LMDB reports a corrupt page with an error that has none of our codes. */
+function reading<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw diskError('reading the index', error);
+  }
+}
+
+function* iterating<T>(rows: Iterable<T>): Iterable<T> {
+  try {
+    yield* rows;
+  } catch (error) {
+    throw diskError('reading the index', error);
+  }
 }
 
 function rangeBehind(after: Buffer | undefined): RangeOptions {
