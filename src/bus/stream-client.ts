@@ -31,6 +31,8 @@ export interface OutgoingMessage {
   readonly expectedSequence?: number;
   /** The subject that `expectedSequence` speaks of, where it is another one. */
   readonly expectedSubject?: string;
+  /** Sequence of the last message of the whole stream for the append to happen. It needs a `messageId`. */
+  readonly expectedStreamSequence?: number | undefined;
   /** Marks a tombstone the way NATS KV does, so that `nats kv` shows a deleted key. */
   readonly tombstone?: boolean;
   /** A note for followers of the stream (`TailMessage.note`). */
@@ -60,7 +62,7 @@ export interface Unanswered {
 
 export type AppendOutcome =
   | { readonly kind: 'stored'; readonly sequence: number; readonly duplicate: boolean }
-  /** The subject's last sequence is another one; nothing was stored by this request. */
+  /** The last sequence of the subject or the stream is another one; nothing was stored by this request. */
   | { readonly kind: 'conflict' }
   /** No room, by whatever limit; nothing was stored by this request. */
   | { readonly kind: 'full'; readonly reason: string }
@@ -365,6 +367,8 @@ function headersOf(message: OutgoingMessage): MsgHdrs | undefined {
     if (expectedSubject !== undefined)
       lines.append('Nats-Expected-Last-Subject-Sequence-Subject', expectedSubject);
   }
+  if (message.expectedStreamSequence !== undefined)
+    lines.append('Nats-Expected-Last-Sequence', String(message.expectedStreamSequence));
   if (tombstone === true) lines.append('KV-Operation', 'DEL');
   if (note !== undefined) lines.append(NOTE_HEADER, note);
   return lines;

@@ -70,8 +70,11 @@ export interface PutRequest extends ObjectLocator {
   readonly replica?: Replica;
   /** A checksum to compute and keep even when the sender does not announce it. */
   readonly checksum?: DigestAlgorithm;
-  /** Called between storing the body and committing it. If it throws, nothing is committed. */
-  readonly confirm?: (() => Promise<void>) | undefined;
+  /**
+   * Called before each try of the commit. If it throws, nothing is committed. With `mayDefer` it may return a stream
+   * sequence: the request is then confirmed only if the stream still ends there.
+   */
+  readonly confirm?: ((mayDefer: boolean) => Promise<number | undefined>) | undefined;
   readonly requestId: string;
 }
 

@@ -48,8 +48,8 @@ export interface KeyService {
 
 /** This node's copy of the metadata, which `buckets.resolve` and `identities` answer from. */
 export interface LocalView {
-  /** `pass` resolves when the view contains every change that was acknowledged before the barrier was created. */
-  barrier(): { pass(): Promise<void> };
+  /** See `RequestBarrier` in metadata/log/commits.ts. */
+  barrier(): { pass(): Promise<void>; probableEnd(): number | undefined };
   /** A text that changes when the bucket or the access key changes in the view. */
   accessState(bucketName: string, accessKeyId: string): string;
 }

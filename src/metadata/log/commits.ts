@@ -28,6 +28,11 @@ export interface WriteWatch {
 export interface RequestBarrier {
   /** Resolves when the view contains every commit that was acknowledged before the barrier was created. */
   pass(): Promise<void>;
+  /**
+   * For a request that ends with one commit and reveals nothing before it. While this node is the only writer, returns the
+   * sequence at which the view and the stream probably both end. A commit `asOf` that sequence replaces `pass`.
+   */
+  probableEnd(): number | undefined;
 }
 
 export type CommitOutcome =
@@ -42,7 +47,11 @@ export interface Commit {
   readonly expected: Expectation;
   readonly note?: EventNote | undefined;
   readonly condition?: ViewCondition | undefined;
+  /** The commit is stored only if the stream still ends at this sequence. It must be a single one that expects `any`. */
+  readonly asOf?: number | undefined;
 }
 
 /** An expectation together with a condition. */
-export type Conditional = Pick<Commit, 'expected'> & { readonly condition: ViewCondition | undefined };
+export type Conditional = Pick<Commit, 'expected' | 'asOf'> & {
+  readonly condition: ViewCondition | undefined;
+};

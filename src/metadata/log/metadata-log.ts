@@ -48,7 +48,7 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'> {
   readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures' | 'refuseFenced'>;
   readonly room: Pick<MetadataRoom, 'refuses' | 'require' | 'refused'>;
   /** Absent: the stream is being made, and nobody else writes there. */
-  readonly feed?: Pick<ViewFeed, 'reach' | 'recordAt' | 'truncatedTo' | 'watch'>;
+  readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'truncatedTo' | 'watch'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -97,6 +97,11 @@ export class MetadataLog {
         const sequence = (await this.#answers.answerTo(ticket)) ?? (await this.extent());
         await this.#options.feed?.reach(sequence);
         this.#refuse();
+      },
+      probableEnd: () => {
+        const position = this.#options.feed?.position ?? 0;
+        const isAnswered = this.#answers.answerTo(ticket) !== undefined;
+        return !isAnswered && this.#answers.isSoleWriter(position) ? position : undefined;
       },
     };
   }
@@ -193,7 +198,7 @@ export class MetadataLog {
     if (!this.#areAsExpected(places)) return CONFLICT;
     const messages = places.map(messageFor);
     const [first] = messages;
-    // A message has one expectation. If the record needs its own, the guard is another message of an atomic batch.
+    // A message has one expectation for a subject. If the record needs its own, the guard is another message of an atomic batch.
     if (messages.length === 1 && first !== undefined && first.expectedSequence === undefined)
       return this.#send(pending, [{ expectedSubject: subject, expectedSequence: revision, ...first }]);
     const outcome = await this.#send(pending, [
@@ -211,6 +216,10 @@ export class MetadataLog {
     const { messageId, attempt } = pending;
     const [first] = messages;
     assert(first !== undefined, 'a commit has a record');
+    assert(
+      messages.length === 1 || pending.places.every(({ asOf }) => asOf === undefined),
+      'a batch expects nothing of the whole stream',
+    );
     pending.tries += 1;
     const appliedBefore = trust.applied;
     // Nodes of earlier releases delete shards without revoking guards, so a commit is not sent after a long pause.
@@ -226,6 +235,7 @@ export class MetadataLog {
     const outcome = await sending;
     if (outcome.kind !== 'stored') return outcome;
     if (!outcome.duplicate) await trust.check(outcome.sequence, appliedBefore);
+    this.#answers.stored(outcome.sequence, messages.length);
     return { kind: 'committed', revision: outcome.sequence };
   }
 
@@ -265,10 +275,11 @@ export class MetadataLog {
 
   /** Whether our view has what the commits expect. */
   #areAsExpected(commits: readonly Commit[]): boolean {
-    return commits.every(({ subject, expected, condition }) => {
-      if (condition?.() === false) return false;
+    const { feed } = this.#options;
+    return commits.every(({ subject, expected, condition, asOf }) => {
+      if (condition?.() === false || (asOf !== undefined && asOf !== feed?.position)) return false;
       if (expected === 'any') return true;
-      const revision = this.#options.feed?.recordAt(subject)?.revision;
+      const revision = feed?.recordAt(subject)?.revision;
       return revision === (expected === 'absent' ? undefined : expected.revision);
     });
   }
@@ -408,11 +419,12 @@ function needGuard(places: readonly Place[]): boolean {
   );
 }
 
-function messageFor({ subject, record, note, over }: Place): OutgoingMessage {
+function messageFor({ subject, record, note, over, asOf }: Place): OutgoingMessage {
   return {
     subject,
     payload: record ?? NO_PAYLOAD,
     tombstone: record === undefined,
+    expectedStreamSequence: asOf,
     ...(over !== undefined && { expectedSequence: over }),
     ...(note !== undefined && { note: encodeNote(note) }),
   };

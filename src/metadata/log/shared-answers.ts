@@ -2,6 +2,10 @@
 //
 // A request needs a stream sequence that covers every commit acknowledged before the request began. Any commit or
 // extent query that this node sends after that moment returns one, so a busy node rarely has to send another query.
+// A node that is the only writer needs no query either: it knows where the stream ends, and its commit can expect that.
+
+/** After so many consecutive commits of this node, another writer is unlikely to come before the next one. */
+const SOLE_WRITER_COMMITS = 16;
 
 /** Shared by the requests that began between two operations on the stream. */
 export interface Ticket {
@@ -16,6 +20,9 @@ export class SharedAnswers {
   /** The newest extent query that was answered, and the last ticket that was issued before it was sent. */
   #answeredTicket = 0;
   #answeredSequence = 0;
+  /** The last sequence that this node wrote, and how many of its commits before it were consecutive. */
+  #ownEnd = 0;
+  #consecutive = 0;
 
   /** Called when a request begins. */
   ticket(): Ticket {
@@ -41,6 +48,17 @@ export class SharedAnswers {
       this.#answeredSequence = sequence;
     }
     return sequence;
+  }
+
+  /** Called when the stream has stored a commit of this node. */
+  stored(first: number, messages: number): void {
+    this.#consecutive = first === this.#ownEnd + 1 ? this.#consecutive + 1 : 0;
+    this.#ownEnd = first + messages - 1;
+  }
+
+  /** Whether this node has been the only writer lately, and a view at `position` has all that it wrote. */
+  isSoleWriter(position: number): boolean {
+    return this.#consecutive >= SOLE_WRITER_COMMITS && position === this.#ownEnd;
   }
 
   /** Undefined: no operation has served the ticket. */

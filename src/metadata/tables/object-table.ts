@@ -71,13 +71,14 @@ export function objectTable({ log, view, read, glimpse, catchUp }: TableParts) {
       expectation: Expectation | Conditional,
       note?: EventNote,
     ): Promise<CommitOutcome> => {
-      const { expected, condition } = conditionalOf(expectation);
+      const { expected, condition, asOf } = conditionalOf(expectation);
       return log.commit({
         subject: subjectOf(address),
         record: encodeObject(record),
         expected,
         note,
         condition,
+        asOf,
       });
     },
 

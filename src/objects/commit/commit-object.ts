@@ -39,6 +39,8 @@ export interface CommitBasis {
   readonly expected: Expectation;
   /** What was found where something is expected. */
   readonly current?: Versioned<ObjectRecord>;
+  /** The decision holds only while the metadata stream ends at this sequence. */
+  readonly asOf?: number | undefined;
 }
 
 export type CommitDecision =
@@ -79,12 +81,13 @@ export async function commitOnce(
   const address = addressOf(target);
   const condition = bucketUnchanged(metadata, target.bucket, target.condition);
   const versioning = versioningOf(context, target.bucket);
+  if (versioning !== undefined && basis.asOf !== undefined) return { kind: 'raced' };
   if (versioning !== undefined)
     return commitVersion(context, target, { record, basis, versioning, condition });
   const outcome = await metadata.objects.put(
     address,
     record,
-    { expected: basis.expected, condition },
+    { expected: basis.expected, condition, asOf: basis.asOf },
     target.note,
   );
   if (outcome.kind === 'conflict') return { kind: 'raced' };

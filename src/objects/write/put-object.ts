@@ -9,12 +9,14 @@ import {
   commitOnce,
   decideCommit,
   inTurn,
+  judgeCommit,
   type CommitBasis,
   type CommitDecision,
   type CommitEnding,
 } from '../commit/commit-object.ts';
 import { isKeyRefusal, newKeyRecord, unlock } from '../customer-key.ts';
-import { firstVersion, replicaOf, retained } from '../commit/next-version.ts';
+import { firstVersion, replicaOf, retained, versioningOf } from '../commit/next-version.ts';
+import { addressOf } from '../read/find-record.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { withPendingWrite, type PendingWrite } from './pending-write.ts';
 import { checksumsOf, storeBody, type BodyToStore, type StoredBody } from './store-body.ts';
@@ -33,10 +35,6 @@ export async function putObject(
   if (before.kind === 'refused') return { kind: before.verdict };
   return withPendingWrite(context.metadata, async (pending) => {
     const { record, nearFull } = await store(context, request, { body, signal, pending });
-    await request.confirm?.().catch((error: unknown) => {
-      dropBlobs(context, record.blobs);
-      throw error;
-    });
     // If this throws, the commit may have taken place. The shards are left to the orphan collector.
     const outcome = await commit(
       context,
@@ -114,14 +112,38 @@ async function commit(
 ): Promise<Exclude<PutOutcome, { readonly kind: 'stored' }> | Committed> {
   const isReplica = record.replication === 'REPLICA';
   const target = { condition: pending.isIntact, ...request, ...(isReplica && { isReplica }) };
-  let basis: CommitBasis | undefined = first;
+  let isFirstTry = true;
   return inTurn(context, request, () =>
     retryCommit(context, request.conditions, async () => {
-      const decision: CommitDecision = basis ?? (await decideCommit(context, request));
-      basis = undefined;
+      const decision = await decide(context, request, isFirstTry ? first : undefined).catch(
+        (error: unknown) => {
+          // No earlier try can be stored any more.
+          dropBlobs(context, record.blobs);
+          throw error;
+        },
+      );
+      isFirstTry = false;
       if (decision.kind === 'refused') return { kind: decision.verdict };
       pending.requireIntact();
       return commitOnce(context, target, record, decision);
     }),
   );
+}
+
+/** `first` is the decision from before the body was stored. Only the first try has it. */
+async function decide(
+  context: ObjectContext,
+  request: PutRequest,
+  first: CommitBasis | undefined,
+): Promise<CommitDecision> {
+  const { confirm, conditions } = request;
+  if (confirm === undefined) return first ?? decideCommit(context, request);
+  // A new version needs the current one. Reading it first also passes the barrier that `confirm` needs.
+  const decision =
+    versioningOf(context, request.bucket) === undefined
+      ? await decideCommit(context, request)
+      : judgeCommit(conditions, await context.metadata.objects.get(addressOf(request)));
+  const mayDefer = first !== undefined && decision.kind === 'go' && decision.expected === 'any';
+  const asOf = await confirm(mayDefer);
+  return decision.kind === 'go' ? { asOf, ...decision } : decision;
 }

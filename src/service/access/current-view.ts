@@ -5,7 +5,7 @@
 //   - A write passes it first.
 //   - A read is answered first, because reading a record passes a barrier anyway. If its bucket or its access key
 //     changed meanwhile, the answer is discarded and the read is repeated.
-//   - A small PutObject passes it between storing and committing the body (../objects/put-object.ts).
+//   - A small PutObject passes it between storing and committing the body, or with its commit (../objects/put-object.ts).
 
 import type { OperationCall, OperationHandler, OperationReply } from '../../bus/operation.ts';
 import { operations, type OperationName } from '../../contracts/operations.ts';

@@ -2,7 +2,7 @@
 //
 // A barrier of its own would be a large part of the cost of a small PUT. So a small PUT is admitted on the view as it
 // is, and again after its barrier, before the commit. By then the commit of another request has usually served as that
-// barrier.
+// barrier. While this node is the only writer, the PUT's own commit does: it expects the stream to end where the view does.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { OperationCall } from '../../bus/operation.ts';
@@ -53,7 +53,8 @@ export function putObject(parts: ServiceParts): TypedHandler<'PutObject'> {
     const barrier = defersBarrier(call) ? parts.view?.barrier() : undefined;
     running += 1;
     try {
-      return await put(parts, request, call, barrier && running === 1 ? started(barrier) : barrier);
+      const needsQuery = barrier !== undefined && running === 1 && barrier.probableEnd() === undefined;
+      return await put(parts, request, call, needsQuery ? started(barrier) : barrier);
     } finally {
       running -= 1;
     }
@@ -66,7 +67,7 @@ type Barrier = ReturnType<LocalView['barrier']>;
 function started(barrier: Barrier): Barrier {
   const passing = barrier.pass();
   settled(passing, 'a PUT that fails earlier does not wait for its barrier');
-  return { pass: () => passing };
+  return { pass: () => passing, probableEnd: () => undefined };
 }
 
 async function put(
@@ -87,8 +88,7 @@ async function put(
     await barrier.pass();
     return admit(parts, call, asked);
   });
-  const confirm = async (): Promise<void> => {
-    await barrier?.pass();
+  const admitAgain = async (): Promise<void> => {
     await requirePayer(parts, call);
     requireSame(admission, await admit(parts, call, asked));
   };
@@ -110,7 +110,7 @@ async function put(
     properties,
     ...replica,
     ...(key.customerKey && { customerKey: key.customerKey }),
-    confirm: barrier && confirm,
+    confirm: barrier && ((mayDefer: boolean) => confirm(barrier, admitAgain, mayDefer)),
     requestId,
   };
   const outcome = await parts.objects.put(write, body, call.signal);
@@ -124,6 +124,27 @@ async function put(
     },
     headers: writeWarnings(outcome),
   };
+}
+
+/** Repeats the checks on a view that is current, or returns the sequence at which the stream must end for it to be. */
+async function confirm(
+  barrier: Barrier,
+  check: () => Promise<void>,
+  mayDefer: boolean,
+): Promise<number | undefined> {
+  const asOf = mayDefer ? barrier.probableEnd() : undefined;
+  if (asOf !== undefined) {
+    try {
+      await check();
+      return asOf;
+    } catch (error) {
+      // A refusal is final only on a view that is known to be current.
+      if (!isRefusal(error)) throw error;
+    }
+  }
+  await barrier.pass();
+  await check();
+  return undefined;
 }
 
 async function admit(

@@ -96,3 +96,33 @@ describe('a condemned write', () => {
     }
   });
 });
+
+describe('a commit that expects the end of the stream', () => {
+  const putAsOf = (key, record, asOf) =>
+    one.objects.put(at(key), record, { expected: 'any', condition: undefined, asOf });
+
+  async function writeAlone(): Promise<number> {
+    for (let commits = 0; commits < 200; commits += 1) {
+      await one.reached(await commit('alone', someObject()), 5000);
+      const end = one.buckets.barrier().probableEnd();
+      if (end !== undefined) return end;
+    }
+    throw new Error('the node never became the only writer');
+  }
+
+  test('directly follows that end, however close another writer comes', async () => {
+    const outcomes = new Set();
+    for (let race = 0; race < 6; race += 1) {
+      const end = await writeAlone();
+      const record = someObject();
+      // In even rounds the other commit is sent first, and this node's view does not have it yet.
+      const other = race % 2 === 0 ? two.objects.put(at('other'), someObject(), 'any') : undefined;
+      if (other !== undefined) await sleep(race / 2);
+      const [outcome] = await Promise.all([putAsOf(`end-${race}`, record, end), other]);
+      const stored = await two.objects.get(at(`end-${race}`));
+      expect(stored).toEqual(outcome.kind === 'committed' ? { record, revision: end + 1 } : undefined);
+      outcomes.add(outcome.kind);
+    }
+    expect(outcomes).toContain('committed');
+  });
+});

@@ -100,6 +100,9 @@ export class StreamCopy {
   /** Why messages cannot be stored now; `underway`: others that are not committed yet. */
   refusalOf(messages: readonly Published[], underway: readonly Published[]): Refusal | undefined {
     for (const { subject, headers } of messages) {
+      const end = headers?.get('Nats-Expected-Last-Sequence') ?? '';
+      if (end !== '' && Number(end) !== this.lastSequence + underway.length)
+        return refusal(10_071, `wrong last sequence: ${this.lastSequence}`);
       const expected = headers?.get('Nats-Expected-Last-Subject-Sequence') ?? '';
       if (expected === '') continue;
       const about = headers?.get('Nats-Expected-Last-Subject-Sequence-Subject') ?? '';

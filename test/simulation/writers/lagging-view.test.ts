@@ -54,10 +54,11 @@ beforeEach(() =>
 );
 
 /** Makes the change while the first node is frozen, and starts the request there before its view can catch up. */
-function afterMissing(change, request) {
+function afterMissing(change, request, prepare?) {
   return cluster.run(async () => {
     const [{ process, metadata }] = cluster.nodes;
     await metadata.blobs.catchUp();
+    await prepare?.();
     process.freeze();
     await change();
     const ending = request().then(
@@ -136,6 +137,40 @@ describe.each(
     });
     const revoke = () => accessKeys.change(id, () => undefined);
     expect(await afterMissing(revoke, () => ask({ principalArn }))).toBe('AccessDenied');
+  });
+});
+
+describe('a small PutObject on a node that has been the only writer', () => {
+  const guest = { account: OTHER_ACCOUNT };
+  const put = (Key) => lagging.ask('PutObject', { Bucket, Key }, { body: 'new', ...guest });
+  async function writeAlone() {
+    const { view } = cluster.nodes[0];
+    for (let puts = 0; view.barrier().probableEnd() === undefined; puts += 1) {
+      expect(puts).toBeLessThan(100);
+      await put('other');
+    }
+  }
+  beforeEach(() => cluster.run(() => setPolicy('Allow', OTHER_ACCOUNT)));
+
+  test('is refused after the policy that allowed it was deleted', async () => {
+    const before = await head();
+    const change = () => current.ask('DeleteBucketPolicy', { Bucket });
+    expect(await afterMissing(change, () => put('key'), writeAlone)).toBe('AccessDenied');
+    expect(await head()).toEqual(before);
+  });
+
+  test('is stored once after another node has written', async () => {
+    const change = () => current.ask('PutObject', { Bucket, Key: 'key' }, { body: 'from the other node' });
+    expect(await afterMissing(change, () => put('key'), writeAlone)).toBe('OK');
+    expect(await head()).toMatchObject({ ContentLength: 3 });
+  });
+
+  test('keeps the earlier version after versioning was enabled', async () => {
+    const change = () =>
+      current.ask('PutBucketVersioning', { Bucket, VersioningConfiguration: { Status: 'Enabled' } });
+    expect(await afterMissing(change, () => put('key'), writeAlone)).toBe('OK');
+    const { result } = await cluster.run(() => current.ask('ListObjectVersions', { Bucket, Prefix: 'key' }));
+    expect(result.Versions).toHaveLength(2);
   });
 });
 
