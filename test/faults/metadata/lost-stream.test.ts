@@ -1,6 +1,6 @@
 // A stream that lost its records must not decide anything.
 
-import { cp, rename, rm } from 'node:fs/promises';
+import { cp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -10,6 +10,7 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 
 import { composeVersionId, nodeId } from '../../../src/core/ids.ts';
 import { SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
+import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -348,6 +349,33 @@ describe('a stream that was lost as a whole', () => {
     await cp(one, copy, { recursive: true, filter: (name) => !name.endsWith('-lock') });
     await planes.open(nats.urls, 3, copy, { restores: true });
     for (const opening of [ahead, waiting]) await expectFilled(await opening);
+  }, 30_000);
+
+  test('is not restored from a view that may answer wrongly, and the message names the intact one', async () => {
+    const intact = await planes.open(nats.urls, 2);
+    await planes.close(intact);
+    const damaged = await lostUnder();
+    const copy = await planes.directory();
+    await cp(damaged, copy, { recursive: true, filter: (name) => !name.endsWith('-lock') });
+    const bytes = await readFile(join(damaged, VIEW_FILE), 'latin1');
+    expect(bytes).toContain(bucket.account);
+    await writeFile(
+      join(damaged, VIEW_FILE),
+      bytes.replaceAll(bucket.account, 'x'.repeat(bucket.account.length)),
+      'latin1',
+    );
+    const alone = planes.open(nats.urls, 1, damaged, { restores: true, startPatienceMs: 300 });
+    await expect(alone).rejects.toThrow('cannot be restored from the view');
+    const { logger, hasSaid } = recordingLogger();
+    const marked = (peer) => ({ restores: true, logger, peers: [{ id: nodeId(peer), isRequired: true }] });
+    const waiting = [
+      planes.open(nats.urls, 1, damaged, marked(2)),
+      planes.open(nats.urls, 2, intact.directory, marked(1)),
+    ];
+    await until(() => hasSaid('that of node 2 is intact'));
+    await until(() => hasSaid('That view is damaged and cannot be handed over'));
+    await planes.open(nats.urls, 3, copy, { restores: true });
+    for (const opening of waiting) await expectFilled(await opening);
   }, 30_000);
 
   /** Fills a stream through node 1 and loses it. Returns the directory of the view. */
