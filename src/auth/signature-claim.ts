@@ -206,9 +206,10 @@ export function formClaim(fields: ReadonlyMap<string, string>, expected: Expecte
     throw malformedForm(`Only ${ALGORITHM} is supported`, 'X-Amz-Algorithm', fields.get('x-amz-algorithm'));
   }
   const credential = required('x-amz-credential');
-  const scope = parseScope(credential, expected, (what) =>
-    malformedForm(what, 'x-amz-credential', credential),
-  );
+  const scope = parseScope(credential, expected, (what, region) => {
+    const { code, fields: named } = malformedForm(what, 'x-amz-credential', credential);
+    return new S3Error(code, what, { fields: { ...named, ...region } });
+  });
   const timestamp = required('x-amz-date');
   const signedAtMs = parseTimestamp(timestamp);
   if (signedAtMs === undefined)

@@ -11,6 +11,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { bytesOfText, decodedForm, lowerCased, textOfBytes, trimmed } from '../core/text.ts';
 import type { ReceivedRequest } from './signature-claim.ts';
+import { explained, unknownDomain } from './signature-mistakes.ts';
 
 /** Where such signatures are taken: nowhere, in presigned URLs, or in the Authorization header too. */
 export type SignatureV2Use = 'none' | 'presigned' | 'all';
@@ -96,17 +97,23 @@ export function checkVersionTwo(
   secretAccessKey: string,
 ): void {
   refuseUncovered(request);
-  const texts = stringsToSign(request, claim);
-  if (texts.some((text) => macsVersionTwo(secretAccessKey, Buffer.from(text, 'latin1'), claim.signature)))
-    return;
-  const [text = ''] = texts;
-  throw new S3Error('SignatureDoesNotMatch', undefined, {
+  const holds = (signed: ReceivedRequest): boolean =>
+    stringsToSign(signed, claim).some((text) =>
+      macsVersionTwo(secretAccessKey, Buffer.from(text, 'latin1'), claim.signature),
+    );
+  if (holds(request)) return;
+  const [text = ''] = stringsToSign(request, claim);
+  const error = new S3Error('SignatureDoesNotMatch', undefined, {
     fields: {
       AWSAccessKeyId: claim.accessKeyId,
       StringToSign: text,
       SignatureProvided: claim.signature,
     },
   });
+  // This version signs neither port nor region, but it does sign a bucket in the host name.
+  const [, hostBucket, domain = ''] = /^([^.]+)\.([^:]+)/.exec(request.headers.get('host') ?? '') ?? [];
+  if (hostBucket === undefined || request.hostBucket !== undefined) throw error;
+  throw holds({ ...request, hostBucket }) ? explained(error, unknownDomain(hostBucket, domain)) : error;
 }
 
 /** Whether `signature` is that of these bytes. */

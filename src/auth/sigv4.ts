@@ -38,6 +38,7 @@ import {
   type ReceivedRequest,
   type SignatureClaim,
 } from './signature-claim.ts';
+import { explained, hostsWithOtherPort, wrongPort } from './signature-mistakes.ts';
 import {
   checkVersionTwo,
   macsVersionTwo,
@@ -324,11 +325,20 @@ function checkSignature(
     signedHeaders: claim.signedHeaders.join(';'),
     payload,
   };
-  if (signs(parts, claim, signingKey)) return;
+  if (signsEitherPath(parts, claim, signingKey)) return;
+  const signedHost = hostsWithOtherPort(request.headers).find((host) => {
+    const headers = canonicalHeaders(claim.signedHeaders, new Map(request.headers).set('host', host));
+    return signsEitherPath({ ...parts, headers }, claim, signingKey);
+  });
+  const error = mismatch(parts, claim);
+  throw signedHost === undefined ? error : explained(error, wrongPort(signedHost, request.headers));
+}
+
+function signsEitherPath(parts: CanonicalParts, claim: SignatureClaim, signingKey: Buffer): boolean {
+  if (signs(parts, claim, signingKey)) return true;
   // Some clients encode the slashes of a key on the wire but sign them bare, as the key is.
   const slashed = { ...parts, path: parts.path.replaceAll('%2F', '/') };
-  if (slashed.path !== parts.path && signs(slashed, claim, signingKey)) return;
-  throw mismatch(parts, claim);
+  return slashed.path !== parts.path && signs(slashed, claim, signingKey);
 }
 
 function signs(parts: CanonicalParts, claim: SignatureClaim, signingKey: Buffer): boolean {
