@@ -234,6 +234,8 @@ export interface S3Config {
   readonly quicPort?: number;
   /** Domains whose first label is the bucket (virtual-hosted style). */
   readonly domains: readonly string[];
+  /** Host names that never begin with a bucket; `*` stands for every name outside `domains`. */
+  readonly pathStyleHosts: readonly string[];
   /**
    * Accounts whose listings come as one page when the client names no size: for programs that never ask for a
    * second page and take what is missing for deleted.

@@ -99,8 +99,12 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
       host: ["the node's address", 'Where it listens.'],
       port: ['8443', 'Its port.'],
       tls: ['true', 'HTTPS. Plain HTTP is for loopback addresses and trusted networks.'],
-      min_tls_version: ['"1.3"', 'Or "1.2", for old clients.'],
+      min_tls_version: ['"1.2"', 'Or "1.3", the default in files with [[host]] entries.'],
       domains: ['[]', 'Virtual-hosted style: buckets as first label of these domains.'],
+      path_style_hosts: [
+        '[]',
+        'Names that never begin with a bucket (docs/proxies.md). "*", the default in files with [[host]] entries: all outside `domains`.',
+      ],
       http_port: ['', 'A second listener without TLS, for a proxy.'],
       http_host: [
         '"127.0.0.1"',

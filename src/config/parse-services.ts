@@ -28,6 +28,7 @@ export const NATS_URL = /^(nats|tls|ws|wss):\/\/[^\s/@]+$/;
 const MONITOR_URL = /^https?:\/\/[^\s@?#]+$/;
 const QUEUE_GROUP = /^[A-Za-z0-9_-]{1,64}$/;
 const DOMAIN = /^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$/;
+const HOST_NAME = /^[a-z0-9_]([a-z0-9._-]*[a-z0-9_])?$/;
 const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 const FILE_STORE_BYTES_DEFAULT = 10 * GIB;
@@ -55,12 +56,16 @@ export function parseS3(root: Section): { s3: S3Config; endpoint: EndpointDefaul
   const http = parsePlainListener(section);
   const quicPort = section.optionalInteger('quic_port', OPTIONAL_PORT_BOUNDS);
   const tls = section.boolean('tls', true);
+  // Spinifex also reads files with [[host]] entries and refuses our settings in them, so they keep its behaviour.
+  const isOfSpinifex = root.has('host');
+  const minTlsVersion = section.oneOf('min_tls_version', ['1.2', '1.3'], isOfSpinifex ? '1.3' : '1.2');
   const s3: S3Config = {
     tls,
-    minTlsVersion: section.oneOf('min_tls_version', ['1.2', '1.3'], '1.3') === '1.2' ? 'TLSv1.2' : 'TLSv1.3',
+    minTlsVersion: `TLSv${minTlsVersion}`,
     ...(http === undefined ? {} : { http }),
     ...(quicPort === undefined ? {} : { quicPort }),
     domains: parseDomains(section),
+    pathStyleHosts: parsePathStyleHosts(section, isOfSpinifex ? ['*'] : []),
     trustedProxies: parseProxies(section),
     unlimitedListAccounts: parseAccounts(section, 'unlimited_list_accounts'),
     directCalls: section.boolean('direct_calls', true),
@@ -93,6 +98,19 @@ function parseDomains(section: Section): readonly string[] {
   const wrong = domains.find((domain) => !DOMAIN.test(domain));
   if (wrong === undefined) return domains;
   section.refuse('domains', `"${wrong}" is not a domain in lower case`, 'Write it like "s3.example.org".');
+}
+
+function parsePathStyleHosts(section: Section, fallback: readonly string[]): readonly string[] {
+  const key = 'path_style_hosts';
+  if (!section.has(key)) return fallback;
+  const hosts = section.strings(key);
+  const wrong = hosts.find((host) => host !== '*' && !HOST_NAME.test(host));
+  if (wrong === undefined) return hosts;
+  section.refuse(
+    key,
+    `"${wrong}" is not a host name in lower case`,
+    'Write it like "s3.example.org", without a port.',
+  );
 }
 
 function parseProxies(section: Section): readonly string[] {

@@ -21,41 +21,37 @@ import { isS3Error, S3Error, type S3ErrorDetail } from '../contracts/s3-errors.t
 import { bucketNameProblem } from '../core/bucket-name.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { BODY_IDLE_TIMEOUT_MS } from '../core/limits.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/log.ts';
 import type { Metrics } from '../platform/metrics.ts';
 import type { PressureGauge } from '../platform/pressure.ts';
 import type { Random } from '../platform/random.ts';
 import type { SpanAttributes, Tracer } from '../platform/tracer.ts';
 import { supervise } from '../platform/supervise.ts';
-import { CONSOLE_PATH, type ConsolePages } from './console-pages.ts';
+import type { ConsolePages } from './console-pages.ts';
 import { crossOriginHeadersOf, type CrossOriginHeaders } from './cross-origin.ts';
 import { messageClassesOf } from './express-messages.ts';
 import { accessRecordOf, type AccessRecord } from './access-record.ts';
 import { GatewayMetrics, type InFlight, InFlightWatch, RequestIds } from './running-requests.ts';
+import { HandshakeFailures } from './handshake-failures.ts';
+import { HostNames, type HostNameOptions } from './host-names.ts';
+import { NodePages } from './node-pages.ts';
 import { Listener, type ListenOptions } from './listener.ts';
 import { GatewayRequest, type GatewayReply, type Operation } from './operation.ts';
-import { OPERATORS_PREFIX, operatorsCall, type OperatorCheck } from './operators-calls.ts';
-import { answerProbe, PROBE_PREFIX, type ProbeOptions, type Readiness } from './probes.ts';
+import { isOperatorsCall, operatorsCall, type OperatorCheck } from './operators-calls.ts';
+import type { Readiness } from './probes.ts';
 import { readableHeaders, requireHeaderSize, signedHeaders } from './request-headers.ts';
-import { bucketOfHost, parseTarget, type RequestTarget } from './request-target.ts';
+import { parseTarget, type RequestTarget } from './request-target.ts';
 import { routeOf, UNSUPPORTED } from './routes.ts';
-import type { RequestContext, S3Client } from './s3-client.ts';
+import type { RequestContext } from './s3-client.ts';
 import type { HttpExchange } from './http-exchange.ts';
 import { sendError, sendReply } from './send-reply.ts';
 import { originOf, senderFinder, type SenderFinder } from './sender.ts';
 import { expectsContinue, SocketBody } from './socket-body.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
 
-export interface GatewayOptions {
-  readonly client: S3Client;
+export interface GatewayOptions extends HostNameOptions {
   readonly credentials: CredentialSource;
   readonly region: string;
-  /** Domains whose first label names the bucket (virtual-hosted style). */
-  readonly domains: readonly string[];
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
   readonly metrics: Metrics;
   /** Serve `/-/metrics`. */
   readonly exposeMetrics: boolean;
@@ -98,7 +94,6 @@ const REGION_HEADER = 'x-amz-bucket-region';
  * document that could.
  */
 const TELL_REGION: ReadonlySet<string> = new Set(['HeadBucket', 'ListObjects', 'ListObjectsV2']);
-const CONSOLE_URL = /^\/-\/console(?=[/?]|$)/;
 const UNSIGNED: Authentication = { kind: 'anonymous', payload: UNSIGNED_PAYLOAD };
 
 export function createGateway(options: GatewayOptions): Gateway {
@@ -109,6 +104,7 @@ export function createGateway(options: GatewayOptions): Gateway {
   app.set('query parser', false);
   app.use((request, response) => handler.handle(request, response));
   const messages = messageClassesOf(app);
+  const handshakeFailures = new HandshakeFailures(options.metrics, options.logger);
   // Express gives up on targets that it cannot parse; those get an S3 answer too.
   const listener: RequestListener = (request, response) => {
     app(request as Request, response as Response, () => {
@@ -117,7 +113,8 @@ export function createGateway(options: GatewayOptions): Gateway {
   };
   return {
     handler: app,
-    listen: (listenOptions) => Listener.open(listener, { ...options, messages }, listenOptions),
+    listen: (listenOptions) =>
+      Listener.open(listener, { ...options, messages, handshakeFailures }, listenOptions),
   };
 }
 
@@ -127,8 +124,8 @@ class RequestHandler {
   readonly #metrics: GatewayMetrics;
   readonly #watch: InFlightWatch;
   readonly #requestIds: RequestIds;
-  readonly #probes: ProbeOptions;
-  readonly #domains: readonly string[];
+  readonly #pages: NodePages;
+  readonly #hosts: HostNames;
   readonly #senderOf: SenderFinder;
   /** Names this process in errors, as `x-amz-id-2` does at AWS. */
   readonly #hostId: string;
@@ -139,32 +136,25 @@ class RequestHandler {
     this.#metrics = new GatewayMetrics(options.metrics);
     this.#watch = new InFlightWatch(options.clock, options.logger);
     this.#requestIds = new RequestIds(options.random);
-    this.#domains = options.domains.map((domain) => domain.toLowerCase());
+    this.#hosts = new HostNames(options);
     this.#senderOf = senderFinder(options.trustedProxies ?? []);
     this.#hostId = options.random.bytes(24).toString('base64');
-    this.#probes = {
+    this.#pages = new NodePages(options, {
       readiness: options.readiness ?? (() => ({ ready: true })),
       ...(options.exposeMetrics ? { metrics: options.metrics } : {}),
-    };
+    });
   }
 
   async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const url = request.url ?? '/';
-    if (url.startsWith(PROBE_PREFIX) && !url.startsWith(OPERATORS_PREFIX)) {
-      await this.#answerUnsigned(url, request, response);
-      return;
-    }
-    if (url === '/' && this.#isVisit(request)) {
-      response.writeHead(307, { Location: CONSOLE_PATH, 'Content-Length': 0, 'Cache-Control': 'no-store' });
-      response.end();
-      return;
-    }
+    const hostBucket = this.#hosts.bucketOf(request.headers.host);
+    if (this.#pages.mayAnswer(request) && (await this.#pages.answer(request, response, hostBucket))) return;
     const { clock } = this.#options;
     const requestId = this.#requestIds.next();
     const sender = this.#senderOf(request);
     const entry = this.#watch.start(requestId, request.method ?? 'GET', sender.address);
     this.#metrics.running(this.#watch.size);
-    const traffic = url.startsWith(OPERATORS_PREFIX) ? undefined : this.#options.traffic;
+    const traffic = isOperatorsCall(url, hostBucket) ? undefined : this.#options.traffic;
     let continued = !expectsContinue(request);
     const body = new SocketBody(request, {
       clock,
@@ -191,7 +181,7 @@ class RequestHandler {
       },
     };
     try {
-      await this.#answer(exchange, entry, body);
+      await this.#answer(exchange, entry, body, hostBucket);
     } catch (error) {
       await this.#answerError(exchange, entry, error);
     } finally {
@@ -199,38 +189,22 @@ class RequestHandler {
     }
   }
 
-  /** Somebody typed the address of the endpoint into a browser. AWS sends them to a page of its own, too. */
-  #isVisit({ method, headers }: IncomingMessage): boolean {
-    const isVisit = method === 'GET' && headers['sec-fetch-dest'] === 'document' && !headers.authorization;
-    const isOfBucket = bucketOfHost(headers.host, this.#domains) !== undefined;
-    return isVisit && !isOfBucket && this.#options.console !== undefined;
-  }
-
-  async #answerUnsigned(url: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { console: pages } = this.#options;
-    // A bucket with a host name of its own has an origin of its own, where its objects may run as they like.
-    const isOfBucket = bucketOfHost(request.headers.host, this.#domains) !== undefined;
-    try {
-      if (pages !== undefined && CONSOLE_URL.test(url) && !isOfBucket)
-        await pages.answer(url, request, response);
-      else await answerProbe(url, response, this.#probes);
-    } catch (error) {
-      this.#options.logger.error('a probe or a page failed', { error });
-      response.destroy();
-    }
-  }
-
   get #idleTimeoutMs(): number {
     return this.#options.bodyIdleTimeoutMs ?? BODY_IDLE_TIMEOUT_MS;
   }
 
-  async #answer(exchange: HttpExchange, entry: InFlight, body: SocketBody): Promise<void> {
+  async #answer(
+    exchange: HttpExchange,
+    entry: InFlight,
+    body: SocketBody,
+    hostBucket?: string,
+  ): Promise<void> {
     const { request, response } = exchange;
     const url = request.url ?? '/';
     // Operators are answered under pressure too: they may have come because of it.
-    if (!url.startsWith(OPERATORS_PREFIX)) this.#refuseUnderPressure(response);
+    if (!isOperatorsCall(url, hostBucket)) this.#refuseUnderPressure(response);
     requireHeaderSize(request.rawHeaders);
-    const target = parseTarget(url, request.headers.host, this.#domains);
+    const target = parseTarget(url, hostBucket);
     const headers = readableHeaders(request.headers, request.rawHeaders, target.query);
     const operation = this.#operationOf(entry, target, headers);
     if (TELL_REGION.has(operation.name)) response.setHeader(REGION_HEADER, this.#options.region);
@@ -242,6 +216,10 @@ class RequestHandler {
       entry.account = authentication.credential.accountId;
       entry.principal = authentication.credential.principalArn;
     }
+    const context = contextOf(exchange, authentication, this.#options.clock.nowMs());
+    const { host } = request.headers;
+    if (this.#hosts.isUnknown(host, target))
+      await this.#hosts.requirePathStyle({ method: entry.method, host, target, authentication, context });
     checkAccess(operation, target, authentication);
     try {
       const gatewayRequest = new GatewayRequest({
@@ -249,7 +227,7 @@ class RequestHandler {
         headers,
         target,
         authentication,
-        context: contextOf(exchange, authentication, this.#options.clock.nowMs()),
+        context,
         client: this.#options.client,
         verifier: this.#verifier,
         clock: this.#options.clock,
@@ -266,7 +244,7 @@ class RequestHandler {
 
   /** What is asked for, noted in `entry`. */
   #operationOf(entry: InFlight, target: RequestTarget, headers: IncomingHttpHeaders): Operation {
-    const isOperators = target.raw.startsWith(OPERATORS_PREFIX);
+    const isOperators = isOperatorsCall(target.raw, target.hostBucket);
     const operation = isOperators
       ? operatorsCall(entry.method, target.raw, this.#options.mayOperate)
       : routeOf(entry.method, target, headers);

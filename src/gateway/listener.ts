@@ -5,13 +5,7 @@
 // bounded is the time a client may spend without progress, on headers here and on bodies in socket-body.ts
 // and send-reply.ts.
 
-import {
-  createServer,
-  type RequestListener,
-  type Server,
-  type ServerOptions,
-  type ServerResponse,
-} from 'node:http';
+import { createServer, type RequestListener, type Server, type ServerOptions } from 'node:http';
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https';
 import { Server as NetServer, type AddressInfo, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -22,7 +16,9 @@ import { systemCodeOf } from '../core/errors.ts';
 import { HTTP_HEAD_BYTES_MAX, REQUEST_BUFFER_BYTES_MAX } from '../core/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
-import { openTlsFront, type TlsFront } from '../platform/tls-front.ts';
+import { openTlsFront, type FrontOptions, type TlsFront } from '../platform/tls-front.ts';
+import { Connection } from './connection.ts';
+import type { HandshakeFailures } from './handshake-failures.ts';
 import type { MessageClasses } from './express-messages.ts';
 import { answerPlainRequests, PLAIN_REFUSAL, rawRefusal } from './plain-requests.ts';
 
@@ -31,7 +27,7 @@ export interface TlsOptions {
   readonly key: string | Buffer;
   /** PEM, with the chain. */
   readonly cert: string | Buffer;
-  /** Default TLSv1.3. */
+  /** Default TLSv1.2. */
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
 }
 
@@ -47,6 +43,7 @@ export interface ListenOptions {
 export interface ListenerContext {
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly handshakeFailures?: HandshakeFailures;
   readonly messages: MessageClasses;
 }
 
@@ -58,6 +55,8 @@ const TLS_HANDSHAKE_TIMEOUT_MS = 10_000;
  * close.
  */
 const KEEP_ALIVE_TIMEOUT_MS = 75_000;
+/** For TLS 1.2: forward secrecy and authenticated encryption, the same suites as in the native core. */
+const CIPHERS = 'ECDHE+AESGCM:ECDHE+CHACHA20';
 const TIMEOUT_CHECK_INTERVAL_MS = 2_000;
 /** Each costs some 50 KiB when idle; more than this is no workload but an attack. */
 export const CONNECTIONS_MAX = 10_000;
@@ -89,25 +88,29 @@ export class Listener {
     options: ListenOptions,
   ): Promise<Listener> {
     const connectionsMax = options.connectionsMax ?? CONNECTIONS_MAX;
-    const front = await frontFor(options, connectionsMax, context.logger);
+    const onRefused = (peer: string | undefined, detail: string): void =>
+      context.handshakeFailures?.record(peer, detail, options.tls?.minVersion !== 'TLSv1.3');
+    const front = await frontFor(options, connectionsMax, context.logger, onRefused);
     const server = serverFor(front === undefined ? options.tls : undefined, context.messages);
     server.maxConnections = connectionsMax;
-    const sockets = new OpenSockets(server);
-    const serve: RequestListener = (request, response) => {
-      sockets.occupy(request.socket, response);
-      handler(request, response);
-    };
+    // Otherwise Node.js drops the reply when a client closes its sending half.
+    Object.assign(server, { httpAllowHalfOpen: true });
+    const sockets = new OpenSockets(server, context.clock);
+    const serve: RequestListener = (request, response) =>
+      sockets.connectionOf(request.socket)?.serve(request, response, handler);
     server.on('request', serve);
     // The handler says `100 Continue` itself, once the signature holds. Other expectations are ignored, as
     // AWS does.
     server.on('checkContinue', serve);
     server.on('checkExpectation', serve);
     server.on('clientError', (error: Error, socket: Duplex) => {
-      if (sockets.isBusy(socket)) socket.destroy();
+      const connection = sockets.connectionOf(socket);
+      if (connection?.isHeld === true && systemCodeOf(error) === 'ERR_HTTP_REQUEST_TIMEOUT') return;
+      if (connection?.isBusy === true) socket.destroy();
       else refuseUnparsed(error, socket);
     });
     server.on('tlsClientError', (error: Error, socket: Socket) => {
-      context.logger.debug('TLS handshake failed', { peer: socket.remoteAddress, reason: error.message });
+      onRefused(socket.remoteAddress, systemCodeOf(error) ?? error.message);
     });
     if (front === undefined) await listen(server, options);
     else serveBehind(front, server);
@@ -118,7 +121,7 @@ export class Listener {
   /** New connections are shown this certificate; those that are open go on. */
   secure(tls: TlsOptions): void {
     if (this.#front !== undefined) {
-      this.#front.secure(tls);
+      this.#front.secure(withVersion(tls));
       return;
     }
     assert(this.#server instanceof TlsServer, 'a listener with TLS');
@@ -152,17 +155,15 @@ export class Listener {
 
 /** The connections of a server, and whether something is answered on them. */
 class OpenSockets {
-  readonly #open = new Set<Duplex>();
-  readonly #busy = new Set<Duplex>();
+  readonly #open = new Map<Duplex, Connection>();
   #isEnding = false;
   #whenGone: () => void = () => {};
 
-  constructor(server: Server) {
-    const add = (socket: Duplex): void => {
-      this.#open.add(socket);
+  constructor(server: Server, clock: Clock) {
+    const add = (socket: Socket): void => {
+      this.#open.set(socket, new Connection(socket, clock));
       socket.once('close', () => {
         this.#open.delete(socket);
-        this.#busy.delete(socket);
         if (this.#open.size === 0) this.#whenGone();
       });
     };
@@ -177,23 +178,15 @@ class OpenSockets {
     if (this.#open.size > 0) await new Promise<void>((resolve) => (this.#whenGone = resolve));
   }
 
-  isBusy(socket: Duplex): boolean {
-    return this.#busy.has(socket);
-  }
-
-  /** Until the response is sent. */
-  occupy(socket: Socket, response: ServerResponse): void {
-    this.#busy.add(socket);
-    response.once('close', () => {
-      this.#busy.delete(socket);
-      if (this.#isEnding) socket.destroySoon();
-    });
+  /** Undefined once the socket has closed. */
+  connectionOf(socket: Duplex): Connection | undefined {
+    return this.#open.get(socket);
   }
 
   /** Ends those on which nothing is answered, now and later. */
   endIdle(): void {
     this.#isEnding = true;
-    for (const socket of this.#open) if (!this.#busy.has(socket)) socket.destroy();
+    for (const connection of this.#open.values()) connection.end();
   }
 }
 
@@ -207,10 +200,11 @@ async function frontFor(
   { tls, host, port }: ListenOptions,
   connectionsMax: number,
   logger: Logger,
+  onRefused: FrontOptions['onRefused'],
 ): Promise<TlsFront | undefined> {
   if (tls === undefined) return undefined;
   const refusal = Buffer.from(PLAIN_REFUSAL);
-  return openTlsFront({ ...tls, host, port, connectionsMax, refusal, logger });
+  return openTlsFront({ ...withVersion(tls), host, port, connectionsMax, refusal, logger, onRefused });
 }
 
 /** The server gets its connections from the front and listens nowhere itself. */
@@ -250,8 +244,12 @@ function serverFor(tls: TlsOptions | undefined, messages: MessageClasses): Serve
   return server;
 }
 
-function contextOf({ key, cert, minVersion = 'TLSv1.3' }: TlsOptions): SecureContextOptions {
+function withVersion({ key, cert, minVersion = 'TLSv1.2' }: TlsOptions): Required<TlsOptions> {
   return { key, cert, minVersion };
+}
+
+function contextOf(tls: TlsOptions): SecureContextOptions {
+  return { ...withVersion(tls), ciphers: CIPHERS };
 }
 
 /** Answers what could not even be parsed as a request, and hangs up. */

@@ -13,7 +13,7 @@ import { nodeId, NODE_ID_MAX, type NodeId } from '../core/ids.ts';
 import type { GatewayReply, GatewayRequest, Operation } from './operation.ts';
 import type { RequestContext } from './s3-client.ts';
 
-export const OPERATORS_PREFIX = '/-/admin/';
+const OPERATORS_PREFIX = '/-/admin/';
 const SUBJECTS = 's3.admin.';
 const SIGNED_BODY = /^[0-9a-f]{64}$/i;
 
@@ -35,6 +35,11 @@ export function operatorsCall(method: string, url: string, mayOperate: OperatorC
       return answer(request, name);
     },
   };
+}
+
+/** Under the host name of a bucket every path is a key. */
+export function isOperatorsCall(url: string, hostBucket: string | undefined): boolean {
+  return hostBucket === undefined && url.startsWith(OPERATORS_PREFIX);
 }
 
 function requireProof({ authentication, isSecure, allowsPlainKeys }: GatewayRequest): void {

@@ -1,4 +1,4 @@
-// What a request is about: bucket, key and query, from the raw request target and the Host header.
+// What a request is about: bucket, key and query, from the raw request target.
 //
 // Keys are opaque: the path is percent-decoded exactly once and never normalised, so `//`, `..`, `+` and a
 // trailing slash are part of the key.
@@ -26,17 +26,12 @@ const PLAIN = /^[A-Za-z0-9\-._~/!$'()*,:;=@]*$/;
 const ABSOLUTE_FORM = /^https?:\/\/[^/?]*/i;
 const EMPTY_QUERY: ReadonlyMap<string, string> = new Map();
 
-/** `domains` are the suffixes whose first label names the bucket (virtual-hosted style). */
-export function parseTarget(
-  url: string,
-  host: string | undefined,
-  domains: readonly string[],
-): RequestTarget {
+/** `hostBucket` is the bucket that the Host header names (host-names.ts). */
+export function parseTarget(url: string, hostBucket?: string): RequestTarget {
   const raw = originForm(url);
   const queryAt = raw.indexOf('?');
   const path = queryAt < 0 ? raw : raw.slice(0, queryAt);
   const query = queryAt < 0 ? EMPTY_QUERY : parseQuery(raw.slice(queryAt + 1));
-  const hostBucket = domains.length === 0 ? undefined : bucketOfHost(host, domains);
   const resource = decoded(path.slice(1), decodedPath);
   const slash = resource.indexOf('/');
   const bucket = hostBucket ?? (slash < 0 ? resource : resource.slice(0, slash));
@@ -67,14 +62,6 @@ function originForm(url: string): string {
   if (prefix === undefined) throw new S3Error('InvalidURI', undefined, { fields: { URI: url } });
   const rest = url.slice(prefix.length);
   return rest.startsWith('/') ? rest : `/${rest}`;
-}
-
-/** The bucket that a host name begins with. */
-export function bucketOfHost(host: string | undefined, domains: readonly string[]): string | undefined {
-  if (host === undefined) return undefined;
-  const name = host.replace(/:\d+$/, '').toLowerCase();
-  const domain = domains.find((candidate) => name.endsWith(`.${candidate}`));
-  return domain === undefined ? undefined : name.slice(0, -(domain.length + 1));
 }
 
 function parseQuery(raw: string): ReadonlyMap<string, string> {

@@ -25,6 +25,8 @@ export interface FrontOptions extends FrontCertificate {
   /** What a client gets that does not begin with TLS. */
   readonly refusal: Buffer;
   readonly logger: Logger;
+  /** Hears of every failed handshake; `reason` is the text of the TLS library. */
+  readonly onRefused: (address: string, reason: string) => void;
 }
 
 /** One thread encrypts a GiB in a second; JavaScript needs cores as well. */
@@ -44,7 +46,7 @@ export class TlsFront {
   /** Throws what the system or the core has against it. */
   constructor(core: NativeCore, ip: string, options: FrontOptions) {
     this.#core = core;
-    const { key, cert, port, connectionsMax, refusal, logger } = options;
+    const { key, cert, port, connectionsMax, refusal, onRefused } = options;
     const threads = Math.min(THREADS_MAX, Math.ceil(availableParallelism() / CORES_PER_THREAD));
     const numbers = Buffer.alloc(12);
     for (const [at, number] of [versionOf(options), connectionsMax, threads].entries())
@@ -56,7 +58,7 @@ export class TlsFront {
       if (event === FrontEvent.CLOSED) settle();
       else if (event === FrontEvent.ARRIVED) this.onSocket(this.#socketOf(line, value, text));
       else if (event === FrontEvent.WRITTEN) this.#written(line, value === 1);
-      else logger.debug('TLS handshake failed', { peer: text });
+      else onRefused(text.slice(0, text.indexOf(' ')), text.slice(text.indexOf(' ') + 1));
     };
     this.#front = core.frontOpen(hear, Buffer.from(cert), Buffer.from(key), ip, port, numbers, refusal);
   }

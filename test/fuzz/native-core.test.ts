@@ -53,6 +53,7 @@ async function echoingFront(directory) {
   execFileSync('openssl', ['req', '-x509', ...kind, '-keyout', key, '-out', cert], { stdio: 'ignore' });
   const shown = { key: readFileSync(key), cert: readFileSync(cert), minVersion: 'TLSv1.2' };
   const front = await openTlsFront({
+    onRefused: () => undefined,
     ...shown,
     host: HERE,
     port: 0,

@@ -1,5 +1,6 @@
 // The S3 endpoint of this node: one or two listeners in front of one gateway.
 
+import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { CredentialSource } from '../../auth/credentials.ts';
@@ -59,7 +60,7 @@ export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise
     client: plan.client,
     credentials: plan.credentials,
     region: config.region,
-    domains: config.s3.domains,
+    ...hostNamesOf(plan),
     clock,
     random: runtime.random,
     logger: log,
@@ -104,6 +105,20 @@ export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise
     throw error;
   }
   return { stop };
+}
+
+/** The names by which clients may call the store. Those of its nodes never begin with a bucket. */
+function hostNamesOf({
+  config,
+  certificate,
+}: GatewayPlan): Pick<GatewayOptions, 'domains' | 'pathStyleHosts' | 'isCertified'> {
+  return {
+    domains: config.s3.domains,
+    pathStyleHosts: [...config.s3.pathStyleHosts, ...config.nodes.map(({ host }) => host)],
+    isCertified: (name) =>
+      certificate !== undefined &&
+      new X509Certificate(certificate.current.cert).checkHost(name, { wildcards: false }) === name,
+  };
 }
 
 /** For copies from other sites. Where there is none they come over HTTPS. */

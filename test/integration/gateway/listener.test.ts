@@ -1,32 +1,46 @@
 // The server around the gateway: TLS, probes, metrics, the watch on slow requests, and the orderly end.
 
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
+import { createHmac } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { request as httpsRequest } from 'node:https';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as tlsConnect } from 'node:tls';
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Readiness } from '../../../src/gateway/probes.ts';
 import { InFlightWatch } from '../../../src/gateway/running-requests.ts';
 import { systemClock, type Clock } from '../../../src/platform/clock.ts';
 import { silentLogger, type LogFields } from '../../../src/platform/log.ts';
 import { createMetrics } from '../../../src/platform/prometheus.ts';
-import { RawConnection, signedHead, startGateway } from '../../support/test-gateway.ts';
+import {
+  ACCESS_KEY,
+  RawConnection,
+  SECRET_KEY,
+  signedHead,
+  startGateway,
+} from '../../support/test-gateway.ts';
 import { until } from '../../support/until.ts';
 
 let folder: string;
 let key: Buffer;
 let cert: Buffer;
+/** The native core does not take a P-521 key, so Node.js ends TLS. */
+let forNode: { key: Buffer; cert: Buffer };
 
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'gateway-'));
   const [keyFile, certFile] = [join(folder, 'key.pem'), join(folder, 'cert.pem')];
-  const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '1'];
-  const files = ['-keyout', keyFile, '-out', certFile, '-subj', '/CN=localhost'];
-  execFileSync('openssl', ['req', '-x509', ...curve, ...files], { stdio: 'ignore' });
-  [key, cert] = [readFileSync(keyFile), readFileSync(certFile)];
+  const certify = (name: string) => {
+    const curve = ['-newkey', 'ec', '-pkeyopt', `ec_paramgen_curve:${name}`, '-nodes', '-days', '1'];
+    const files = ['-keyout', keyFile, '-out', certFile, '-subj', '/CN=localhost'];
+    execFileSync('openssl', ['req', '-x509', ...curve, ...files], { stdio: 'ignore' });
+    return { key: readFileSync(keyFile), cert: readFileSync(certFile) };
+  };
+  ({ key, cert } = certify('prime256v1'));
+  forNode = certify('secp521r1');
 });
 
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -50,18 +64,201 @@ function httpsStatus(port: number, maxVersion: 'TLSv1.2' | 'TLSv1.3'): Promise<n
   });
 }
 
-describe('TLS', () => {
-  test('1.3 is served, 1.2 is refused unless it is allowed', async () => {
-    const strict = await startGateway({}, { tls: { key, cert } });
-    const lenient = await startGateway({}, { tls: { key, cert, minVersion: 'TLSv1.2' } });
+describe.each(['the native core', 'Node.js'])('TLS by %s', (by) => {
+  async function observed(more = {}) {
+    const [metrics, warnings] = [createMetrics(), [] as string[]];
+    const logger = { ...silentLogger, warn: (message: string) => warnings.push(message) };
+    const tls = { ...(by === 'Node.js' ? forNode : { key, cert }), ...more };
+    const gateway = await startGateway({ metrics, logger }, { tls });
+    const shakes = (...flags: string[]) =>
+      new Promise((resolve) => {
+        const words = ['s_client', '-connect', `127.0.0.1:${gateway.port}`, ...flags];
+        execFile('openssl', words, (error) => resolve(error === null)).stdin?.end();
+      });
+    const counted = (reason: string, count: number) =>
+      until(async () => (await metrics.render()).includes(`failures_total{reason="${reason}"} ${count}`));
+    return { gateway, warnings, shakes, counted };
+  }
+
+  test('takes 1.2 with modern ciphers by default, and counts what it refuses by reason', async () => {
+    const { gateway, warnings, shakes, counted } = await observed();
     try {
-      expect(await httpsStatus(strict.port, 'TLSv1.3')).toBe(200);
-      await expect(httpsStatus(strict.port, 'TLSv1.2')).rejects.toMatchObject({ code: expect.any(String) });
-      expect(await httpsStatus(lenient.port, 'TLSv1.2')).toBe(200);
+      expect([await shakes('-tls1_2'), await shakes('-tls1_3')]).toEqual([true, true]);
+      for (const [reason, ...flags] of [
+        ['protocol_version', '-tls1_1', '-cipher', 'ALL:@SECLEVEL=0'],
+        ['cipher', '-tls1_2', '-cipher', 'ECDHE-ECDSA-AES128-SHA256'],
+        ['certificate', '-verify_return_error'],
+        ['alpn', '-alpn', 'h2'],
+      ]) {
+        expect(await shakes(...flags)).toBe(false);
+        await counted(reason, 1);
+      }
+      expect(warnings).toHaveLength(4);
+      expect(warnings.join()).not.toContain('min_tls_version');
     } finally {
-      await strict.close();
-      await lenient.close();
+      await gateway.close();
     }
+  });
+
+  test('names the setting once where it refuses 1.2', async () => {
+    const { gateway, warnings, shakes, counted } = await observed({ minVersion: 'TLSv1.3' });
+    try {
+      expect([await shakes('-tls1_2'), await shakes('-tls1_2')]).toEqual([false, false]);
+      await counted('protocol_version', 2);
+      expect(warnings).toEqual([expect.stringContaining('min_tls_version = "1.2"')]);
+    } finally {
+      await gateway.close();
+    }
+  });
+});
+
+describe.each(['plain HTTP', 'the native core', 'TLS by Node.js'])('a connection over %s', (way) => {
+  const path = '/photos/k';
+  const bodiless = (method: string) => `${signedHead({ method, path }).head}\r\n`;
+  const put = (body: string) =>
+    `${signedHead({ method: 'PUT', path }).head}Content-Length: ${body.length}\r\n\r\n${body}`;
+  // Probes of a half-closed connection come a hundred times sooner.
+  const clock = { nowMs: Date.now, monotonicMs: () => performance.now() };
+  const hasty = (delayMs, action) => systemClock.after(delayMs <= 2000 ? delayMs / 100 : delayMs, action);
+  let gateway, socket, received;
+  const statuses = () => [...received.matchAll(/HTTP\/1.1 ([2-5]\d+)/g)].map(([, status]) => Number(status));
+
+  beforeEach(async () => {
+    const tls = way === 'the native core' ? { key, cert } : forNode;
+    gateway = await startGateway({ clock: { ...clock, after: hasty } }, way === 'plain HTTP' ? {} : { tls });
+    gateway.store.addBucket('photos');
+    const at = { host: '127.0.0.1', port: gateway.port, allowHalfOpen: true, rejectUnauthorized: false };
+    socket = way === 'plain HTTP' ? connect(at) : tlsConnect(at);
+    received = '';
+    socket.on('data', (bytes: Buffer) => (received += bytes.toString('latin1')));
+    socket.on('error', () => undefined);
+  });
+
+  afterEach(async () => {
+    socket.destroy();
+    await gateway.close();
+  });
+
+  test('runs pipelined requests in order, and answers them after a half-close', async () => {
+    const requests = [put('x'.repeat(300_000)), put('second'), bodiless('GET'), bodiless('DELETE')];
+    socket.end([...requests, bodiless('GET')].join(''));
+    await once(socket, 'end');
+    expect(statuses()).toEqual([200, 200, 200, 204, 404]);
+    expect(received).toContain('\r\n\r\nsecondHTTP');
+  });
+
+  test('is not read while requests wait, and serves all of a long pipeline', async () => {
+    let release;
+    const held = new Promise((resolve) => (release = resolve));
+    gateway.store.overrides.set('DeleteObject', () => held.then(() => ({ result: {}, headers: {} })));
+    // More than may wait at once: the connection would be cut if they were all read.
+    const probes = `GET /-/healthz HTTP/1.1\r\nHost: ${'h'.repeat(300)}\r\n\r\n`.repeat(2200);
+    socket.end(bodiless('DELETE') + probes);
+    await until(async () => gateway.store.calls.length === 1);
+    await systemClock.sleep(100);
+    release();
+    await once(socket, 'end');
+    expect(statuses()).toHaveLength(2201);
+  });
+
+  test.each([0, 1, 9])(
+    'cancels the request of a client that has gone, and the %i behind it',
+    async (count) => {
+      gateway.store.overrides.set('GetObject', (_parameters, { signal }) =>
+        once(signal, 'abort').then(() => Promise.reject(new Error('gone'))),
+      );
+      socket.write(bodiless('GET') + bodiless('DELETE').repeat(count));
+      await until(async () => gateway.store.calls.length === 1);
+      socket.destroy();
+      await until(async () => gateway.store.calls[0].options.signal.aborted);
+      expect(gateway.store.calls).toHaveLength(1);
+    },
+  );
+});
+
+describe('host names', () => {
+  let gateway;
+  beforeAll(async () => {
+    gateway = await startGateway({
+      signatureV2: 'all',
+      pathStyleHosts: ['photos.listed.example'],
+      isCertified: (name) => name === 'photos.certified.example',
+    });
+    for (const name of ['photos', 'logs', 'with.dots']) gateway.store.addBucket(name);
+    gateway.store.addBucket('store', '999999999999');
+  });
+  afterAll(() => gateway.close());
+
+  async function send(head: string) {
+    const connection = await RawConnection.open(gateway.port);
+    connection.send(`${head}Content-Length: 0\r\n\r\n`);
+    return connection.reply().finally(() => connection.close());
+  }
+  const ask = (host: string, line: string) => {
+    const [method, path, query] = line.split(/[ ?]/);
+    return send(signedHead({ method, path, query, host }).head);
+  };
+
+  test.each([
+    ['photos.unknown.example', 'PUT /logs/k'],
+    ['photos.unknown.example.:8443', 'PUT /empty.txt'],
+    ['photos.unknown.example', 'DELETE /logs'],
+    ['photos.unknown.example', 'GET /?delimiter=x'],
+    ['with.dots.unknown.example', 'GET /logs/k'],
+    ['new.unknown.example', 'PUT /'],
+    ['store.unknown.example', 'GET /?list-type=2'],
+    ['store.unknown.example', 'PUT /empty.txt?x-id=PutObject'],
+  ])('at %s, %s is refused with both settings', async (host, line) => {
+    const { status, body } = await ask(host, line);
+    expect(status).toBe(400);
+    expect(body).toMatch(/&quot;unknown.example&quot; to \[s3\] domains.*path_style_hosts/);
+    expect([...gateway.store.buckets.keys()]).toEqual(['photos', 'logs', 'with.dots', 'store']);
+  });
+
+  test.each([
+    ['gate.unknown.example', 'PUT /logs/k'],
+    ['store.unknown.example', 'PUT /logs/k'],
+    ['photos.unknown.example', 'PUT /photos/k'],
+    ['photos.unknown.example', 'GET /'],
+    ['photos.listed.example', 'PUT /logs/k'],
+    ['photos.certified.example', 'PUT /logs/k'],
+    ['photos:8443', 'PUT /logs/k'],
+  ])('at %s, %s is path style', async (host, line) => {
+    expect((await ask(host, line)).status).toBe(200);
+  });
+
+  test('Signature Version 2 tells the style, and its mismatch names the domain', async () => {
+    const signedFor = (resource: string) => {
+      const date = new Date().toUTCString();
+      const mac = createHmac('sha1', SECRET_KEY).update(`PUT\n\n\n${date}\n${resource}`).digest('base64');
+      const fields = `Host: photos.unknown.example\r\nDate: ${date}\r\nAuthorization: AWS ${ACCESS_KEY}:${mac}`;
+      return send(`PUT /logs/k HTTP/1.1\r\n${fields}\r\n`);
+    };
+    expect((await signedFor('/logs/k')).status).toBe(200);
+    expect((await signedFor('/photos/logs/k')).body).toMatch(/SignatureDoesNotMatch.*not in \[s3\] domains/);
+  });
+
+  test('paths of the node are keys under the name of a bucket, and probes under other names', async () => {
+    for (const key of ['-/healthz', '-/console', '-/admin/AdminStatus']) {
+      await ask('photos.s3.test.example', `PUT /${key}`);
+      expect(gateway.store.buckets.get('photos').objects.has(key)).toBe(true);
+    }
+    const probe = (label: string) => send(`GET /-/healthz HTTP/1.1\r\nHost: ${label}.s3.test.example\r\n`);
+    expect([(await probe('photos')).status, (await probe('node1')).status]).toEqual([403, 200]);
+  });
+
+  test.each([
+    ['gate.example', 'gate.example:8443'],
+    ['gate.example:443', 'gate.example'],
+    ['[::1]', '[::1]:9000'],
+  ])('a signature for %s is refused at %s, and the error names the port', async (host, sent) => {
+    const moved = (secret: string) =>
+      send(signedHead({ method: 'PUT', path: '/logs/k', host, secret }).head.replace(host, sent));
+    const { status, body, headers } = await moved(SECRET_KEY);
+    expect(status).toBe(403);
+    expect(body).toMatch(/SignatureDoesNotMatch.*Only the port differs/);
+    expect(headers['x-predastore-signature-hint']).toContain(`"${host}" and arrived with "${sent}"`);
+    expect((await moved('wrong')).body).not.toContain('port');
   });
 });
 

@@ -27,7 +27,7 @@ describe('keys', () => {
       fc.property(key, fc.boolean(), (text, slashesToo) => {
         const encoded = encodeURIComponent(text);
         const path = slashesToo ? encoded : encoded.replaceAll('%2F', '/');
-        expect(parseTarget(`/bkt/${path}`, 'h', [])).toMatchObject({
+        expect(parseTarget(`/bkt/${path}`)).toMatchObject({
           level: 'object',
           bucket: 'bkt',
           key: text,
@@ -38,7 +38,7 @@ describe('keys', () => {
 
   test('may arrive as raw UTF-8 bytes', () => {
     const raw = Buffer.from('/bkt/grüße').toString('latin1');
-    expect(parseTarget(raw, 'h', []).key).toBe('grüße');
+    expect(parseTarget(raw).key).toBe('grüße');
   });
 
   test('come out of a document as they went in, unless XML 1.0 has no word for them', () => {

@@ -168,7 +168,7 @@ const presigned = `/bucket/key?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential
 const presignedV2 = `/bucket/key?AWSAccessKeyId=AKIDEXAMPLE&Signature=${'b'.repeat(27)}%3D&Expires=${NOW_MS / 1000 + 900}`;
 
 async function authenticate(target: string, headers: ReadonlyMap<string, string>): Promise<void> {
-  const { query } = parseTarget(target, 'host', ['s3.example.org']);
+  const { query } = parseTarget(target);
   try {
     const result = await verifier.authenticate({ method: 'GET', target, headers }, query);
     // Nobody who does not know the secret makes a signature that holds.

@@ -41,7 +41,7 @@ describe('a complete configuration', () => {
     const config = parse(HEAD + RS + NODES);
     expect(config.erasure).toEqual({ dataShards: 2, parityShards: 1, writeFloor: 2 });
     expect(config.nats).toMatchObject({ urls: [], syncIntervalAlways: true, queueGroup: 'predastore' });
-    expect(config.s3).toMatchObject({ tls: true, minTlsVersion: 'TLSv1.3' });
+    expect(config.s3).toMatchObject({ tls: true, minTlsVersion: 'TLSv1.2', pathStyleHosts: [] });
     expect(config.transport).toBe('quic');
     expect(config.notices).toEqual([]);
     expect(Object.isFrozen(config.nodes[0]?.storage)).toBe(true);

@@ -45,6 +45,7 @@ test.each([2, 4, 5, 7])('%i machines are accepted', (count) => {
   expect(storageNodes(config)).toHaveLength(count);
   expect(natsNodes(config)[0]?.natsServer).toMatchObject({ port: 7660 });
   expect(config.hostEntries).toBe(true);
+  expect(config.s3).toMatchObject({ minTlsVersion: 'TLSv1.3', pathStyleHosts: ['*'] });
 });
 
 test('several blob nodes of one host are nodes of one process, with ids that stay', () => {

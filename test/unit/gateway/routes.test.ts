@@ -1,6 +1,7 @@
 // The route table: every request finds exactly the operation that AWS documents for it, and no sub-resource falls through.
 
 import { describe, expect, test } from '@jest/globals';
+import { HostNames } from '../../../src/gateway/host-names.ts';
 import { parseTarget } from '../../../src/gateway/request-target.ts';
 import { routedOperations, routeOf } from '../../../src/gateway/routes.ts';
 import type { GatewayRequest, Operation } from '../../../src/gateway/operation.ts';
@@ -8,7 +9,7 @@ import { isS3Error } from '../../../src/contracts/s3-errors.ts';
 import { AWS_OPERATIONS } from '../../support/aws-model.ts';
 
 function routed(method: string, url: string): Operation {
-  return routeOf(method, parseTarget(url, 'host', []));
+  return routeOf(method, parseTarget(url));
 }
 
 function nameOf(method: string, url: string): string {
@@ -107,7 +108,7 @@ describe('routes', () => {
 
 describe('copies', () => {
   const nameWith = (method: string, url: string): string =>
-    routeOf(method, parseTarget(url, 'host', []), { 'x-amz-copy-source': 'a/b' }).name;
+    routeOf(method, parseTarget(url), { 'x-amz-copy-source': 'a/b' }).name;
 
   test.each([
     ['PUT', '/bkt/k', 'CopyObject'],
@@ -137,7 +138,7 @@ describe('no sub-resource falls through', () => {
     for (const url of new Set([...urls, ...others])) {
       for (const form of [url, `${url}=x`, `${url}&select-type=2&x-id=Anything`]) {
         for (const headers of [{}, { 'x-amz-copy-source': 'a/b' }]) {
-          const { name } = routeOf(method, parseTarget(form, 'host', []), headers);
+          const { name } = routeOf(method, parseTarget(form), headers);
           expect([method, form, PLAIN.has(name)]).toEqual([method, form, false]);
         }
       }
@@ -158,7 +159,7 @@ describe('no sub-resource falls through', () => {
       name.startsWith('UploadPart') ? 'partNumber=1' : '',
       isNamedInUrl ? `x-id=${name}` : '',
     ];
-    const target = parseTarget(`${PATHS[level]}?${parameters.filter(Boolean).join('&')}`, 'host', []);
+    const target = parseTarget(`${PATHS[level]}?${parameters.filter(Boolean).join('&')}`);
     const found = routeOf(method, target, /Copy$|^Copy/.test(name) ? { 'x-amz-copy-source': 'a/b' } : {});
     if (served.has(name)) expect(found.name).toBe(name);
     else expect(await refusalOf(found)).toBe('NotImplemented');
@@ -172,7 +173,10 @@ describe('no sub-resource falls through', () => {
 });
 
 describe('virtual-hosted style', () => {
-  const domains = ['s3.example', 'other.example'];
+  const hosts = new HostNames({
+    domains: ['s3.example', 'other.example', 'eu.s3.example'],
+    pathStyleHosts: ['node1.s3.example'],
+  });
 
   test.each([
     ['bkt.s3.example', '/a//b/', 'object', 'bkt', 'a//b/'],
@@ -180,10 +184,14 @@ describe('virtual-hosted style', () => {
     ['with.dots.other.example', '/k', 'object', 'with.dots', 'k'],
     ['BKT.S3.Example', '/k', 'object', 'bkt', 'k'],
     ['s3.example', '/bkt/k', 'object', 'bkt', 'k'],
+    ['bkt.eu.s3.example', '/k', 'object', 'bkt', 'k'],
+    ['eu.s3.example', '/bkt/k', 'object', 'bkt', 'k'],
+    ['bkt.s3.example.:8443', '/k', 'object', 'bkt', 'k'],
+    ['node1.s3.example', '/bkt/k', 'object', 'bkt', 'k'],
     ['elsewhere', '/bkt', 'bucket', 'bkt', ''],
     ['s3.example', '/', 'service', '', ''],
   ])('%s %s', (host, url, ...parts) => {
-    const { level, bucket, key } = parseTarget(url, host, domains);
+    const { level, bucket, key } = parseTarget(url, hosts.bucketOf(host));
     expect([level, bucket, key]).toEqual(parts);
   });
 });
