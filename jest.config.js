@@ -24,7 +24,7 @@ Object.assign(process.env, {
 });
 
 export default {
-  testEnvironment: 'node',
+  testEnvironment: '<rootDir>/test/support/environment.js',
   roots: ['<rootDir>/test'],
   testMatch: ['**/*.test.ts'],
   setupFiles: ['<rootDir>/test/support/loopback-only.ts', '<rootDir>/test/support/forget-contexts.ts'],

@@ -1,0 +1,33 @@
+// Jest's Node.js environment with an ordinary global object.
+//
+// Jest routes every access to a global, such as `Math` or `Buffer`, through an interceptor and a proxy. That also keeps
+// V8 from optimizing the code around it, and costs the simulations about a sixth of their time.
+
+import { constants, createContext } from 'node:vm';
+import { TestEnvironment } from 'jest-environment-node';
+
+/** Jest replaces these with the ones of the process, so that `instanceof` works on what Node.js returns. */
+const SHARED = new Set(['ArrayBuffer', 'Uint8Array']);
+
+export default class OrdinaryGlobals extends TestEnvironment {
+  constructor(config, context) {
+    super(config, context);
+    const prepared = this.global;
+    const global = createContext(constants.DONT_CONTEXTIFY);
+    for (const name of Reflect.ownKeys(prepared))
+      if (!(name in global) || SHARED.has(name)) defineLazily(global, name, () => prepared[name]);
+    global.global = global;
+    global.console = prepared.console;
+    global.Error.stackTraceLimit = prepared.Error.stackTraceLimit;
+    global.Symbol.asyncDispose ??= Symbol.asyncDispose;
+    global.Symbol.dispose ??= Symbol.dispose;
+    this.context = global;
+    this.global = global;
+  }
+}
+
+/** Node.js loads a module when some of its globals are first read. */
+function defineLazily(global, name, read) {
+  const set = (value) => Object.defineProperty(global, name, { value, configurable: true, writable: true });
+  Object.defineProperty(global, name, { configurable: true, set, get: () => set(read())[name] });
+}
