@@ -37,7 +37,6 @@ const ONLY_HERE = {
   '@peculiar/': ['transport', 'host'],
   '@noble/': ['host'],
   express: ['gateway'],
-  'fast-xml-parser': ['gateway'],
   ajv: ['contracts'],
   'smol-toml': ['config'],
   '@smithy/': ['auth'],

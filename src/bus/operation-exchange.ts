@@ -9,7 +9,7 @@ import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transpor
 
 import { bodyOf, collect, once, type IncomingBody, type OutgoingBody } from '../core/body.ts';
 import { errorOf, PredastoreError } from '../core/errors.ts';
-import { DOCUMENT_BYTES_MAX, INLINE_BODY_BYTES_MAX, RESULT_BYTES_MAX } from '../core/limits.ts';
+import { INLINE_BODY_BYTES_MAX, RESULT_BYTES_MAX } from '../core/limits.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { withoutNulls } from '../contracts/validators.ts';
@@ -35,7 +35,13 @@ import {
 } from './envelope.ts';
 import { LazyBytes } from './lazy-bytes.ts';
 import type { CallContext, OperationCall, OperationReply } from './operation.ts';
-import { decodeRequest, parsePayload, readAccept, type RequestBody } from './operation-request.ts';
+import {
+  decodeRequest,
+  readAccept,
+  receiveParameters,
+  requireBoundedParameters,
+  type RequestBody,
+} from './operation-request.ts';
 import type { GrantedTicket, TicketHolder } from './ticket-registry.ts';
 import { placesFor, type ServedOperation, type ServerParts } from './operation-parts.ts';
 
@@ -109,10 +115,12 @@ export class OperationExchange {
   }
 
   async #readCall(): Promise<OperationCall> {
-    const { takesBody, name } = this.#operation.description;
+    const { description } = this.#operation;
+    const { takesBody, name } = description;
+    requireBoundedParameters(this.#msg, this.#headers, description);
     const request = decodeRequest(this.#msg, this.#headers, takesBody);
     const sent = this.#bodyOf(request.body);
-    const document = request.parameters ?? parsePayload(await collect(sent.bytes, DOCUMENT_BYTES_MAX));
+    const document = request.parameters ?? (await receiveParameters(sent, description));
     const parameters = withoutNulls(document);
     const problem = this.#operation.validate(parameters);
     if (problem !== undefined) throw new S3Error('ValidationError', problem);

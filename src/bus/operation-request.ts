@@ -3,9 +3,11 @@
 
 import type { Msg } from '@nats-io/transport-node';
 
-import type { DigestAlgorithm, DigestClaim } from '../core/body.ts';
-import { DOCUMENT_BYTES_MAX, INLINE_BODY_BYTES_MAX, PUT_BYTES_MAX } from '../core/limits.ts';
+import { collect, type DigestAlgorithm, type DigestClaim, type IncomingBody } from '../core/body.ts';
+import { INLINE_BODY_BYTES_MAX, PUT_BYTES_MAX, REQUEST_HEADER_BYTES_MAX } from '../core/limits.ts';
 import { decodeText } from '../core/text.ts';
+import { documentLimitsOf, jsonExcessOf } from '../contracts/document-limits.ts';
+import type { OperationDescription } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { isReplySubject } from './byte-stream.ts';
 import {
@@ -43,6 +45,9 @@ export interface DecodedRequest {
   readonly body: RequestBody;
 }
 
+type Described = Pick<OperationDescription, 'name' | 'takesBody'>;
+
+const INLINE_MESSAGE_BYTES_MAX = 4 * INLINE_BODY_BYTES_MAX;
 const NO_BODY: RequestBody = { kind: 'none' };
 const BASE64_PATTERN = /^[A-Za-z0-9+/]*={0,2}$/;
 
@@ -59,10 +64,34 @@ export function decodeRequest(msg: Msg, headers: HeaderMap, takesBody: boolean):
   return { parameters, body: takesBody ? takeInlineBody(parameters) : NO_BODY };
 }
 
+/** Refuses a message whose parameters exceed the limits of its operation, without parsing them. */
+export function requireBoundedParameters(msg: Msg, headers: HeaderMap, operation: Described): void {
+  const params = headers.get(NAME.params);
+  requireBounded(params === undefined ? msg.data : Buffer.from(params), operation);
+}
+
+/** The parameters of a request that sends them as its body, because they are too large for a message. */
+export async function receiveParameters(
+  body: IncomingBody,
+  operation: Described,
+): Promise<Record<string, unknown>> {
+  const { bytes } = documentLimitsOf(operation.name);
+  if (body.lengthBytes > bytes) throw invalid(`the request exceeds ${bytes} bytes`);
+  const data = await collect(body.bytes, bytes);
+  requireBounded(data, operation);
+  return parsePayload(data);
+}
+
+function requireBounded(json: Uint8Array, { name, takesBody }: Described): void {
+  const limits = documentLimitsOf(name);
+  // An inline body is one more string, and has an error of its own when it is too long.
+  const excess = jsonExcessOf(json, takesBody ? { ...limits, bytes: INLINE_MESSAGE_BYTES_MAX } : limits);
+  if (excess !== undefined) throw invalid(`the request ${excess}`);
+}
+
 /** A document in bytes as an object; `{}` for nothing at all. */
-export function parsePayload(data: Uint8Array): Record<string, unknown> {
+function parsePayload(data: Uint8Array): Record<string, unknown> {
   if (data.length === 0) return {};
-  if (data.length > DOCUMENT_BYTES_MAX) throw invalid(`the request exceeds ${DOCUMENT_BYTES_MAX} bytes`);
   const decoded = decodeText(data);
   if (decoded.kind === 'foreign') throw invalid(`the request is ${decoded.encoding}: send it as UTF-8`);
   return parseDocument(decoded.text);
@@ -158,6 +187,7 @@ export function readAccept(text: string | undefined): AcceptHeader {
 const PLAIN: AcceptHeader = { v: PROTOCOL_VERSION };
 
 function parseVersioned(text: string, name: string): Readonly<Record<string, unknown>> {
+  if (text.length > REQUEST_HEADER_BYTES_MAX) throw invalid(`header ${name} is too long`);
   const value = parseObject(text);
   if (!isObject(value)) throw invalid(`${name} is not a JSON object`);
   if (value['v'] !== PROTOCOL_VERSION) throw invalid(`${name} must have "v": ${PROTOCOL_VERSION}`);

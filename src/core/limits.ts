@@ -64,8 +64,11 @@ export const PART_BYTES_MAX = 5 * GIB;
 export const LIST_PARTS_MAX = 1000;
 /** AWS: largest page of ListMultipartUploads. */
 export const LIST_UPLOADS_MAX = 1000;
-/** Largest XML or JSON document a client may send (DeleteObjects with 1000 keys of 1 KiB, escaped, fits). */
-export const DOCUMENT_BYTES_MAX = 4 * MIB;
+/**
+ * The largest XML or JSON document of any operation: DeleteObjects with 1000 keys of 1 KiB, all escaped. Each
+ * operation has its own limits below this (contracts/document-limits.ts).
+ */
+export const DOCUMENT_BYTES_MAX = 8 * MIB;
 
 /** AWS: the website configuration of a bucket. */
 export const WEBSITE_DOCUMENT_BYTES_MAX = 128 * KIB;

@@ -19,7 +19,7 @@ export function declaredHandler(name: OperationName): Handler {
   return async (request) => {
     const parameters: Record<string, unknown> = { ...readFields(request, name) };
     for (const { member, root, shape } of documents) {
-      const value = await readDocument(request, root, shape);
+      const value = await readDocument(request, name, root, shape);
       if (value !== undefined) parameters[member] = value;
     }
     // The client checks them against the shape that they were read by.
@@ -28,10 +28,15 @@ export function declaredHandler(name: OperationName): Handler {
   };
 }
 
-async function readDocument(request: GatewayRequest, root: string, shape: AnyShape): Promise<unknown> {
+async function readDocument(
+  request: GatewayRequest,
+  name: OperationName,
+  root: string,
+  shape: AnyShape,
+): Promise<unknown> {
   const { limitBytes, whenMissing } = shape.place;
-  const text = await request.document(limitBytes === undefined ? {} : { limitBytes });
-  if (text.trim() !== '') return readXml(text, root, (source) => readElement(source, shape));
+  const parsed = await request.xml(name, root, { limitBytes });
+  if (parsed !== undefined) return readXml(parsed, (source) => readElement(source, shape));
   if (!shape.needed && whenMissing === undefined) return undefined;
   // S3 misses the bucket before it misses the document.
   await request.call('HeadBucket', readFields(request, 'HeadBucket'));

@@ -8,30 +8,29 @@ import { S3Error } from '../contracts/s3-errors.ts';
 import type { AnyShape, Members } from '../contracts/shape.ts';
 import { present } from '../core/assert.ts';
 import { isRefused, notImplemented } from './field-codec.ts';
-import { element, leaf, malformed, parseXml, type XmlElement } from './xml.ts';
+import { element, leaf, malformed, type XmlElement } from './xml.ts';
 
 type DocumentOf<Name extends OperationName, Member> = NonNullable<
   Member extends keyof RequestOf<Name> ? RequestOf<Name>[Member] : never
 >;
 
-/** The document of a request, as the declaration of its operation has it. */
+/** The document of a request, as the declaration of its operation has it. `root` undefined: it is missing. */
 export function readDeclared<Name extends OperationName, Member extends keyof RequestOf<Name> & string>(
-  text: string,
+  root: XmlElement | undefined,
   name: Name,
   member: Member,
 ): DocumentOf<Name, Member> {
   const shape = present(operations[name].request.parts.members?.[member], 'the member of a declaration');
-  const root = present(shape.place.document, 'the root of its document');
   // It is read by the very shape that this type is inferred from.
-  return readXml(text, root, (source) => readElement(source, shape)) as DocumentOf<Name, Member>;
+  return readXml(root, (source) => readElement(source, shape)) as DocumentOf<Name, Member>;
 }
 
 /**
  * What `read` makes of a document. It has to read every element: an element that it overlooks is an error, or
  * a setting would be accepted and lost.
  */
-export function readXml<T>(text: string, rootName: string, read: (root: XmlElement) => T): T {
-  const root = parseXml(text, rootName);
+export function readXml<T>(root: XmlElement | undefined, read: (root: XmlElement) => T): T {
+  if (root === undefined) throw malformed();
   const result = read(root);
   const { overlooked } = root;
   if (overlooked === undefined) return result;
@@ -53,8 +52,7 @@ export function readElement(source: XmlElement, shape: AnyShape): unknown {
 /** The members that are there; one that has to be and is not makes the document malformed. */
 export function readMembers(source: XmlElement, members: Members): Record<string, unknown> {
   const read: Record<string, unknown> = {};
-  for (const [name, shape] of Object.entries(members)) {
-    if (travelsElsewhere(shape)) continue;
+  for (const [name, shape] of elementsOf(members)) {
     const value =
       shape.parts.items === undefined ? single(source, name, shape) : several(source, name, shape);
     if (value !== undefined) read[name] = value;

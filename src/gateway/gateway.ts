@@ -35,7 +35,7 @@ import { HandshakeFailures } from './handshake-failures.ts';
 import { HostNames, type HostNameOptions } from './host-names.ts';
 import { NodePages } from './node-pages.ts';
 import { Listener, type ListenOptions } from './listener.ts';
-import { GatewayRequest, type GatewayReply, type Operation } from './operation.ts';
+import { GatewayRequest, type AnonymousCheck, type GatewayReply, type Operation } from './operation.ts';
 import { isOperatorsCall, operatorsCall, type OperatorCheck } from './operators-calls.ts';
 import type { Readiness } from './probes.ts';
 import { readableHeaders, requireHeaderSize, signedHeaders } from './request-headers.ts';
@@ -73,6 +73,8 @@ export interface GatewayOptions extends HostNameOptions {
   readonly console?: ConsolePages;
   /** Who may ask what operators ask; absent: nobody. */
   readonly mayOperate?: OperatorCheck;
+  /** Judges anonymous callers before their document is read; absent: the store judges them afterwards. */
+  readonly admitAnonymous?: AnonymousCheck | undefined;
   /** Hears of every request that has ended, except probes. */
   readonly onAccess?: ((record: AccessRecord) => void) | undefined;
   readonly tracer?: Tracer | undefined;
@@ -234,6 +236,7 @@ class RequestHandler {
         body,
         signal: closingOf(request.socket),
         allowsPlainKeys: this.#options.plainCustomerKeys ?? false,
+        admitAnonymous: this.#options.admitAnonymous,
       });
       const reply = await this.#run(operation, gatewayRequest, body);
       await sendReply(exchange, reply, gatewayRequest.forwardedHeaders);
@@ -330,7 +333,8 @@ class RequestHandler {
       status: shown.status,
     };
     if (exchange.response.destroyed) logger.debug('S3 client went away', fields);
-    else if (shown.status >= 500 && shown.code !== 'NotImplemented')
+    // A flood of refusals must not flood the log; what sheds the load reports it.
+    else if (shown.status >= 500 && shown.code !== 'NotImplemented' && shown.code !== 'SlowDown')
       logger.warn('S3 request failed', { ...fields, error });
     else logger.debug('S3 request refused', fields);
   }

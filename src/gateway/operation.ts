@@ -4,19 +4,18 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isLegacyForm } from '../auth/signature-claim.ts';
 import type { Authentication, SignatureVerifier } from '../auth/sigv4.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../contracts/operations.ts';
+import { documentLimitsOf } from '../contracts/document-limits.ts';
 import { S3Error, type S3ErrorCode } from '../contracts/s3-errors.ts';
-import { collect, type DigestClaim, type IncomingBody, type OutgoingBody } from '../core/body.ts';
-import { DigestMismatchError } from '../core/errors.ts';
+import type { IncomingBody, OutgoingBody } from '../core/body.ts';
 import type { NodeId } from '../core/ids.ts';
-import { DOCUMENT_BYTES_MAX } from '../core/limits.ts';
-import { decodeText } from '../core/text.ts';
 import type { Clock } from '../platform/clock.ts';
-import { createDigest } from '../platform/digests.ts';
 import type { AnnouncedChecksum, Headers } from './checksum-headers.ts';
+import { readText, readXmlBody } from './request-document.ts';
 import type { RequestTarget } from './request-target.ts';
 import type { RequestContext, S3Client, StoreReply } from './s3-client.ts';
 import type { SocketBody } from './socket-body.ts';
 import { describeUpload } from './upload.ts';
+import type { XmlElement } from './xml.ts';
 
 /** What goes back to the client; at most one of `xml` and `stream`. */
 export interface GatewayReply {
@@ -43,10 +42,14 @@ export interface Operation {
 export interface DocumentOptions {
   /** What describes the body; absent: the headers of the request. */
   readonly headers?: Headers;
-  readonly limitBytes?: number;
-  /** How a document is refused that is no text. */
-  readonly malformed?: S3ErrorCode;
+  /** Absent: the limit of the operation. */
+  readonly limitBytes?: number | undefined;
+  /** The error for a longer document; absent: MaxMessageLengthExceeded. */
+  readonly tooLong?: () => S3Error;
 }
+
+/** Rejects if no document could make this operation succeed for an anonymous caller. */
+export type AnonymousCheck = (operation: OperationName, bucket: string) => Promise<void>;
 
 export interface GatewayRequestParts {
   readonly http: IncomingMessage;
@@ -61,6 +64,7 @@ export interface GatewayRequestParts {
   readonly body: SocketBody;
   readonly signal: AbortSignal;
   readonly allowsPlainKeys: boolean;
+  readonly admitAnonymous?: AnonymousCheck | undefined;
 }
 
 /** Reply headers of the store that concern S3 clients too. */
@@ -163,25 +167,36 @@ export class GatewayRequest {
     return describeUpload(this.headers, this.#parts.authentication, this.#parts.body);
   }
 
-  /** The body of a request that carries a document; empty when there is none. */
-  async document(options: DocumentOptions = {}): Promise<string> {
-    const { headers = this.headers, limitBytes = DOCUMENT_BYTES_MAX, malformed = 'MalformedXML' } = options;
-    if (headers['content-length'] === undefined && headers['transfer-encoding'] === undefined) return '';
-    const { authentication, http, target } = this.#parts;
+  /** The document of a request as text; empty when there is none. `malformed` refuses what is no text. */
+  async text(name: OperationName, malformed: S3ErrorCode, options: DocumentOptions = {}): Promise<string> {
+    const body = await this.#documentBody(name, options);
+    return body === undefined ? '' : readText(body, malformed);
+  }
+
+  /** The root of the XML document of a request; undefined when there is none. */
+  async xml(
+    name: OperationName,
+    root: string,
+    options: DocumentOptions = {},
+  ): Promise<XmlElement | undefined> {
+    const body = await this.#documentBody(name, options);
+    return body && readXmlBody(body, root, documentLimitsOf(name));
+  }
+
+  /** Refuses what can be refused before a byte of the document is read. */
+  async #documentBody(name: OperationName, options: DocumentOptions): Promise<IncomingBody | undefined> {
+    const { headers = this.headers, limitBytes = documentLimitsOf(name).bytes } = options;
+    if (headers['content-length'] === undefined && headers['transfer-encoding'] === undefined)
+      return undefined;
+    const { authentication, http, target, admitAnonymous } = this.#parts;
     // AWS takes chunks for objects, not for configurations.
     const configures = target.level === 'bucket' && http.method === 'PUT';
     if (configures && authentication.payload.startsWith('STREAMING-'))
       throw new S3Error('InvalidRequest', 'The value of x-amz-content-sha256 header is invalid.');
-    const upload = describeUpload(headers, authentication, this.#parts.body);
-    if (upload.lengthBytes > limitBytes) {
-      const fields = { MaxMessageLengthBytes: String(limitBytes) };
-      throw new S3Error('MaxMessageLengthExceeded', undefined, { fields });
-    }
-    const bytes = await collect(upload.bytes, DOCUMENT_BYTES_MAX);
-    await verifyDocument(bytes, upload.claims());
-    const decoded = decodeText(bytes);
-    if (decoded.kind === 'text') return decoded.text;
-    throw new S3Error(malformed, `This document is ${decoded.encoding}: send it as UTF-8.`);
+    const body = describeUpload(headers, authentication, this.#parts.body);
+    if (this.isAnonymous) await admitAnonymous?.(name, target.bucket);
+    if (body.lengthBytes <= limitBytes) return body;
+    throw options.tooLong?.() ?? messageTooLong(limitBytes);
   }
 
   /** Whether the request left its client over TLS. */
@@ -199,15 +214,7 @@ export class GatewayRequest {
   }
 }
 
-/** The gateway reads documents itself; bodies of objects are checked where they are stored. */
-async function verifyDocument(bytes: Uint8Array, claims: readonly DigestClaim[]): Promise<void> {
-  for (const claim of claims) {
-    const digest = await createDigest(claim.algorithm);
-    digest.update(bytes);
-    const actual = digest.finish();
-    if (actual.equals(claim.digest)) continue;
-    const code = claim.signedPayload === true ? 'body-sha256-mismatch' : 'body-digest-mismatch';
-    const { algorithm, digest: claimed, ofChecksum = false } = claim;
-    throw new DigestMismatchError(code, { algorithm, claimed, actual, ofChecksum });
-  }
+function messageTooLong(limitBytes: number): S3Error {
+  const fields = { MaxMessageLengthBytes: String(limitBytes) };
+  return new S3Error('MaxMessageLengthExceeded', undefined, { fields });
 }

@@ -6,6 +6,7 @@
 //     bucket opens nothing here.
 //  2. Who may is decided by the host (`mayOperate`); without that decision nobody may.
 
+import { documentLimitsOf, jsonExcessOf } from '../contracts/document-limits.ts';
 import { isOperationName, operations, type OperationName } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { bodyOf } from '../core/body.ts';
@@ -53,7 +54,10 @@ function requireProof({ authentication, isSecure, allowsPlainKeys }: GatewayRequ
 }
 
 async function answer(request: GatewayRequest, name: OperationName): Promise<GatewayReply> {
-  const parameters = parametersIn(await request.document({ malformed: 'InvalidRequest' }));
+  const document = await request.text(name, 'InvalidRequest');
+  const excess = jsonExcessOf(Buffer.from(document), documentLimitsOf(name));
+  if (excess !== undefined) throw new S3Error('InvalidRequest', `The body ${excess}.`);
+  const parameters = parametersIn(document);
   const node = nodeIn(request.query);
   const { queueGroup, readOnly } = operations[name];
   // A gateway without shards asks all nodes at once, and each of them would do it.

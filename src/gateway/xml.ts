@@ -1,28 +1,11 @@
-// XML in and out.
+// The elements of a parsed XML document (xml-parser.ts), and the functions that write one.
 //
-// Reading is fast-xml-parser's, with document types, entities and CDATA refused and the nesting bounded; the
-// five predefined entities and character references are decoded here. Writing is by hand: four functions
-// escape correctly, also control characters in keys, and a listing of 1000 keys takes a tenth of the time of
-// the library's builder.
+// The five predefined entities and character references are decoded here. Writing escapes control characters in
+// keys, too.
 
-import { XMLParser, XMLValidator } from 'fast-xml-parser';
 import { S3Error } from '../contracts/s3-errors.ts';
 
 export const S3_NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/';
-/** Documents of S3 requests nest three deep. */
-const NESTING_MAX = 8;
-
-const parser = new XMLParser({
-  ignoreAttributes: true,
-  removeNSPrefix: true,
-  parseTagValue: false,
-  trimValues: false,
-  processEntities: false,
-  ignoreDeclaration: true,
-  ignorePiTags: true,
-  maxNestedTags: NESTING_MAX,
-  textNodeName: '#text',
-});
 
 const PREDEFINED: ReadonlyMap<string, string> = new Map([
   ['amp', '&'],
@@ -41,80 +24,75 @@ export const FOREIGN_TO_XML = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uff
  * read.
  */
 export class XmlElement {
-  readonly #value: unknown;
-  readonly #asked = new Map<string, readonly XmlElement[]>();
+  /** Without its namespace prefix. */
+  readonly name: string;
+  /** The only attribute that S3 uses: `xsi:type` of a grantee. */
+  type: string | undefined;
+  #children: XmlElement[] | undefined;
+  #rawText = '';
+  #text: string | undefined;
+  #use: 'unread' | 'read' | 'ignored' = 'unread';
 
-  constructor(value: unknown) {
-    this.#value = value;
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  /** For the parser. Returns the number of children. */
+  append(child: XmlElement): number {
+    return (this.#children ??= []).push(child);
+  }
+
+  /** For the parser: text whose references are not decoded yet. */
+  appendText(rawText: string): void {
+    if (this.#children === undefined) this.#rawText += rawText;
+  }
+
+  get isEscaped(): boolean {
+    return this.#children === undefined && this.#rawText.includes('&');
   }
 
   /** The text of an element without children. */
   get text(): string {
-    if (typeof this.#value !== 'string') throw malformed();
-    return decodeReferences(this.#value);
+    if (this.#children !== undefined) throw malformed();
+    return (this.#text ??= decodeReferences(this.#rawText));
   }
 
   children(name: string): readonly XmlElement[] {
-    const asked = this.#asked.get(name);
-    if (asked !== undefined) return asked;
-    const found = this.#members().get(name) ?? [];
-    const children = (Array.isArray(found) ? found : [found]).map((value: unknown) => new XmlElement(value));
-    this.#asked.set(name, children);
-    return children;
+    const found = this.#children?.filter((child) => child.name === name) ?? [];
+    for (const child of found) child.#use = 'read';
+    return found;
   }
 
   /** The one child of a name; a second one makes the document malformed. */
   child(name: string): XmlElement | undefined {
-    const found = this.children(name);
-    if (found.length > 1) throw malformed();
-    return found[0];
+    let found: XmlElement | undefined;
+    for (const child of this.#children ?? NONE) {
+      if (child.name !== name) continue;
+      if (found !== undefined) throw malformed();
+      child.#use = 'read';
+      found = child;
+    }
+    return found;
   }
 
   /** Says of children (of all, when none is named) that what else they hold is no concern. */
   leaveOut(...names: readonly string[]): void {
-    for (const name of names.length > 0 ? names : this.#members().keys()) this.#asked.set(name, []);
+    for (const child of this.#children ?? NONE)
+      if (names.length === 0 || names.includes(child.name)) child.#use = 'ignored';
   }
 
   /** The first name in here that was not read. */
   get overlooked(): string | undefined {
-    for (const name of this.#members().keys()) {
-      const children = this.#asked.get(name);
-      if (children === undefined) return name;
-      for (const child of children) {
-        const inside = child.overlooked;
-        if (inside !== undefined) return inside;
-      }
+    for (const child of this.#children ?? NONE) {
+      if (child.#use === 'unread') return child.name;
+      const inside = child.#use === 'read' ? child.overlooked : undefined;
+      if (inside !== undefined) return inside;
     }
     return undefined;
   }
-
-  #members(): ReadonlyMap<string, unknown> {
-    if (typeof this.#value !== 'object' || this.#value === null) return new Map();
-    return new Map(Object.entries(this.#value).filter(([name]) => name !== '#text'));
-  }
 }
 
-/** Parses a request document whose root must be `rootName`; anything else is MalformedXML. */
-export function parseXml(text: string, rootName: string): XmlElement {
-  const document = text.charCodeAt(0) === 0xfeff ? text.slice(1) : text;
-  if (/<!(?!--)/.test(document) || FOREIGN_TO_XML.test(document) || !isWellFormed(document))
-    throw malformed();
-  let parsed: unknown;
-  try {
-    parsed = parser.parse(document);
-  } catch (error) {
-    throw malformed(error);
-  }
-  const root = new XmlElement(parsed).child(rootName);
-  if (root === undefined) throw malformed();
-  return root;
-}
-
-/** The parser itself forgives unclosed and crossed tags. */
-function isWellFormed(document: string): boolean {
-  // eslint-disable-next-line @typescript-eslint/no-deprecated -- its successor is a package of its own, for one call
-  return XMLValidator.validate(document) === true;
-}
+const NONE: readonly XmlElement[] = [];
 
 export function malformed(cause?: unknown): S3Error {
   return new S3Error('MalformedXML', undefined, {}, cause);
@@ -137,27 +115,21 @@ function decodeReferences(text: string): string {
 }
 
 // eslint-disable-next-line no-control-regex -- control characters are what has to be found
-const SPECIAL = /[&<>"\u0000-\u0008\u000b-\u001f\ufffe\uffff]/g;
+const CONTROL = /[\u0000-\u0008\u000b-\u001f\ufffe\uffff]/g;
+const SPECIAL = new RegExp(`[&<>"]|${CONTROL.source}`);
 
 /**
  * Character references also for control characters: XML 1.0 frowns, but this is how AWS answers such keys.
  */
 export function escapeXml(text: string): string {
-  if (text.search(SPECIAL) < 0) return text;
-  return text.replace(SPECIAL, (character) => {
-    switch (character) {
-      case '&':
-        return '&amp;';
-      case '<':
-        return '&lt;';
-      case '>':
-        return '&gt;';
-      case '"':
-        return '&quot;';
-      default:
-        return `&#x${character.charCodeAt(0).toString(16).toUpperCase()};`;
-    }
-  });
+  if (!SPECIAL.test(text)) return text;
+  // Replacing by a fixed string is several times faster than by a callback.
+  return text
+    .replace(/&/g, '&amp;')
+    .replace(/</g, '&lt;')
+    .replace(/>/g, '&gt;')
+    .replace(/"/g, '&quot;')
+    .replace(CONTROL, (character) => `&#x${character.charCodeAt(0).toString(16).toUpperCase()};`);
 }
 
 /** `<name>text</name>`, or nothing when there is no value. */

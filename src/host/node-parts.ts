@@ -34,7 +34,7 @@ import type { NodeSettings, Runtime } from './node-settings.ts';
 import type { ServedCertificate } from './certificates/served-certificate.ts';
 import { startBus } from './start/start-bus.ts';
 import { startEvents } from './start/start-events.ts';
-import { startGateway } from './start/start-gateway.ts';
+import { startGateway, type GatewayPlan } from './start/start-gateway.ts';
 import { startHealthMonitor, startSweepCoverage } from './start/start-health.ts';
 import { startIdentities, type Identities, type IdentityPlan } from './start/start-identities.ts';
 import { startKeys, type ClusterKeys } from './start/start-keys.ts';
@@ -74,6 +74,7 @@ interface GatewayParts {
   readonly readiness: () => Promise<Readiness>;
   /** What logs of buckets need; absent: this process has no view of them. */
   readonly logged?: AccessLogPlan['stores'];
+  readonly buckets?: GatewayPlan['buckets'];
 }
 
 /** What is there before the parts. */
@@ -366,7 +367,13 @@ export class NodeParts {
       const { originSigner } = identities;
       const client = createClient({ bus, localBodies, node: self, originSigner, ...direct });
       const logged = { metadata, objects: stores.objects };
-      await this.#startGateway({ client, identities, readiness: () => readinessOf(sources), logged });
+      await this.#startGateway({
+        client,
+        identities,
+        readiness: () => readinessOf(sources),
+        buckets: stores.buckets,
+        logged,
+      });
     }
     await this.#parts.start(
       'storage config',
@@ -431,7 +438,7 @@ export class NodeParts {
     return { maintenance, sweeps: { coverage, report: () => maintenance.report.repair } };
   }
 
-  async #startGateway({ client: ours, identities, readiness, logged }: GatewayParts): Promise<void> {
+  async #startGateway({ client: ours, identities, readiness, logged, buckets }: GatewayParts): Promise<void> {
     const { config, node } = this.#settings;
     const at = present(node.gateway, 'the address of the gateway');
     const client = await this.#parts.start(
@@ -453,7 +460,7 @@ export class NodeParts {
     const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...heard };
     await this.#parts.start(
       'gateway',
-      () => startGateway(plan, this.#runtime),
+      () => startGateway({ ...plan, buckets }, this.#runtime),
       (gateway) => gateway.stop(),
     );
   }

@@ -5,7 +5,7 @@
 
 import type { Condition } from './condition.ts';
 import type { RequestValues } from './pattern.ts';
-import type { Caller, Principals, Reach } from './principal.ts';
+import { ANONYMOUS, type Caller, type Principals, type Reach } from './principal.ts';
 
 /** What is asked of a policy. */
 export interface PolicyQuestion {
@@ -53,6 +53,12 @@ export function reachOfStatement(statement: Statement, question: PolicyQuestion)
     includes(statement, 'resources', question) &&
     statement.conditions.every((condition) => condition.unsupported || condition.holds(values));
   return speaks ? reach : 'none';
+}
+
+/** Whether a statement allows anonymous callers the action on some resource, under some condition. */
+export function mayAllowAnonymous(statement: Statement, action: string): boolean {
+  if (statement.effect !== 'Allow' || reachOfPrincipals(statement, ANONYMOUS) === 'none') return false;
+  return includes(statement, 'actions', { action, resource: '', caller: ANONYMOUS, values: () => undefined });
 }
 
 function reachOfPrincipals({ principals }: Statement, caller: Caller): Reach {

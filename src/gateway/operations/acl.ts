@@ -16,8 +16,6 @@ type Grant = NonNullable<AccessControlPolicy['Grants']>[number];
 const NAME_FOR_PEOPLE = 'DisplayName';
 const XSI = 'xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"';
 const GRANTEE_TYPES: ReadonlySet<string> = new Set(['CanonicalUser', 'Group', 'AmazonCustomerByEmail']);
-/** The XML reader drops attributes; the only one of S3 is the type of a grantee. */
-const TYPE_ATTRIBUTE = /\stype\s*=\s*["']([^"']*)["']|:type\s*=\s*["']([^"']*)["']/g;
 
 export function aclReader(name: 'GetBucketAcl' | 'GetObjectAcl'): Handler {
   return async (request) => {
@@ -28,29 +26,24 @@ export function aclReader(name: 'GetBucketAcl' | 'GetObjectAcl'): Handler {
 
 export function aclWriter(name: 'PutBucketAcl' | 'PutObjectAcl'): Handler {
   return async (request): Promise<GatewayReply> => {
-    const parameters = { ...readFields(request, name), ...(await sentPolicy(request)) };
+    const parameters = { ...readFields(request, name), ...(await sentPolicy(request, name)) };
     const { result } = await request.call(name, parameters);
     return { status: 200, headers: replyHeaders(name, result) };
   };
 }
 
 /** The list in the body of a request; none when that is empty. */
-async function sentPolicy(request: GatewayRequest): Promise<{ AccessControlPolicy?: AccessControlPolicy }> {
-  const text = await request.document();
-  if (text.trim() === '') return {};
+async function sentPolicy(
+  request: GatewayRequest,
+  name: 'PutBucketAcl' | 'PutObjectAcl',
+): Promise<{ AccessControlPolicy?: AccessControlPolicy }> {
   try {
-    return { AccessControlPolicy: readPolicy(text) };
+    const root = await request.xml(name, 'AccessControlPolicy');
+    return root === undefined ? {} : { AccessControlPolicy: readXml(root, parsePolicy) };
   } catch (error) {
     if (error instanceof S3Error && error.code === 'MalformedXML') throw malformedAcl(error);
     throw error;
   }
-}
-
-function readPolicy(text: string): AccessControlPolicy {
-  for (const [, plain, prefixed] of text.matchAll(TYPE_ATTRIBUTE)) {
-    if (!GRANTEE_TYPES.has(plain ?? prefixed ?? '')) throw malformedAcl();
-  }
-  return readXml(text, 'AccessControlPolicy', parsePolicy);
 }
 
 function parsePolicy(root: XmlElement): AccessControlPolicy {
@@ -72,6 +65,7 @@ function readGrant(grant: XmlElement): Grant {
 }
 
 function readGrantee(grantee: XmlElement): Grant['Grantee'] {
+  if (grantee.type !== undefined && !GRANTEE_TYPES.has(grantee.type)) throw malformedAcl();
   const id = grantee.child('ID')?.text.trim() ?? '';
   const uri = grantee.child('URI')?.text.trim() ?? '';
   const email = grantee.child('EmailAddress')?.text.trim() ?? '';

@@ -15,21 +15,23 @@ type Part = NonNullable<
   NonNullable<RequestOf<'CompleteMultipartUpload'>['MultipartUpload']>['Parts']
 >[number];
 
+const CHECKSUM_ELEMENTS = CHECKSUM_KINDS.map(({ name }) => `Checksum${name}` as const);
+
 export async function completeMultipartUpload(request: GatewayRequest): Promise<GatewayReply> {
   const fields = readFields(request, 'CompleteMultipartUpload');
   // Checksums in the headers are those of the object, not of this document.
-  const Parts = parseParts(await request.document({ headers: withoutChecksums(request.headers) }));
+  const options = { headers: withoutChecksums(request.headers) };
+  const root = await request.xml('CompleteMultipartUpload', 'CompleteMultipartUpload', options);
+  const Parts = readXml(root, parseParts);
   const parameters = { ...fields, MultipartUpload: { Parts } };
   const { result } = await request.call('CompleteMultipartUpload', parameters);
   return declaredReply('CompleteMultipartUpload', { ...result, Location: request.url });
 }
 
-function parseParts(text: string): Part[] {
-  return readXml(text, 'CompleteMultipartUpload', (root) => {
-    const parts = root.children('Part');
-    if (parts.length === 0 || parts.length > MULTIPART_PARTS_MAX) throw malformed();
-    return parts.map(parsePart);
-  });
+function parseParts(root: XmlElement): Part[] {
+  const parts = root.children('Part');
+  if (parts.length === 0 || parts.length > MULTIPART_PARTS_MAX) throw malformed();
+  return parts.map(parsePart);
 }
 
 function parsePart(part: XmlElement): Part {
@@ -39,9 +41,9 @@ function parsePart(part: XmlElement): Part {
   const parsed: Part = { PartNumber: Number(number), ETag: etag };
   if (parsed.PartNumber < 1 || parsed.PartNumber > MULTIPART_PARTS_MAX)
     throw invalidArgument('PartNumber must be >= 1', 'PartNumber', number);
-  for (const { name } of CHECKSUM_KINDS) {
-    const checksum = part.child(`Checksum${name}`)?.text.trim();
-    if (checksum !== undefined) parsed[`Checksum${name}`] = checksum;
+  for (const name of CHECKSUM_ELEMENTS) {
+    const checksum = part.child(name)?.text.trim();
+    if (checksum !== undefined) parsed[name] = checksum;
   }
   // Some clients write a part as ListParts told it, with its size and time.
   part.leaveOut();

@@ -15,7 +15,8 @@ type Refusal = NonNullable<ReplyOf<'DeleteObjects'>['Errors']>[number];
 
 export async function deleteObjects(request: GatewayRequest): Promise<GatewayReply> {
   const fields = readFields(request, 'DeleteObjects');
-  const { Objects: items, Quiet = false } = readDeclared(await request.document(), 'DeleteObjects', 'Delete');
+  const root = await request.xml('DeleteObjects', 'Delete');
+  const { Objects: items, Quiet = false } = readDeclared(root, 'DeleteObjects', 'Delete');
   if (items.length === 0 || items.length > LIST_KEYS_MAX) throw malformed();
   const refusals = items.flatMap(refusalOf);
   const Objects = refusals.length === 0 ? items : items.filter((item) => refusalOf(item).length === 0);

@@ -14,6 +14,7 @@ import { boundaryOf, fileOf, readFormHead, type FormHead } from '../multipart-fo
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { checkKey } from '../request-target.ts';
 import { bodyFields, describeFormFile, requestLength } from '../upload.ts';
+import { parseXml } from '../xml-parser.ts';
 import { element, leaf } from '../xml.ts';
 import { urlEncoded } from './listings.ts';
 
@@ -97,7 +98,7 @@ function formHeaders(fields: Fields): Record<string, string> {
 
 /** A form has its tags as a document. */
 function taggingText(text: string): string {
-  const { TagSet: tags } = readDeclared(text, 'PutObjectTagging', 'Tagging');
+  const { TagSet: tags } = readDeclared(parseXml(text, 'Tagging'), 'PutObjectTagging', 'Tagging');
   return tags.map(({ Key, Value }) => `${encodeURIComponent(Key)}=${encodeURIComponent(Value)}`).join('&');
 }
 

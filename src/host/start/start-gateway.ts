@@ -4,7 +4,8 @@ import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { CredentialSource } from '../../auth/credentials.ts';
-import type { IdentitySource } from '../../auth/identity.ts';
+import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
+import type { BucketStore } from '../../buckets/bucket-store.ts';
 import { plainListenerOf, type Config, type NodeConfig } from '../../config/config.ts';
 import { operationNames, operations } from '../../contracts/operations.ts';
 import { messageOf, PredastoreError, systemCodeOf } from '../../core/errors.ts';
@@ -17,6 +18,7 @@ import { nativeCore } from '../../native/addon.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { PressureGauge } from '../../platform/pressure.ts';
 import { descriptorsLimit } from '../../platform/process-reading.ts';
+import { admitAnonymousDocument } from '../../service/access/anonymous-documents.ts';
 import { isOperator } from '../../service/access/operators.ts';
 import { QuicHost } from '../../transport/http-over-quic.ts';
 import type { Runtime } from '../node-settings.ts';
@@ -46,6 +48,9 @@ export interface GatewayPlan {
   readonly identities: IdentitySource;
   readonly onAccess?: GatewayOptions['onAccess'];
   readonly traffic: GatewayOptions['traffic'];
+  readonly accounts: AccountDirectory;
+  /** Absent: this process has no view of the metadata. */
+  readonly buckets?: BucketStore | undefined;
 }
 
 export interface RunningGateway {
@@ -53,7 +58,7 @@ export interface RunningGateway {
 }
 
 export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise<RunningGateway> {
-  const { config, at, certificate } = plan;
+  const { config, at, certificate, accounts, buckets } = plan;
   const { clock } = runtime;
   const log = runtime.log.child({ part: 'gateway' });
   const gateway = createGateway({
@@ -72,6 +77,8 @@ export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise
     signatureV2: config.s3.signatureV2,
     trustedProxies: config.s3.trustedProxies,
     ...(config.s3.console ? forOperators(plan, runtime, log) : {}),
+    admitAnonymous:
+      buckets && ((name, bucket) => admitAnonymousDocument({ accounts, buckets }, name, bucket)),
     onAccess: plan.onAccess,
     traffic: plan.traffic,
     tracer: runtime.tracer,

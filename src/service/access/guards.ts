@@ -23,7 +23,7 @@ const NO_API = 'Anonymous users cannot invoke this API. Please authenticate.';
  * something behind that has an owner (buckets, copies, uploads), or says who may do what. AWS answers in
  * these words before it looks at the request any further.
  */
-const NEEDS_ACCOUNT: ReadonlyMap<string, string> = new Map<OperationName, string>([
+export const NEEDS_ACCOUNT: ReadonlyMap<string, string> = new Map<OperationName, string>([
   ['CopyObject', 'Anonymous users cannot copy objects. Please authenticate.'],
   ['CreateBucket', NO_API],
   ['CreateMultipartUpload', 'Anonymous users cannot initiate multipart uploads. Please authenticate.'],

@@ -29,16 +29,7 @@ async function loadedBy(args: readonly string[]): Promise<ReadonlySet<string | u
   return new Set(urls.map((url) => PART.exec(url)?.slice(1).find(Boolean)));
 }
 
-const SERVER = [
-  'ajv',
-  'express',
-  'fast-xml-parser',
-  'lmdb',
-  'prom-client',
-  'gateway',
-  'metadata',
-  'segments',
-];
+const SERVER = ['ajv', 'express', 'lmdb', 'prom-client', 'gateway', 'metadata', 'segments'];
 
 test.each([
   [['--version'], [...SERVER, '@nats-io/transport-node', 'smol-toml']],

@@ -100,6 +100,21 @@ describe('a small max_payload', () => {
 });
 
 describe('errors', () => {
+  test('say why oversized parameters were not parsed', async () => {
+    await fixture.node(1);
+    const refusal = async (payload: string, headers = {}) =>
+      (await call(nc, 's3.putobject', payload, headers)).document['Message'];
+    const nested = `{"Metadata":${'['.repeat(20_000)}`;
+    expect(await refusal(nested)).toBe('the request is nested too deeply');
+    expect(await refusal('', { 'S3-Params': nested })).toBe('the request is nested too deeply');
+    expect(await refusal(`{"Key":[${'{},'.repeat(100_000)}{}]}`)).toBe('the request has too many values');
+    const send = { v: 1, kind: 'stream', document: true, length: 100 * MIB, ack: '_INBOX.ack' };
+    expect(await refusal('', { 'S3-Send': JSON.stringify(send) })).toMatch(/^the request exceeds/);
+    // Brackets in a string are no nesting.
+    const parameters = { Bucket: 'b', Key: `"${'[,'.repeat(400)}`, Body: 'AAAA'.repeat(2000) };
+    expect((await call(nc, 's3.putobject', parameters)).status).toBe('');
+  });
+
   test('are {"Code","Message"} and nothing else, with the rest in headers', async () => {
     await fixture.node(1);
     const { msg } = await call(

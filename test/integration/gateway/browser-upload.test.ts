@@ -62,6 +62,16 @@ function outcome({ status, body }: RawReply): string {
 }
 
 describe('a form', () => {
+  test('that is signed for another region is told the right one', async () => {
+    const body = formBody(signedFields({ fields: { key: 'k' } }), HELLO).toString('latin1');
+    const moved = body.replace('/eu-central-1/', '/us-east-1/');
+    connection.send(formHead(moved.length));
+    connection.send(moved);
+    const reply = await connection.reply();
+    expect(outcome(reply)).toMatch(/^400 InvalidArgument: the region "us-east-1" is wrong/);
+    expect(reply.headers['x-amz-bucket-region']).toBe('eu-central-1');
+  });
+
   test('stores its file with what its fields say, in the name of its signer', async () => {
     const fields = {
       key: 'user/${filename}',

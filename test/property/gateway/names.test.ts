@@ -2,8 +2,11 @@
 
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
+import { documentLimitsOf } from '../../../src/contracts/document-limits.ts';
+import { readXmlBody } from '../../../src/gateway/request-document.ts';
 import { parseTarget } from '../../../src/gateway/request-target.ts';
-import { document, leaf, parseXml } from '../../../src/gateway/xml.ts';
+import { parseXml } from '../../../src/gateway/xml-parser.ts';
+import { document, leaf } from '../../../src/gateway/xml.ts';
 import { receivedText, sendableText } from '../../../src/gateway/header-text.ts';
 import { bucketNameProblem } from '../../../src/core/bucket-name.ts';
 
@@ -60,6 +63,67 @@ describe('keys', () => {
 
   test('control characters are written as references, so that a document stays one', () => {
     expect(leaf('Key', 'a\u0001\r<&>"')).toBe('<Key>a&#x1;&#xD;&lt;&amp;&gt;&quot;</Key>');
+  });
+});
+
+describe('XML', () => {
+  test('may have prefixes, attributes, comments and any line ends', () => {
+    const text = `<?xml version="1.0"?>\r\n<s3:a xmlns:s3='x' b = ">"><!-- <c> --><c>1<?p?>\r\n2</c ><d /></s3:a>\n`;
+    const root = parseXml(text, 'a');
+    expect([root.child('c').text, root.overlooked, root.child('d').text]).toEqual(['1\n2', 'd', '']);
+  });
+
+  test.each([
+    ...[
+      '',
+      '<b/>',
+      '<a>',
+      '<a></b>',
+      '<a></ab>',
+      '<a></a/>',
+      '<a/><a/>',
+      '<a/>x',
+      'x<a/>',
+      '</a>',
+      '<a><</a>',
+    ],
+    ...[
+      '<a b=c/>',
+      '<a b/>',
+      '<a b="" b=""/>',
+      '<a b="<"/>',
+      '<a/><!--',
+      '<a><1/></a>',
+      '<a>&</a>',
+      '<a>&b;</a>',
+    ],
+    ...['<!DOCTYPE a><a/>', '<a><![CDATA[x]]></a>'],
+  ])('%j is malformed', (text) => {
+    expect(() => parseXml(text, 'a').text).toThrow(expect.objectContaining({ code: 'MalformedXML' }));
+  });
+
+  test('reads the same however a long document arrives', async () => {
+    const arrivals = [
+      fc.array(fc.constantFrom('ü&<', '😀', 'a\r', ' '), { minLength: 1 }),
+      fc.integer({ min: 999, max: 300_000 }),
+    ];
+    await fc.assert(
+      fc.asyncProperty(...arrivals, async (parts, chunkBytes) => {
+        const keys = Array.from({ length: 1000 }, (_, at) => parts[at % parts.length].repeat(at % 90));
+        const entries = keys.map((one) => `<!--${'<'.repeat(150)}-->${leaf('Key', one)}`);
+        const whole = Buffer.from(document('Delete', ...entries));
+        async function* bytes() {
+          for (let at = 0; at < whole.length; at += chunkBytes) yield whole.subarray(at, at + chunkBytes);
+        }
+        const root = await readXmlBody(
+          { bytes: bytes(), claims: () => [] },
+          'Delete',
+          documentLimitsOf('DeleteObjects'),
+        );
+        expect(root.children('Key').map(({ text }) => text)).toEqual(keys);
+      }),
+      { numRuns: 8, seed: 1 },
+    );
   });
 });
 

@@ -8,15 +8,18 @@ import { SignatureVerifier } from '../../../src/auth/sigv4.ts';
 import { deriveSigningKey } from '../../../src/auth/canonical-request.ts';
 import { parseConfig } from '../../../src/config/load-config.ts';
 import { parseCopySource } from '../../../src/contracts/copy-source.ts';
+import { documentLimitsOf } from '../../../src/contracts/document-limits.ts';
 import type { OperationName } from '../../../src/contracts/operations.ts';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { validateRequest } from '../../../src/contracts/validators.ts';
+import { bodyOf } from '../../../src/core/body.ts';
 import { declaredHandler } from '../../../src/gateway/declared-operation.ts';
 import { boundaryOf, fileOf, readFormHead } from '../../../src/gateway/multipart-form.ts';
 import type { GatewayRequest, Handler } from '../../../src/gateway/operation.ts';
 import { aclWriter } from '../../../src/gateway/operations/acl.ts';
 import { completeMultipartUpload } from '../../../src/gateway/operations/complete-multipart-upload.ts';
 import { deleteObjects } from '../../../src/gateway/operations/delete-objects.ts';
+import { readXmlBody } from '../../../src/gateway/request-document.ts';
 import { parseTarget } from '../../../src/gateway/request-target.ts';
 import { applyRange } from '../../../src/objects/read/range-header.ts';
 import { decodeToken, encodeToken } from '../../../src/service/listing/listing.ts';
@@ -113,7 +116,8 @@ async function handleDocument(name: OperationName, document: string): Promise<vo
     key: 'key',
     query: new Map([['uploadId', '0'.repeat(32)]]),
     headers: {},
-    document: () => Promise.resolve(document),
+    xml: (asked: OperationName, root: string) =>
+      readXmlBody(bodyOf(Buffer.from(document)), root, documentLimitsOf(asked)),
     call: (asked: string, parameters: unknown) => {
       validateRequest(asked, parameters);
       return Promise.reject(new Error(REACHED));

@@ -1,7 +1,8 @@
 // The entries of a listing, read while it arrives: some stores answer with all the keys of a bucket at once.
 
 import { PredastoreError } from '../../../core/errors.ts';
-import { parseXml, type XmlElement } from '../../../gateway/xml.ts';
+import { parseXml } from '../../../gateway/xml-parser.ts';
+import type { XmlElement } from '../../../gateway/xml.ts';
 
 export interface ListedEntry {
   readonly key: string;

@@ -12,7 +12,7 @@ import { PredastoreError, messageOf } from '../../../core/errors.ts';
 import { percentEncoded } from '../../../core/text.ts';
 import { operations, type ReplyOf, type RequestOf } from '../../../contracts/operations.ts';
 import { readElement } from '../../../gateway/document-codec.ts';
-import { parseXml } from '../../../gateway/xml.ts';
+import { parseXml } from '../../../gateway/xml-parser.ts';
 import { systemClock } from '../../../platform/clock.ts';
 import { ListedEntries, type ListedEntry } from './listed-entries.ts';
 

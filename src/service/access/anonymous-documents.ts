@@ -1,0 +1,38 @@
+// Judges an anonymous request before the gateway reads its document. The decision on the request itself needs the
+// document, so this refuses only where the bucket grants the action to no anonymous caller, for any key.
+
+import { aclGrants, bucketPermissionFor, objectPermissionFor } from '../../auth/acl.ts';
+import type { BucketAccess } from '../../auth/bucket-access.ts';
+import { mayAllowAnonymous } from '../../auth/policy/statement.ts';
+import { operations, type OperationName } from '../../contracts/operations.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import type { ServiceParts } from '../handler.ts';
+import { accessOf, noSuchBucket } from './access.ts';
+import { NEEDS_ACCOUNT } from './guards.ts';
+
+export async function admitAnonymousDocument(
+  parts: Pick<ServiceParts, 'accounts' | 'buckets'>,
+  operation: OperationName,
+  bucketName: string,
+): Promise<void> {
+  const words = NEEDS_ACCOUNT.get(operation);
+  if (words !== undefined) throw new S3Error('AccessDenied', words);
+  // Not `resolve`: the policy may have been set a moment ago, through another node.
+  const bucket = await parts.buckets.head(bucketName);
+  if (bucket === undefined) throw noSuchBucket(bucketName);
+  const access = accessOf(parts, bucket);
+  const action = (operations[operation].action ?? '').toLowerCase();
+  // A request for one version needs an action of its own.
+  const actions = [action, action.replace('object', 'objectversion')];
+  if (!actions.some((one) => mayGrant(access, one))) throw new S3Error('AccessDenied');
+}
+
+function mayGrant({ policy, aclsEnabled, acl, block }: BucketAccess, action: string): boolean {
+  if (typeof policy === 'object' && policy.statements.some((one) => mayAllowAnonymous(one, action)))
+    return true;
+  if (!aclsEnabled) return false;
+  if (objectPermissionFor(action) !== undefined) return true;
+  const permission = bucketPermissionFor(action);
+  if (acl === undefined || permission === undefined) return false;
+  return aclGrants(acl, { accountId: undefined, permission, ignorePublic: block.IgnorePublicAcls });
+}
