@@ -82,7 +82,7 @@ export function describeFound(
  * object with it.
  */
 function checksumsOf({ record, range }: FoundObject, request: ReadRequest): Partial<ReplyOf<'HeadObject'>> {
-  const part = record.parts?.find(({ number }) => number === request.PartNumber);
+  const part = request.PartNumber === undefined ? undefined : record.parts?.[request.PartNumber - 1];
   if (part !== undefined)
     return readPartChecksumsOf(record, { ...part, isWhole: record.parts?.length === 1 });
   const whole = range === undefined || range.end - range.start === record.size;

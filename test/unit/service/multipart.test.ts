@@ -78,6 +78,28 @@ describe('an upload in parts', () => {
     expect(across.result).not.toHaveProperty('PartsCount');
   });
 
+  test('is read from part 1 to its number of parts, whatever numbers the upload had', async () => {
+    const at = await begin({ ChecksumAlgorithm: 'SHA256' });
+    await upload(at, 2, Buffer.alloc(MIB_5), 'SHA256');
+    await upload(at, 5, 'the end', 'SHA256');
+    await bench.ask('CompleteMultipartUpload', at);
+    const head = async (PartNumber) =>
+      (await bench.ask('HeadObject', { ...WHERE, PartNumber, ChecksumMode: 'ENABLED' })).result;
+    const ChecksumSHA256 = createHash('sha256').update('the end').digest('base64');
+    expect(await head(1)).toMatchObject({ PartsCount: 2, ContentLength: MIB_5 });
+    expect(await head(2)).toMatchObject({ ContentLength: 7, ChecksumSHA256 });
+    await expect(head(5)).rejects.toMatchObject({ code: 'InvalidPartNumber' });
+    const { result } = await bench.ask('GetObjectAttributes', {
+      ...WHERE,
+      ObjectAttributes: ['ObjectParts'],
+      PartNumberMarker: '1',
+    });
+    expect(result.ObjectParts).toMatchObject({
+      NextPartNumberMarker: '2',
+      Parts: [{ PartNumber: 2, Size: 7, ChecksumSHA256 }],
+    });
+  });
+
   test('can be aborted once', async () => {
     const at = await begin();
     await upload(at, 1, 'x');
