@@ -4,6 +4,7 @@
 // copied onto itself is committed by compare-and-set on what was read, so that a PUT in between is not undone.
 
 import { createDigest } from '../../platform/digests.ts';
+import { hasFullChecksum, inheritedChecksums, partsOfCopy } from './copy-checksums.ts';
 import { copyThrough } from './copy-through.ts';
 import { journalMissing, missingShardsOf } from '../write/after-write.ts';
 import { commitOnce, decideCommit, judgeCommit, type CommitDecision } from '../commit/commit-object.ts';
@@ -99,8 +100,9 @@ function copyOf(
   computed: Checksums | undefined,
 ): ObjectRecord {
   // Not the upload (repeating its completion must not find the copy), and nothing that is of the source alone.
-  const { v, size, etag, headers, meta, blobs, parts } = source;
-  const checksums = lacks(source, request.checksum) ? computed?.checksums : source.checksums;
+  const { v, size, etag, headers, meta, blobs } = source;
+  const checksums = lacks(source, request.checksum) ? computed?.checksums : inheritedChecksums(source);
+  const parts = partsOfCopy(source, checksums);
   const tags = request.tags ?? source.tags;
   return {
     v,
@@ -119,9 +121,9 @@ function copyOf(
   };
 }
 
-/** A checksum of checksums is another one than the one of the whole that is asked for. */
+/** Whether the source has to be read for the checksum that is asked for. */
 function lacks(record: ObjectRecord, asked: DigestAlgorithm | undefined): asked is DigestAlgorithm {
-  return asked !== undefined && (record.checksums?.[asked]?.includes('-') ?? true);
+  return asked !== undefined && !hasFullChecksum(inheritedChecksums(record), asked);
 }
 
 function belongsTo(computed: Checksums | undefined, record: ObjectRecord): boolean {

@@ -1,6 +1,7 @@
 // CopyObject where a client's key is involved: the bytes are read, deciphered, enciphered anew and stored. Copying by reference would leave
 // them under the key of the source.
 
+import { algorithmOf } from './copy-checksums.ts';
 import { putObject } from '../write/put-object.ts';
 import { letGo, openSource } from '../read/read-source.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
@@ -27,7 +28,7 @@ function putOf(request: CopyRequest, source: ObjectRecord): PutRequest {
   const { bucket, key, conditions, requestId, customerKey } = request;
   const { headers, meta } = request.replace ?? source;
   const tags = request.tags ?? source.tags;
-  const checksum = request.checksum ?? checksumOf(source);
+  const checksum = request.checksum ?? algorithmOf(source.checksums);
   return {
     bucket,
     key,
@@ -39,9 +40,4 @@ function putOf(request: CopyRequest, source: ObjectRecord): PutRequest {
     ...(checksum && { checksum }),
     requestId,
   };
-}
-
-/** The copy gets a checksum of the same kind, of the whole. */
-function checksumOf({ checksums }: ObjectRecord): PutRequest['checksum'] {
-  return (Object.keys(checksums ?? {}) as NonNullable<PutRequest['checksum']>[])[0];
 }

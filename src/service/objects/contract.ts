@@ -92,7 +92,7 @@ export const putObject = operation('PutObject', {
 
 export const copyObject = operation('CopyObject', {
   about: 'Makes an object of the bytes of another one.',
-  support: { partly: 'moves no bytes: ETag, parts, composite checksum stay' },
+  support: { partly: 'moves no bytes: ETag and parts stay' },
   http: 'PUT+copy object',
   action: 's3:PutObject',
   replyHeaders: ['X-Spx-Degraded-Write'],

@@ -1,6 +1,7 @@
 // Multipart uploads in AWS words, over the real objects room on memory peers.
 
 import { createHash, randomBytes } from 'node:crypto';
+import { crc32 } from 'node:zlib';
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { bodyOf, collect } from '../../../src/core/body.ts';
 import { PART_BYTES_MAX } from '../../../src/core/limits.ts';
@@ -154,6 +155,39 @@ describe('the checksum of an upload', () => {
     expect(attributes.result.Checksum).toEqual({ ChecksumSHA256: outer, ChecksumType: 'COMPOSITE' });
     const listed = await bench.ask('ListObjectsV2', { Bucket: 'photos' });
     expect(listed.result.Contents?.[0]).toMatchObject({ ChecksumAlgorithm: ['SHA256'] });
+  });
+
+  describe('after a copy', () => {
+    const COPY = { Bucket: 'photos', Key: 'copy' };
+    const bytes = [Buffer.alloc(MIB_5, 'x'), Buffer.from('the end')];
+
+    async function copied(algorithm, parameters = {}) {
+      const at = await begin({ ChecksumAlgorithm: algorithm });
+      for (const [index, part] of bytes.entries()) await upload(at, index + 1, part, algorithm);
+      await bench.ask('CompleteMultipartUpload', at);
+      const CopySource = `photos/${encodeURIComponent(WHERE.Key)}`;
+      await bench.ask('CopyObject', { ...COPY, CopySource, ...parameters });
+      const ObjectAttributes = ['Checksum', 'ObjectParts'];
+      return (await bench.ask('GetObjectAttributes', { ...COPY, ObjectAttributes })).result;
+    }
+
+    test('a composite CRC has become that of the whole object', async () => {
+      const whole = Buffer.alloc(4);
+      whole.writeUInt32BE(crc32(Buffer.concat(bytes)));
+      const { Checksum } = await copied('CRC32');
+      expect(Checksum).toEqual({ ChecksumCRC32: whole.toString('base64'), ChecksumType: 'FULL_OBJECT' });
+    });
+
+    test('a composite SHA stays, because no byte is read', async () => {
+      expect((await copied('SHA256')).Checksum).toMatchObject({ ChecksumType: 'COMPOSITE' });
+    });
+
+    test('with another algorithm the parts do not show their old checksums under its name', async () => {
+      const { Checksum, ObjectParts } = await copied('CRC32', { ChecksumAlgorithm: 'SHA256' });
+      const ChecksumSHA256 = createHash('sha256').update(Buffer.concat(bytes)).digest('base64');
+      expect(Checksum).toEqual({ ChecksumSHA256, ChecksumType: 'FULL_OBJECT' });
+      expect(ObjectParts?.Parts?.[1]).toEqual({ PartNumber: 2, Size: 7 });
+    });
   });
 
   test('is of the whole object where the algorithm allows it', async () => {
