@@ -1,6 +1,7 @@
 // Messages that belong to no operation: the headers around requests, what streams of bodies say, events,
 // answers for Spinifex.
 
+import { EVENT_NAMES } from './event-types.ts';
 import {
   text,
   oneOf,
@@ -131,18 +132,7 @@ export const objectEvent = message(
             'When it was committed: ISO 8601 with milliseconds.',
             '^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]{12}Z$',
           ),
-          eventName: oneOf(
-            [
-              'ObjectCreated:Put',
-              'ObjectCreated:Copy',
-              'ObjectCreated:CompleteMultipartUpload',
-              'ObjectRemoved:Delete',
-              'ObjectRemoved:DeleteMarkerCreated',
-              'LifecycleExpiration:Delete',
-              'LifecycleExpiration:DeleteMarkerCreated',
-            ],
-            'What happened, without `s3:`.',
-          ),
+          eventName: oneOf(EVENT_NAMES, 'What happened, without `s3:`.'),
           userIdentity: object({ principalId: text(64, 'Account id of 12 digits.') }, 'Who owns the bucket.'),
           requestParameters: object(
             { sourceIPAddress: text(64, 'Empty: it is not kept.') },

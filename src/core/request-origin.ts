@@ -14,6 +14,8 @@ export interface RequestOrigin {
   readonly authType?: 'REST-HEADER' | 'REST-QUERY-STRING' | 'POST';
   /** In the words of `s3:signatureversion`; absent for a signed request: AWS4-HMAC-SHA256. */
   readonly signatureVersion?: 'AWS';
+  /** It is a browser form, signed or not. */
+  readonly isForm?: true;
   readonly signatureAgeMs?: number;
   readonly contentSha256?: string;
 }

@@ -31,8 +31,12 @@ export function eventNameOf({ record, note }: Pick<ObjectChange, 'record' | 'not
   if (note?.kind === 'revised') return undefined;
   if (note?.kind === 'expired') return expiryNameOf(record, note.version);
   if (record === undefined || note?.kind === 'removed') return 'ObjectRemoved:Delete';
+  return record.deleteMarker === true ? 'ObjectRemoved:DeleteMarkerCreated' : creationNameOf(record, note);
+}
+
+function creationNameOf(record: ObjectRecord, note: EventNote | undefined): EventName {
   if (note?.kind === 'copied') return 'ObjectCreated:Copy';
-  if (record.deleteMarker === true) return 'ObjectRemoved:DeleteMarkerCreated';
+  if (note?.kind === 'posted') return 'ObjectCreated:Post';
   return record.upload === undefined ? 'ObjectCreated:Put' : 'ObjectCreated:CompleteMultipartUpload';
 }
 

@@ -28,7 +28,7 @@ import type { Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
 import { eventDocument, eventNameOf, eventSubject, type ObjectChange } from './event-document.ts';
 import type { EventLog, OutgoingEvent } from './event-log.ts';
-import { NotifiedBuckets, targetsOf } from './event-targets.ts';
+import { deliveriesOf, NotifiedBuckets } from './event-targets.ts';
 import { LEASE_RENEW_MS, type EventPosition, type PublisherLease } from './publisher-lease.ts';
 
 const AFTER_FAILURE_MS = 1_000;
@@ -288,13 +288,13 @@ function outgoing(change: ObjectChange): OrderedEvent[] {
   const { bucket, key, sequence } = change;
   const subject = eventSubject(bucket.name, name);
   const orderedBy = JSON.stringify([bucket.id, key]);
-  return targetsOf(bucket.settings, name, key).map((id) => ({
+  return deliveriesOf(bucket.settings, name, key).map(({ id, name: delivered }) => ({
     subject,
     orderedBy,
     // The same from every publisher and at every try: the stream drops repetitions.
     messageId: createHash('sha256')
       .update(JSON.stringify([bucket.id, id, sequence]))
       .digest('base64url'),
-    document: eventDocument(change, name, id),
+    document: eventDocument(change, delivered, id),
   }));
 }

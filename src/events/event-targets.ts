@@ -1,13 +1,10 @@
 // Which of a bucket's notification configurations want an event, and deliver it to NATS.
 
+import { unescape } from 'node:querystring';
 import type { BucketSettings, NotificationFilter } from '../contracts/bucket-settings.ts';
+import { coversEvent, isNatsTarget } from '../contracts/event-types.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { EventName } from './event-document.ts';
-
-/**
- * `arn:predastore:nats:::events`: what else stands there is other people's business and is not delivered to.
- */
-const NATS_TARGET = 'arn:predastore:nats:';
 
 interface Target {
   readonly Id: string;
@@ -20,31 +17,39 @@ export function isNotified(settings: BucketSettings | undefined): boolean {
   return natsTargets(settings).length > 0;
 }
 
-/** Ids of the configurations that want this event of this key. */
-export function targetsOf(settings: BucketSettings | undefined, name: EventName, key: string): string[] {
-  return natsTargets(settings)
-    .filter(({ Events, Filter }) => Events.some((wanted) => covers(wanted, name)) && passes(Filter, key))
-    .map(({ Id }) => Id);
+/** A configuration that wants an event, and the name under which it gets it. */
+interface Delivery {
+  readonly id: string;
+  readonly name: EventName;
+}
+
+/**
+ * Who wants this event of this key. Earlier versions published a form upload as `Put`, so a subscriber to `Put`
+ * still gets it unless some configuration asks for `Post`.
+ */
+export function deliveriesOf(settings: BucketSettings | undefined, name: EventName, key: string): Delivery[] {
+  const deliveries = natsTargets(settings)
+    .filter(({ Events, Filter }) => Events.some((wanted) => coversEvent(wanted, name)) && passes(Filter, key))
+    .map(({ Id }) => ({ id: Id, name }));
+  const fallsBack = deliveries.length === 0 && name === 'ObjectCreated:Post';
+  return fallsBack ? deliveriesOf(settings, 'ObjectCreated:Put', key) : deliveries;
 }
 
 function natsTargets(settings: BucketSettings | undefined): readonly Target[] {
   const { TopicConfigurations = [], QueueConfigurations = [] } = settings?.notification ?? {};
   return [
-    ...TopicConfigurations.filter(({ TopicArn }) => TopicArn.startsWith(NATS_TARGET)),
-    ...QueueConfigurations.filter(({ QueueArn }) => QueueArn.startsWith(NATS_TARGET)),
+    ...TopicConfigurations.filter(({ TopicArn }) => isNatsTarget(TopicArn)),
+    ...QueueConfigurations.filter(({ QueueArn }) => isNatsTarget(QueueArn)),
   ];
 }
 
-/** `s3:ObjectCreated:*` covers `ObjectCreated:Put`. */
-function covers(wanted: string, name: EventName): boolean {
-  const pattern = wanted.replace(/^s3:/, '');
-  return pattern === name || (pattern.endsWith(':*') && name.startsWith(pattern.slice(0, -1)));
-}
-
+/** AWS wants the value of a rule URL-encoded, and other stores take it literally. Both spellings match. */
 function passes(filter: NotificationFilter | undefined, key: string): boolean {
   const rules = filter?.Key?.FilterRules ?? [];
   return rules.every(({ Name, Value }) =>
-    Name.toLowerCase() === 'prefix' ? key.startsWith(Value) : key.endsWith(Value),
+    [Value, unescape(Value.replaceAll('+', ' '))].some((text) =>
+      Name.toLowerCase() === 'prefix' ? key.startsWith(text) : key.endsWith(text),
+    ),
   );
 }
 

@@ -147,6 +147,13 @@ export class GatewayRequest {
     return this.#parts.clock.nowMs();
   }
 
+  /** This request, marked as a browser form for the store. */
+  asForm(): GatewayRequest {
+    const { context: before } = this.#parts;
+    const context = { ...before, origin: { ...before.origin, isForm: true as const } };
+    return new GatewayRequest({ ...this.#parts, context }, this.#forwarded);
+  }
+
   /** This request in the name of the signer of its form. */
   async signedByForm(fields: ReadonlyMap<string, string>): Promise<GatewayRequest> {
     const { accountId, principalArn } = await this.#parts.verifier.authenticateForm(fields);

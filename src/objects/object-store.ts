@@ -6,6 +6,7 @@
 import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../core/body.ts';
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
 import type { CustomerKey, KeyRefusal, ShownKeys } from './customer-key.ts';
+import type { EventNote } from '../metadata/log/event-note.ts';
 import type { ListPage, VersionPage, VersionQuery } from '../metadata/metadata-store.ts';
 
 export type {
@@ -64,6 +65,8 @@ export interface PutRequest extends ObjectLocator {
   /** User metadata without its prefix. */
   readonly meta: Readonly<Record<string, string>>;
   readonly properties?: ObjectProperties;
+  /** For events: how the object came, where it was not by a PUT. */
+  readonly note?: EventNote | undefined;
   /** Enciphers the body; readers have to bring it again. */
   readonly customerKey?: CustomerKey;
   /** A version that another site made, which keeps its name and its time where the bucket has versions. */

@@ -35,7 +35,7 @@ export async function postObject(request: GatewayRequest): Promise<GatewayReply>
   const source = request.bytes[Symbol.asyncIterator]();
   const form = await readFormHead(source, boundary);
   const fields = textFields(form, request.bucket);
-  const { signed, policy } = await authorized(request, fields);
+  const { signed, policy } = await authorized(request.asForm(), fields);
   const headers = formHeaders(form.fields);
   const said = { ...readFields(signed, 'PutObject', headers), Key: fields.get('key') ?? '' };
   const file = await fileOf(form, source, boundary, lengthBytes);

@@ -4,6 +4,7 @@
 /** Header value, written into the stream: published once, its meanings stay. */
 const NONE = 'none';
 const COPIED = 'copied';
+const POSTED = 'posted';
 const REMOVED = 'removed ';
 const EXPIRED = 'expired';
 
@@ -12,6 +13,8 @@ export type EventNote =
   | { readonly kind: 'revised' }
   /** Made from another object. */
   | { readonly kind: 'copied' }
+  /** Uploaded by a browser form. */
+  | { readonly kind: 'posted' }
   /** This version (an id or `null`) went for good. */
   | { readonly kind: 'removed'; readonly version: string }
   /** A lifecycle rule did it: took this version away, or (without one) wrote a delete marker or left nothing of the key. */
@@ -22,6 +25,7 @@ export const REVISED: EventNote = { kind: 'revised' };
 export function encodeNote(note: EventNote): string {
   if (note.kind === 'revised') return NONE;
   if (note.kind === 'copied') return COPIED;
+  if (note.kind === 'posted') return POSTED;
   if (note.kind === 'removed') return REMOVED + note.version;
   return note.version === undefined ? EXPIRED : `${EXPIRED} ${note.version}`;
 }
@@ -30,6 +34,7 @@ export function encodeNote(note: EventNote): string {
 export function decodeNote(text: string | undefined): EventNote | undefined {
   if (text === NONE) return REVISED;
   if (text === COPIED) return { kind: 'copied' };
+  if (text === POSTED) return { kind: 'posted' };
   if (text === EXPIRED) return { kind: 'expired' };
   if (text?.startsWith(`${EXPIRED} `) === true)
     return { kind: 'expired', version: text.slice(EXPIRED.length + 1) };

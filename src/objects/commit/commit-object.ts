@@ -29,7 +29,7 @@ export interface CommitTarget extends ObjectLocator {
   /** For new shards: their write is not condemned. For the blobs of other records: those records are unchanged. */
   readonly condition?: ViewCondition | undefined;
   /** Where the record alone does not say what happened. */
-  readonly note?: EventNote;
+  readonly note?: EventNote | undefined;
   /** The record is a version that another site made. */
   readonly isReplica?: true;
 }

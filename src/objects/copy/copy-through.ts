@@ -38,6 +38,7 @@ function putOf(request: CopyRequest, source: ObjectRecord): PutRequest {
     properties: { ...request.properties, ...(tags && { tags }) },
     ...(customerKey && { customerKey }),
     ...(checksum && { checksum }),
+    note: { kind: 'copied' },
     requestId,
   };
 }
