@@ -372,7 +372,7 @@ describe('GetObjectAttributes', () => {
     await upload(at, 1, randomBytes(MIB_5));
     await upload(at, 4, 'meow');
     const { result: completed } = await bench.ask('CompleteMultipartUpload', at);
-    const part = await bench.ask('HeadObject', { ...WHERE, ChecksumMode: 'ENABLED', PartNumber: 4 });
+    const part = await bench.ask('HeadObject', { ...WHERE, ChecksumMode: 'ENABLED', PartNumber: 2 });
     expect(part.result).not.toHaveProperty('ChecksumCRC32');
     const all = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize'];
     const asked = { ...WHERE, ObjectAttributes: all, MaxParts: 1, PartNumberMarker: '1' };
@@ -383,10 +383,10 @@ describe('GetObjectAttributes', () => {
       ObjectParts: {
         TotalPartsCount: 2,
         PartNumberMarker: '1',
-        NextPartNumberMarker: '4',
+        NextPartNumberMarker: '2',
         MaxParts: 1,
         IsTruncated: false,
-        Parts: [{ PartNumber: 4, Size: 4, ChecksumCRC32: 'ihBq/g==' }],
+        Parts: [{ PartNumber: 2, Size: 4, ChecksumCRC32: 'ihBq/g==' }],
       },
       StorageClass: 'STANDARD',
       ObjectSize: MIB_5 + 4,
