@@ -32,6 +32,8 @@ import { replicaIn } from '../replication/replica.ts';
 import { taggingOf } from '../tagging/object-tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
 
+const POSTED = { kind: 'posted' } as const;
+
 type Stored = PutOutcome & { kind: 'stored' };
 
 /** What the bucket's settings make of a PUT that they allow. */
@@ -108,6 +110,7 @@ async function put(
     conditions: conditionsOf(request),
     ...content,
     properties,
+    note: call.context.origin?.isForm && POSTED,
     ...replica,
     ...(key.customerKey && { customerKey: key.customerKey }),
     confirm: barrier && ((mayDefer: boolean) => confirm(barrier, admitAgain, mayDefer)),

@@ -249,6 +249,30 @@ test('filters, versions, copies; what is only written again is no event', async 
   }
 });
 
+test('a form upload is a Post, or a Put for who asks for that alone; filters match in both spellings', async () => {
+  const filter = [{ Name: 'prefix', Value: 'day%3D1/my+files/' }];
+  const forms = notified('forms', ['s3:ObjectCreated:Post'], filter);
+  const puts = notified('puts', ['s3:ObjectCreated:Put'], [{ Name: 'suffix', Value: '100%' }]);
+  for (const bucket of [forms, puts]) await plane.buckets.put(bucket, 'absent');
+  const post = (bucketId: string, key: string) =>
+    plane.objects.put({ bucketId, key }, someObject(), 'any', { kind: 'posted' });
+  const running = publisher('forms');
+  running.start();
+  try {
+    await write(forms.id, 'day=1/my files/put');
+    for (const key of ['day=2/a', 'day=1/my files/a', 'day%3D1/my+files/b']) await post(forms.id, key);
+    await post(puts.id, '100%');
+    const events = [...(await told('s3.events.forms.', 2)), ...(await told('s3.events.puts.', 1))];
+    expect(events.map(({ name, key }) => `${name} ${key}`).sort()).toEqual([
+      'ObjectCreated:Post day%253D1/my%2Bfiles/b',
+      'ObjectCreated:Post day%3D1/my+files/a',
+      'ObjectCreated:Put 100%25',
+    ]);
+  } finally {
+    await running.stop();
+  }
+});
+
 function revisionOf(outcome: { readonly kind: string; readonly revision?: number }): number {
   if (outcome.revision === undefined) throw new Error(outcome.kind);
   return outcome.revision;

@@ -97,6 +97,7 @@ describe('a form', () => {
     });
     expect(call?.options.context.accountId).toBe(ACCOUNT);
     expect(call?.options.context.principalArn).toContain(ACCOUNT);
+    expect(call?.options.context.origin?.isForm).toBe(true);
   });
 
   test('of a real client is taken', async () => {

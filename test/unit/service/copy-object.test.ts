@@ -1,4 +1,5 @@
-import { beforeEach, describe, expect, test } from '@jest/globals';
+import { createHash } from 'node:crypto';
+import { beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { parseCopySource } from '../../../src/contracts/copy-source.ts';
 import { collect } from '../../../src/core/body.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
@@ -55,6 +56,21 @@ describe('CopyObject', () => {
     expect(refusal.code).toBe('InvalidRequest');
     expect(refusal.message).toContain('trying to copy an object to itself without changing');
     await expect(bench.ask('CopyObject', { ...onto, MetadataDirective: 'REPLACE' })).resolves.toBeDefined();
+  });
+
+  test('is committed as a copy, also where the bytes are encrypted anew', async () => {
+    const stores = new ObjectBench();
+    bench = await benchOn(stores);
+    await bench.ask('PutObject', SOURCE, { body: 'meow' });
+    const put = jest.spyOn(stores.metadata.objects, 'put');
+    const key = Buffer.alloc(32, 1);
+    await bench.ask('CopyObject', {
+      ...COPY,
+      SSECustomerAlgorithm: 'AES256',
+      SSECustomerKey: key.toString('base64'),
+      SSECustomerKeyMD5: createHash('md5').update(key).digest('base64'),
+    });
+    expect(put.mock.calls.map((call) => call[3])).toEqual([{ kind: 'copied' }]);
   });
 
   test('adds the checksum that is asked for', async () => {
