@@ -21,6 +21,7 @@ import { answerStream } from '../../service/idempotency/answer-stream.ts';
 import { withIdempotency } from '../../service/idempotency/idempotent.ts';
 import { withRoom } from '../../service/access/guards.ts';
 import type { KeyService } from '../../service/handler.ts';
+import { withNoEffectWarnings } from '../../service/no-effect/warnings.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../service/service.ts';
 import { tracedHandler } from '../tracing/traced-parts.ts';
 import { streamReplicas } from '../nats/stream-replicas.ts';
@@ -81,7 +82,12 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
     replicationSites: config.sites.map(({ name }) => name),
     usage: plan.usage,
   };
-  const table = createService(parts);
+  const table = withNoEffectWarnings(createService(parts), {
+    accounts: parts.accounts,
+    runsLifecycle: config.maintenance.lifecycle.enabled,
+    clock: runtime.clock,
+    log: runtime.log,
+  });
   // What was done while there was room is answered again without any.
   const answered = withIdempotency(withRoom(table, plan.metadata.room), startAnswerBook(plan, runtime));
   return serve(plan, answered, runtime);
