@@ -127,6 +127,21 @@ export function sourcesOf(args: readonly string[], environment: Environment): re
   ];
 }
 
+/** Variables of the native core and of the `predastore` command, and those that Kubernetes sets for a service. */
+const OTHER_VARIABLE =
+  /^PREDASTORE_(NATIVE|ACCOUNT|CA|NATS|NKEY|QUIC|SIGN|(\w+_)?(SERVICE_HOST|SERVICE_PORT\w*|PORT|PORT_\d\w*))$/;
+
+/** One sentence for each variable that looks like a setting of `s3d` and is none. */
+export function unknownVariables(environment: Environment): readonly string[] {
+  const known = (Object.keys(FLAGS) as Flag[]).flatMap(variablesOf);
+  return Object.keys(environment)
+    .filter((name) => name.startsWith('PREDASTORE_') && !known.includes(name) && !OTHER_VARIABLE.test(name))
+    .map((name) => {
+      const meant = nearestWord(name, known);
+      return `${name} has no effect: ${meant === undefined ? 'see s3d --help' : `did you mean ${meant}?`}`;
+    });
+}
+
 /** What the first of `items` answers that has an answer. */
 export function firstOf<T, R>(items: readonly T[], ask: (item: T) => R | undefined): R | undefined {
   for (const item of items) {

@@ -11,6 +11,7 @@ import {
   firstOf,
   flagsHelp,
   sourcesOf,
+  unknownVariables,
   type Environment,
   type Flag,
   type Given,
@@ -35,7 +36,13 @@ const NUMBER_MAX = 65_535;
 export type S3dCommand =
   | { readonly kind: 'help' }
   | { readonly kind: 'version' }
-  | { readonly kind: 'run'; readonly settings: NodeSettings; readonly logLevel: LogLevel };
+  | {
+      readonly kind: 'run';
+      readonly settings: NodeSettings;
+      readonly logLevel: LogLevel;
+      /** For the log: flags and variables that have no effect. */
+      readonly notices: readonly string[];
+    };
 
 /**
  * Throws `invalid-config` with one line that says what to change. `machineNames`: addresses and name of this
@@ -68,7 +75,13 @@ export function parseS3dCommand(
     kind: 'run',
     settings: binary === undefined ? settings : { ...settings, natsServerBinary: binary },
     logLevel: logLevelOf(firstOf(sources, levelOf)),
+    notices: [...unknownVariables(environment), ...unusedCertificate(settings)],
   };
+}
+
+function unusedCertificate({ tls, config }: NodeSettings): readonly string[] {
+  if (tls === undefined || config.s3.tls) return [];
+  return [`the certificate ${tls.certFile} has no effect: [s3] tls is false`];
 }
 
 /**

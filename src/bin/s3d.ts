@@ -85,6 +85,7 @@ async function runNode(): Promise<void> {
   });
   log.info('starting', { version: predastoreVersion(), pid: process.pid, config: settings.config.file });
   for (const warning of warningsAboutNode(process.versions.node, systemClock.nowMs())) log.warn(warning);
+  for (const notice of command.notices) log.warn(notice);
   const node = await Promise.race([startNodes(settings, runtime), asked]);
   if (typeof node === 'string') {
     // Nothing was served yet, so there is nothing to drain. Only a nats-server may have to write before it

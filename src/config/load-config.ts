@@ -17,6 +17,7 @@ import {
   parseSites,
   type SecretReader,
 } from './parse-access.ts';
+import { noEffectNotices } from './no-effect-notices.ts';
 import { noticesOfMaintenance, parseMaintenance } from './parse-maintenance.ts';
 import {
   noticesOfS3,
@@ -127,7 +128,7 @@ export function parseConfig(text: string, source: ConfigSource): Config {
     maintenance: parseMaintenance(root),
     ...(quicTickets === undefined ? {} : { quicTickets }),
   };
-  const notices = [...parseUnused(root), ...noticesOf(config)];
+  const notices = [...parseUnused(root), ...noEffectNotices(root, config), ...noticesOf(config)];
   root.finish();
   checkTopology(config);
   return deepFreeze({ ...config, notices });

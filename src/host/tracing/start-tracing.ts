@@ -5,6 +5,7 @@ import type { Context, Span as OpenSpan, Tracer as OpenTracer } from '@opentelem
 import type { Logger } from '../../platform/log.ts';
 import type { Span, Tracer } from '../../platform/tracer.ts';
 import { predastoreVersion } from '../version.ts';
+import { unusedTracingVariables } from './unused-variables.ts';
 
 const DESTINATIONS = ['OTEL_EXPORTER_OTLP_ENDPOINT', 'OTEL_EXPORTER_OTLP_TRACES_ENDPOINT'];
 const SAMPLED = 1;
@@ -21,7 +22,9 @@ export async function startTracing(
   node: number,
   log: Logger,
 ): Promise<Tracing | undefined> {
-  if (!isWanted(environment)) return undefined;
+  const isTracing = isWanted(environment);
+  for (const notice of unusedTracingVariables(environment, isTracing)) log.warn(notice);
+  if (!isTracing) return undefined;
   const [api, core, resources, sdk, { OTLPTraceExporter }] = await Promise.all([
     import('@opentelemetry/api'),
     import('@opentelemetry/core'),

@@ -202,6 +202,17 @@ interval_seconds = 5
     expect(notices.map((notice) => notice.split(' ')[0])).toEqual(['[ratelimit]']);
   });
 
+  test.each([
+    ['[repair]\npage_size = 100', '[repair] page_size'],
+    ['[s3]\ntls = false\nmin_tls_version = "1.3"', '[s3] min_tls_version'],
+    ['[nats]\ninbox_prefix = "mine"', '[nats] inbox_prefix'],
+    ['[nats]\nbelieve_leader = true', '[nats] believe_leader'],
+    ['[s3]\nmin_tls_version = "1.3"', undefined],
+  ])('says what has no effect in %j', (text, setting) => {
+    const { notices } = parse(HEAD + RS + host(1) + host(2) + host(3) + text);
+    expect(notices.find((notice) => notice.includes('no effect'))?.split(' has no')[0]).toBe(setting);
+  });
+
   test('says where the identities of Spinifex are', () => {
     const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text).iam;
     expect(parsed(unused)).toEqual({

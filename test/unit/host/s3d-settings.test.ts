@@ -1,10 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, test } from '@jest/globals';
 import { maintenanceUsage } from '../../../src/bin/maintenance/maintenance.ts';
 import { S3D_USAGE, parseS3dCommand, type S3dCommand } from '../../../src/bin/s3d-settings.ts';
+import { unusedTracingVariables } from '../../../src/host/tracing/unused-variables.ts';
 
 const CONFIG = fileURLToPath(new URL('../../../config/3node.toml', import.meta.url));
 const COMPLETE = ['--config', CONFIG, '--node', '2', '--base-path', '/data', '--encryption-key-file', '/key'];
@@ -187,6 +188,35 @@ test('a process that is not told which node it is finds it by the address of its
   expect(nodeAt('host-b', '10.0.0.3', 'fe80::1')).toBe(3);
   expect(() => nodeAt('10.0.0.9')).toThrow(/Use --node with one of: 1, 2, 3/);
   expect(() => nodeAt('10.0.0.1', '10.0.0.2')).toThrow(/Use --node/);
+});
+
+test('a misspelled variable is reported, and those of clients and of Kubernetes are not', () => {
+  const names = ['LOGLEVEL', 'REGION', 'NATS', 'NATIVE', 'SERVICE_HOST', 'PORT_8443_TCP_ADDR'];
+  const environment = Object.fromEntries(names.map((name) => [`PREDASTORE_${name}`, 'x']));
+  expect(run(COMPLETE, { ...environment, PREDASTORE_LOG_LEVEL: 'info' }).notices).toEqual([
+    'PREDASTORE_LOGLEVEL has no effect: did you mean PREDASTORE_LOG_LEVEL?',
+    'PREDASTORE_REGION has no effect: see s3d --help',
+  ]);
+});
+
+test('a certificate beside tls = false is reported', () => {
+  const file = join(directory, 'plain.toml');
+  writeFileSync(file, `${readFileSync(ONE_HOST, 'utf8')}[s3]\ntls = false\n`);
+  expect(run(['--config', file]).notices).toEqual([expect.stringContaining('server.pem has no effect')]);
+  expect(run(HOST_FILE).notices).toEqual([]);
+});
+
+test.each([
+  [{ OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc', OTEL_SERVICE_NAME: 's3' }, true, ['OTEL_EXPORTER_OTLP_PROTOCOL']],
+  [{ OTEL_EXPORTER_OTLP_PROTOCOL: 'http/json', OTEL_EXPORTER_OTLP_TRACES_HEADERS: 'a=b' }, true, []],
+  [{ OTEL_EXPORTER_OTLP_METRICS_HEADERS: 'token=secret' }, true, ['OTEL_EXPORTER_OTLP_METRICS_HEADERS']],
+  [{ OTEL_TRACES_EXPORTER: 'zipkin' }, false, ['OTEL_TRACES_EXPORTER']],
+  [{ OTEL_TRACES_SAMPLER: 'always_on' }, false, ['OTEL_TRACES_SAMPLER']],
+  [{ OTEL_TRACES_SAMPLER: 'always_on', OTEL_SDK_DISABLED: 'true' }, false, []],
+])('of %j (tracing: %s) these have no effect: %j', (environment, isTracing, names) => {
+  const notices = unusedTracingVariables(environment, isTracing);
+  expect(notices.map((notice) => notice.split(' has no effect: ')[0])).toEqual(names);
+  expect(notices.join()).not.toContain('secret');
 });
 
 test('the help has every flag on a line, and two columns', () => {
