@@ -15,7 +15,7 @@ import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 import { PredastoreError } from '../core/errors.ts';
 import { STREAMS_PER_CONNECTION_MAX, STREAMS_WAITING_MAX } from '../core/limits.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
-import type { Clock } from '../platform/clock.ts';
+import { lagFree, type TimeoutClock } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
 import { ChunkWire } from './chunk-wire.ts';
@@ -30,7 +30,7 @@ const UNKNOWN_STREAM = new S3Error('InvalidRequest', 'There is no such stream he
 
 /** An opened bulk connection. */
 export class BulkLink {
-  readonly clock: Clock;
+  readonly clock: TimeoutClock;
   readonly receiving = new Limiter(STREAMS_PER_CONNECTION_MAX, STREAMS_WAITING_MAX);
   readonly sending = new Limiter(STREAMS_PER_CONNECTION_MAX, STREAMS_WAITING_MAX);
   /**
@@ -47,7 +47,7 @@ export class BulkLink {
   #lastId = 0;
   #whenIdle: (() => void)[] = [];
 
-  private constructor(connection: BusConnection, wire: ChunkWire, clock: Clock) {
+  private constructor(connection: BusConnection, wire: ChunkWire, clock: TimeoutClock) {
     this.#connection = connection;
     this.#wire = wire;
     this.#base = wire.base;
@@ -62,7 +62,7 @@ export class BulkLink {
     const base = `${prefix}.${bus.random.bytes(12).toString('hex')}.`;
     const wire = new ChunkWire(base);
     const connection = await bus.openBulk(wire);
-    const link = new BulkLink(connection, wire, bus.clock);
+    const link = new BulkLink(connection, wire, lagFree(bus.clock));
     connection.subscribe(`${base}>`, {
       onMessage: (msg) => link.#dispatch(msg),
       onError: (error) => link.#deafen(error),

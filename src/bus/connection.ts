@@ -21,6 +21,7 @@ import {
   type Msg,
   type NatsConnection,
   type NodeConnectionOptions,
+  type RequestOptions,
   type Status,
   type Subscription,
 } from '@nats-io/transport-node';
@@ -83,6 +84,8 @@ const RECONNECT_JITTER_MS = 250;
 const RETRY_MAX_MS = 5_000;
 /** A server that answers no ping for two of these is taken for dead. */
 const PING_INTERVAL_MS = 5_000;
+const LAG_ALLOWANCE_MS = 30_000;
+const timedOut = (): Error => new PredastoreError('peer-stalled', 'timeout');
 const PINGS_OUT_MAX = 2;
 const CLOSE_TIMEOUT_MS = 5_000;
 const DEFAULT_MAX_PAYLOAD_BYTES = 1024 * 1024;
@@ -167,10 +170,18 @@ export class BusConnection {
     if (this.#connected) this.nats.publish(subject, payload);
   }
 
+  /** Like the library's `request`, but the lag of our own event loop does not count towards the timeout. */
+  request(subject: string, payload: Uint8Array | string, options: RequestOptions): Promise<Msg> {
+    const { timeout } = options;
+    // The library's timer runs in real time. It only has to free the entry of a request that is never answered.
+    const reply = this.nats.request(subject, payload, { ...options, timeout: timeout + LAG_ALLOWANCE_MS });
+    return within(this.#clock, timeout, reply, timedOut);
+  }
+
   /** The first answer to a message, however many hear it. Rejects when none comes in time. */
   async ask(subject: string, payload: Uint8Array | string, timeoutMs: number): Promise<Buffer> {
     try {
-      const { data } = await this.nats.request(subject, payload, { timeout: timeoutMs });
+      const { data } = await this.request(subject, payload, { timeout: timeoutMs });
       return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
     } catch (error) {
       throw new PredastoreError('peer-unreachable', `no answer on ${subject}: ${messageOf(error)}`, error);

@@ -69,7 +69,7 @@ export class FallbackAnswer {
     const marked = headers();
     marked.set(PROBE_HEADER, '1');
     try {
-      await connection.nats.request(subject, '', { timeout: OWNER_TIMEOUT_MS, headers: marked });
+      await connection.request(subject, '', { timeout: OWNER_TIMEOUT_MS, headers: marked });
       return true;
     } catch {
       return false; // no other node is there, or none answers in time

@@ -8,7 +8,7 @@
 
 import { METADATA_REQUEST_TIMEOUT_MS } from '../core/limits.ts';
 import { messageOf, PredastoreError } from '../core/errors.ts';
-import type { Clock } from '../platform/clock.ts';
+import { lagFree, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
@@ -58,12 +58,16 @@ export class KvReader {
   async read(bucket: string, key: string): Promise<Buffer | undefined> {
     if (key.length > KEY_CHARACTERS_MAX || !KEY.test(key)) return undefined;
     const { clock, random } = this.#options;
-    const deadlineMs = clock.monotonicMs() + READ_TIMEOUT_MS;
+    const deadlineMs = lagFree(clock).monotonicMs() + READ_TIMEOUT_MS;
     for (let attempt = 0; ; attempt += 1) {
-      const outcome = await this.#tryRead(bucket, key, Math.max(1, deadlineMs - clock.monotonicMs()));
+      const outcome = await this.#tryRead(
+        bucket,
+        key,
+        Math.max(1, deadlineMs - lagFree(clock).monotonicMs()),
+      );
       if (outcome.kind === 'answered') return outcome.value;
       const waitMs = backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS);
-      if (clock.monotonicMs() + waitMs >= deadlineMs) {
+      if (lagFree(clock).monotonicMs() + waitMs >= deadlineMs) {
         throw new PredastoreError(
           'metadata-unavailable',
           `bucket ${bucket} cannot be read: ${outcome.reason}`,

@@ -10,7 +10,7 @@
 
 import { createInbox, type Msg } from '@nats-io/transport-node';
 import { PredastoreError } from '../core/errors.ts';
-import type { Clock } from '../platform/clock.ts';
+import { lagFree, type Clock, type TimeoutClock } from '../platform/clock.ts';
 import type { BusConnection } from './connection.ts';
 
 /** A round takes a millisecond or two; past this a server that matters does not answer. */
@@ -68,7 +68,7 @@ interface Round {
 export class LeaderProof {
   readonly #connection: BusConnection;
   readonly #account: string;
-  readonly #clock: Clock;
+  readonly #clock: TimeoutClock;
   readonly #inbox: string;
   readonly #rounds = new Map<string, Round>();
   #asked = 0;
@@ -80,7 +80,7 @@ export class LeaderProof {
   constructor(connection: BusConnection, account: string, clock: Clock) {
     this.#connection = connection;
     this.#account = account;
-    this.#clock = clock;
+    this.#clock = lagFree(clock);
     this.#inbox = createInbox(connection.inboxPrefix);
     connection.subscribe(`${this.#inbox}.*`, { onMessage: (message) => this.#hear(message) });
   }

@@ -10,7 +10,7 @@
 import type { IncomingBody, OutgoingBody } from '../core/body.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { LOCAL_OFFERS_MAX, LOCAL_OFFER_TIMEOUT_MS } from '../core/limits.ts';
-import type { Clock } from '../platform/clock.ts';
+import { lagFree, type Clock, type TimeoutClock } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import { settled } from '../platform/supervise.ts';
 import { Sweep } from './sweep.ts';
@@ -36,15 +36,15 @@ const SWEEP_MS = 1_000;
 
 /** Bodies of one direction. */
 export class LocalExchange<T extends AnyBody> {
-  readonly #clock: Clock;
+  readonly #clock: TimeoutClock;
   readonly #random: Random;
   readonly #offers = new Map<string, OpenOffer<T>>();
   readonly #sweep: Sweep;
 
   constructor(clock: Clock, random: Random) {
-    this.#clock = clock;
+    this.#clock = lagFree(clock);
     this.#random = random;
-    this.#sweep = new Sweep(clock, SWEEP_MS, (nowMs) => this.#expire(nowMs));
+    this.#sweep = new Sweep(this.#clock, SWEEP_MS, (nowMs) => this.#expire(nowMs));
   }
 
   /** Offers and not yet claimed. */

@@ -9,7 +9,7 @@ import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 
 import { PredastoreError, wrapError } from '../core/errors.ts';
 import { CALLS_PENDING_MAX } from '../core/limits.ts';
-import type { Clock } from '../platform/clock.ts';
+import { lagFree, type Clock, type TimeoutClock } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import type { BusConnection } from './connection.ts';
 import { Sweep } from './sweep.ts';
@@ -34,7 +34,7 @@ const SWEEP_MS = 500;
 
 export class ReplyInbox {
   readonly #connection: BusConnection;
-  readonly #clock: Clock;
+  readonly #clock: TimeoutClock;
   readonly #silenceTimeoutMs: number;
   readonly #prefix: string;
   readonly #pending = new Map<string, PendingCall>();
@@ -46,10 +46,10 @@ export class ReplyInbox {
 
   constructor(connection: BusConnection, clock: Clock, random: Random, silenceTimeoutMs: number) {
     this.#connection = connection;
-    this.#clock = clock;
+    this.#clock = lagFree(clock);
     this.#silenceTimeoutMs = silenceTimeoutMs;
     this.#prefix = `${connection.inboxPrefix}.${random.bytes(12).toString('hex')}.`;
-    this.#sweep = new Sweep(clock, SWEEP_MS, (nowMs) => this.#expire(nowMs));
+    this.#sweep = new Sweep(this.#clock, SWEEP_MS, (nowMs) => this.#expire(nowMs));
     this.#subscription = connection.subscribe(`${this.#prefix}*`, {
       onMessage: (msg) => this.#dispatch(msg),
       onError: (error) => this.#refuse(error),

@@ -347,7 +347,7 @@ export class StreamClient {
 
   async #ask(subject: string, payload: Uint8Array, options: RequestOptions): Promise<Buffer | Unanswered> {
     try {
-      const { data } = await this.#connection.nats.request(subject, payload, options);
+      const { data } = await this.#connection.request(subject, payload, options);
       return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
     } catch (error) {
       return unansweredOf(error);

@@ -13,7 +13,7 @@ import { AckPolicy, DeliverPolicy, type ConsumerConfig } from '@nats-io/jetstrea
 import { createInbox, type Msg, type Subscription } from '@nats-io/transport-node';
 import { PredastoreError, wrapError } from '../core/errors.ts';
 import { TAIL_PULL_BYTES, TAIL_PULL_MESSAGES } from '../core/limits.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import { lagFree, type Clock, type Timer } from '../platform/clock.ts';
 import type { StreamAdmin } from './stream-admin.ts';
 import type { BusConnection } from './connection.ts';
 import { BATCH_ID_HEADER, MESSAGE_ID_HEADER, NOTE_HEADER } from './stream-client.ts';
@@ -80,7 +80,7 @@ export class StreamSession {
     this.#options = options;
     this.#inbox = createInbox(options.connection.inboxPrefix);
     this.#pullSubject = `$JS.API.CONSUMER.MSG.NEXT.${options.stream}.${options.consumer}`;
-    this.#lastHeardMs = options.clock.monotonicMs();
+    this.#lastHeardMs = lagFree(options.clock).monotonicMs();
   }
 
   static async open(options: SessionOptions): Promise<StreamSession> {
@@ -132,7 +132,7 @@ export class StreamSession {
   }
 
   #hear(message: Msg): void {
-    this.#lastHeardMs = this.#options.clock.monotonicMs();
+    this.#lastHeardMs = lagFree(this.#options.clock).monotonicMs();
     // Only status messages come without a reply subject; parsing the headers of every record would cost more
     // than the rest.
     if (message.reply === undefined || message.reply === '') {
@@ -182,9 +182,9 @@ export class StreamSession {
   }
 
   #watch(): void {
-    this.#watchdog = this.#options.clock.after(HEARTBEAT_MS / 2, () => {
+    this.#watchdog = lagFree(this.#options.clock).after(HEARTBEAT_MS / 2, () => {
       if (this.#failure !== undefined) return;
-      const nowMs = this.#options.clock.monotonicMs();
+      const nowMs = lagFree(this.#options.clock).monotonicMs();
       // With messages waiting it is our side that is slow, and pulls may be paused.
       if (this.#pending.length > 0) this.#lastHeardMs = nowMs;
       const silentMs = nowMs - this.#lastHeardMs;

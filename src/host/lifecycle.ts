@@ -6,7 +6,7 @@
 //      better than a duration when it hangs (`patient`) takes the time it needs, and takes it from nobody.
 
 import { PredastoreError } from '../core/errors.ts';
-import { within, type Clock } from '../platform/clock.ts';
+import { within, type Clock, type TimeoutClock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 
 /** From the first signal to the end of every part that is not patient. */
@@ -51,13 +51,18 @@ export class Lifecycle {
   }
 
   async #stopAll(limitMs: number): Promise<void> {
+    // Whoever stops the process waits in real time, so the lag of the event loop counts here.
+    const realTime: TimeoutClock = {
+      monotonicMs: () => this.#clock.monotonicMs(),
+      after: (delayMs, action) => this.#clock.after(delayMs, action),
+    };
     let deadlineMs = this.#clock.monotonicMs() + limitMs;
     for (const { name, stop, patient } of this.#parts.splice(0).reverse()) {
       const begunMs = this.#clock.monotonicMs();
       const leftMs = Math.max(1, deadlineMs - begunMs);
       const tooSlow = (): Error => new PredastoreError('cancelled', `${name} did not stop in time`);
       try {
-        await (patient ? stop() : within(this.#clock, leftMs, stop(), tooSlow));
+        await (patient ? stop() : within(realTime, leftMs, stop(), tooSlow));
         this.#log.debug(`stopped ${name}`);
       } catch (error) {
         this.#log.error(`stopping ${name} failed`, { error });

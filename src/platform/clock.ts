@@ -14,9 +14,85 @@ export interface Clock {
   after(delayMs: number, action: () => void): Timer;
   /** Resolves after `delayMs`, or at once when `signal` fires (it does not reject: look at the signal). */
   sleep(delayMs: number, signal?: AbortSignal): Promise<void>;
+  /** Use `lagFree(clock)`. Absent in clocks whose time does not pass while the process works. */
+  readonly withoutLag?: TimeoutClock;
+}
+
+/** The part of a clock that measures how long somebody else takes. */
+export type TimeoutClock = Pick<Clock, 'monotonicMs' | 'after'>;
+
+/**
+ * Returns the clock for every timeout and latency that judges a peer, a NATS server or a client. It stops
+ * while this process's event loop lags, because the answer may have arrived and be waiting unread.
+ *
+ * Its readings are comparable only with each other. Leases, grace periods and other deadlines that safety
+ * depends on must use `clock` itself.
+ */
+export function lagFree(clock: TimeoutClock & Pick<Clock, 'withoutLag'>): TimeoutClock {
+  return clock.withoutLag ?? clock;
+}
+
+const LAG_TICK_MS = 25;
+/** The most that the time between two ticks counts for. A timeout of T ms therefore ends after T / 50 late turns. */
+const LAG_FREE_STEP_MS_MAX = 2 * LAG_TICK_MS;
+
+/** Finds the lag of the event loop with a repeating timer, which runs only while the clock is in use. */
+export class LagFreeClock implements TimeoutClock {
+  readonly #base: TimeoutClock;
+  #lagMs = 0;
+  /** The time of the last tick on the base clock. Undefined while the repeating timer is off. */
+  #tickedMs: number | undefined;
+  #wasRead = false;
+  #pendingTimers = 0;
+
+  constructor(base: TimeoutClock) {
+    this.#base = base;
+  }
+
+  monotonicMs(): number {
+    const nowMs = this.#base.monotonicMs();
+    this.#wasRead = true;
+    const tickedMs = this.#tickedMs ?? this.#scheduleTick(nowMs);
+    return Math.min(nowMs, tickedMs + LAG_FREE_STEP_MS_MAX) - this.#lagMs;
+  }
+
+  after(delayMs: number, action: () => void): Timer {
+    const dueMs = this.monotonicMs() + delayMs;
+    let isPending = true;
+    const end = (): boolean => {
+      if (!isPending) return false;
+      isPending = false;
+      this.#pendingTimers -= 1;
+      timer.cancel();
+      return true;
+    };
+    const check = (): void => {
+      const leftMs = dueMs - this.monotonicMs();
+      if (leftMs > 0) timer = this.#base.after(Math.ceil(leftMs), check);
+      // Timers run before the sockets are polled, so an answer that has arrived gets its turn first.
+      else afterTurn(() => end() && action());
+    };
+    let timer = this.#base.after(delayMs, check);
+    this.#pendingTimers += 1;
+    return { cancel: end };
+  }
+
+  #scheduleTick(nowMs: number): number {
+    this.#tickedMs = nowMs;
+    this.#base.after(LAG_TICK_MS, () => {
+      const tickMs = this.#base.monotonicMs();
+      this.#lagMs += Math.max(0, tickMs - nowMs - LAG_FREE_STEP_MS_MAX);
+      if (this.#wasRead || this.#pendingTimers > 0) this.#scheduleTick(tickMs);
+      else this.#tickedMs = undefined;
+      this.#wasRead = false;
+    });
+    return nowMs;
+  }
 }
 
 class SystemClock implements Clock {
+  readonly withoutLag: TimeoutClock = new LagFreeClock(this);
+
   nowMs(): number {
     return Date.now();
   }
@@ -51,17 +127,17 @@ class SystemClock implements Clock {
 export const systemClock: Clock = new SystemClock();
 
 /**
- * Rejects with `makeError()` when `work` has not settled after `limitMs`. The work itself goes on: pair it
- * with a signal.
+ * Rejects with `makeError()` when `work` has not settled after `limitMs`, not counting the lag of the event
+ * loop. The work itself goes on: pair it with a signal.
  */
 export function within<T>(
-  clock: Clock,
+  clock: TimeoutClock,
   limitMs: number,
   work: Promise<T>,
   makeError: () => Error,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = clock.after(limitMs, () => reject(makeError()));
+    const timer = lagFree(clock).after(limitMs, () => reject(makeError()));
     work.then(
       (value) => {
         timer.cancel();
@@ -76,10 +152,10 @@ export function within<T>(
   });
 }
 
-/** Resolves when `work` has settled, however, or after `limitMs`. Leaves no timer behind. */
+/** Resolves when `work` has settled, or after `limitMs` as `within` counts it. Leaves no timer behind. */
 export function settledWithin(clock: Clock, limitMs: number, work: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
-    const timer = clock.after(limitMs, resolve);
+    const timer = lagFree(clock).after(limitMs, resolve);
     const finish = (): void => {
       timer.cancel();
       resolve();

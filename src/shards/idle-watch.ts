@@ -2,14 +2,14 @@
 //
 // Owns: one lazily armed timer per operation. Refuses: what a stall means (its `onStall` says).
 // Invariants:
-//   I1. Only time spent waiting counts: a slow caller of ours never makes a peer look stalled.
+//   I1. Only time spent waiting counts: neither a slow caller of ours nor a late event loop makes a peer look stalled.
 //   I2. Waiting is forgiven when SHARD_PROGRESS_BYTES have moved or a step is complete, so that dripping does not help.
 //   I3. `onStall` is called at most once, and never after `close`.
 
 import { SHARD_PROGRESS_BYTES } from '../core/limits.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import { lagFree, type Clock, type TimeoutClock, type Timer } from '../platform/clock.ts';
 
-/** When bytes last moved, shared by all operations on one connection. */
+/** When bytes last moved by the lag-free clock, shared by all operations on one connection. */
 export interface Pulse {
   lastMs: number;
 }
@@ -22,7 +22,7 @@ export interface IdleWatchSettings {
 }
 
 export class IdleWatch {
-  readonly #clock: Clock;
+  readonly #clock: TimeoutClock;
   readonly #onStall: () => void;
   readonly #pulse: Pulse | undefined;
   #limitMs: number;
@@ -34,7 +34,7 @@ export class IdleWatch {
   #movedBytes = 0;
 
   constructor(settings: IdleWatchSettings) {
-    this.#clock = settings.clock;
+    this.#clock = lagFree(settings.clock);
     this.#limitMs = settings.limitMs;
     this.#onStall = settings.onStall;
     this.#pulse = settings.pulse;

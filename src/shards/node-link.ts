@@ -24,7 +24,7 @@ import { IdleWatch, type Pulse } from './idle-watch.ts';
 import { NodeConnection } from './node-connection.ts';
 import { encodeRequest, STATUS_OK } from './wire-format.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { Clock } from '../platform/clock.ts';
+import { lagFree, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import type { Transport, TransportStream } from '../transport/transport.ts';
 import type { NodeLocation } from './node-connection.ts';
@@ -108,14 +108,14 @@ export class NodeLink {
   }
 
   async openStream(): Promise<TransportStream> {
-    const deadlineMs = this.clock.monotonicMs() + SHARD_IDLE_TIMEOUT_MS;
+    const deadlineMs = lagFree(this.clock).monotonicMs() + SHARD_IDLE_TIMEOUT_MS;
     for (;;) {
-      const startedMs = this.clock.monotonicMs();
+      const startedMs = lagFree(this.clock).monotonicMs();
       try {
         return await this.#connection.openStream();
       } catch (error) {
         if (this.#isClosing() || this.pulse.lastMs <= startedMs) throw this.#notOpened(error);
-        if (this.clock.monotonicMs() >= deadlineMs) {
+        if (lagFree(this.clock).monotonicMs() >= deadlineMs) {
           throw new PredastoreError('overloaded', `node ${this.node} opens no more streams`, error);
         }
       }
@@ -208,7 +208,7 @@ export class NodeLink {
   }
 
   async #ping(): Promise<boolean> {
-    const startedMs = this.clock.monotonicMs();
+    const startedMs = lagFree(this.clock).monotonicMs();
     try {
       await this.#exchangePing(await this.#connection.openStream());
       return true;

@@ -7,7 +7,7 @@
 
 import { PredastoreError, wrapError } from '../core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_IDLE_LANES_MAX, TRANSPORT_LANE_LINE_MAX } from '../core/limits.ts';
-import { within, type Clock, type Timer } from '../platform/clock.ts';
+import { lagFree, within, type Clock, type Timer } from '../platform/clock.ts';
 import { settled } from '../platform/supervise.ts';
 import { Lane, type LaneEnding } from './lane.ts';
 import type { RawPipe } from './raw-pipe.ts';
@@ -107,7 +107,7 @@ export class LaneConnection implements TransportConnection {
       );
     }
     return new Promise((resolve, reject) => {
-      const timer = this.#options.clock.after(PEER_OPEN_TIMEOUT_MS, () => {
+      const timer = lagFree(this.#options.clock).after(PEER_OPEN_TIMEOUT_MS, () => {
         this.#waiting.delete(waiter);
         reject(this.#waitedTooLong());
       });

@@ -18,7 +18,7 @@ import {
   TRANSPORT_CREDIT_BYTES,
   TRANSPORT_FRAME_BYTES_MAX,
 } from '../core/limits.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import { lagFree, type Clock, type Timer } from '../platform/clock.ts';
 import { FrameParser, type FrameHandler } from './frame-parser.ts';
 import { FrameWriter } from './frame-writer.ts';
 import * as frame from './frame.ts';
@@ -298,7 +298,7 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
 
   #lingerFor(what: string): void {
     this.#linger?.cancel();
-    this.#linger = this.#clock.after(TRANSPORT_ABORT_LINGER_MS, () =>
+    this.#linger = lagFree(this.#clock).after(TRANSPORT_ABORT_LINGER_MS, () =>
       this.destroy(new PredastoreError('peer-stalled', what)),
     );
   }

@@ -5,7 +5,7 @@
 
 import { Duplex } from 'node:stream';
 import { messageOf } from '../core/errors.ts';
-import { afterTurn, type Clock, type Timer } from '../platform/clock.ts';
+import { lagFree, afterTurn, type Clock, type Timer } from '../platform/clock.ts';
 import type { CorePipe } from './quic-core.ts';
 
 /** As those of a server that listens: fewer reads of large bodies. */
@@ -127,12 +127,12 @@ export class QuicSocket extends Duplex {
   }
 
   #touch(): void {
-    this.#activeMs = this.#clock.monotonicMs();
+    this.#activeMs = lagFree(this.#clock).monotonicMs();
   }
 
   #watch(delayMs: number): void {
-    this.#timer = this.#clock.after(delayMs, () => {
-      const restMs = this.#activeMs + this.timeout - this.#clock.monotonicMs();
+    this.#timer = lagFree(this.#clock).after(delayMs, () => {
+      const restMs = this.#activeMs + this.timeout - lagFree(this.#clock).monotonicMs();
       if (restMs <= 0) this.emit('timeout');
       // Somebody may have set another limit meanwhile.
       else this.#watch(restMs);

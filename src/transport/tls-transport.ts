@@ -15,6 +15,7 @@ import {
 import { assert } from '../core/assert.ts';
 import { messageOf, PredastoreError, wrapError } from '../core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_SOCKETS_MAX } from '../core/limits.ts';
+import { lagFree } from '../platform/clock.ts';
 import { REFUSAL } from './frame.ts';
 import { LaneAcceptor, listenerClosed } from './lane-acceptor.ts';
 import { LaneConnection } from './lane-connection.ts';
@@ -118,7 +119,7 @@ class TlsTransport implements Transport {
   #handshake(options: SharedTlsOptions & PeerAddress, where: string): Promise<TLSSocket> {
     return new Promise((resolve, reject) => {
       const socket = tlsConnect(options);
-      const timer = this.#options.clock.after(PEER_OPEN_TIMEOUT_MS, () =>
+      const timer = lagFree(this.#options.clock).after(PEER_OPEN_TIMEOUT_MS, () =>
         socket.destroy(new PredastoreError('peer-unreachable', `no answer from ${where}`)),
       );
       const failed = (error?: unknown): void => {
@@ -189,7 +190,7 @@ class TlsListener implements TransportListener {
 
   /** Tells a stranger that it is one; what it says is thrown away. */
   #refuse(socket: TLSSocket): void {
-    const timer = this.#options.clock.after(PEER_OPEN_TIMEOUT_MS, () => socket.destroy());
+    const timer = lagFree(this.#options.clock).after(PEER_OPEN_TIMEOUT_MS, () => socket.destroy());
     socket.once('close', () => timer.cancel());
     socket.end(REFUSAL);
     socket.resume();

@@ -43,6 +43,11 @@ export class ManualClock implements Clock {
     });
   }
 
+  /** Moves on without ringing an alarm, as time does while the event loop is blocked. */
+  stall(byMs: number): void {
+    this.#nowMs += byMs;
+  }
+
   /** Moves on, ringing every alarm that falls due in its order, and lets what they started run. */
   async advance(byMs: number): Promise<void> {
     const untilMs = this.#nowMs + byMs;

@@ -2,7 +2,7 @@
 
 import { PredastoreError } from '../../core/errors.ts';
 import { VIEW_WAITERS_MAX } from '../../core/limits.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import { lagFree, type Clock, type Timer } from '../../platform/clock.ts';
 
 interface Waiter {
   readonly revision: number;
@@ -36,7 +36,11 @@ export class RevisionWaiters {
         waiter.timer.cancel();
         resolve(reached);
       };
-      const waiter: Waiter = { revision, finish, timer: this.#clock.after(limitMs, () => finish(false)) };
+      const waiter: Waiter = {
+        revision,
+        finish,
+        timer: lagFree(this.#clock).after(limitMs, () => finish(false)),
+      };
       this.#waiters.add(waiter);
     });
   }

@@ -8,7 +8,7 @@ import { checked, count, fields, text, type Check } from '../../contracts/stored
 import { messageOf } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import { lagFree, type Clock, type Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import type { View } from '../view/view.ts';
@@ -92,7 +92,7 @@ export class ViewPoll<Question extends object, Answer> {
       const asked = members.map(async (node) => {
         const answer = await (node === self ? own : this.#askNode(node, payload));
         if (answer !== undefined) answers.push(answer);
-        if (suffice(answers, quorum)) timer ??= clock.after(STRAGGLER_MS, resolve);
+        if (suffice(answers, quorum)) timer ??= lagFree(clock).after(STRAGGLER_MS, resolve);
       });
       Promise.all(asked).then(() => resolve(), reject);
     });

@@ -6,6 +6,7 @@ import {
   SHARD_IDLE_TIMEOUT_MS,
   SHARD_OPERATIONS_PER_NODE_MAX,
 } from '../../../src/core/limits.ts';
+import { LagFreeClock } from '../../../src/platform/clock.ts';
 import { getReply, hang, honestPings, HOSTILE, HostileNode } from '../../support/hostile-node.ts';
 import { keyOf } from '../../support/segment-stores.ts';
 
@@ -154,6 +155,24 @@ test('a lost connection is noticed and dialled again before the next operation n
   await target.clock.advance(1);
   expect([target.client.condition(HOSTILE), target.dials]).toEqual(['up', 2]);
   await read(target);
+});
+
+test('the lag of our own event loop is not counted against a node, which still has a bounded time', async () => {
+  const target = await HostileNode.start(honestPings(hang));
+  node = target;
+  Object.assign(target.clock, { withoutLag: new LagFreeClock(target.clock) });
+  let outcome = 'pending';
+  read(target).catch((error: unknown) => (outcome = (error as { code: string }).code));
+  const lateTurns = async (count: number): Promise<void> => {
+    for (let turn = 0; turn < count; turn += 1) {
+      await target.clock.advance(0);
+      target.clock.stall(SHARD_IDLE_TIMEOUT_MS);
+    }
+  };
+  await lateTurns(10);
+  expect([outcome, target.client.condition(HOSTILE)]).toEqual(['pending', 'up']);
+  await lateTurns(SHARD_IDLE_TIMEOUT_MS / 50);
+  expect(outcome).toBe('peer-stalled');
 });
 
 test('operations beyond the bound are refused, not queued', async () => {

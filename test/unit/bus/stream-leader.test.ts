@@ -22,7 +22,8 @@ function connectionTo(cluster?: object, lost = 0) {
     return Promise.resolve({ data: Buffer.from(JSON.stringify(info)) });
   };
   return {
-    nats: { request, options: {} },
+    request,
+    nats: { options: {} },
     outbox: { turn: () => Promise.resolve() },
   } as unknown as BusConnection;
 }

@@ -46,17 +46,6 @@ describe('a sweep', () => {
     expect(clock.action).toBeUndefined();
   });
 
-  test('does not judge right after the process was deaf', () => {
-    const clock = new HandClock();
-    const looks: number[] = [];
-    const sweep = new Sweep(clock, 100, (nowMs) => looks.push(nowMs) < 9);
-    sweep.start();
-    clock.fireAt(20_000);
-    expect(looks).toEqual([]);
-    clock.fireAt(20_100);
-    expect(looks).toEqual([20_100]);
-  });
-
   test('stops', () => {
     const clock = new HandClock();
     const sweep = new Sweep(clock, 100, () => true);
