@@ -298,10 +298,10 @@ export const SHARD_OPERATIONS_PER_NODE_MAX = TRANSPORT_STREAMS_MAX - 100;
  * Bytes of a refused request that the server still reads, so that its explanation arrives; then it aborts.
  */
 export const SHARD_DRAIN_BYTES_MAX = 2 * TRANSPORT_CREDIT_BYTES;
-/** Uploads a storage node serves at once; each holds a stream and one chunk. As many again wait in line. */
+/** Uploads of up to SHARD_COALESCE_BYTES that a storage node serves at once. As many again wait in line. */
 export const STORAGE_UPLOADS_MAX = 1024;
 /**
- * Reads, stats and deletes a storage node serves at once; apart from uploads, so that slow senders cannot
+ * Small reads, stats and deletes a storage node serves at once; apart from uploads, so that slow senders cannot
  * starve them.
  */
 export const STORAGE_READS_MAX = 1024;
@@ -335,11 +335,11 @@ export const SHARD_IDLE_TIMEOUT_MS = 10_000;
  */
 export const SHARD_PROGRESS_BYTES = 16 * KIB;
 /**
- * How long a storage node waits for such progress of a body: the slowest honest client of a gateway is
- * dropped by the gateway (BODY_IDLE_TIMEOUT_MS) before storage drops the gateway, also while K cells of a
- * stripe fill up.
+ * How long a storage node waits for such progress of a body. The gateway sends nothing until its client has
+ * filled K cells, so this sets the lowest upload rate: K × 156 bytes a second. A gateway that dies is noticed
+ * earlier, by its connection.
  */
-export const STORAGE_IDLE_TIMEOUT_MS = 4 * BODY_IDLE_TIMEOUT_MS;
+export const STORAGE_IDLE_TIMEOUT_MS = 7 * 60_000;
 /** How long a storage node lets running requests end when it shuts down. */
 export const STORAGE_DRAIN_MS = 5_000;
 /** Probes of a node that is down: the first after this long … */

@@ -18,6 +18,7 @@ export function startStoreGauges(store: ShardStore, { clock, log, metrics }: Run
       'Free part of the disk under the shards',
     ),
     segments: metrics.gauge('predastore_segments_files', 'Segment files'),
+    pinnedSegments: metrics.gauge('predastore_segments_pinned', 'Segments with an open reader or writer'),
     shards: metrics.gauge('predastore_segments_shards', 'Committed shards'),
     liveBytes: metrics.gauge('predastore_segments_live_bytes', 'Bytes of committed shards on disk'),
     deadBytes: metrics.gauge('predastore_segments_dead_bytes', 'Bytes on disk that nothing references'),
@@ -27,7 +28,7 @@ export function startStoreGauges(store: ShardStore, { clock, log, metrics }: Run
     while (!stopping.signal.aborted) {
       try {
         const status = await store.status();
-        for (const name of ['freeFraction', 'segments', 'shards', 'liveBytes', 'deadBytes'] as const) {
+        for (const name of Object.keys(gauges) as (keyof typeof gauges)[]) {
           gauges[name].set(status[name]);
         }
       } catch (error) {

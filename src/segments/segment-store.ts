@@ -76,6 +76,9 @@ interface StoreParts {
   readonly cache: FileCache;
 }
 
+/** A direct write fills a window of 1 MiB, four times the usual one, which many slow clients would hold for minutes. */
+const DIRECT_WRITERS_MAX = 64;
+
 /** Opens (or makes) the store in `options.directory`; this process owns the directory until `close`. */
 export async function openSegmentStore(options: SegmentStoreOptions): Promise<ShardStore> {
   const checked = checkOptions(options);
@@ -313,7 +316,9 @@ class SegmentStore implements ShardStore {
     const shardNumber = await this.#numbers.take();
     this.#assertOpen();
     const isCached =
-      lengthBytes < this.#parts.options.directBytesMin || this.#cacheAllowance.take(lengthBytes);
+      lengthBytes < this.#parts.options.directBytesMin ||
+      this.#writers.count >= DIRECT_WRITERS_MAX ||
+      this.#cacheAllowance.take(lengthBytes);
     const { segments } = this.#parts;
     const reservation = await segments.reserve(lengthBytes, isCached ? 'new' : 'direct');
     const expects: Expectation = { kind: request.replaces === true ? 'anything' : 'absent' };
@@ -400,11 +405,12 @@ class SegmentStore implements ShardStore {
     this.#assertOpen();
     await this.#space.refresh();
     const { segments, state } = this.#parts;
-    const status = { shards: 0, liveBytes: 0, deadBytes: 0 };
+    const status = { shards: 0, liveBytes: 0, deadBytes: 0, pinnedSegments: 0 };
     for (const segment of segments.all()) {
       status.shards += segment.totals.liveShards;
       status.liveBytes += segment.totals.liveBytes;
       status.deadBytes += segment.deadBytes;
+      if (segment.readers + segment.writers > 0) status.pinnedSegments += 1;
     }
     return {
       ...status,

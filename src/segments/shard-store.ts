@@ -60,6 +60,8 @@ export type ShardVerdict =
 export interface StoreStatus {
   readonly storeId: string;
   readonly segments: number;
+  /** Segments that an open reader or writer keeps from being deleted. */
+  readonly pinnedSegments: number;
   readonly shards: number;
   readonly liveBytes: number;
   readonly deadBytes: number;

@@ -5,8 +5,11 @@ import type { NodeId } from '../core/ids.ts';
 import type { NodeCondition } from './shard-client.ts';
 import type { ShardOperation } from './wire-format.ts';
 
-/** Counts one finished operation; `outcome` is `ok`, `absent` or an error code. */
-export type OperationRecorder = (operation: ShardOperation, outcome: string, durationMs: number) => void;
+export interface OperationRecorder {
+  began(): void;
+  /** `outcome` is `ok`, `absent` or an error code. */
+  ended(operation: ShardOperation, outcome: string, durationMs: number): void;
+}
 
 export interface ShardClientMetrics {
   recorder(node: NodeId): OperationRecorder;
@@ -28,12 +31,21 @@ export function createShardClientMetrics(metrics: Metrics): ShardClientMetrics {
     ['node', 'operation'],
   );
   const up = metrics.gauge('predastore_shard_node_up', '1 up, 0.5 suspect, 0 down', ['node']);
+  const inFlight = metrics.gauge(
+    'predastore_shard_operations_in_flight',
+    'Running shard operations on remote nodes',
+  );
+  let running = 0;
   return {
     recorder: (id) => {
       const node = String(id);
-      return (operation, outcome, durationMs) => {
-        operations.add(1, { node, operation, outcome });
-        seconds.observe(durationMs / 1000, { node, operation });
+      return {
+        began: () => inFlight.set((running += 1)),
+        ended: (operation, outcome, durationMs) => {
+          inFlight.set((running -= 1));
+          operations.add(1, { node, operation, outcome });
+          seconds.observe(durationMs / 1000, { node, operation });
+        },
       };
     },
     condition: (id, condition) => up.set(CONDITION_VALUES[condition], { node: String(id) }),

@@ -41,10 +41,11 @@ export class RemoteOperation {
     this.#link = link;
     this.#record = record;
     this.#startedMs = link.clock.monotonicMs();
+    record.began();
     try {
       this.#admission = link.enter();
     } catch (error) {
-      record(kind, errorCodeOf(error), 0);
+      record.ended(kind, errorCodeOf(error), 0);
       throw error;
     }
   }
@@ -129,7 +130,7 @@ export class RemoteOperation {
     this.#ended = true;
     this.#exchange?.close(reason);
     this.#link.leave(this.#admission);
-    this.#record(this.kind, outcome, this.#link.clock.monotonicMs() - this.#startedMs);
+    this.#record.ended(this.kind, outcome, this.#link.clock.monotonicMs() - this.#startedMs);
   }
 }
 

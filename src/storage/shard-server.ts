@@ -19,6 +19,7 @@ import {
   STORAGE_UPLOADS_MAX,
 } from '../core/limits.ts';
 import { Limiter } from '../platform/limiter.ts';
+import { memoryLimitBytes } from '../platform/process-reading.ts';
 import { supervise } from '../platform/supervise.ts';
 import { Exchange } from '../shards/exchange.ts';
 import { IdleWatch } from '../shards/idle-watch.ts';
@@ -55,9 +56,11 @@ export interface ShardServerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Uploads, and other operations, that run at once; as many again wait in line. */
+  /** Small uploads, and other small operations, that run at once; as many again wait in line. */
   readonly uploadsMax?: number;
   readonly readsMax?: number;
+  /** Large uploads that run at once, and likewise large reads. The default follows the memory limit. */
+  readonly largeTransfersMax?: number;
 }
 
 export interface ShardServer {
@@ -73,6 +76,14 @@ const CLOSING = new PredastoreError('store-closed', 'the node is shutting down')
 /** A stream that ended in both directions is not aborted; the reason is never seen. */
 const FINISHED = new PredastoreError('cancelled', 'finished');
 
+/** A large transfer holds a window of 256 KiB while it waits, so each direction may take a third of the memory. */
+const MEMORY_BYTES_PER_TRANSFER = 768 * 1024;
+const LARGE_TRANSFERS_MIN = 1024;
+
+function largeTransfersFor(limitBytes: number): number {
+  return Math.max(LARGE_TRANSFERS_MIN, Math.floor(limitBytes / MEMORY_BYTES_PER_TRANSFER));
+}
+
 class StreamShardServer implements ShardServer {
   readonly local: ShardPeer;
   readonly #clock: Clock;
@@ -83,12 +94,20 @@ class StreamShardServer implements ShardServer {
 
   constructor(options: ShardServerOptions) {
     const { uploadsMax = STORAGE_UPLOADS_MAX, readsMax = STORAGE_READS_MAX } = options;
-    const uploads = new Limiter(uploadsMax, uploadsMax);
-    const reads = new Limiter(readsMax, readsMax);
-    this.local = new StoredShards({ store: options.store, logger: options.logger, uploads, reads });
+    const { store, logger, largeTransfersMax = largeTransfersFor(memoryLimitBytes()) } = options;
     this.#clock = options.clock;
-    this.#logger = options.logger;
+    this.#logger = logger;
     this.#metrics = createStorageMetrics(options.metrics);
+    this.local = new StoredShards({
+      store,
+      logger,
+      uploads: new Limiter(uploadsMax, uploadsMax),
+      reads: new Limiter(readsMax, readsMax),
+      // These have no queue: a peer that waited behind slow clients would take this node for stalled.
+      largeUploads: new Limiter(largeTransfersMax, 0),
+      largeReads: new Limiter(largeTransfersMax, 0),
+      inFlight: this.#metrics.inFlight,
+    });
   }
 
   readonly onStream: StreamHandler = (stream, peer) => {

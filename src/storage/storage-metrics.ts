@@ -1,8 +1,9 @@
 // What a storage node tells the metrics registry of the requests of its peers.
 
-import { LATENCY_BUCKETS_S, type Metrics } from '../platform/metrics.ts';
+import { LATENCY_BUCKETS_S, type GaugeMetric, type Metrics } from '../platform/metrics.ts';
 
 export interface StorageMetrics {
+  readonly inFlight: GaugeMetric;
   /** `outcome` is `ok` or an error code. */
   served(operation: string, outcome: string, durationMs: number): void;
 }
@@ -19,6 +20,10 @@ export function createStorageMetrics(metrics: Metrics): StorageMetrics {
     ['operation'],
   );
   return {
+    inFlight: metrics.gauge(
+      'predastore_storage_transfers_in_flight',
+      'Shards that this node is reading or writing',
+    ),
     served: (operation, outcome, durationMs) => {
       requests.add(1, { operation, outcome });
       seconds.observe(durationMs / 1000, { operation });

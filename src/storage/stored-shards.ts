@@ -3,14 +3,17 @@
 // Owns: the places of running operations, from admission to their end. Refuses: the wire (shard-server.ts) and the disk.
 // Invariants:
 //   P1. An operation holds one place until it has ended; beyond the places and their line it is `overloaded`.
+//       A large transfer can last as long as its slow client does, so it takes no place that a small one needs.
 //   P2. Whatever goes wrong with an upload, its writer is aborted: no extent stays reserved for nobody.
 
 import { PredastoreError, wrapError } from '../core/errors.ts';
+import { SHARD_COALESCE_BYTES } from '../core/limits.ts';
 import { supervise } from '../platform/supervise.ts';
 import type { ByteRange } from '../core/body.ts';
 import type { ShardKey } from '../core/shard-key.ts';
 import type { Limiter } from '../platform/limiter.ts';
 import type { Logger } from '../platform/log.ts';
+import type { GaugeMetric } from '../platform/metrics.ts';
 import type { ShardReader, ShardStore, ShardWriter } from '../segments/shard-store.ts';
 import { NO_MORE_BYTES, pulledBytes } from '../shards/pulled-bytes.ts';
 import type {
@@ -26,24 +29,27 @@ export interface StoredShardsSettings {
   readonly store: ShardStore;
   readonly uploads: Limiter;
   readonly reads: Limiter;
+  readonly largeUploads: Limiter;
+  readonly largeReads: Limiter;
+  readonly inFlight: GaugeMetric;
   readonly logger: Logger;
 }
 
 export class StoredShards implements ShardPeer {
   readonly #store: ShardStore;
-  readonly #uploads: Limiter;
-  readonly #reads: Limiter;
+  readonly #settings: StoredShardsSettings;
   readonly #logger: Logger;
+  #transfers = 0;
 
   constructor(settings: StoredShardsSettings) {
     this.#store = settings.store;
-    this.#uploads = settings.uploads;
-    this.#reads = settings.reads;
+    this.#settings = settings;
     this.#logger = settings.logger;
   }
 
   async put(request: ShardPut): Promise<ShardUpload> {
-    const release = await this.#uploads.acquire();
+    const { uploads, largeUploads } = this.#settings;
+    const release = await this.#enter(request.lengthBytes > SHARD_COALESCE_BYTES ? largeUploads : uploads);
     try {
       return new StoredUpload(await this.#store.append(request), release, this.#logger);
     } catch (error) {
@@ -53,7 +59,8 @@ export class StoredShards implements ShardPeer {
   }
 
   async get(key: ShardKey, range: ByteRange): Promise<ShardGetOutcome> {
-    const release = await this.#reads.acquire();
+    const { reads, largeReads } = this.#settings;
+    const release = await this.#enter(range.end - range.start > SHARD_COALESCE_BYTES ? largeReads : reads);
     try {
       const reader = await this.#store.read(key, range);
       if (reader === undefined) {
@@ -72,13 +79,13 @@ export class StoredShards implements ShardPeer {
   }
 
   stat(keys: readonly ShardKey[]): Promise<readonly boolean[]> {
-    return this.#reads.run(() =>
+    return this.#settings.reads.run(() =>
       Promise.all(keys.map(async (key) => (await this.#store.stat(key)) !== undefined)),
     );
   }
 
   describe(key: ShardKey): Promise<ShardDescription | undefined> {
-    return this.#reads.run(async () => {
+    return this.#settings.reads.run(async () => {
       const stat = await this.#store.stat(key);
       const record = stat === undefined ? undefined : await this.#store.record(key);
       if (stat === undefined || record === undefined) return undefined;
@@ -87,7 +94,19 @@ export class StoredShards implements ShardPeer {
   }
 
   remove(keys: readonly ShardKey[]): Promise<number> {
-    return this.#reads.run(() => this.#store.delete(keys));
+    return this.#settings.reads.run(() => this.#store.delete(keys));
+  }
+
+  /** Takes a place for a transfer. The returned function frees it, and may be called again. */
+  async #enter(limiter: Limiter): Promise<() => void> {
+    const release = await limiter.acquire();
+    let isHeld = true;
+    this.#settings.inFlight.set((this.#transfers += 1));
+    return () => {
+      if (isHeld) this.#settings.inFlight.set((this.#transfers -= 1));
+      isHeld = false;
+      release();
+    };
   }
 }
 

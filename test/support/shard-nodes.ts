@@ -32,6 +32,7 @@ export interface ShardNodesOptions {
   readonly serverClock?: Clock;
   readonly uploadsMax?: number;
   readonly readsMax?: number;
+  readonly largeTransfersMax?: number;
   /** How the engines are opened. */
   readonly engine?: Partial<SegmentStoreOptions>;
   /** Wraps the engine of every node, to make it slow or sick. */
@@ -100,7 +101,7 @@ export class ShardNodes {
     const engine = await openStore(directory, this.#options.engine);
     this.directories.set(node, directory);
     const store = this.#options.wrapStore?.(engine) ?? engine;
-    const { uploadsMax, readsMax } = this.#options;
+    const { uploadsMax, readsMax, largeTransfersMax } = this.#options;
     const server = createShardServer({
       store,
       clock: this.#options.serverClock ?? systemClock,
@@ -108,6 +109,7 @@ export class ShardNodes {
       metrics: noMetrics,
       ...(uploadsMax === undefined ? {} : { uploadsMax }),
       ...(readsMax === undefined ? {} : { readsMax }),
+      ...(largeTransfersMax === undefined ? {} : { largeTransfersMax }),
     });
     this.servers.set(node, server);
     this.stores.set(node, store);

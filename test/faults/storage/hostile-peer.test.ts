@@ -12,11 +12,14 @@ import { ManualClock } from '../../support/manual-clock.ts';
 import { ask, putRequest, replyOn, wholePut } from '../../support/raw-requests.ts';
 import { bytesOf, keyOf } from '../../support/segment-stores.ts';
 import { getShard, putShard, REMOTE, ShardNodes } from '../../support/shard-nodes.ts';
+import { until } from '../../support/until.ts';
 
 const KEY = keyOf(1);
 /** More than enough for 2 MiB of credit to arrive on a busy machine. */
 const IN_FLIGHT_MS = 1_000;
 const PING = encodeRequest({ kind: 'ping' });
+
+const STEP_MS = 2000;
 
 let nodes: ShardNodes;
 let clock: ManualClock;
@@ -46,8 +49,8 @@ async function within<T>(work: Promise<T>, meanwhile?: () => Promise<void>): Pro
     await meanwhile?.();
     // The engine works in real time, beside the clock of the test, which moves only while the server waits for the peer.
     if (clock.pending === 0) await systemClock.sleep(1);
-    else await clock.advance(1000);
-    if (clock.pending > 0) elapsedMs += 1000;
+    else await clock.advance(STEP_MS);
+    if (clock.pending > 0) elapsedMs += STEP_MS;
     expect(elapsedMs).toBeLessThan(STORAGE_IDLE_TIMEOUT_MS + 2 * SHARD_IDLE_TIMEOUT_MS);
   }
   return ended;
@@ -152,9 +155,9 @@ describe('a peer that', () => {
     await stream.end(encodeRequest({ kind: 'get', key: KEY, range: { start: 0, end: 6_000_000 } }));
     // Bytes travel in real time until the credit is used up, and each of them is progress: the clock must not run ahead.
     await systemClock.sleep(IN_FLIGHT_MS);
-    // It holds the only place for reads; whoever comes next gets it when the sleeper is dropped.
-    const next = ask(peer, encodeRequest({ kind: 'get', key: KEY, range: { start: 0, end: 10 } }));
-    expect(await within(next)).toBe('ok');
+    const pinned = async () => (await nodes.remoteStore.status()).pinnedSegments;
+    await until(async () => (await pinned()) === 1);
+    await within(until(async () => (await pinned()) === 0));
     expect(await replyOn(stream)).toBe('aborted: peer-stalled');
   });
 

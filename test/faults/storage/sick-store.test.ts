@@ -5,6 +5,7 @@ import type { ShardStore } from '../../../src/segments/shard-store.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { hashOf, keyOf } from '../../support/segment-stores.ts';
 import { getShard, putShard, REMOTE, SELF, ShardNodes } from '../../support/shard-nodes.ts';
+import { until } from '../../support/until.ts';
 
 let nodes: ShardNodes | undefined;
 afterEach(async () => {
@@ -84,32 +85,60 @@ describe.each([
 });
 
 describe('a storage node at its limits', () => {
-  test('refuses uploads beyond places and line as overloaded; reads go on', async () => {
+  test('refuses small uploads beyond places and line as overloaded; reads go on', async () => {
     nodes = await ShardNodes.start({ uploadsMax: 1 });
     const { client } = nodes;
-    await putShard(client, REMOTE, keyOf(9), 10);
-    const held = await client.put(REMOTE, {
+    await putShard(client, SELF, keyOf(9), 10);
+    const put = (number: number) =>
+      client.put(SELF, { key: keyOf(number), objectHash: hashOf(keyOf(number)), lengthBytes: 100 });
+    const held = await put(1);
+    const line = put(2);
+    await expect(put(3)).rejects.toMatchObject({ code: 'overloaded' });
+    expect(await getShard(client, SELF, keyOf(9), { start: 0, end: 10 })).toHaveLength(10);
+    held.abort(new Error('gone'));
+    (await line).abort(new Error('gone'));
+    await putShard(client, SELF, keyOf(3), 100);
+  });
+
+  test('serves small shards while slow clients hold every large transfer, and refuses more of those at once', async () => {
+    nodes = await ShardNodes.start({ uploadsMax: 1, readsMax: 1, largeTransfersMax: 1 });
+    const { client } = nodes;
+    const whole = { start: 0, end: 5_000_000 };
+    await putShard(client, REMOTE, keyOf(9), whole.end);
+    const upload = await client.put(REMOTE, {
       key: keyOf(1),
       objectHash: hashOf(keyOf(1)),
       lengthBytes: 100_000,
     });
-    await held.write(Buffer.alloc(50_000));
-    const line = await client.put(REMOTE, {
-      key: keyOf(2),
-      objectHash: hashOf(keyOf(2)),
+    await upload.write(Buffer.alloc(50_000));
+    const reading = await client.get(REMOTE, keyOf(9), whole);
+    await expect(putShard(client, REMOTE, keyOf(2), 100_000)).rejects.toMatchObject({ code: 'overloaded' });
+    await expect(client.get(REMOTE, keyOf(9), whole)).rejects.toMatchObject({ code: 'overloaded' });
+    await putShard(client, REMOTE, keyOf(3), 100);
+    expect(await getShard(client, REMOTE, keyOf(9), { start: 0, end: 10 })).toHaveLength(10);
+    expect(client.condition(REMOTE)).toBe('up');
+    upload.abort(new Error('gone'));
+    if (reading.kind === 'found') reading.download.cancel();
+  });
+
+  test('keeps an upload whose client needs five minutes for a stripe', async () => {
+    const serverClock = new ManualClock();
+    nodes = await ShardNodes.start({ serverClock });
+    const upload = await nodes.client.put(REMOTE, {
+      key: keyOf(1),
+      objectHash: hashOf(keyOf(1)),
       lengthBytes: 100_000,
     });
-    await line.write(Buffer.alloc(50_000));
-    await expect(putShard(client, REMOTE, keyOf(3), 100)).rejects.toMatchObject({ code: 'overloaded' });
-    expect(await getShard(client, REMOTE, keyOf(9), { start: 0, end: 10 })).toHaveLength(10);
-    held.abort(new Error('gone'));
-    await line.write(Buffer.alloc(50_000));
-    await line.commit(Buffer.from('{}'));
-    await putShard(client, REMOTE, keyOf(3), 100);
+    await upload.write(Buffer.alloc(50_000));
+    await until(async () => (await nodes.remoteStore.status()).pinnedSegments === 1);
+    await serverClock.advance(5 * 60_000);
+    await upload.write(Buffer.alloc(50_000));
+    await upload.commit(Buffer.from('{}'));
+    expect(await nodes.remoteStore.status()).toMatchObject({ shards: 1, pinnedSegments: 0 });
   });
 
   test('gives every place back, however its operations end', async () => {
-    nodes = await ShardNodes.start({ uploadsMax: 1, readsMax: 1 });
+    nodes = await ShardNodes.start({ largeTransfersMax: 2, uploadsMax: 1, readsMax: 1 });
     const { client } = nodes;
     for (const place of [REMOTE, SELF]) {
       for (let turn = 0; turn < 5; turn += 1) {

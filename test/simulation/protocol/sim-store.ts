@@ -242,6 +242,7 @@ export class SimStore implements SimulatedStore {
     return {
       storeId: `sim-${this.#life.node}`,
       segments: 1,
+      pinnedSegments: 0,
       shards: this.#disk.shards.size,
       liveBytes: 0,
       deadBytes: 0,
