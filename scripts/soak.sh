@@ -2,7 +2,8 @@
 # Hours of mixed load with faults on one cluster. The history is checked after every round, and a verdict is printed.
 #
 #   ./scripts/soak.sh --minutes 120 [--calm] [--round SECONDS]
-#       Network faults and pauses (none with --calm). Memory, file descriptors, disk and JetStream consumers have to stay flat.
+#       Network faults, pauses, and slow, aborting and flooding clients (none with --calm).
+#       Memory, file descriptors, disk and JetStream consumers have to stay flat.
 #   ./scripts/soak.sh --minutes 90 --operator [--steps NAME,NAME]
 #       Restores, new disks, clones, long absences, paused writers and flipped bits (test/support/faults/operator-steps.ts).
 #

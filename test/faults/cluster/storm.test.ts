@@ -20,6 +20,7 @@ const SHORT: readonly FaultName[] = [
   'cut-one-way',
   'step-down',
   'crowd-stream',
+  'difficult-clients',
 ];
 const LONG: readonly FaultName[] = [
   ...SHORT,
@@ -69,6 +70,7 @@ async function storm(name: string, plan: Partial<StormPlan> & { nodes: number })
   const file = process.env['FAULTS_REPORT'];
   if (file !== undefined) await writeFile(file.replace('%', name), JSON.stringify(report, null, 2));
   expect({ seed: report.seed, losses: report.losses }).toEqual({ seed: report.seed, losses: [] });
+  expect(report.leaks).toEqual([]);
   expect(report.rottenBits).toBe(40);
   expect(report.acknowledgedWrites).toBeGreaterThan(50);
 }

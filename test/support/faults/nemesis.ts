@@ -4,7 +4,8 @@
 // index) hits one node per run only, because M = 1 promises no more.
 
 import { nodeId } from '../../../src/core/ids.ts';
-import type { SeededChance } from '../seeded-chance.ts';
+import { SeededChance } from '../seeded-chance.ts';
+import { startDifficultClients } from './difficult-clients.ts';
 import type { FaultCluster } from './fault-cluster.ts';
 import { PROFILES, type ProfileName } from './links.ts';
 
@@ -31,6 +32,7 @@ export type FaultName =
   | 'slow-satcom'
   | 'flapping'
   | 'full-disk'
+  | 'difficult-clients'
   | 'kill-everything';
 
 const STEP_DOWNS = 4;
@@ -194,6 +196,8 @@ const BEGIN: Readonly<Record<FaultName, Begin>> = {
     await cluster.fillDisk(node, 256 * 1024);
     return () => cluster.emptyDisk(node);
   },
+  'difficult-clients': (cluster, episode) =>
+    startDifficultClients(cluster, episode.node, new SeededChance(JSON.stringify(episode))),
   'kill-everything': async (cluster) => {
     await Promise.all(cluster.nodes.map((node) => cluster.powerOff(node)));
     return () => cluster.bringUp(cluster.nodes);

@@ -4,6 +4,7 @@ import { cp } from 'node:fs/promises';
 import { nodeId } from '../../../src/core/ids.ts';
 import { SeededChance } from '../seeded-chance.ts';
 import type { CallFigure } from './call-log.ts';
+import { leftBehind } from './difficult-clients.ts';
 import { FaultCluster, STREAM_MESSAGES, type FaultClusterOptions } from './fault-cluster.ts';
 import { drawSchedule, runEpisode, type Episode, type FaultName } from './nemesis.ts';
 import { Pulse } from './pulse.ts';
@@ -41,6 +42,8 @@ export interface StormReport {
   readonly troubles: Readonly<Record<string, number>>;
   /** Lost, mixed or stale answers, with their histories. */
   readonly losses: readonly string[];
+  /** Requests, pinned segments and admitted bytes that a node still holds after all clients have gone. */
+  readonly leaks: readonly string[];
   /** Unplanned ends and warnings worth a look, from the logs. */
   readonly logs: Readonly<Record<string, number>>;
 }
@@ -112,6 +115,7 @@ ${plan.config ?? ''}`;
       readsVerified: sumOf(workloads, ({ reads }) => reads),
       ...callsOf(workloads),
       losses: workloads.flatMap((workload) => workload.verdict()),
+      leaks: await leftBehind(cluster),
       logs: await countLogs(cluster),
     };
   } finally {

@@ -2,7 +2,7 @@
 //
 // What has to stay flat from round to round: resident memory and file descriptors of every s3d and nats-server, bytes of shards that
 // are alive, consumers of JetStream. Dead bytes on disk come and go with compaction: they have a bound of their own.
-// What has to be true in every round: nothing lost, mixed or stale.
+// What has to be true in every round: nothing lost, mixed or stale, and no request left behind on a node.
 
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,6 +13,7 @@ import { runningProcess } from '../../../src/host/data/process-record.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { nodeBusOf } from '../cluster.ts';
 import { LIGHT_LOAD, PATIENCE_MS } from '../faults/client-group.ts';
+import { leftBehind } from '../faults/difficult-clients.ts';
 import { FaultCluster } from '../faults/fault-cluster.ts';
 import { drawSchedule, runEpisode, type FaultName } from '../faults/nemesis.ts';
 import { Workload } from '../faults/workload.ts';
@@ -35,6 +36,7 @@ const FAULTS: readonly FaultName[] = [
   'cut-one-way',
   'isolate-refused',
   'flapping',
+  'difficult-clients',
 ];
 const GRACE_S = 10;
 /** A day of the lifecycle rule that races the writers of some keys. */
@@ -220,6 +222,7 @@ export async function runResourceSoak(cluster: FaultCluster, plan: ResourceSoakP
     sums.reads += workload.reads;
     sums.acknowledged += workload.acknowledged;
     await systemClock.sleep(GRACE_S * 1000 + QUIET_MS);
+    problems.push(...(await leftBehind(cluster)));
     const level = await levelOf(cluster);
     levels.push(level);
     const verdict = problems.length === 0 ? 'ok' : 'FAILED';
