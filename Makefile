@@ -5,7 +5,7 @@ CLUSTER ?= 3node
 SECONDS ?= 300
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test test-without-core test-faults test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench clean \
+.PHONY: help build dev test test-without-core test-faults test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
 	docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -62,6 +62,9 @@ certs: build ## make certificates for a cluster on this machine
 
 bench: build ## measure a cluster
 	./scripts/bench.sh $(CLUSTER)
+
+bench-overload: build ## slow, flooding and aborting clients against one node, 9 minutes; ARGS=--help lists the options
+	node dist/scripts/bench/overload.js $(ARGS)
 
 docker: ## build the image `predastore`
 	docker build --tag predastore .
