@@ -7,8 +7,10 @@ WORKDIR /core
 RUN mkdir /native && if [ "$NATIVE" = on ]; then \
     apt-get update && apt-get install --yes --no-install-recommends ca-certificates cargo gcc libc6-dev; fi
 COPY src/native/core .
+# The loader verifies the checksum at the end of the binary.
 RUN if [ "$NATIVE" = on ]; then cargo build --release --locked \
- && install target/release/libpredastore_core.so "/native/linux-$(node -p process.arch)-gnu.node"; fi
+ && library=target/release/libpredastore_core.so \
+ && { cat $library; sha256sum <$library | head -c 64; } >"/native/linux-$(node -p process.arch)-gnu.node"; fi
 
 FROM node:24-trixie-slim AS build
 WORKDIR /build

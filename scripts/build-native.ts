@@ -9,9 +9,9 @@
 
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { copyFileSync, existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { platformName } from '../src/native/addon.ts';
+import { checksumOf, platformName } from '../src/native/addon.ts';
 
 const SOURCES = 'src/native/core';
 const CACHE = '.cache/native';
@@ -45,11 +45,17 @@ function madeFor(platform: string): string | undefined {
 }
 
 /** Puts a file there whole, whoever else does the same. */
-function place(from: string, directory: string, name: string): void {
+function place(content: Buffer, directory: string, name: string): void {
   mkdirSync(directory, { recursive: true });
   const temporary = join(directory, `.${name}.${process.pid}`);
-  copyFileSync(from, temporary);
+  writeFileSync(temporary, content, { mode: 0o755 });
   renameSync(temporary, join(directory, name));
+}
+
+/** The library that cargo left in `directory`, with the checksum that the loader verifies. */
+function withChecksum(directory: string): Buffer {
+  const binary = readFileSync(join(directory, LIBRARY));
+  return Buffer.concat([binary, checksumOf(binary)]);
 }
 
 /** Runs cargo; the last line it complained with, when it failed. */
@@ -77,7 +83,7 @@ function buildHere(): void {
   if (madeFor(platform) !== undefined) return;
   console.log('building the native core, once for these sources …');
   const failure = platform in PLATFORMS ? cargo('build') : `it is not made for ${platform}`;
-  if (failure === undefined) place(join(CACHE, 'target/release', LIBRARY), built, `${platform}.node`);
+  if (failure === undefined) place(withChecksum(join(CACHE, 'target/release')), built, `${platform}.node`);
   console.log(
     failure === undefined
       ? 'the native core is built'
@@ -101,7 +107,7 @@ function buildAll(): void {
     spawnSync('rustup', ['target', 'add', target], { stdio: 'ignore' });
     const failure = cargo('zigbuild', target);
     if (failure === undefined)
-      place(join(CACHE, 'target', target, 'release', LIBRARY), portable, `${platform}.node`);
+      place(withChecksum(join(CACHE, 'target', target, 'release')), portable, `${platform}.node`);
     else process.exitCode = 1;
     console.log(`${platform}: ${failure ?? 'built'}`);
   }
@@ -116,5 +122,5 @@ for (const platform of Object.keys(PLATFORMS)) {
   const name = `${platform}.node`;
   const path = madeFor(platform);
   if (path === undefined) rmSync(join(TARGET, name), { force: true });
-  else place(path, TARGET, name);
+  else place(readFileSync(path), TARGET, name);
 }

@@ -8,7 +8,10 @@ RUSTFLAGS='-Zsanitizer=address -Zexternal-clangrt -Cdebug-assertions' CARGO_PROF
   cargo +nightly build --release --locked --quiet --manifest-path src/native/core/Cargo.toml --target "$target" --target-dir "$built"
 node dist/scripts/build-native.js
 trap 'node dist/scripts/build-native.js --cached 2>/dev/null' EXIT
-cp --remove-destination "$built/$target/release/libpredastore_core.so" "dist/native/linux-$(node -p process.arch)-gnu.node"
+library=$built/$target/release/libpredastore_core.so
+# The loader verifies the checksum at the end of the binary.
+{ cat "$library"; sha256sum <"$library" | head -c 64; } >"$library.node"
+mv "$library.node" "dist/native/linux-$(node -p process.arch)-gnu.node"
 # Node.js itself frees little when it ends.
 sanitized() { LD_PRELOAD=$(gcc -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 "$@"; }
 # The twins would pass the tests, too.

@@ -9,14 +9,21 @@ import { createServer, type RequestListener, type Server, type ServerOptions } f
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https';
 import { Server as NetServer, type AddressInfo, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { SecureContextOptions } from 'node:tls';
 import type { S3ErrorCode } from '../contracts/s3-errors.ts';
 import { assert } from '../core/assert.ts';
 import { systemCodeOf } from '../core/errors.ts';
 import { HTTP_HEAD_BYTES_MAX, REQUEST_BUFFER_BYTES_MAX } from '../core/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
-import { openTlsFront, type FrontOptions, type TlsFront } from '../platform/tls-front.ts';
+import { ALPN_PROTOCOLS, secureContextOf } from '../platform/tls-fallback.ts';
+import {
+  handshakeFailureOf,
+  limitSendQueue,
+  openTlsFront,
+  type FrontOptions,
+  type HandshakeFailure,
+  type TlsFront,
+} from '../platform/tls-front.ts';
 import { Connection } from './connection.ts';
 import type { HandshakeFailures } from './handshake-failures.ts';
 import type { MessageClasses } from './express-messages.ts';
@@ -55,8 +62,6 @@ const TLS_HANDSHAKE_TIMEOUT_MS = 10_000;
  * close.
  */
 const KEEP_ALIVE_TIMEOUT_MS = 75_000;
-/** For TLS 1.2: forward secrecy and authenticated encryption, the same suites as in the native core. */
-const CIPHERS = 'ECDHE+AESGCM:ECDHE+CHACHA20';
 const TIMEOUT_CHECK_INTERVAL_MS = 2_000;
 /** Each costs some 50 KiB when idle; more than this is no workload but an attack. */
 export const CONNECTIONS_MAX = 10_000;
@@ -88,8 +93,8 @@ export class Listener {
     options: ListenOptions,
   ): Promise<Listener> {
     const connectionsMax = options.connectionsMax ?? CONNECTIONS_MAX;
-    const onRefused = (peer: string | undefined, detail: string): void =>
-      context.handshakeFailures?.record(peer, detail, options.tls?.minVersion !== 'TLSv1.3');
+    const onRefused = (failure: HandshakeFailure): void =>
+      context.handshakeFailures?.record(failure, options.tls?.minVersion !== 'TLSv1.3');
     const front = await frontFor(options, connectionsMax, context.logger, onRefused);
     const server = serverFor(front === undefined ? options.tls : undefined, context.messages);
     server.maxConnections = connectionsMax;
@@ -110,7 +115,7 @@ export class Listener {
       else refuseUnparsed(error, socket);
     });
     server.on('tlsClientError', (error: Error, socket: Socket) => {
-      onRefused(socket.remoteAddress, systemCodeOf(error) ?? error.message);
+      onRefused(handshakeFailureOf(error, socket));
     });
     if (front === undefined) await listen(server, options);
     else serveBehind(front, server);
@@ -125,7 +130,7 @@ export class Listener {
       return;
     }
     assert(this.#server instanceof TlsServer, 'a listener with TLS');
-    this.#server.setSecureContext(contextOf(tls));
+    this.#server.setSecureContext(secureContextOf(withVersion(tls)));
   }
 
   /** Takes a connection that came by another way, and whose TLS has ended. */
@@ -219,6 +224,7 @@ function listen(server: Server, { host, port }: ListenOptions): Promise<void> {
     server.once('error', reject);
     server.listen(port, host, () => {
       server.off('error', reject);
+      limitSendQueue(server);
       resolve();
     });
   });
@@ -239,17 +245,18 @@ function serverFor(tls: TlsOptions | undefined, messages: MessageClasses): Serve
   };
   if (tls === undefined) return createServer(options);
   const handshakeTimeout = TLS_HANDSHAKE_TIMEOUT_MS;
-  const server = createTlsServer({ ...options, ...contextOf(tls), handshakeTimeout });
+  const server = createTlsServer({
+    ...options,
+    ...secureContextOf(withVersion(tls)),
+    handshakeTimeout,
+    ALPNProtocols: ALPN_PROTOCOLS,
+  });
   answerPlainRequests(server);
   return server;
 }
 
 function withVersion({ key, cert, minVersion = 'TLSv1.2' }: TlsOptions): Required<TlsOptions> {
   return { key, cert, minVersion };
-}
-
-function contextOf(tls: TlsOptions): SecureContextOptions {
-  return { ...withVersion(tls), ciphers: CIPHERS };
 }
 
 /** Answers what could not even be parsed as a request, and hangs up. */

@@ -2,7 +2,8 @@
 //
 // Owns: finding it, its types. Each entry point has a twin in TypeScript that gives the same bytes; whoever calls one has the other.
 
-import { existsSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 
@@ -80,9 +81,11 @@ export const QuicEvent = {
   /** With a number of bytes, which the listener takes (`quicTake`) before it returns, or never. */
   DATA: 5,
   ENDED: 6,
-  /** The peer gave the stream up. */
+  /** The peer has reset its direction (RESET_STREAM). */
   FAILED: 7,
   WRITTEN: 8,
+  /** The peer reads no more (STOP_SENDING), and our direction was reset. Its own direction continues. */
+  STOPPED: 9,
 } as const;
 
 export type QuicListener = (
@@ -112,11 +115,46 @@ export const FrontEvent = {
   CLOSED: 0,
   /** A client has shaken hands: the descriptor of a plain socket; address, port and version of TLS (12 or 13). */
   ARRIVED: 1,
-  /** Address and reason. */
+  /** A handshake failed: an index of HANDSHAKE_REASONS; the address and a description. */
   REFUSED: 2,
   /** What was lent is free again: sent (1), or the connection is gone. */
   WRITTEN: 3,
+  /** Node.js has to do a handshake: the descriptor of the TCP socket; the bytes already read from it. */
+  HANDED_OVER: 4,
+  /** New clients wait because `accept` fails: the system's error. Reported once until they are all accepted. */
+  ACCEPT_FAILED: 5,
 } as const;
+
+/** Why a TLS handshake failed, in the order of the core's numbers. */
+export const HANDSHAKE_REASONS = [
+  'protocol_version',
+  'cipher',
+  'alpn',
+  'certificate',
+  'not_tls',
+  'timeout',
+  'closed',
+  'connection_limit',
+  'other',
+  'internal',
+] as const;
+
+/** Where the core catches panics, in the order of its numbers. */
+export const PANIC_SITES = [
+  'call',
+  'callback',
+  'thread-pool',
+  'md5',
+  'tls-accept',
+  'tls-connection',
+  'tls-thread',
+  'quic-accept',
+  'quic-order',
+  'quic-packet',
+  'quic-timer',
+  'quic-connection',
+  'quic-thread',
+] as const;
 
 export const FrontWrite = {
   SENT: 0,
@@ -128,10 +166,18 @@ export const FrontWrite = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** Of the entry points below; `core/src/lib.rs` has the same. */
-const EDITION = 8;
+const EDITION = 9;
 
 export interface NativeCore {
   edition(): number;
+  /** Calls `listener` with an index of PANIC_SITES after each panic, until the process ends. */
+  watchPanics(listener: (site: number, unused: 0, alsoUnused: 0, message: Buffer) => void): void;
+  /** For tests: the next work at this index of PANIC_SITES panics. No setting or request leads here. */
+  injectPanic(site: number): void;
+  /** Returns the free pages of malloc to the system. Blocks meanwhile; does nothing without glibc. */
+  trimMemory(): void;
+  /** Limits the unsent bytes that the kernel queues for a TCP socket, or for those that a listener accepts. */
+  limitUnsent(descriptor: number): void;
   /** 32 bytes of key. */
   sealKey(key: Uint8Array): SealKey;
   /** -1, or twice the place in the run of the first corrupt fragment, and one more where its header was right. */
@@ -155,21 +201,22 @@ export interface NativeCore {
   md5Update(thread: Md5Thread, hash: Md5, ticket: number, bytes: Uint8Array): void;
   /** Writes 16 bytes, once everything is in the hash. */
   md5Finish(hash: Md5, digest: Uint8Array): void;
-  /** Binds a port; throws with the system's reason, or with that against the certificate. Both in PEM. */
+  /** Binds a port; throws with the system's reason. Node.js gets every client until `frontSecure`. */
   frontOpen(
     listener: FrontListener,
-    certificates: Uint8Array,
-    key: Uint8Array,
     ip: string,
     port: number,
-    numbers: Uint8Array,
+    connectionsMax: number,
+    threads: number,
     refusal: Uint8Array,
   ): Front;
   frontPort(front: Front): number;
-  /** What new connections are shown. */
+  /** What new connections are shown, in PEM; throws if rustls does not support it. Empty: Node.js gets them. */
   frontSecure(front: Front, certificates: Uint8Array, key: Uint8Array, version: number): void;
   /** Sends 576 KiB at most to a client, one write at a time. One of FrontWrite. */
   frontWrite(front: Front, line: number, head: Uint8Array, body: Uint8Array): number;
+  /** A connection that was HANDED_OVER has closed, and counts no longer. */
+  frontRelease(front: Front): void;
   /** Takes no more connections; those that are open end with their sockets, or (1) now. CLOSED follows. */
   frontEnd(front: Front, now: 0 | 1): void;
   /**
@@ -188,7 +235,7 @@ export interface NativeCore {
   quicPort(endpoint: QuicEndpoint): number;
   /** The number of the new connection; CONNECTED or LOST follows. A visitor wants `name` in the certificate. */
   quicConnect(endpoint: QuicEndpoint, ip: string, port: number, name: string): number;
-  /** What a host shows to who comes from now on. */
+  /** What a host shows to who comes from now on. Empty: their handshakes fail. */
   quicSecure(endpoint: QuicEndpoint, certificates: Uint8Array, key: Uint8Array): void;
   /** Carried out by the next `quicFlush` at the latest. Four buffers at most. */
   quicOrder(
@@ -228,24 +275,59 @@ function libcSuffix(): string {
 /** Seen from `dist/src/native`, and from the sources, which tests run. */
 const PLACES = ['../../native/', '../../dist/native/'];
 
-function load(): NativeCore | null {
+/** A binary ends with the SHA-256 of all bytes before, in hexadecimal. The dynamic linker ignores that. */
+const CHECKSUM_BYTES = 64;
+
+/** What the build appends to a binary. */
+export function checksumOf(binary: Uint8Array): Buffer {
+  return Buffer.from(createHash('sha256').update(binary).digest('hex'));
+}
+
+/** Why the core is not loaded. */
+export interface NativeCoreAbsence {
+  readonly reason: 'disabled' | 'missing' | 'damaged' | 'incompatible';
+  /** The cause and the remedy. */
+  readonly detail: string;
+}
+
+const REMEDY = 'Install the package again, or run `npm run build:native` in a clone';
+
+function load(): NativeCore | NativeCoreAbsence {
   // For tests, and to leave it out where it is suspected.
-  if (process.env['PREDASTORE_NATIVE'] === 'off') return null;
+  if (process.env['PREDASTORE_NATIVE'] === 'off')
+    return { reason: 'disabled', detail: 'PREDASTORE_NATIVE=off is set' };
   const name = `${platformName()}.node`;
   const paths = PLACES.map((place) => fileURLToPath(new URL(place + name, import.meta.url)));
   const path = paths.find((candidate) => existsSync(candidate));
-  if (path === undefined) return null;
+  if (path === undefined)
+    return {
+      reason: 'missing',
+      detail: `there is no dist/native/${name}. Building it needs Linux and cargo`,
+    };
+  const loaded = loadFile(path);
+  if ('reason' in loaded)
+    process.emitWarning(`The native core does not load, TypeScript does its work: ${loaded.detail}`);
+  return loaded;
+}
+
+function loadFile(path: string): NativeCore | NativeCoreAbsence {
   try {
+    // Checked first, because `dlopen` ends the process with SIGBUS if the file is truncated.
+    const file = readFileSync(path);
+    if (!checksumOf(file.subarray(0, -CHECKSUM_BYTES)).equals(file.subarray(-CHECKSUM_BYTES)))
+      return { reason: 'damaged', detail: `${path} does not match its checksum. ${REMEDY}` };
     const core = createRequire(import.meta.url)(path) as Partial<NativeCore>;
     if (core.edition?.() === EDITION) return core as NativeCore;
-    process.emitWarning('The native core is of another version, TypeScript does its work: build again.');
-    return null;
+    return { reason: 'incompatible', detail: `${path} belongs to another version. ${REMEDY}` };
   } catch (error) {
-    // Made for a newer system, say, or cut short while it was copied.
-    process.emitWarning(`The native core does not load, TypeScript does its work: ${String(error)}`);
-    return null;
+    // Unreadable, or built for a newer system.
+    return { reason: 'incompatible', detail: `${String(error)}. ${REMEDY}` };
   }
 }
 
+const outcome = load();
+
 /** Null where there is none, or none is wanted: then the twins do its work. */
-export const nativeCore = load();
+export const nativeCore = 'reason' in outcome ? null : outcome;
+/** Undefined if the core is loaded. */
+export const nativeCoreAbsence = 'reason' in outcome ? outcome : undefined;

@@ -7,6 +7,7 @@
 import * as fs from 'node:fs';
 import * as promises from 'node:fs/promises';
 import { getSystemErrorName } from 'node:util';
+import { errorOf } from '../core/errors.ts';
 import { nativeCore, type NativeCore } from '../native/addon.ts';
 import { Limiter } from './limiter.ts';
 
@@ -154,7 +155,10 @@ class NodeFile implements OpenFile {
     range.writeBigUInt64BE(BigInt(position));
     range.writeBigUInt64BE(BigInt(lengthBytes), 8);
     const errno = await this.#run<number>((callback) => {
-      void core.allocate(this.#descriptor, range).then((result) => callback(null, result));
+      core.allocate(this.#descriptor, range).then(
+        (result) => callback(null, result),
+        (error: unknown) => callback(errorOf(error), 0),
+      );
     });
     if (errno === 0) return;
     const code = getSystemErrorName(-errno);

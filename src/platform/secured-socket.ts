@@ -50,6 +50,15 @@ export class SecuredSocket extends Socket {
     this.remoteAddress = address;
     this.remotePort = Number(port);
     this.#line = line;
+    this.once('end', () => this.#destroyIfAborted());
+  }
+
+  /** A half-close and a lost connection both read as the end. Only after the second does a write fail. */
+  #destroyIfAborted(): void {
+    if (this.writableEnded || this.destroyed) return;
+    super._write(BELL, 'latin1', (error) => {
+      if (error) this.destroy();
+    });
   }
 
   override _write(chunk: Chunk['chunk'], encoding: BufferEncoding, done: Done): void {

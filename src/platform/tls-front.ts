@@ -1,14 +1,28 @@
 // TLS ended by threads of the native core, beside the one of JavaScript: every client arrives as a plain socket.
 //
-// Where there is no core, or where it does not take a certificate, the caller has Node.js end TLS.
+// Clients and certificates that rustls does not support are passed to Node.js (tls-fallback.ts). Where there is
+// no core, the caller has Node.js end TLS.
 
 import { lookup } from 'node:dns/promises';
+import type { Server, Socket } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { getSystemErrorName } from 'node:util';
-import { messageOf } from '../core/errors.ts';
-import { FrontEvent, nativeCore, type Front, type NativeCore } from '../native/addon.ts';
+import { messageOf, systemCodeOf } from '../core/errors.ts';
+import { FrontEvent, HANDSHAKE_REASONS, nativeCore, type Front, type NativeCore } from '../native/addon.ts';
 import type { Logger } from './log.ts';
 import { SecuredSocket } from './secured-socket.ts';
+import { TlsFallback } from './tls-fallback.ts';
+
+/** `certificate`: the client rejected ours. `closed`: the client hung up during the handshake. */
+export type HandshakeReason = (typeof HANDSHAKE_REASONS)[number];
+
+export interface HandshakeFailure {
+  /** The IP address of the client. Node.js does not know it once the socket is closed. */
+  readonly peer: string | undefined;
+  readonly reason: HandshakeReason;
+  /** What the TLS library or the system said. */
+  readonly detail: string;
+}
 
 export interface FrontCertificate {
   /** PEM. */
@@ -25,43 +39,77 @@ export interface FrontOptions extends FrontCertificate {
   /** What a client gets that does not begin with TLS. */
   readonly refusal: Buffer;
   readonly logger: Logger;
-  /** Hears of every failed handshake; `reason` is the text of the TLS library. */
-  readonly onRefused: (address: string, reason: string) => void;
+  /** Called for every failed handshake, except for a client that closes without having sent a byte. */
+  readonly onRefused: (failure: HandshakeFailure) => void;
 }
 
 /** One thread encrypts a GiB in a second; JavaScript needs cores as well. */
 const CORES_PER_THREAD = 2;
 const THREADS_MAX = 8;
+const NOTHING = Buffer.alloc(0);
 
 export class TlsFront {
   readonly #core: NativeCore;
   readonly #front: Front;
+  readonly #options: FrontOptions;
+  readonly #fallback: TlsFallback;
   /** By line: who waits for what it has lent. */
   readonly #lenders = new Map<number, (isSent: boolean) => void>();
+  /** Why the core rejected the current certificate; logged once. */
+  #rejection = '';
+  #settleClosed: () => void = () => {};
   /** Resolves when the last connection has ended. */
   readonly closed: Promise<void>;
   /** Takes each client that has shaken hands. */
-  onSocket: (socket: SecuredSocket) => void = (socket) => socket.destroy();
+  onSocket: (socket: Socket) => void = (socket) => socket.destroy();
 
-  /** Throws what the system or the core has against it. */
+  /** Throws if the address cannot be bound, or Node.js rejects the certificate. */
   constructor(core: NativeCore, ip: string, options: FrontOptions) {
     this.#core = core;
-    const { key, cert, port, connectionsMax, refusal, onRefused } = options;
+    this.#options = options;
+    this.#fallback = new TlsFallback(options, {
+      secured: (socket) => this.onSocket(socket),
+      failed: (error, socket) => options.onRefused(handshakeFailureOf(error, socket)),
+      closed: () => core.frontRelease(this.#front),
+    });
+    const { port, connectionsMax, refusal } = options;
     const threads = Math.min(THREADS_MAX, Math.ceil(availableParallelism() / CORES_PER_THREAD));
-    const numbers = Buffer.alloc(12);
-    for (const [at, number] of [versionOf(options), connectionsMax, threads].entries())
-      numbers.writeUInt32BE(number, 4 * at);
-    let settle = (): void => {};
-    this.closed = new Promise((resolve) => (settle = resolve));
-    const hear = (event: number, line: number, value: number, payload?: Buffer): void => {
-      const text = payload?.toString() ?? '';
-      if (event === FrontEvent.CLOSED) settle();
-      else if (event === FrontEvent.ARRIVED) this.onSocket(this.#socketOf(line, value, text));
-      else if (event === FrontEvent.WRITTEN) this.#written(line, value === 1);
-      else onRefused(text.slice(0, text.indexOf(' ')), text.slice(text.indexOf(' ') + 1));
-    };
-    this.#front = core.frontOpen(hear, Buffer.from(cert), Buffer.from(key), ip, port, numbers, refusal);
+    const coreClosed = new Promise<void>((resolve) => (this.#settleClosed = resolve));
+    this.closed = coreClosed.then(() => this.#fallback.drained());
+    this.#front = core.frontOpen(this.#hear, ip, port, connectionsMax, threads, refusal);
+    this.#secureCore(options);
   }
+
+  readonly #hear = (event: number, line: number, value: number, payload: Buffer = NOTHING): void => {
+    switch (event) {
+      case FrontEvent.WRITTEN:
+        this.#written(line, value === 1);
+        return;
+      case FrontEvent.ARRIVED:
+        this.onSocket(this.#socketOf(line, value, payload.toString()));
+        return;
+      case FrontEvent.HANDED_OVER:
+        this.#fallback.accept(value, payload);
+        return;
+      case FrontEvent.REFUSED: {
+        const [peer = '', ...words] = payload.toString().split(' ');
+        this.#options.onRefused({
+          peer,
+          reason: HANDSHAKE_REASONS[value] ?? 'internal',
+          detail: words.join(' '),
+        });
+        return;
+      }
+      case FrontEvent.ACCEPT_FAILED:
+        this.#options.logger.warn('new S3 connections wait because they cannot be accepted', {
+          reason: payload.toString(),
+          remedy: 'raise the limit of open files (ulimit -n, LimitNOFILE)',
+        });
+        return;
+      case FrontEvent.CLOSED:
+        this.#settleClosed();
+    }
+  };
 
   #socketOf(line: number, descriptor: number, peer: string): SecuredSocket {
     return new SecuredSocket(descriptor, peer, {
@@ -80,23 +128,40 @@ export class TlsFront {
     return this.#core.frontPort(this.#front);
   }
 
-  /** What new connections are shown; throws when the core does not take it. */
+  /** What new connections are shown. Throws, and changes nothing, if Node.js rejects the certificate. */
   secure(certificate: FrontCertificate): void {
-    const { cert, key } = certificate;
-    this.#core.frontSecure(this.#front, Buffer.from(cert), Buffer.from(key), versionOf(certificate));
+    this.#fallback.secure(certificate);
+    this.#secureCore(certificate);
+  }
+
+  #secureCore({ cert, key, minVersion }: FrontCertificate): void {
+    const version = minVersion === 'TLSv1.2' ? 12 : 13;
+    try {
+      this.#core.frontSecure(this.#front, Buffer.from(cert), Buffer.from(key), version);
+      this.#rejection = '';
+    } catch (error) {
+      this.#core.frontSecure(this.#front, NOTHING, NOTHING, version);
+      const reason = messageOf(error);
+      if (reason === this.#rejection) return;
+      this.#rejection = reason;
+      this.#options.logger.info(
+        'Node.js ends TLS, which is slower: the native core rejects the certificate',
+        {
+          reason,
+          remedy: 'use an X.509 version 3 certificate with an RSA, P-256, P-384 or Ed25519 key',
+        },
+      );
+    }
   }
 
   /** Takes no more connections. `gently`: those that are open end with their sockets. */
   end(how: 'gently' | 'now'): void {
     this.#core.frontEnd(this.#front, how === 'now' ? 1 : 0);
+    if (how === 'now') this.#fallback.destroyAll();
   }
 }
 
-function versionOf({ minVersion }: FrontCertificate): number {
-  return minVersion === 'TLSv1.2' ? 12 : 13;
-}
-
-/** Undefined where Node.js has to do it. Rejects, as a server of Node.js does, when the address cannot be had. */
+/** Undefined where there is no core. Rejects, as a server of Node.js does, when the address cannot be had. */
 export async function openTlsFront(options: FrontOptions, core = nativeCore): Promise<TlsFront | undefined> {
   if (core === null) return undefined;
   const { address } = await lookup(options.host);
@@ -104,14 +169,36 @@ export async function openTlsFront(options: FrontOptions, core = nativeCore): Pr
     return new TlsFront(core, address, options);
   } catch (error) {
     const number = /\(os error (\d+)\)/.exec(messageOf(error))?.[1];
-    if (number === undefined) {
-      options.logger.info('Node.js ends TLS: the native core does not take the certificate', {
-        reason: messageOf(error),
-      });
-      return undefined;
-    }
+    if (number === undefined) throw error;
     const code = getSystemErrorName(-Number(number));
     const { host, port } = options;
     throw Object.assign(new Error(`listen ${code}: ${host}:${port}`, { cause: error }), { code });
   }
+}
+
+/** By the codes of Node.js and OpenSSL. */
+const REASONS_BY_CODE: readonly (readonly [RegExp, HandshakeReason])[] = [
+  [/UNSUPPORTED_PROTOCOL|VERSION_TOO_LOW|ALERT_PROTOCOL_VERSION/, 'protocol_version'],
+  [/NO_SHARED_|NO_SUITABLE_/, 'cipher'],
+  [/NO_APPLICATION_PROTOCOL/, 'alpn'],
+  [/ALERT_.*(CERTIFICATE|UNKNOWN_CA)/, 'certificate'],
+  [/HTTP_REQUEST|PROXY_REQUEST|WRONG_VERSION_NUMBER/, 'not_tls'],
+  [/HANDSHAKE_TIMEOUT/, 'timeout'],
+  [/ECONNRESET|EPIPE|UNEXPECTED_EOF/, 'closed'],
+];
+
+/** Classifies a `tlsClientError` of Node.js as the core classifies its own failures. */
+export function handshakeFailureOf(error: Error, socket: Socket): HandshakeFailure {
+  const code = systemCodeOf(error) ?? '';
+  const reason = REASONS_BY_CODE.find(([pattern]) => pattern.test(code))?.[1] ?? 'other';
+  return { peer: socket.remoteAddress, reason, detail: code === '' ? error.message : code };
+}
+
+/**
+ * For a listening server that has no front: keeps the kernel from queueing megabytes for a slow reader, which
+ * would hide its progress from our timeouts. Node.js has no such option, so this needs the core.
+ */
+export function limitSendQueue(server: Server): void {
+  const { _handle: handle } = server as Server & { _handle?: { fd?: number } | null };
+  if (handle?.fd !== undefined && handle.fd >= 0) nativeCore?.limitUnsent(handle.fd);
 }

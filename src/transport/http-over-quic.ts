@@ -4,7 +4,7 @@
 
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
-import { PredastoreError } from '../core/errors.ts';
+import { messageOf, PredastoreError } from '../core/errors.ts';
 import type { NativeCore } from '../native/addon.ts';
 import { QuicRole } from '../native/addon.ts';
 import { within, type Clock, type Timer } from '../platform/clock.ts';
@@ -12,6 +12,7 @@ import type { Logger } from '../platform/log.ts';
 import { supervise } from '../platform/supervise.ts';
 import { CoreEndpoint, numbersOf, type CoreConnection } from './quic-core.ts';
 import type { QuicLimits } from './quic-library.ts';
+import { openPipeWithin } from './raw-pipe.ts';
 import { QuicSocket } from './quic-socket.ts';
 
 const MIB = 1024 * 1024;
@@ -35,6 +36,9 @@ const OPEN_MAX = 4_000;
 const KEEP_ALIVE_MS = 15_000;
 /** A connection without streams is of no use for longer. */
 const UNUSED_MS = 30_000;
+/** How long a visitor waits for the host to allow another stream. */
+const STREAM_OPEN_TIMEOUT_MS = 10_000;
+const NO_CERTIFICATE = Buffer.alloc(0);
 
 export interface HostCertificate {
   /** PEM. */
@@ -56,27 +60,44 @@ export class QuicHost {
   readonly #endpoint: CoreEndpoint;
   readonly #options: QuicHostOptions;
   #open = 0;
+  /** Why the core rejected the current certificate; logged once. */
+  #rejection = '';
 
-  /** Throws what the system or the core has against it. */
   private constructor(endpoint: CoreEndpoint, options: QuicHostOptions) {
     this.#endpoint = endpoint;
     this.#options = options;
     supervise(this.#accept(), options.logger, 'HTTP over QUIC');
   }
 
+  /** Rejects if the address cannot be bound. */
   static async open(core: NativeCore, options: QuicHostOptions): Promise<QuicHost> {
     const { host, port } = options;
     const ip = await addressOf(host);
     const at = { ip, port, role: QuicRole.HOST };
-    return new QuicHost(new CoreEndpoint(core, chainOf(options), numbersOf(LIMITS), at), options);
+    // The endpoint derives its stateless reset tokens from the key.
+    const keyOnly = { ...chainOf(options), certificate: NO_CERTIFICATE };
+    const opened = new QuicHost(new CoreEndpoint(core, keyOnly, numbersOf(LIMITS), at), options);
+    opened.secure(options);
+    return opened;
   }
 
   get port(): number {
     return this.#endpoint.port;
   }
 
+  /** With a certificate that rustls does not support, new handshakes fail and other sites use HTTPS. */
   secure(certificate: HostCertificate): void {
-    this.#endpoint.secure(chainOf(certificate));
+    const chain = chainOf(certificate);
+    try {
+      this.#endpoint.secure(chain);
+      this.#rejection = '';
+    } catch (error) {
+      this.#endpoint.secure({ ...chain, certificate: NO_CERTIFICATE });
+      const reason = messageOf(error);
+      if (reason !== this.#rejection)
+        this.#options.logger.warn('copies from other sites come over HTTPS only', { reason });
+      this.#rejection = reason;
+    }
   }
 
   /** Cuts what is still open. */
@@ -168,7 +189,7 @@ export class QuicVisitor {
     return { lost: connection.closed() };
   }
 
-  /** A connection for HTTP; rejects when there is none to the host. */
+  /** A connection for HTTP; rejects when there is none to the host, or the host allows no stream in time. */
   async openSocket(): Promise<QuicSocket> {
     const { host, port, clock } = this.#options;
     const connection = this.#connection;
@@ -180,11 +201,13 @@ export class QuicVisitor {
       this.#restWhenUnused();
     };
     try {
-      const pipe = await connection.outboundPipe();
+      const pipe = await openPipeWithin(clock, STREAM_OPEN_TIMEOUT_MS, connection.outboundPipe());
       const socket = new QuicSocket(pipe, { clock, address: this.#ip, port, allowHalfOpen: false });
       return socket.once('close', release);
     } catch (error) {
       release();
+      // A host that allows no stream although none is open has leaked them. Only a new connection helps.
+      if (this.#sockets === 0) connection.abort();
       throw error;
     }
   }

@@ -286,24 +286,25 @@ export class CoreConnection implements QuicConnection {
   }
 
   hear(event: number, stream: number, payload?: Buffer): void {
+    if (event === QuicEvent.ACCEPTED) this.#inbound.push(this.#newPipe(stream));
+    else if (event === QuicEvent.OPENED) this.#opened.push(this.#newPipe(stream));
+    const pipe = this.#pipes.get(stream);
+    if (pipe === undefined) return;
     switch (event) {
-      case QuicEvent.ACCEPTED:
-        this.#inbound.push(this.#newPipe(stream));
-        return;
-      case QuicEvent.OPENED:
-        this.#opened.push(this.#newPipe(stream));
-        return;
       case QuicEvent.DATA:
-        if (payload !== undefined) this.#pipes.get(stream)?.receive(payload);
+        if (payload !== undefined) pipe.receive(payload);
         return;
       case QuicEvent.ENDED:
-        this.#pipes.get(stream)?.ended();
+        pipe.ended();
         return;
       case QuicEvent.WRITTEN:
-        this.#pipes.get(stream)?.written();
+        pipe.written();
+        return;
+      case QuicEvent.STOPPED:
+        pipe.stopped();
         return;
       case QuicEvent.FAILED:
-        this.#pipes.get(stream)?.fail(new PredastoreError('peer-unreachable', 'the stream was given up'));
+        pipe.fail(new PredastoreError('peer-unreachable', 'the stream was given up'));
     }
   }
 
@@ -329,6 +330,10 @@ export class CorePipe implements RawPipe {
   #waiting: ((error?: unknown) => void) | undefined;
   #isFinished = false;
   #hasEnded = false;
+  /** What every write fails with, once the peer has stopped reading or the stream is dead. */
+  #writeFailure: Error | undefined;
+  /** Kept for a sink that starts later. */
+  #failure: Error | undefined;
 
   constructor(endpoint: CoreEndpoint, order: PipeOrder, release: () => void) {
     this.#endpoint = endpoint;
@@ -338,7 +343,9 @@ export class CorePipe implements RawPipe {
 
   start(sink: RawSink): void {
     this.#sink = sink;
-    this.#order(QuicOrder.READ);
+    const failure = this.#failure;
+    if (failure === undefined) this.#order(QuicOrder.READ);
+    else queueMicrotask(() => sink.failed(failure));
   }
 
   /** Little more is delivered until `resume`. */
@@ -362,6 +369,10 @@ export class CorePipe implements RawPipe {
 
   /** False: `done` is called when there is room again. */
   #send(parts: readonly Uint8Array[], unheardBytesMax: number, done: (error?: unknown) => void): boolean {
+    if (this.#writeFailure !== undefined) {
+      queueMicrotask(() => done(this.#writeFailure));
+      return false;
+    }
     const bytes = parts.reduce((sum, part) => sum + part.length, 0);
     this.#unheardBytes += bytes;
     this.#weigh(bytes);
@@ -408,10 +419,22 @@ export class CorePipe implements RawPipe {
     done?.();
   }
 
+  /** STOP_SENDING ends only our direction (RFC 9000 section 3.5): what the peer has sent is still delivered. */
+  stopped(): void {
+    this.#failWrites(new PredastoreError('peer-unreachable', 'the other end stopped reading the stream'));
+  }
+
   fail(error: Error): void {
     this.#release();
-    this.#waiting?.(error);
-    this.#waiting = undefined;
+    this.#failure = error;
+    this.#failWrites(error);
     this.#sink?.failed(error);
+  }
+
+  #failWrites(error: Error): void {
+    const done = this.#waiting;
+    this.#waiting = undefined;
+    this.#writeFailure = error;
+    done?.(error);
   }
 }

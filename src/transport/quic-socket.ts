@@ -34,6 +34,8 @@ export class QuicSocket extends Duplex {
   #isPaused = false;
   #activeMs = 0;
   #timer: Timer | undefined;
+  /** Reports a failed write. */
+  #failWrite: (() => void) | undefined;
 
   constructor(pipe: CorePipe, { clock, address, port, allowHalfOpen }: QuicSocketOptions) {
     super({ allowHalfOpen, highWaterMark: HIGH_WATER_MARK_BYTES });
@@ -74,8 +76,30 @@ export class QuicSocket extends Duplex {
     this.#touch();
     this.#pipe.write(bytes, (error) => {
       this.#touch();
-      done(error === undefined ? null : resetBy(error));
+      if (error === undefined) done(null);
+      else this.#failAfterReading(() => done(resetBy(error)));
     });
+  }
+
+  /**
+   * A failed write destroys a Duplex with its unread bytes. A server that refuses a request stops reading and
+   * sends its reply at the same time, so the failure waits until the other direction has ended.
+   */
+  #failAfterReading(fail: () => void): void {
+    if (this.destroyed || this.readableEnded) {
+      fail();
+      return;
+    }
+    this.#failWrite = fail;
+    this.once('end', () => this.#reportFailedWrite());
+    // Starts the pipe if nobody has read yet.
+    this.read(0);
+  }
+
+  #reportFailedWrite(): void {
+    const fail = this.#failWrite;
+    this.#failWrite = undefined;
+    fail?.();
   }
 
   override _final(done: () => void): void {
@@ -86,6 +110,7 @@ export class QuicSocket extends Duplex {
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.#timer?.cancel();
     this.#pipe.destroy();
+    this.#reportFailedWrite();
     done(error);
   }
 

@@ -24,7 +24,7 @@ import { OpenEnds } from './open-ends.ts';
 import { BorrowedQuic } from './quic-borrowed.ts';
 import { CoreQuic } from './quic-core.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';
-import type { RawPipe } from './raw-pipe.ts';
+import { openPipeWithin, type RawPipe } from './raw-pipe.ts';
 import { requireExpected, type AdapterOptions } from './transport-options.ts';
 import type {
   PeerAddress,
@@ -149,7 +149,7 @@ class QuicTransport implements Transport {
     this.#open.connections.add(connection);
     whenClosed(raw, (error) => connection.fail(error));
     try {
-      await connection.greet(await openPipe());
+      await connection.greet(await openPipeWithin(this.#options.clock, PEER_OPEN_TIMEOUT_MS, openPipe()));
     } catch (error) {
       connection.fail(wrapError('peer-unreachable', 'no stream could be opened', error));
       throw wrapError('peer-unreachable', 'the peer closed the connection before it greeted us', error);

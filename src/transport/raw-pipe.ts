@@ -1,5 +1,9 @@
 // What an adapter supplies: one ordered pipe of bytes to a proven peer. A QUIC stream and a TLS socket are both one.
 
+import { PredastoreError } from '../core/errors.ts';
+import { within, type Clock } from '../platform/clock.ts';
+import { settled } from '../platform/supervise.ts';
+
 /** Receives what a pipe delivers. None of these throws. */
 export interface RawSink {
   /** The bytes belong to the receiver from now on; it may give them to `bodyBuffers`. */
@@ -24,4 +28,23 @@ export interface RawPipe {
   end(): void;
   /** Lets go of both directions at once; harmless when repeated. */
   destroy(): void;
+}
+
+/** Rejects with `peer-unreachable` after `limitMs`, and destroys the pipe if it opens later. */
+export async function openPipeWithin<Pipe extends RawPipe>(
+  clock: Clock,
+  limitMs: number,
+  opening: Promise<Pipe>,
+): Promise<Pipe> {
+  const late = (): Error =>
+    new PredastoreError('peer-unreachable', `the other end allowed no stream within ${limitMs} ms`);
+  try {
+    return await within(clock, limitMs, opening, late);
+  } catch (error) {
+    settled(
+      opening.then((unused) => unused.destroy()),
+      'the caller got the error',
+    );
+    throw error;
+  }
 }

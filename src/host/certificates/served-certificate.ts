@@ -102,11 +102,12 @@ export class ServedCertificate {
   async #look(): Promise<void> {
     try {
       const next = await load(this.#source);
+      if (!next.cert.equals(this.#current.cert) || !next.key.equals(this.#current.key)) {
+        for (const take of this.#followers) take(next);
+        this.#current = next;
+        this.#tell('the S3 endpoint has another certificate');
+      }
       this.#problem = '';
-      if (next.cert.equals(this.#current.cert) && next.key.equals(this.#current.key)) return;
-      for (const take of this.#followers) take(next);
-      this.#current = next;
-      this.#tell('the S3 endpoint has another certificate');
     } catch (error) {
       const problem = messageOf(error);
       if (problem === this.#problem) return;

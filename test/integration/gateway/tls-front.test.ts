@@ -2,8 +2,10 @@
 
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { Agent, request } from 'node:https';
+import { connect as connectTcp } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
@@ -11,12 +13,16 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import express from 'express';
 import { messageClassesOf } from '../../../src/gateway/express-messages.ts';
 import { Listener } from '../../../src/gateway/listener.ts';
+import { nativeCore } from '../../../src/native/addon.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
+import { openTlsFront } from '../../../src/platform/tls-front.ts';
+import { until } from '../../support/until.ts';
 
 const MIB = 1024 * 1024;
 const context = { clock: systemClock, logger: silentLogger, messages: messageClassesOf(express()) };
 const certificates = {};
+const withCore = nativeCore === null ? test.skip : test;
 let folder;
 
 beforeAll(() => {
@@ -133,8 +139,10 @@ test('the end of one side is the end of the other', async () => {
   const serve = (incoming, response) => {
     response.writeHead(200, { 'Content-Length': MIB });
     response.write(Buffer.alloc(1000));
-    if (incoming.url === '/cut') setTimeout(() => response.destroy(), 20);
-    else gone = new Promise((resolve) => response.once('close', resolve));
+    if (incoming.url === '/cut') return void setTimeout(() => response.destroy(), 20);
+    // A client that closes looks like one that half-closes, until a write is answered with a reset.
+    const writing = setInterval(() => response.write('.'), 20);
+    gone = once(response, 'close').finally(() => clearInterval(writing));
   };
   await withServer(serve, {}, async ({ port }) => {
     await expect(ask(port, { path: '/cut' })).rejects.toThrow();
@@ -154,6 +162,11 @@ test('a new certificate is shown to new connections, and whatever Node.js takes 
     expect(await subjectAt(listener.port)).toBe('first');
     listener.secure(certificates.second);
     expect(await subjectAt(listener.port)).toBe('second');
+    for (const name of ['rare', 'first']) {
+      listener.secure(certificates[name]);
+      expect(await subjectAt(listener.port)).toBe(name);
+      expect((await ask(listener.port, { agent: false })).toString()).toBe('served');
+    }
     expect((await ask(listener.port, { agent })).toString()).toBe('served');
     agent.destroy();
   });
@@ -163,9 +176,107 @@ test('a new certificate is shown to new connections, and whatever Node.js takes 
   });
 });
 
-test('no more clients are served than are allowed', async () => {
+test.each([
+  { ALPNProtocols: ['http/1.0'] },
+  { servername: 'host:8443' },
+  { servername: '[::1]' },
+  { ecdhCurve: 'secp521r1' },
+  { ecdhCurve: 'secp521r1', maxVersion: 'TLSv1.2' },
+])('a client with %j is served', async (oddity) => {
+  const echo = (incoming, response) => incoming.pipe(response);
+  const body = randomBytes(300_000);
+  await withServer(echo, { tls: { ...certificates.second, minVersion: 'TLSv1.2' } }, async ({ port }) => {
+    expect((await ask(port, { body, agent: false, ...oddity })).equals(body)).toBe(true);
+  });
+});
+
+async function withFront(options, work) {
+  const failures = [];
+  const at = { host: '127.0.0.1', port: 0, connectionsMax: 100, refusal: Buffer.from('no') };
+  const onRefused = (failure) => failures.push(failure);
+  const front = await openTlsFront({
+    ...certificates.second,
+    ...at,
+    logger: silentLogger,
+    onRefused,
+    ...options,
+  });
+  try {
+    await work(front, failures);
+  } finally {
+    front.end('now');
+    await front.closed;
+  }
+}
+
+const dial = (port, options = {}) =>
+  connect({ host: '127.0.0.1', port, rejectUnauthorized: false, ...options }).on('error', () => {});
+
+withCore('every failed handshake is reported once with its reason, and a port check is not', async () => {
+  const tcp = (port, bytes) =>
+    connectTcp(port, '127.0.0.1')
+      .on('error', () => {})
+      .resume()
+      .end(bytes, 'latin1');
+  const old = { minVersion: 'TLSv1', maxVersion: 'TLSv1', ciphers: 'DEFAULT@SECLEVEL=0' };
+  const cbc = { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-SHA256' };
+  const clients = [
+    ['protocol_version', (port) => dial(port, old)],
+    ['cipher', (port) => dial(port, cbc)],
+    ['cipher', (port) => dial(port, { ...cbc, servername: 'host:8443' })],
+    ['alpn', (port) => dial(port, { ALPNProtocols: ['h2'] })],
+    ['not_tls', (port) => tcp(port, 'GET / HTTP/1.1\r\n\r\n')],
+    ['closed', (port) => tcp(port, '\x16\x03\x01')],
+    ['other', (port) => tcp(port, '\x16\x03\x01\x00\x04\x63\x00\x00\x00')],
+  ];
+  await withFront({ minVersion: 'TLSv1.2' }, async (front, failures) => {
+    await once(tcp(front.port, ''), 'close');
+    for (const [at, [, client]] of clients.entries()) {
+      client(front.port);
+      while (failures.length <= at) await systemClock.sleep(5);
+    }
+    front.secure({ ...certificates.second, minVersion: 'TLSv1.3' });
+    dial(front.port, { maxVersion: 'TLSv1.2' });
+    await until(async () => failures.length > clients.length);
+    const reasons = [...clients.map(([reason]) => reason), 'protocol_version'];
+    expect(failures).toMatchObject(reasons.map((reason) => ({ peer: '127.0.0.1', reason })));
+  });
+});
+
+withCore('a client that reads nothing has little queued, and a reset differs from a half-close', async () => {
+  await withFront({}, async (front) => {
+    const accept = async () => {
+      const tcp = connectTcp(front.port, '127.0.0.1');
+      const client = dial(front.port, { socket: tcp });
+      const socket = await new Promise((resolve) => (front.onSocket = resolve));
+      return { tcp, client, socket: socket.on('error', () => {}).resume() };
+    };
+    const slow = await accept();
+    let taken = 0;
+    const write = () =>
+      slow.socket.write(Buffer.alloc(MIB / 16), (error) => error ?? ((taken += MIB / 16), write()));
+    write();
+    for (let before = -1; taken > before; await systemClock.sleep(200)) before = taken;
+    // Most of that is in the client's own buffers. Without TCP_NOTSENT_LOWAT the kernel takes megabytes.
+    expect(taken).toBeLessThan(MIB);
+    slow.client.destroy();
+
+    const reset = await accept();
+    reset.tcp.resetAndDestroy();
+    await once(reset.socket, 'close');
+
+    const polite = await accept();
+    polite.client.end();
+    await once(polite.socket, 'end');
+    await systemClock.sleep(20);
+    polite.socket.end(Buffer.alloc(MIB));
+    expect(Buffer.concat(await polite.client.toArray()).length).toBe(MIB);
+  });
+});
+
+test.each(['first', 'rare'])('no more clients are served than are allowed (%s certificate)', async (name) => {
   const serve = (_request, response) => response.end('served');
-  await withServer(serve, { connectionsMax: 2 }, async ({ port }) => {
+  await withServer(serve, { connectionsMax: 2, tls: certificates[name] }, async ({ port }) => {
     const agents = [1, 2].map(() => new Agent({ keepAlive: true }));
     for (const agent of agents) await ask(port, { agent });
     await expect(ask(port, { agent: false })).rejects.toMatchObject({ code: 'ECONNRESET' });

@@ -15,6 +15,7 @@ import { nativeCore } from '../../../src/native/addon.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { QuicHost, QuicVisitor } from '../../../src/transport/http-over-quic.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 import { SiteLine } from '../../support/faults/site-line.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { until } from '../../support/until.ts';
@@ -64,12 +65,12 @@ async function host(handler = digestOfBody, { at = '127.0.0.1', port = 0, shown 
   return made;
 }
 
-async function visit({ port }, { trusted = authorities, name = '127.0.0.1' } = {}) {
+async function visit({ port }, { trusted = authorities, name = '127.0.0.1', clock = systemClock } = {}) {
   const visitor = await QuicVisitor.open(nativeCore, {
     host: name,
     port,
     authorities: trusted,
-    clock: systemClock,
+    clock,
   });
   open.push(() => visitor.close());
   const { lost } = await visitor.connect(5_000);
@@ -77,7 +78,7 @@ async function visit({ port }, { trusted = authorities, name = '127.0.0.1' } = {
   agent.createConnection = (_options, done) => {
     void visitor.openSocket().then((socket) => done(null, socket), done);
   };
-  return { agent, lost };
+  return { agent, lost, visitor };
 }
 
 function send(agent, body = Buffer.alloc(0), path = '/') {
@@ -103,6 +104,57 @@ withCore('bodies of every size arrive whole, many at once, on connections that a
     }),
   );
   expect((await send(agent, undefined, `/${5 * MIB}`)).length).toBe(5 * MIB);
+});
+
+withCore('a reply arrives although the host stops reading the request', async () => {
+  const refuse = (_message, response) => response.writeHead(503, { connection: 'close' }).end('refused');
+  const { agent } = await visit(await host(refuse));
+  for (const size of [0, 1000, MIB, 20 * MIB])
+    for (let round = 0; round < 3; round += 1)
+      expect((await send(agent, Buffer.alloc(size))).toString()).toBe('refused');
+});
+
+async function rawHost(onSocket) {
+  const options = { ...common, ...certificate, host: '127.0.0.1', port: 0 };
+  const made = await QuicHost.open(nativeCore, {
+    ...options,
+    onSocket: (socket) => onSocket(socket.on('error', () => {})),
+  });
+  open.push(() => made.close());
+  return made;
+}
+
+withCore('a stream that is stopped while its last bytes wait frees its slot', async () => {
+  const { visitor } = await visit(await rawHost((socket) => socket.destroy()));
+  const failures = [];
+  for (let count = 0; count < 100; count += 1) {
+    const socket = await visitor.openSocket();
+    socket.resume().end(Buffer.alloc(200 * 1024));
+    failures.push(await new Promise((resolve) => socket.once('error', ({ code }) => resolve(code))));
+  }
+  expect(failures).toEqual(Array(100).fill('ECONNRESET'));
+});
+
+withCore('a writer that does not read learns that the other end has aborted', async () => {
+  let closed;
+  const flood = (socket) => {
+    closed = new Promise((resolve) => socket.once('close', resolve));
+    socket.write(Buffer.alloc(20 * MIB));
+  };
+  const { visitor } = await visit(await rawHost(flood));
+  const socket = await visitor.openSocket();
+  await new Promise((resolve) => socket.once('readable', resolve).write('x'));
+  socket.destroy();
+  await expect(closed).resolves.toBeUndefined();
+});
+
+withCore('opening a stream fails after a timeout when the host allows no more', async () => {
+  const clock = new ManualClock();
+  const { visitor } = await visit(await rawHost(() => {}), { clock });
+  await Promise.all(Array.from({ length: 64 }, () => visitor.openSocket()));
+  const refused = expect(visitor.openSocket()).rejects.toThrow('allowed no stream');
+  await clock.advance(10_000);
+  await refused;
 });
 
 withCore('a reader that rests stops the sender', async () => {

@@ -9,6 +9,7 @@ use std::thread::JoinHandle;
 use napi_sys as sys;
 
 use crate::node::{Call, Refusal};
+use crate::panics::{contain, Site};
 
 /// What threads share with JavaScript.
 pub trait Source: Send + Sync {
@@ -114,7 +115,8 @@ impl Bridge {
 
     unsafe extern "C" fn free(_: sys::napi_env, bridge: *mut c_void, _: *mut c_void) {
         // SAFETY: made by `Box::into_raw` in `build`, and freed once.
-        drop(unsafe { Box::from_raw(bridge.cast::<Bridge>()) });
+        let bridge = unsafe { Box::from_raw(bridge.cast::<Bridge>()) };
+        contain(Site::Callback, || drop(bridge));
     }
 
     unsafe extern "C" fn deliver(
@@ -128,10 +130,12 @@ impl Bridge {
         }
         // SAFETY: Node.js calls this on the thread of `env`, while the function and with it the bridge live.
         let bridge = unsafe { &mut *bridge.cast::<Bridge>() };
-        if !bridge.source.deliver(&Teller { env, function }) {
-            return;
+        match contain(Site::Callback, || bridge.source.deliver(&Teller { env, function })) {
+            Some(true) => bridge.join(),
+            Some(false) => return,
+            // Sources notify only for their first event, which may still be waiting.
+            None => return Notifier(bridge.function).notify(),
         }
-        bridge.join();
         // SAFETY: the threads have ended, nobody calls the function any more.
         unsafe {
             sys::napi_remove_env_cleanup_hook(env, Some(Bridge::stop), (bridge as *mut Bridge).cast());

@@ -7,6 +7,7 @@ use std::ptr::null_mut;
 use napi_sys as sys;
 
 use crate::node::{Call, Refusal};
+use crate::panics::{contain, Site};
 
 const UV_POLL: c_int = 8;
 const UV_READABLE: c_int = 1;
@@ -71,7 +72,8 @@ impl Home {
         // SAFETY: set in `settle`; only this thread has the home, until `free`.
         unsafe {
             let home = uv_handle_get_data(handle).cast::<Home>();
-            if (*home).worker.turn() {
+            // After a panic the descriptor is still readable, so the event loop calls again.
+            if contain(Site::Callback, || (*home).worker.turn()) == Some(true) {
                 sys::napi_remove_env_cleanup_hook((*home).env, Some(Home::stop), home.cast());
                 Home::stop(home.cast());
             }
@@ -82,13 +84,14 @@ impl Home {
         // SAFETY: made in `settle`, and stopped once: by its own end, or by that of the process.
         unsafe {
             let home = home.cast::<Home>();
-            (*home).worker.leave();
+            contain(Site::Callback, || (*home).worker.leave());
             uv_close((*home).handle.as_mut_ptr().cast(), Home::free);
         }
     }
 
     unsafe extern "C" fn free(handle: *mut c_void) {
         // SAFETY: libuv has let go of the handle, and calls this once.
-        drop(unsafe { Box::from_raw(uv_handle_get_data(handle).cast::<Home>()) });
+        let home = unsafe { Box::from_raw(uv_handle_get_data(handle).cast::<Home>()) };
+        contain(Site::Callback, || drop(home));
     }
 }

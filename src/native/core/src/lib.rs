@@ -10,15 +10,17 @@ mod front;
 mod galois;
 mod home;
 mod md5;
+mod memory;
 mod node;
 mod page_cache;
+mod panics;
 mod poll;
 mod quic;
 
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 8.0;
+const EDITION: f64 = 9.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)
@@ -34,6 +36,10 @@ pub unsafe extern "C" fn napi_register_module_v1(
     exports: sys::napi_value,
 ) -> sys::napi_value {
     node::export(env, exports, "edition", node::entry!(edition));
+    node::export(env, exports, "watchPanics", node::entry!(panics::watch));
+    node::export(env, exports, "injectPanic", node::entry!(panics::inject));
+    node::export(env, exports, "trimMemory", node::entry!(memory::trim));
+    node::export(env, exports, "limitUnsent", node::entry!(front::limit_unsent));
     node::export(env, exports, "sealKey", node::entry!(fragments::seal_key));
     node::export(env, exports, "fragments", node::entry!(fragments::fragments));
     node::export(env, exports, "fragmentsBeside", node::entry!(fragments::fragments_beside));
@@ -45,6 +51,7 @@ pub unsafe extern "C" fn napi_register_module_v1(
     node::export(env, exports, "frontPort", node::entry!(front::port));
     node::export(env, exports, "frontSecure", node::entry!(front::secure));
     node::export(env, exports, "frontWrite", node::entry!(front::write));
+    node::export(env, exports, "frontRelease", node::entry!(front::release));
     node::export(env, exports, "frontEnd", node::entry!(front::end));
     node::export(env, exports, "md5Start", node::entry!(md5::start));
     node::export(env, exports, "md5New", node::entry!(md5::new));

@@ -3,7 +3,6 @@
 //! All `unsafe` about JavaScript's memory is here. Whatever is passed wrongly throws a TypeError and touches nothing.
 
 use std::ffi::{c_char, c_void};
-use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::ptr::null_mut;
 use std::sync::{Arc, Mutex};
 
@@ -13,9 +12,31 @@ use crate::bridge::Teller;
 use crate::fragments::SealKey;
 use crate::front::Front;
 use crate::md5::{Hasher, Md5};
+use crate::panics::{contain, Site};
 use crate::quic::QuicEndpoint;
 
 const ARGUMENTS_MAX: usize = 8;
+const PANICKED: &str = "the native core failed";
+/// Distinguishes our handles from the external values of other addons. Chosen at random.
+static HANDLE_TAG: TypeTag = [0x6f1c_93d2_a57e_40b8, 0xc2e4_0a7b_5d19_86f3];
+
+/// `napi_type_tag`
+type TypeTag = [u64; 2];
+
+// Node-API 8; napi-sys does not declare them.
+extern "C" {
+    fn napi_type_tag_object(
+        env: sys::napi_env,
+        value: sys::napi_value,
+        tag: *const TypeTag,
+    ) -> sys::napi_status;
+    fn napi_check_object_type_tag(
+        env: sys::napi_env,
+        value: sys::napi_value,
+        tag: *const TypeTag,
+        matches: *mut bool,
+    ) -> sys::napi_status;
+}
 
 /// Why a call is refused; becomes the message of a TypeError.
 pub type Refusal = String;
@@ -65,24 +86,28 @@ pub unsafe fn run(
         sys::napi_get_cb_info(env, info, &mut count, values.as_mut_ptr(), null_mut(), null_mut());
     }
     let mut call = Call { env, values, count: count.min(ARGUMENTS_MAX) };
-    let answer = catch_unwind(AssertUnwindSafe(|| function(&mut call)));
-    match answer {
-        Ok(Ok(value)) => value,
-        Ok(Err(refusal)) => throw(env, &refusal),
-        Err(_) => throw(env, "the native core failed"),
+    match contain(Site::Call, || function(&mut call)) {
+        Some(Ok(value)) => value,
+        Some(Err(refusal)) => throw(env, &refusal),
+        None => throw(env, PANICKED),
     }
 }
 
 fn throw(env: sys::napi_env, message: &str) -> sys::napi_value {
+    // SAFETY: the error was made in this environment.
+    unsafe { sys::napi_throw(env, type_error(env, message)) };
+    null_mut()
+}
+
+fn type_error(env: sys::napi_env, message: &str) -> sys::napi_value {
     let mut text = null_mut();
     let mut error = null_mut();
     // SAFETY: the message is passed with its length.
     unsafe {
         sys::napi_create_string_utf8(env, message.as_ptr().cast(), message.len(), &mut text);
         sys::napi_create_type_error(env, null_mut(), text, &mut error);
-        sys::napi_throw(env, error);
     }
-    null_mut()
+    error
 }
 
 /// One call from JavaScript.
@@ -98,14 +123,22 @@ impl Call {
     }
 
     pub fn number(&self, at: usize) -> Result<u32, Refusal> {
+        let number = self.large_number(at).ok().and_then(|number| u32::try_from(number).ok());
+        number.ok_or_else(|| "a whole number below 2^32 is expected".into())
+    }
+
+    pub fn large_number(&self, at: usize) -> Result<u64, Refusal> {
+        const SAFE_INTEGER_MAX: f64 = 9_007_199_254_740_991.0;
         let mut number = 0.0;
         // SAFETY: refuses whatever is no number.
         let status = unsafe { sys::napi_get_value_double(self.env, self.values[at], &mut number) };
-        if status != sys::Status::napi_ok || number.fract() != 0.0 || !(0.0..=4294967295.0).contains(&number)
+        if status != sys::Status::napi_ok
+            || number.fract() != 0.0
+            || !(0.0..=SAFE_INTEGER_MAX).contains(&number)
         {
-            return Err("a whole number below 2^32 is expected".into());
+            return Err("a whole number below 2^53 is expected".into());
         }
-        Ok(number as u32)
+        Ok(number as u64)
     }
 
     pub fn text(&self, at: usize) -> Result<String, Refusal> {
@@ -196,7 +229,8 @@ impl Call {
     pub fn wrap(&self, content: Handle) -> Answer {
         unsafe extern "C" fn drop_content(_: sys::napi_env, content: *mut c_void, _: *mut c_void) {
             // SAFETY: made by `Box::into_raw` below, and finalized once.
-            drop(unsafe { Box::from_raw(content.cast::<Handle>()) });
+            let content = unsafe { Box::from_raw(content.cast::<Handle>()) };
+            contain(Site::Callback, || drop(content));
         }
         let content = Box::into_raw(Box::new(content));
         let mut value = null_mut();
@@ -209,17 +243,25 @@ impl Call {
             drop(unsafe { Box::from_raw(content) });
             return Err("no handle could be made".into());
         }
-        Ok(value)
+        // SAFETY: the value was just made; the tag is copied.
+        match unsafe { napi_type_tag_object(self.env, value, &HANDLE_TAG) } {
+            sys::Status::napi_ok => Ok(value),
+            _ => Err("no handle could be made".into()),
+        }
     }
 
     /// Lent for the whole call, like the value that it comes from, and so beside memory.
     pub fn handle<'a>(&self, at: usize) -> Result<&'a Handle, Refusal> {
         let mut kind = 0;
         let mut content = null_mut();
-        // SAFETY: every external value of this addon is a `Handle`; its value is an argument and so alive.
+        let mut is_ours = false;
+        // SAFETY: every external value with our tag is a `Handle`; its value is an argument and so alive.
         unsafe {
             sys::napi_typeof(self.env, self.values[at], &mut kind);
             if kind != sys::ValueType::napi_external
+                || napi_check_object_type_tag(self.env, self.values[at], &HANDLE_TAG, &mut is_ours)
+                    != sys::Status::napi_ok
+                || !is_ours
                 || sys::napi_get_value_external(self.env, self.values[at], &mut content)
                     != sys::Status::napi_ok
             {
@@ -236,7 +278,7 @@ impl Call {
         let mut job = Box::new(Job {
             memory: Memory(start, length),
             work: Some(Box::new(work)),
-            result: f64::NAN,
+            result: None,
             deferred: null_mut(),
             buffer: null_mut(),
             handle: null_mut(),
@@ -303,7 +345,8 @@ struct Memory(*mut u8, usize);
 struct Job {
     memory: Memory,
     work: Option<Work>,
-    result: f64,
+    /// `None` after a panic.
+    result: Option<f64>,
     deferred: sys::napi_deferred,
     buffer: sys::napi_ref,
     handle: sys::napi_async_work,
@@ -319,7 +362,7 @@ impl Job {
             Memory(start, length) => unsafe { std::slice::from_raw_parts_mut(start, length) },
         };
         if let Some(work) = job.work.take() {
-            job.result = catch_unwind(AssertUnwindSafe(|| work(memory))).unwrap_or(f64::NAN);
+            job.result = contain(Site::ThreadPool, || work(memory));
         }
     }
 
@@ -328,8 +371,12 @@ impl Job {
         // SAFETY: made by `Box::into_raw` in `beside`; called once, on the thread of `env`.
         unsafe {
             let job = Box::from_raw(job.cast::<Job>());
-            sys::napi_create_double(env, job.result, &mut number);
-            sys::napi_resolve_deferred(env, job.deferred, number);
+            if let Some(result) = job.result {
+                sys::napi_create_double(env, result, &mut number);
+                sys::napi_resolve_deferred(env, job.deferred, number);
+            } else {
+                sys::napi_reject_deferred(env, job.deferred, type_error(env, PANICKED));
+            }
             sys::napi_delete_reference(env, job.buffer);
             sys::napi_delete_async_work(env, job.handle);
         }

@@ -6,18 +6,25 @@
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
-use std::os::fd::{AsRawFd, RawFd};
+use std::ops::RangeInclusive;
+use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;
-use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::{Duration, Instant};
 
 use rustls::server::UnbufferedServerConnection;
 use rustls::unbuffered::{ConnectionState, UnbufferedStatus, WriteTraffic};
 
+use super::buffers::{limit_unsent, set_send_buffer, BufferSize, Unmerged};
+use super::failure::{is_closed, needs_openssl, Failure, Reason};
 use super::line::Line;
+use crate::panics::{contain, Site};
 
-/// What is read at once.
+/// The most that is read or encrypted at once.
 const WINDOW: usize = 256 * 1024;
+/// Of replies: what is encrypted at once, and what the TCP socket queues unsent.
+const OUTBOUND_BYTES: RangeInclusive<usize> = SHORT_REPLY..=WINDOW;
+/// Of requests: what is read at once, and the buffer of the socket to JavaScript.
+const INBOUND_BYTES: RangeInclusive<usize> = 32 * 1024..=2 * WINDOW;
 /// The longest handshake message with its records is shorter.
 const PARTIAL_MAX: usize = 80 * 1024;
 /// Of one write of JavaScript: a window of a reply, and headers.
@@ -127,6 +134,8 @@ struct Side {
     awaits_room: bool,
     /// Its end is on the way: it has to be read.
     hangs_up: bool,
+    /// The connection was reset or has timed out.
+    is_broken: bool,
     has_ended: bool,
 }
 
@@ -135,6 +144,7 @@ impl Side {
         let events = events as libc::c_int;
         let is_over = events & (libc::EPOLLRDHUP | libc::EPOLLHUP | libc::EPOLLERR) != 0;
         self.hangs_up |= is_over;
+        self.is_broken |= events & libc::EPOLLERR != 0;
         self.can_read |= is_over || events & libc::EPOLLIN != 0;
         self.can_write |= events & (libc::EPOLLOUT | libc::EPOLLHUP | libc::EPOLLERR) != 0;
     }
@@ -167,6 +177,8 @@ pub enum Turn {
     /// More can be done at once.
     Busy,
     Over,
+    /// Node.js has to do the handshake: see `hand_over`.
+    NeedsOpenSsl,
 }
 
 pub struct Connection {
@@ -181,7 +193,14 @@ pub struct Connection {
     partial: Vec<u8>,
     to_client: Backlog,
     to_node: Backlog,
+    outbound: BufferSize,
+    inbound: BufferSize,
     has_begun: bool,
+    /// All that the client has sent, until rustls answers it.
+    hello: Option<Vec<u8>>,
+    needs_openssl: bool,
+    /// close_notify is sent, or waits in `to_client`.
+    has_closed_tls: bool,
     /// The client was told that nothing more comes.
     has_parted: bool,
     /// So was JavaScript.
@@ -195,11 +214,17 @@ pub struct Connection {
 }
 
 impl Connection {
-    pub fn new(tcp: TcpStream, tls: UnbufferedServerConnection, now: Instant) -> io::Result<Connection> {
+    pub fn new(
+        tcp: TcpStream,
+        peer: SocketAddr,
+        tls: UnbufferedServerConnection,
+        now: Instant,
+    ) -> io::Result<Connection> {
         tcp.set_nonblocking(true)?;
         tcp.set_nodelay(true)?;
+        limit_unsent(tcp.as_raw_fd(), *OUTBOUND_BYTES.start());
         Ok(Connection {
-            peer: tcp.peer_addr()?,
+            peer,
             tcp,
             tls,
             socket: None,
@@ -208,7 +233,12 @@ impl Connection {
             partial: Vec::new(),
             to_client: Backlog::default(),
             to_node: Backlog::default(),
+            outbound: BufferSize::new(OUTBOUND_BYTES, now),
+            inbound: BufferSize::new(INBOUND_BYTES, now),
             has_begun: false,
+            hello: Some(Vec::new()),
+            needs_openssl: false,
+            has_closed_tls: false,
             has_parted: false,
             has_passed_end: false,
             deadline: Some(now + HANDSHAKE_TIME),
@@ -244,6 +274,21 @@ impl Connection {
         self.exchange += bytes;
     }
 
+    /// Whether the client has sent nothing. Load balancers check a port that way.
+    pub fn is_silent(&self) -> bool {
+        !self.has_begun
+    }
+
+    /// Whether the handshake has neither succeeded nor been reported as failed.
+    pub fn is_handshaking(&self) -> bool {
+        self.socket.is_none() && !self.node.has_ended
+    }
+
+    /// A second descriptor of the TCP socket, and the bytes that were read from it.
+    pub fn hand_over(&mut self) -> io::Result<(OwnedFd, Vec<u8>)> {
+        Ok((self.tcp.try_clone()?.into(), self.hello.take().unwrap_or_default()))
+    }
+
     /// The client has all that it gets.
     pub fn has_parted(&self) -> bool {
         self.has_parted
@@ -275,7 +320,7 @@ impl Connection {
     }
 
     /// Moves what can be moved, for a while. Err: the client is gone, or speaks no TLS that we know.
-    pub fn pump(&mut self, memory: &mut Memory, line: &Line, now: Instant) -> Result<Turn, String> {
+    pub fn pump(&mut self, memory: &mut Memory, line: &Line, now: Instant) -> Result<Turn, Failure> {
         for _ in 0..ROUNDS_AT_ONCE {
             // In this order: who has heard of the end of JavaScript finds what it lent before.
             let mut has_moved = self.flush()? | self.hear_node() | self.reply(memory, line)?;
@@ -283,7 +328,14 @@ impl Connection {
                 self.deadline = Some(now + FLUSH_TIME);
             }
             if self.client.can_read && !self.client.has_ended && self.to_node.is_empty() {
-                has_moved |= self.receive(memory, line)?;
+                has_moved |= self.receive(memory, line, now)?;
+            }
+            if self.needs_openssl {
+                return Ok(Turn::NeedsOpenSsl);
+            }
+            // Reading and writing would tell so, too, but a connection that waits for JavaScript does neither.
+            if self.client.is_broken && self.socket.is_some() {
+                return Ok(Turn::Over);
             }
             self.pass_ends(memory, now)?;
             if self.is_over() {
@@ -296,27 +348,28 @@ impl Connection {
         Ok(Turn::Busy)
     }
 
-    fn flush(&mut self) -> Result<bool, String> {
+    fn flush(&mut self) -> Result<bool, Failure> {
         let mut has_moved = false;
         if !self.to_client.is_empty() {
-            has_moved |= self.to_client.flush(&mut self.tcp, &mut self.client).map_err(text)?;
+            has_moved |= self.to_client.flush(&mut Unmerged(self.tcp.as_raw_fd()), &mut self.client)?;
         }
         if let (false, Some(socket)) = (self.to_node.is_empty(), &mut self.socket) {
             match self.to_node.flush(socket, &mut self.node) {
                 Ok(moved) => has_moved |= moved,
                 // JavaScript has closed it, and wants nothing more.
-                Err(_) => self.to_node.clear(),
+                Err(error) if is_closed(&error) => self.to_node.clear(),
+                Err(error) => return Err(error.into()),
             }
         }
         Ok(has_moved)
     }
 
     /// From the client towards JavaScript.
-    fn receive(&mut self, memory: &mut Memory, line: &Line) -> Result<bool, String> {
+    fn receive(&mut self, memory: &mut Memory, line: &Line, now: Instant) -> Result<bool, Failure> {
         let kept = self.partial.len();
         memory.wire[..kept].copy_from_slice(&self.partial);
-        let room = &mut memory.wire[kept..kept + WINDOW];
-        let Some(count) = self.client.read(&mut self.tcp, room).map_err(text)? else {
+        let room = &mut memory.wire[kept..kept + self.inbound.bytes().min(WINDOW)];
+        let Some(count) = self.client.read(&mut self.tcp, room)? else {
             return Ok(false);
         };
         if count == 0 || self.node.has_ended {
@@ -326,29 +379,41 @@ impl Connection {
         if !std::mem::replace(&mut self.has_begun, true) && memory.wire[0] != HANDSHAKE_RECORD {
             self.to_client.push(&line.gate.shared.refusal);
             self.node.has_ended = true;
+            line.gate.refuse(self.peer, Failure::new(Reason::NotTls, "the client does not use TLS"));
             return Ok(true);
+        }
+        self.hello.take_if(|hello| hello.len() > PARTIAL_MAX);
+        if let Some(hello) = &mut self.hello {
+            hello.extend_from_slice(&memory.wire[kept..kept + count]);
         }
         let was_shaking = self.tls.is_handshaking();
         let used = self.decrypt(memory, kept + count)?;
         self.partial.clear();
         self.partial.extend_from_slice(&memory.wire[used..kept + count]);
         if self.partial.len() > PARTIAL_MAX {
-            return Err("a record is too long".into());
+            return Err(Failure::new(Reason::Other, "a record is too long"));
         }
         if was_shaking && !self.tls.is_handshaking() {
-            self.socket =
-                Some(line.gate.admit(line.number, self.peer, self.tls.protocol_version()).map_err(text)?);
+            let socket = line.gate.admit(line.number, self.peer, self.tls.protocol_version())?;
+            set_send_buffer(socket.as_raw_fd(), self.inbound.bytes());
+            self.socket = Some(socket);
             self.deadline = None;
         }
         if let Some(socket) = &mut self.socket {
-            // Otherwise JavaScript has closed it, and wants nothing more.
-            let _ = self.to_node.pass(&memory.request, socket, &mut self.node);
+            if let Some(bytes) = self.inbound.count(count, now) {
+                set_send_buffer(socket.as_raw_fd(), bytes);
+            }
+            // If JavaScript has closed it, it wants nothing more. After any other error the request would have a gap.
+            match self.to_node.pass(&memory.request, socket, &mut self.node) {
+                Err(error) if !is_closed(&error) => return Err(error.into()),
+                _ => {}
+            }
         }
         Ok(true)
     }
 
     /// Decrypts whole records into `memory.request`; how far it got.
-    fn decrypt(&mut self, memory: &mut Memory, filled: usize) -> Result<usize, String> {
+    fn decrypt(&mut self, memory: &mut Memory, filled: usize) -> Result<usize, Failure> {
         let Memory { wire, request, sealed, .. } = memory;
         request.clear();
         let mut at = 0;
@@ -359,20 +424,29 @@ impl Connection {
             match state {
                 Ok(ConnectionState::ReadTraffic(mut traffic)) => {
                     while let Some(record) = traffic.next_record() {
-                        let record = record.map_err(text)?;
+                        let record = record?;
                         used += record.discard;
                         request.extend_from_slice(record.payload);
                     }
                 }
                 Ok(ConnectionState::EncodeTlsData(mut data)) => {
-                    let count = data.encode(sealed).map_err(text)?;
-                    self.to_client.pass(&sealed[..count], &mut self.tcp, &mut self.client).map_err(text)?;
+                    self.hello = None;
+                    let count = data.encode(sealed).map_err(Failure::internal)?;
+                    self.to_client.pass(
+                        &sealed[..count],
+                        &mut Unmerged(self.tcp.as_raw_fd()),
+                        &mut self.client,
+                    )?;
                 }
                 Ok(ConnectionState::TransmitTlsData(data)) => data.done(),
                 Ok(ConnectionState::PeerClosed) => self.client.has_ended = true,
                 Ok(_) => return failure.map_or(Ok(at + used), Err),
-                Err(error) if failure.is_some() => return Err(text(error)),
-                Err(error) => failure = Some(text(error)),
+                Err(error) if self.hello.is_some() && needs_openssl(&error) => {
+                    self.needs_openssl = true;
+                    return Ok(filled);
+                }
+                Err(error) if failure.is_some() => return Err(failure.unwrap_or_else(|| error.into())),
+                Err(error) => failure = Some(error.into()),
             }
             // Only an alert for the client may follow: rustls must not read on.
             if let Some(failure) = failure.take_if(|_| !self.tls.wants_write()) {
@@ -393,14 +467,11 @@ impl Connection {
     }
 
     /// From JavaScript towards the client.
-    fn reply(&mut self, memory: &mut Memory, line: &Line) -> Result<bool, String> {
-        let Some(reply) = self.has_sent_all().then(|| line.take_reply()).flatten() else {
+    fn reply(&mut self, memory: &mut Memory, line: &Line) -> Result<bool, Failure> {
+        if !self.has_sent_all() {
             return Ok(false);
-        };
-        let body = reply.body.as_ref().map_or(&[][..], |body| body.bytes());
-        let sent = guarded(|| self.send(&[&reply.head, body], &mut memory.sealed));
-        line.give_back(reply, sent.is_ok());
-        sent.map(|()| true)
+        }
+        line.continue_reply(|head, body, done| self.send(head, body, done, &mut memory.sealed))
     }
 
     pub fn has_sent_all(&self) -> bool {
@@ -408,22 +479,48 @@ impl Connection {
     }
 
     /// Whether sending costs JavaScript less than handing over does.
-    pub fn sends_at_once(&self, parts: &[&[u8]]) -> bool {
-        let bytes: usize = parts.iter().map(|part| part.len()).sum();
+    pub fn sends_at_once(&self, bytes: usize) -> bool {
         self.has_sent_all() && (bytes <= SHORT_REPLY || (!self.is_heavy() && self.exchange + bytes < HEAVY))
     }
 
-    /// Encrypts at most `REPLY_MAX` bytes, and sends what the client has room for.
-    pub fn send(&mut self, parts: &[&[u8]], sealed: &mut [u8]) -> Result<(), String> {
-        let bytes = parts.iter().map(|part| part.len()).sum();
+    /// Sends `head` and `body` from `done` on, slice by slice, until the client has no more room. So at most one slice
+    /// waits in `to_client`. True when everything is encrypted. At most `REPLY_MAX` bytes.
+    pub fn send(
+        &mut self,
+        head: &[u8],
+        body: &[u8],
+        done: &mut usize,
+        sealed: &mut [u8],
+    ) -> Result<bool, Failure> {
+        let now = Instant::now();
+        while *done < head.len() + body.len() {
+            if !self.has_sent_all() {
+                return Ok(false);
+            }
+            let rest = &body[done.saturating_sub(head.len())..];
+            let parts =
+                [head.get(*done..).unwrap_or_default(), &rest[..rest.len().min(self.outbound.bytes())]];
+            let bytes = parts[0].len() + parts[1].len();
+            self.send_slice(&parts, bytes, sealed)?;
+            *done += bytes;
+            if let Some(bytes) = self.outbound.count(bytes, now) {
+                limit_unsent(self.client(), bytes);
+            }
+        }
+        Ok(true)
+    }
+
+    fn send_slice(&mut self, parts: &[&[u8]], bytes: usize, sealed: &mut [u8]) -> Result<(), Failure> {
         self.weigh(bytes, true);
         self.write(sealed, |mut traffic, sealed| {
             // One record: clients that leave a small body unread count on having got it with the headers.
-            if (1..=SHORT_REPLY).contains(&bytes) {
-                return traffic.encrypt(&parts.concat(), sealed).map_err(text);
+            if bytes <= SHORT_REPLY && !parts[0].is_empty() {
+                return traffic.encrypt(&parts.concat(), sealed).map_err(Failure::internal);
             }
             let mut parts = parts.iter().filter(|part| !part.is_empty());
-            parts.try_fold(0, |at, part| Ok(at + traffic.encrypt(part, &mut sealed[at..]).map_err(text)?))
+            parts.try_fold(0, |at, part| {
+                Ok(at + traffic.encrypt(part, &mut sealed[at..]).map_err(Failure::internal)?)
+            })
         })
     }
 
@@ -434,19 +531,21 @@ impl Connection {
         encrypt: impl FnOnce(
             WriteTraffic<'_, rustls::server::ServerConnectionData>,
             &mut [u8],
-        ) -> Result<usize, String>,
-    ) -> Result<(), String> {
+        ) -> Result<usize, Failure>,
+    ) -> Result<(), Failure> {
         let mut encrypt = Some(encrypt);
         while let Some(work) = encrypt.take() {
             let UnbufferedStatus { discard, state, .. } = self.tls.process_tls_records(&mut self.partial);
             let count = match state {
                 Ok(ConnectionState::WriteTraffic(traffic)) => work(traffic, sealed)?,
-                Ok(ConnectionState::Closed) => return Err("TLS has ended".into()),
-                Err(error) => return Err(text(error)),
+                Ok(ConnectionState::Closed) => return Err(Failure::new(Reason::Closed, "TLS has ended")),
+                Err(error) => return Err(error.into()),
                 Ok(other) => {
                     encrypt = Some(work);
                     match other {
-                        ConnectionState::EncodeTlsData(mut data) => data.encode(sealed).map_err(text)?,
+                        ConnectionState::EncodeTlsData(mut data) => {
+                            data.encode(sealed).map_err(Failure::internal)?
+                        }
                         ConnectionState::TransmitTlsData(data) => {
                             data.done();
                             0
@@ -455,17 +554,17 @@ impl Connection {
                             self.client.has_ended = true;
                             0
                         }
-                        _ => return Err("TLS is in an impossible state".into()),
+                        _ => return Err(Failure::internal("TLS is in an impossible state")),
                     }
                 }
             };
             self.partial.drain(..discard);
-            self.to_client.pass(&sealed[..count], &mut self.tcp, &mut self.client).map_err(text)?;
+            self.to_client.pass(&sealed[..count], &mut Unmerged(self.tcp.as_raw_fd()), &mut self.client)?;
         }
         Ok(())
     }
 
-    fn pass_ends(&mut self, memory: &mut Memory, now: Instant) -> Result<(), String> {
+    fn pass_ends(&mut self, memory: &mut Memory, now: Instant) -> Result<(), Failure> {
         if self.client.has_ended && self.to_node.is_empty() && !self.has_passed_end {
             self.has_passed_end = true;
             if let Some(socket) = &self.socket {
@@ -473,15 +572,19 @@ impl Connection {
                 let _ = socket.shutdown(Shutdown::Write);
             }
         }
-        if self.node.has_ended && self.to_client.is_empty() && !self.has_parted {
+        if self.node.has_ended && self.to_client.is_empty() && !self.has_closed_tls {
+            self.has_closed_tls = true;
             if self.socket.is_some() {
                 self.write(&mut memory.sealed, |mut traffic, sealed| {
-                    traffic.queue_close_notify(sealed).map_err(text)
+                    traffic.queue_close_notify(sealed).map_err(Failure::internal)
                 })?;
             }
+            self.deadline = Some(now + FLUSH_TIME);
+        }
+        if self.has_closed_tls && self.to_client.is_empty() && !self.has_parted {
             self.has_parted = true;
             self.deadline = Some(now + LINGER_TIME);
-            self.tcp.shutdown(Shutdown::Write).map_err(text)?;
+            self.tcp.shutdown(Shutdown::Write)?;
         }
         Ok(())
     }
@@ -492,10 +595,6 @@ impl Connection {
 }
 
 /// Bytes that rustls stumbles over cost their connection, not the thread with all others.
-pub fn guarded<T>(work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
-    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| Err("the TLS library failed".into()))
-}
-
-fn text(error: impl ToString) -> String {
-    error.to_string()
+pub fn guarded<T>(work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
+    contain(Site::TlsConnection, work).unwrap_or_else(|| Err(Failure::internal("the TLS library failed")))
 }

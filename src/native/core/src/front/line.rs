@@ -9,13 +9,17 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::connection::{guarded, Connection, SEALED_MAX};
+use super::failure::Failure;
 use super::{Event, Gate};
 use crate::node::{Call, Lent, Refusal};
+use crate::panics::lock;
 
 /// Bytes for the client, on their way to the worker.
-pub struct Reply {
-    pub head: Vec<u8>,
-    pub body: Option<Lent>,
+struct Reply {
+    head: Vec<u8>,
+    body: Lent,
+    /// How much of `head` and `body` together has been encrypted.
+    done: usize,
 }
 
 /// As `FrontWrite` in `addon.ts`.
@@ -40,7 +44,7 @@ thread_local! {
 impl Line {
     pub fn new(connection: Connection, gate: Gate) -> Arc<Line> {
         let shared = gate.shared.clone();
-        let mut lines = shared.lines.lock().expect("no thread panics with it");
+        let mut lines = lock(&shared.lines);
         // Numbers come round again, and a connection may have lived that long.
         let mut numbers = std::iter::repeat_with(|| shared.numbered.fetch_add(1, Ordering::Relaxed));
         let number = numbers.find(|number| !lines.contains_key(number)).expect("numbers never end");
@@ -51,46 +55,59 @@ impl Line {
     }
 
     pub fn connection(&self) -> MutexGuard<'_, Connection> {
-        self.connection.lock().expect("no thread panics with it")
+        lock(&self.connection)
     }
 
     /// On the thread of JavaScript: sends `head` and the buffer at `body`, or leaves them for the worker.
     pub fn write(&self, call: &mut Call, head: Vec<u8>, body: usize) -> Result<Written, Refusal> {
-        let mut reply = self.reply.lock().expect("no thread panics with it");
+        let mut reply = lock(&self.reply);
         if reply.is_some() {
             return Err("a connection takes one write at a time".into());
         }
-        let parts = [&head[..], call.memory(body)?];
+        let bytes = call.memory(body)?;
         let at_hand = self.connection.try_lock().ok();
-        *reply = Some(match at_hand.filter(|connection| connection.sends_at_once(&parts)) {
-            None => Reply { head, body: Some(call.lend(body)?) },
-            Some(mut connection) => {
-                match SEALED.with_borrow_mut(|sealed| guarded(|| connection.send(&parts, sealed))) {
-                    Err(_) => return Ok(Written::Gone),
-                    Ok(()) if connection.has_sent_all() => return Ok(Written::Sent),
-                    // The client had no room for all of it: the worker sees to the rest.
-                    Ok(()) => Reply { head: Vec::new(), body: None },
-                }
+        let mut done = 0;
+        if let Some(mut connection) = at_hand.filter(|it| it.sends_at_once(head.len() + bytes.len())) {
+            match SEALED
+                .with_borrow_mut(|sealed| guarded(|| connection.send(&head, bytes, &mut done, sealed)))
+            {
+                Err(_) => return Ok(Written::Gone),
+                Ok(true) if connection.has_sent_all() => return Ok(Written::Sent),
+                // The client had no room for all of it: the worker sees to the rest.
+                Ok(_) => {}
             }
-        });
+        }
+        *reply = Some(Reply { head, body: call.lend(body)?, done });
         Ok(Written::Lent)
     }
 
-    /// Who takes it gives it back.
-    pub fn take_reply(&self) -> Option<Reply> {
-        self.reply.lock().expect("no thread panics with it").take()
+    /// Lets `send` continue the lent reply, and gives it back once `send` returns true. False if there is none.
+    pub fn continue_reply(
+        &self,
+        send: impl FnOnce(&[u8], &[u8], &mut usize) -> Result<bool, Failure>,
+    ) -> Result<bool, Failure> {
+        let mut slot = lock(&self.reply);
+        let Some(reply) = slot.as_mut() else {
+            return Ok(false);
+        };
+        if send(&reply.head, reply.body.bytes(), &mut reply.done)? {
+            drop(slot);
+            self.give_back(true);
+        }
+        Ok(true)
     }
 
-    pub fn give_back(&self, reply: Reply, is_sent: bool) {
-        self.gate.tell(Event::Written { line: self.number, body: reply.body, is_sent });
+    fn give_back(&self, is_sent: bool) {
+        let reply = lock(&self.reply).take();
+        if let Some(Reply { body, .. }) = reply {
+            self.gate.tell(Event::Written { line: self.number, body, is_sent });
+        }
     }
 }
 
 impl Drop for Line {
     fn drop(&mut self) {
-        self.gate.shared.lines.lock().expect("no thread panics with it").remove(&self.number);
-        if let Some(reply) = self.take_reply() {
-            self.give_back(reply, false);
-        }
+        lock(&self.gate.shared.lines).remove(&self.number);
+        self.give_back(false);
     }
 }

@@ -1,8 +1,11 @@
 //! TLS in front of the gateway: takes connections of clients, ends TLS on threads of its own, and hands JavaScript a plain socket for each.
 //!
 //! JavaScript reads that socket as any other. What it writes comes by `frontWrite`, which spares two copies through the kernel.
+//! Clients and certificates that only OpenSSL supports are served by Node.js, which gets the TCP socket itself.
 
+mod buffers;
 mod connection;
+mod failure;
 mod line;
 mod worker;
 
@@ -12,24 +15,29 @@ use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::os::fd::{AsRawFd, IntoRawFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, RwLock, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 use rustls::crypto::ring::{self, cipher_suite};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::ResolvesServerCertUsingSni;
 use rustls::{ProtocolVersion, ServerConfig, SupportedProtocolVersion};
 
 use crate::bridge::{Bridge, Notifier, Payload, Source, Teller};
 use crate::home::Home;
 use crate::node::{Answer, Call, Handle, Lent, Refusal};
+use crate::panics::lock;
+use failure::Failure;
 use line::{Line, Written};
 use worker::{Mailbox, Worker, FIRST_THREAD, HOME};
 
-/// As Node.js has it.
-const BACKLOG: libc::c_int = 511;
-/// Of the socket to JavaScript: one write of a window finds room.
-static SOCKET_BYTES: libc::c_int = 512 * 1024;
+/// Thousands of clients may connect at once. The kernel caps it at `net.core.somaxconn`.
+const BACKLOG: libc::c_int = 4096;
+/// The limit of unsent bytes for sockets that Node.js writes to, whose throughput the core does not see.
+const NODE_UNSENT_BYTES: usize = 128 * 1024;
+/// Failed handshakes are not reported while this many events wait for JavaScript.
+const EVENTS_MAX: usize = 65_536;
 
 pub struct Front {
     shared: Arc<Shared>,
@@ -45,22 +53,21 @@ impl Front {
     }
 }
 
-/// `frontOpen(listener, certificates, key, ip, port, numbers, refusal)`; numbers: oldest version (12 or 13), connections, threads.
+/// `frontOpen(listener, ip, port, connections, threads, refusal)`: has no certificate until `frontSecure`.
 pub fn open(call: &mut Call) -> Answer {
-    let numbers = call.copy::<12>(5)?;
-    let number = |at: usize| u32::from_be_bytes(numbers[4 * at..4 * at + 4].try_into().expect("4 bytes"));
-    let config = config(call.memory(1)?.to_vec(), call.memory(2)?.to_vec(), number(0))?;
-    let ip: IpAddr = call.text(3)?.parse().map_err(|_| "an IP address is expected")?;
-    let refusal = call.memory(6)?.to_vec();
-    let listener = listen(SocketAddr::new(ip, call.number(4)? as u16)).map_err(|error| error.to_string())?;
+    let config = config(Vec::new(), Vec::new(), 12)?;
+    let ip: IpAddr = call.text(1)?.parse().map_err(|_| "an IP address is expected")?;
+    let (connections, threads) = (call.number(3)?, call.number(4)?);
+    let refusal = call.memory(5)?.to_vec();
+    let listener = listen(SocketAddr::new(ip, call.number(2)? as u16)).map_err(|error| error.to_string())?;
     let port = listener.local_addr().map_err(|error| error.to_string())?.port();
     let mailboxes =
-        (0..FIRST_THREAD + number(2).max(1) as usize).map(|_| Mailbox::new()).collect::<io::Result<Vec<_>>>();
+        (0..FIRST_THREAD + threads.max(1) as usize).map(|_| Mailbox::new()).collect::<io::Result<Vec<_>>>();
     let shared = Arc::new(Shared {
-        config: RwLock::new(config),
+        config: Mutex::new(config),
         refusal,
         open: AtomicUsize::new(0),
-        open_max: number(1) as usize,
+        open_max: connections as usize,
         running: AtomicUsize::new(0),
         is_closing: AtomicBool::new(false),
         is_stopping: AtomicBool::new(false),
@@ -95,7 +102,7 @@ pub fn port(call: &mut Call) -> Answer {
 /// `frontSecure(front, certificates, key, version)`: what new connections are shown.
 pub fn secure(call: &mut Call) -> Answer {
     let config = config(call.memory(1)?.to_vec(), call.memory(2)?.to_vec(), call.number(3)?)?;
-    *Front::of(call, 0)?.shared.config.write().expect("no thread panics with it") = config;
+    *lock(&Front::of(call, 0)?.shared.config) = config;
     call.answer(0.0)
 }
 
@@ -106,9 +113,21 @@ pub fn write(call: &mut Call) -> Answer {
         return Err("a write is too long".into());
     }
     let head = call.memory(2)?.to_vec();
-    let line = shared.lines.lock().expect("no thread panics with it").get(&number).and_then(Weak::upgrade);
+    let line = lock(&shared.lines).get(&number).and_then(Weak::upgrade);
     let written = line.map_or(Ok(Written::Gone), |line| line.write(call, head, 3))?;
     call.answer(f64::from(written as u8))
+}
+
+/// `frontRelease(front)`: a connection that was handed over to Node.js has closed.
+pub fn release(call: &mut Call) -> Answer {
+    Front::of(call, 0)?.shared.open.fetch_sub(1, Ordering::SeqCst);
+    call.answer(0.0)
+}
+
+/// `limitUnsent(descriptor)`: see `addon.ts`.
+pub fn limit_unsent(call: &mut Call) -> Answer {
+    buffers::limit_unsent(call.number(0)? as libc::c_int, NODE_UNSENT_BYTES);
+    call.answer(0.0)
 }
 
 /// `frontEnd(front, now)`: takes no more connections; those that are open end with their sockets, or now.
@@ -123,6 +142,7 @@ pub fn end(call: &mut Call) -> Answer {
 }
 
 /// AES-128 first, as between nodes: strong enough, and the fastest where the processor has AES.
+/// With empty `certificates`, rustls rejects every ClientHello.
 // Warns that it lacks post-quantum key exchange, which ring does not have.
 #[allow(deprecated)]
 pub fn config(certificates: Vec<u8>, key: Vec<u8>, oldest: u32) -> Result<Arc<ServerConfig>, Refusal> {
@@ -133,17 +153,19 @@ pub fn config(certificates: Vec<u8>, key: Vec<u8>, oldest: u32) -> Result<Arc<Se
     let provider = Arc::new(CryptoProvider { cipher_suites: suites, ..ring::default_provider() });
     let both: &[&SupportedProtocolVersion] = &[&rustls::version::TLS13, &rustls::version::TLS12];
     let chain = CertificateDer::pem_slice_iter(&certificates).collect::<Result<Vec<_>, _>>();
-    let mut config = ServerConfig::builder_with_provider(provider)
+    let builder = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(if oldest == 12 { both } else { &both[..1] })
         .map_err(|error| error.to_string())?
-        .with_no_client_auth()
-        .with_single_cert(
-            chain.map_err(|error| error.to_string())?,
-            PrivateKeyDer::from_pem_slice(&key).map_err(|error| error.to_string())?,
-        )
-        .map_err(|error| error.to_string())?;
+        .with_no_client_auth();
+    let mut config = if certificates.is_empty() {
+        builder.with_cert_resolver(Arc::new(ResolvesServerCertUsingSni::new()))
+    } else {
+        let key = PrivateKeyDer::from_pem_slice(&key).map_err(|error| error.to_string())?;
+        let chain = chain.map_err(|error| error.to_string())?;
+        builder.with_single_cert(chain, key).map_err(|error| error.to_string())?
+    };
     config.ignore_client_order = true;
-    config.alpn_protocols = vec![b"http/1.1".to_vec()];
+    config.alpn_protocols = vec![b"http/1.1".to_vec(), b"http/1.0".to_vec()];
     config.send_tls13_tickets = 1;
     config.ticketer = ring::Ticketer::new().map_err(|error| error.to_string())?;
     Ok(Arc::new(config))
@@ -169,12 +191,19 @@ enum Event {
     },
     Refused {
         peer: SocketAddr,
-        reason: String,
+        failure: Failure,
     },
+    /// Node.js has to do this handshake. `hello` is all that was read from the socket.
+    HandedOver {
+        socket: OwnedFd,
+        hello: Vec<u8>,
+    },
+    /// `accept` fails, usually for lack of descriptors.
+    AcceptFailed(io::Error),
     /// What JavaScript lent is its own again.
     Written {
         line: u32,
-        body: Option<Lent>,
+        body: Lent,
         is_sent: bool,
     },
     /// The last one: the threads have ended.
@@ -183,7 +212,7 @@ enum Event {
 
 /// What all threads see.
 pub struct Shared {
-    config: RwLock<Arc<ServerConfig>>,
+    config: Mutex<Arc<ServerConfig>>,
     /// What a client is told that speaks HTTP without TLS.
     refusal: Vec<u8>,
     open: AtomicUsize,
@@ -212,7 +241,7 @@ impl Source for Shared {
     }
 
     fn deliver(&self, teller: &Teller) -> bool {
-        let events = std::mem::take(&mut *self.events.lock().expect("no thread panics with it"));
+        let events = std::mem::take(&mut *lock(&self.events));
         let mut is_closed = false;
         for event in events {
             match event {
@@ -221,13 +250,18 @@ impl Source for Shared {
                     // From here on it is JavaScript that closes it.
                     teller.tell(1, line, socket.into_raw_fd().into(), Payload::Bytes(peer.as_bytes()));
                 }
-                Event::Refused { peer, reason } => {
-                    teller.tell(2, 0, 0.0, Payload::Bytes(format!("{} {reason}", peer.ip()).as_bytes()));
+                Event::Refused { peer, failure } => {
+                    let text = format!("{} {}", peer.ip(), failure.detail);
+                    teller.tell(2, 0, f64::from(failure.reason as u8), Payload::Bytes(text.as_bytes()));
+                }
+                Event::HandedOver { socket, hello } => {
+                    teller.tell(4, 0, socket.into_raw_fd().into(), Payload::Bytes(&hello));
+                }
+                Event::AcceptFailed(error) => {
+                    teller.tell(5, 0, 0.0, Payload::Bytes(error.to_string().as_bytes()))
                 }
                 Event::Written { line, body, is_sent } => {
-                    if let Some(body) = body {
-                        body.release(teller);
-                    }
+                    body.release(teller);
                     teller.tell(3, line, is_sent.into(), Payload::None);
                 }
                 Event::Closed => is_closed = true,
@@ -252,14 +286,22 @@ impl Gate {
     fn admit(&self, line: u32, peer: SocketAddr, version: Option<ProtocolVersion>) -> io::Result<UnixStream> {
         let (ours, theirs) = UnixStream::pair()?;
         ours.set_nonblocking(true)?;
-        enlarge(&ours);
         let version = if version == Some(ProtocolVersion::TLSv1_2) { 12 } else { 13 };
         self.tell(Event::Arrived { line, socket: theirs.into(), peer, version });
         Ok(ours)
     }
 
-    fn refuse(&self, peer: SocketAddr, reason: String) {
-        self.tell(Event::Refused { peer, reason });
+    fn refuse(&self, peer: SocketAddr, failure: Failure) {
+        if lock(&self.shared.events).len() < EVENTS_MAX {
+            self.tell(Event::Refused { peer, failure });
+        }
+    }
+
+    /// The connection counts as open until `frontRelease`.
+    fn hand_over(&self, socket: OwnedFd, hello: Vec<u8>) {
+        buffers::limit_unsent(socket.as_raw_fd(), NODE_UNSENT_BYTES);
+        self.shared.open.fetch_add(1, Ordering::SeqCst);
+        self.tell(Event::HandedOver { socket, hello });
     }
 
     /// A thread has ended.
@@ -270,22 +312,12 @@ impl Gate {
     }
 
     fn tell(&self, event: Event) {
-        let mut events = self.shared.events.lock().expect("no thread panics with it");
+        let mut events = lock(&self.shared.events);
         events.push(event);
         let is_first = events.len() == 1;
         drop(events);
         if is_first {
             self.notifier.notify();
         }
-    }
-}
-
-/// As far as this process may: root gets what it wants, others what `net.core.wmem_max` allows.
-fn enlarge(socket: &UnixStream) {
-    for option in [libc::SO_SNDBUF, libc::SO_SNDBUFFORCE] {
-        let length = size_of::<libc::c_int>() as libc::socklen_t;
-        let value = (&raw const SOCKET_BYTES).cast();
-        // SAFETY: one number, as `length` says. A refusal leaves the size as it was.
-        unsafe { libc::setsockopt(socket.as_raw_fd(), libc::SOL_SOCKET, option, value, length) };
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::fd::{AsRawFd, RawFd};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
@@ -14,9 +14,11 @@ use std::time::{Duration, Instant};
 use rustls::server::UnbufferedServerConnection;
 
 use super::connection::{guarded, Connection, Memory, Turn};
+use super::failure::{Failure, Reason};
 use super::line::Line;
-use super::Gate;
+use super::{Event, Gate};
 use crate::home::Resident;
+use crate::panics::{contain, lock, Site, RESTART_DELAY};
 use crate::poll::{Bell, Poll};
 
 const BELL: u64 = 0;
@@ -45,7 +47,7 @@ struct Post {
 }
 
 enum Arrival {
-    Client(TcpStream),
+    Client(TcpStream, SocketAddr),
     Moved(Arc<Line>),
 }
 
@@ -60,7 +62,7 @@ impl Mailbox {
 
     /// Hands something over; it comes back where nobody is left to take it.
     fn post(&self, arrival: Arrival) -> Option<Arrival> {
-        let mut post = self.post.lock().expect("no thread panics with it");
+        let mut post = lock(&self.post);
         if post.is_closed {
             return Some(arrival);
         }
@@ -72,7 +74,7 @@ impl Mailbox {
 
     /// Ends it, unless something has arrived.
     fn close(&self) -> bool {
-        let mut post = self.post.lock().expect("no thread panics with it");
+        let mut post = lock(&self.post);
         post.is_closed |= post.arrived.is_empty();
         post.is_closed
     }
@@ -82,6 +84,10 @@ pub struct Worker {
     gate: Gate,
     at: usize,
     listener: Option<TcpListener>,
+    /// The listener is not watched until then, because `accept` has failed.
+    paused_until: Option<Instant>,
+    /// Whether that has been reported since the queue of the listener was last empty.
+    has_reported_pause: bool,
     poll: Poll,
     connections: HashMap<u64, Arc<Line>>,
     accepted: usize,
@@ -103,6 +109,8 @@ impl Worker {
             gate,
             at,
             listener,
+            paused_until: None,
+            has_reported_pause: false,
             poll,
             connections: HashMap::new(),
             accepted: 0,
@@ -115,21 +123,60 @@ impl Worker {
 
     /// Works until the front was told to end and no connection is left.
     pub fn run(mut self) {
-        while !self.is_done() {
-            let patience =
-                match (self.busy.is_empty(), self.at == FIRST_THREAD || !self.connections.is_empty()) {
-                    (false, _) => 0,
-                    (true, true) => SWEEP.as_millis() as libc::c_int,
-                    (true, false) => -1,
-                };
-            self.wait(patience);
-            let now = Instant::now();
-            for id in std::mem::take(&mut self.busy) {
-                self.attend(id, now);
+        loop {
+            match self.guarded_turn(Worker::wait_and_work) {
+                Some(true) => return self.leave(),
+                Some(false) => {}
+                None => std::thread::sleep(RESTART_DELAY),
             }
-            self.sweep(now);
         }
-        self.leave();
+    }
+
+    /// Whether the worker is done; `None` after a panic outside of any connection. Such a panic may have lost
+    /// edge-triggered events, so every connection then tries its sockets again.
+    fn guarded_turn(&mut self, turn: fn(&mut Worker)) -> Option<bool> {
+        let is_done = contain(Site::TlsThread, || {
+            turn(self);
+            self.is_done()
+        });
+        if is_done.is_none() {
+            self.busy = self.connections.keys().copied().collect();
+            for line in self.connections.values() {
+                for is_node in [false, true] {
+                    line.connection().hear(is_node, (libc::EPOLLIN | libc::EPOLLOUT) as u32);
+                }
+            }
+            self.gate.shared.mailboxes[self.at].ring();
+        }
+        is_done
+    }
+
+    fn wait_and_work(&mut self) {
+        let patience = match (self.busy.is_empty(), self.at == FIRST_THREAD || !self.connections.is_empty()) {
+            (false, _) => 0,
+            _ if self.paused_until.is_some() => PAUSE.as_millis() as libc::c_int,
+            (true, true) => SWEEP.as_millis() as libc::c_int,
+            (true, false) => -1,
+        };
+        self.wait(patience);
+        let now = Instant::now();
+        if self.paused_until.take_if(|until| *until <= now).is_some() {
+            self.watch_listener(libc::EPOLLIN);
+        }
+        for id in std::mem::take(&mut self.busy) {
+            self.attend(id, now);
+        }
+        self.sweep(now);
+    }
+
+    /// On the thread of JavaScript, which must not wait.
+    fn work(&mut self) {
+        self.wait(0);
+        let now = Instant::now();
+        while let Some(id) = self.busy.pop() {
+            self.attend(id, now);
+        }
+        self.sweep(now);
     }
 
     fn is_done(&mut self) -> bool {
@@ -175,10 +222,10 @@ impl Worker {
     fn collect(&mut self) {
         let mailbox = &self.gate.shared.mailboxes[self.at];
         mailbox.bell.hush();
-        let arrived = std::mem::take(&mut mailbox.post.lock().expect("no thread panics with it").arrived);
+        let arrived = std::mem::take(&mut lock(&mailbox.post).arrived);
         for arrival in arrived {
             match arrival {
-                Arrival::Client(socket) => self.greet(socket),
+                Arrival::Client(socket, peer) => self.greet(socket, peer),
                 Arrival::Moved(line) => self.adopt(line),
             }
         }
@@ -186,25 +233,46 @@ impl Worker {
 
     fn accept(&mut self) {
         while let Some(listener) = &self.listener {
-            let socket = match listener.accept() {
-                Ok((socket, _)) => socket,
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
+            let (socket, peer) = match listener.accept() {
+                Ok(accepted) => accepted,
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    self.has_reported_pause = false;
+                    return;
+                }
                 // The client has given up already.
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => continue,
-                Err(_) => return std::thread::sleep(PAUSE),
+                Err(error) => return self.pause_accepting(error),
             };
             let shared = self.gate.shared.clone();
             if shared.open.fetch_add(1, Ordering::SeqCst) >= shared.open_max {
                 shared.open.fetch_sub(1, Ordering::SeqCst);
+                let detail = format!("{} connections are open", shared.open_max);
+                self.gate.refuse(peer, Failure::new(Reason::ConnectionLimit, detail));
                 continue;
             }
             self.accepted += 1;
-            let arrival = Arrival::Client(socket);
-            if let Some(Arrival::Client(socket)) =
+            let arrival = Arrival::Client(socket, peer);
+            if let Some(Arrival::Client(socket, peer)) =
                 shared.mailboxes[self.thread_for(self.accepted)].post(arrival)
             {
-                self.greet(socket);
+                self.greet(socket, peer);
             }
+        }
+    }
+
+    /// New clients wait in the queue of the listener, while this thread goes on serving its connections.
+    fn pause_accepting(&mut self, error: io::Error) {
+        self.paused_until = Some(Instant::now() + PAUSE);
+        self.watch_listener(0);
+        if !std::mem::replace(&mut self.has_reported_pause, true) {
+            self.gate.tell(Event::AcceptFailed(error));
+        }
+    }
+
+    fn watch_listener(&self, events: libc::c_int) {
+        if let Some(listener) = &self.listener {
+            // Changing the events of a watched descriptor allocates nothing and does not fail.
+            let _ = self.poll.change(listener.as_raw_fd(), LISTENER, events);
         }
     }
 
@@ -213,15 +281,17 @@ impl Worker {
         FIRST_THREAD + number % (self.gate.shared.mailboxes.len() - FIRST_THREAD)
     }
 
-    fn greet(&mut self, socket: TcpStream) {
-        let config = self.gate.shared.config.read().expect("no thread panics with it").clone();
-        let connection = UnbufferedServerConnection::new(config)
-            .map_err(io::Error::other)
-            .and_then(|tls| Connection::new(socket, tls, Instant::now()));
-        match connection {
+    fn greet(&mut self, socket: TcpStream, peer: SocketAddr) {
+        let config = lock(&self.gate.shared.config).clone();
+        let connection = contain(Site::TlsAccept, || -> Result<Connection, Failure> {
+            Ok(Connection::new(socket, peer, UnbufferedServerConnection::new(config)?, Instant::now())?)
+        });
+        match connection.unwrap_or_else(|| Err(Failure::internal("the TLS library failed"))) {
             Ok(connection) => self.adopt(Line::new(connection, self.gate.clone())),
-            // It has gone, or there is nothing left to serve it with.
-            Err(_) => drop(self.gate.shared.open.fetch_sub(1, Ordering::SeqCst)),
+            Err(failure) => {
+                self.gate.shared.open.fetch_sub(1, Ordering::SeqCst);
+                self.gate.refuse(peer, failure);
+            }
         }
     }
 
@@ -283,7 +353,7 @@ impl Worker {
         }
         drop(connection);
         match turn {
-            Ok(turn) if !matches!(turn, Turn::Over) => {
+            Ok(turn @ (Turn::Idle | Turn::Busy)) => {
                 if let Turn::Busy = turn {
                     self.busy.push(id);
                 }
@@ -291,14 +361,35 @@ impl Worker {
                     self.settle(id);
                 }
             }
-            Ok(_) => self.forget(id),
-            Err(reason) => {
-                if !had_node {
-                    self.gate.refuse(line.connection().peer, reason);
-                }
+            Ok(Turn::NeedsOpenSsl) => self.hand_over(id, &line),
+            Ok(Turn::Over) => self.fail(id, Failure::new(Reason::Closed, "the client closed the connection")),
+            Err(failure) => self.fail(id, failure),
+        }
+    }
+
+    fn hand_over(&mut self, id: u64, line: &Line) {
+        let mut connection = line.connection();
+        // epoll would keep watching the socket for as long as the second descriptor is open.
+        let handed = self.poll.forget(connection.client()).and_then(|()| connection.hand_over());
+        drop(connection);
+        match handed {
+            Ok((socket, hello)) => {
+                self.gate.hand_over(socket, hello);
                 self.forget(id);
             }
+            Err(error) => self.fail(id, error.into()),
         }
+    }
+
+    /// Ends a connection, and reports why if it was in its handshake.
+    fn fail(&mut self, id: u64, failure: Failure) {
+        if let Some(connection) = self.connections.get(&id).map(|line| line.connection()) {
+            let is_port_check = connection.is_silent() && matches!(failure.reason, Reason::Closed);
+            if connection.is_handshaking() && !is_port_check {
+                self.gate.refuse(connection.peer, failure);
+            }
+        }
+        self.forget(id);
     }
 
     fn forget(&mut self, id: u64) {
@@ -319,20 +410,14 @@ impl Worker {
         }
         let late = self.connections.iter().filter(|(_, line)| line.connection().is_late(now));
         for id in late.map(|(id, _)| *id).collect::<Vec<_>>() {
-            self.forget(id);
+            self.fail(id, Failure::new(Reason::Timeout, "the handshake took too long"));
         }
     }
 }
 
 impl Resident for Worker {
     fn turn(&mut self) -> bool {
-        self.wait(0);
-        let now = Instant::now();
-        while let Some(id) = self.busy.pop() {
-            self.attend(id, now);
-        }
-        self.sweep(now);
-        self.is_done()
+        self.guarded_turn(Worker::work) == Some(true)
     }
 
     fn poll(&self) -> RawFd {

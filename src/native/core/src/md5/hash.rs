@@ -21,12 +21,14 @@ pub struct Md5 {
     length: u64,
     /// The beginning of a block.
     partial: Vec<u8>,
+    /// A panic interrupted an update, so the digest would be wrong.
+    pub has_failed: bool,
 }
 
 impl Default for Md5 {
     fn default() -> Md5 {
         let state = [0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476];
-        Md5 { state, length: 0, partial: Vec::with_capacity(BLOCK) }
+        Md5 { state, length: 0, partial: Vec::with_capacity(BLOCK), has_failed: false }
     }
 }
 

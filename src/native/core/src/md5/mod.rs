@@ -6,10 +6,11 @@
 mod hash;
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
 use crate::bridge::{Bridge, Notifier, Payload, Source, Teller};
 use crate::node::{Answer, Call, Handle, Lent, Refusal};
+use crate::panics::{contain, lock, Site};
 pub use hash::Md5;
 use hash::{compress_together, together_min, BLOCK, LANES};
 
@@ -63,14 +64,18 @@ pub fn update(call: &mut Call) -> Answer {
     let (hasher, hash) = (hasher_of(call)?, hash_of(call, 1)?);
     let ticket = call.number(2)?;
     let job = Job { hash: hash.clone(), ticket, body: call.lend(3)? };
-    hasher.work.lock().expect("no thread panics with it").waiting.push_back(job);
+    lock(&hasher.work).waiting.push_back(job);
     hasher.arrived.notify_one();
     call.answer(0.0)
 }
 
 /// `md5Finish(hash, digest)`: writes 16 bytes. What was to be in the hash must be in it.
 pub fn finish(call: &mut Call) -> Answer {
-    let digest = hash_of(call, 0)?.lock().expect("no thread panics with it").finish();
+    let mut hash = lock(hash_of(call, 0)?);
+    if hash.has_failed {
+        return Err("the native core failed while it computed an MD5".into());
+    }
+    let digest = hash.finish();
     call.memory(1)?.get_mut(..16).ok_or("room for 16 bytes is expected")?.copy_from_slice(&digest);
     call.answer(0.0)
 }
@@ -93,16 +98,21 @@ impl Hasher {
     fn run(&self, notifier: Notifier) {
         let mut jobs: Vec<(Job, usize)> = Vec::with_capacity(LANES);
         loop {
-            let mut work = self.work.lock().expect("no thread panics with it");
+            let mut work = lock(&self.work);
             while jobs.is_empty() && work.waiting.is_empty() && !work.is_over {
-                work = self.arrived.wait(work).expect("no thread panics with it");
+                work = self.arrived.wait(work).unwrap_or_else(PoisonError::into_inner);
             }
             if work.is_over {
                 return;
             }
             take_others(&mut jobs, &mut work.waiting);
             drop(work);
-            advance(&mut jobs);
+            if contain(Site::Md5, || advance(&mut jobs)).is_none() {
+                for (job, at) in &mut jobs {
+                    lock(&job.hash).has_failed = true;
+                    *at = job.body.bytes().len();
+                }
+            }
             let mut done = Vec::new();
             for at in (0..jobs.len()).rev() {
                 if jobs[at].1 == jobs[at].0.body.bytes().len() {
@@ -110,7 +120,7 @@ impl Hasher {
                 }
             }
             if !done.is_empty() {
-                let mut work = self.work.lock().expect("no thread panics with it");
+                let mut work = lock(&self.work);
                 let is_news = done.iter().any(Job::is_awaited) && !work.done.iter().any(Job::is_awaited);
                 work.done.append(&mut done);
                 drop(work);
@@ -139,8 +149,7 @@ fn advance(jobs: &mut [(Job, usize)]) {
     let blocks = jobs.iter().map(|(job, at)| (job.body.bytes().len() - at) / BLOCK).min().unwrap_or(0);
     let bytes = (blocks * BLOCK).min(BYTES_AT_ONCE);
     let owned: Vec<_> = jobs.iter().map(|(job, _)| job.hash.clone()).collect();
-    let mut hashes: Vec<_> =
-        owned.iter().map(|hash| hash.lock().expect("no thread panics with it")).collect();
+    let mut hashes: Vec<_> = owned.iter().map(|hash| lock(hash)).collect();
     let are_aligned = hashes.iter().all(|hash| hash.is_aligned());
     if jobs.len() < together_min() || bytes == 0 || !are_aligned {
         for ((job, at), hash) in jobs.iter_mut().zip(&mut hashes) {
@@ -163,13 +172,13 @@ fn advance(jobs: &mut [(Job, usize)]) {
 
 impl Source for Hasher {
     fn stop(&self) {
-        self.work.lock().expect("no thread panics with it").is_over = true;
+        lock(&self.work).is_over = true;
         self.arrived.notify_one();
     }
 
     /// Tells `listener(ticket)`.
     fn deliver(&self, teller: &Teller) -> bool {
-        let done = std::mem::take(&mut self.work.lock().expect("no thread panics with it").done);
+        let done = std::mem::take(&mut lock(&self.work).done);
         for job in done {
             let is_awaited = job.is_awaited();
             job.body.release(teller);

@@ -7,20 +7,21 @@ use std::collections::VecDeque;
 use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::fd::{AsRawFd, RawFd};
-use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use quinn_proto::{
-    ClientConfig, Connection, ConnectionHandle, DatagramEvent, Dir, Endpoint, Event as QuicEvent,
-    MtuDiscoveryConfig, ServerConfig, StreamEvent, StreamId, Transmit, TransportConfig, VarInt,
+    ClientConfig, Connection, ConnectionHandle, DatagramEvent, Dir, Endpoint, EndpointEvent,
+    Event as QuicEvent, Incoming, MtuDiscoveryConfig, ServerConfig, StreamEvent, StreamId, Transmit,
+    TransportConfig, VarInt,
 };
 use quinn_udp::{RecvMeta, UdpSocketState};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::bridge::Notifier;
+use crate::panics::{contain, lock, Site};
 use crate::poll::Bell;
 
 /// The largest datagram there is, and the largest burst.
@@ -32,6 +33,7 @@ const PACKET_BYTES_MAX: u16 = (BURST_BYTES / 4) as u16;
 const PROBE_AFTER_LOSS: Duration = Duration::from_millis(100);
 /// Probes are lost in full queues, too. None is sent where packets are as large as the link.
 const PROBE_AGAIN: Duration = Duration::from_secs(10);
+const RECEIVED_BYTES: usize = BURST_BYTES + 29;
 const RECEIVES_AT_ONCE: usize = 32;
 const BURSTS_AT_ONCE: usize = 32;
 const JOINED_AMONG: usize = 64;
@@ -42,6 +44,11 @@ const BACKLOG_BYTES_MAX: usize = 64 * 1024 * 1024;
 const UNPROVEN_MAX: usize = 256;
 /// So many connections at once may have more under way than the first window.
 const WIDE_MAX: usize = 32;
+
+/// The streams that a new connection may open. quinn-proto allocates for each, so the limit rises only with use.
+pub const FIRST_STREAMS: u32 = 1024;
+
+const PANICKED: &str = "the QUIC library failed";
 
 pub type ConnectionId = u32;
 
@@ -67,6 +74,23 @@ pub enum Order {
     Close,
 }
 
+impl Order {
+    /// The existing connection that the order is for.
+    fn connection(&self) -> Option<ConnectionId> {
+        match self {
+            Order::Disconnect(id)
+            | Order::Open(id)
+            | Order::Read(id, _)
+            | Order::Write(id, ..)
+            | Order::Finish(id, _)
+            | Order::Reset(id, _)
+            | Order::Stop(id, _)
+            | Order::Pause(id, _) => Some(*id),
+            Order::Connect(..) | Order::Secure(_) | Order::Close => None,
+        }
+    }
+}
+
 pub enum Event {
     /// Both ends have proven that they have the key of their certificate: this is the peer's. Where it shows none: its address.
     Connected(ConnectionId, Vec<u8>),
@@ -78,8 +102,10 @@ pub enum Event {
     Opened(ConnectionId, StreamId),
     Data(ConnectionId, StreamId, Vec<Bytes>),
     Ended(ConnectionId, StreamId),
-    /// The peer gave the stream up.
+    /// The peer has reset its direction (RESET_STREAM).
     Failed(ConnectionId, StreamId),
+    /// The peer reads no more (STOP_SENDING). Its own direction continues.
+    Stopped(ConnectionId, StreamId),
     Written(ConnectionId, StreamId),
     /// The last one: the thread has ended.
     Closed,
@@ -114,7 +140,7 @@ impl Shared {
 
     /// For the next turn.
     pub fn order(&self, order: Order) {
-        self.orders.lock().expect("no thread panics with it").push(order);
+        lock(&self.orders).push(order);
     }
 
     pub fn wake(&self) {
@@ -146,7 +172,7 @@ impl Shared {
         if new.is_empty() {
             return;
         }
-        let mut events = self.events.lock().expect("no thread panics with it");
+        let mut events = lock(&self.events);
         let was_empty = events.is_empty();
         new.drain(..).for_each(|event| join(&mut events, event));
         drop(events);
@@ -156,7 +182,7 @@ impl Shared {
     }
 
     pub fn take_events(&self) -> Vec<Event> {
-        std::mem::take(&mut *self.events.lock().expect("no thread panics with it"))
+        std::mem::take(&mut *lock(&self.events))
     }
 
     /// JavaScript has taken received bytes.
@@ -192,6 +218,8 @@ pub struct Settings {
     /// Bytes that a connection may have under way until as many have been taken; then it is `window`.
     pub first_window: u64,
     pub window: VarInt,
+    /// The most streams that a peer may have open.
+    pub streams: u32,
     pub transport: TransportConfigMaker,
 }
 
@@ -265,7 +293,7 @@ impl Driver {
             held: Vec::new(),
             events: Vec::new(),
             packet: Vec::with_capacity(BURST_BYTES),
-            received: vec![0; BURST_BYTES + 29],
+            received: vec![0; RECEIVED_BYTES],
             unsent: None,
             stalled: HashSet::default(),
             closing: false,
@@ -285,17 +313,25 @@ impl Driver {
         self.release_held();
         self.send_unsent();
         for handle in std::mem::take(&mut self.busy) {
-            self.guard(handle, |driver| driver.attend(now, handle));
+            self.guard(Site::QuicConnection, handle, |driver| driver.attend(now, handle));
         }
         self.shared.publish(&mut self.events, notifier);
         self.shared.is_heavy.fetch_or(has_more, Ordering::SeqCst);
         has_more || !self.busy.is_empty()
     }
 
+    /// After a panic that no single connection accounts for. Any of them may have lost bytes, so all are closed.
+    /// The socket stays open and peers connect again.
+    pub fn restart(&mut self, notifier: &Notifier) {
+        self.received.resize(RECEIVED_BYTES, 0);
+        self.say_goodbye(PANICKED);
+        self.shared.publish(&mut self.events, notifier);
+    }
+
     /// From here on whoever has something for the thread wakes it. False when something came before that.
     pub fn falls_asleep(&self) -> bool {
         self.shared.sleeps.store(true, Ordering::SeqCst);
-        self.shared.orders.lock().expect("no thread panics with it").is_empty()
+        lock(&self.shared.orders).is_empty()
             && (self.held.is_empty() || self.shared.backlog.load(Ordering::SeqCst) > BACKLOG_BYTES_MAX)
     }
 
@@ -316,7 +352,7 @@ impl Driver {
     }
 
     pub fn close(mut self, notifier: &Notifier) {
-        self.say_goodbye();
+        self.say_goodbye("this end was closed");
         // Who hears of the end may bind the port again.
         drop(self.socket);
         self.events.push(Event::Closed);
@@ -326,61 +362,68 @@ impl Driver {
     // --- Orders ------------------------------------------------------------------------------------------------------
 
     fn obey(&mut self, now: Instant) {
-        let orders = std::mem::take(&mut *self.shared.orders.lock().expect("no thread panics with it"));
+        let orders = std::mem::take(&mut *lock(&self.shared.orders));
         for order in orders {
-            match order {
-                Order::Connect(id, address, name) => self.connect(now, id, address, &name),
-                Order::Secure(server) => self.settings.server = Some(*server),
-                Order::Close => self.closing = true,
-                Order::Disconnect(id) => {
-                    if let Some((_, peer, events)) = self.peer(id) {
-                        peer.quic.close(now, VarInt::from_u32(0), Bytes::new());
-                        peer.is_lost = true;
-                        events.push(Event::Lost(id, "closed by this end".into()));
-                    }
+            match order.connection().and_then(|id| self.handles.get(&id)) {
+                Some(&handle) => self.guard(Site::QuicOrder, handle, |driver| driver.carry_out(now, order)),
+                None => self.carry_out(now, order),
+            }
+        }
+    }
+
+    fn carry_out(&mut self, now: Instant, order: Order) {
+        match order {
+            Order::Connect(id, address, name) => self.connect(now, id, address, &name),
+            Order::Secure(server) => self.settings.server = Some(*server),
+            Order::Close => self.closing = true,
+            Order::Disconnect(id) => {
+                if let Some((_, peer, events)) = self.peer(id) {
+                    peer.quic.close(now, VarInt::from_u32(0), Bytes::new());
+                    peer.is_lost = true;
+                    events.push(Event::Lost(id, "closed by this end".into()));
                 }
-                Order::Open(id) => {
-                    if let Some((_, peer, _)) = self.peer(id) {
-                        peer.wanted += 1;
-                    }
+            }
+            Order::Open(id) => {
+                if let Some((_, peer, _)) = self.peer(id) {
+                    peer.wanted += 1;
                 }
-                Order::Read(id, stream) => {
-                    if let Some((handle, peer, _)) = self.peer(id) {
-                        peer.reading.insert(stream);
-                        self.read(handle, stream);
-                    }
+            }
+            Order::Read(id, stream) => {
+                if let Some((handle, peer, _)) = self.peer(id) {
+                    peer.reading.insert(stream);
+                    self.read(handle, stream);
                 }
-                Order::Write(id, stream, bytes, tell) => {
-                    if let Some((_, peer, events)) = self.peer(id) {
-                        let outgoing = peer.outgoing.entry(stream).or_default();
-                        outgoing.chunks.push_back(bytes);
-                        outgoing.tell |= tell;
-                        peer.send(stream, events);
-                    }
+            }
+            Order::Write(id, stream, bytes, tell) => {
+                if let Some((_, peer, events)) = self.peer(id) {
+                    let outgoing = peer.outgoing.entry(stream).or_default();
+                    outgoing.chunks.push_back(bytes);
+                    outgoing.tell |= tell;
+                    peer.send(stream, events);
                 }
-                Order::Finish(id, stream) => {
-                    if let Some((_, peer, events)) = self.peer(id) {
-                        peer.outgoing.entry(stream).or_default().finish = true;
-                        peer.send(stream, events);
-                    }
+            }
+            Order::Finish(id, stream) => {
+                if let Some((_, peer, events)) = self.peer(id) {
+                    peer.outgoing.entry(stream).or_default().finish = true;
+                    peer.send(stream, events);
                 }
-                Order::Reset(id, stream) => {
-                    if let Some((_, peer, _)) = self.peer(id) {
-                        peer.outgoing.remove(&stream);
-                        // It may have ended long ago.
-                        let _ = peer.quic.send_stream(stream).reset(VarInt::from_u32(0));
-                        peer.stop(stream);
-                    }
+            }
+            Order::Reset(id, stream) => {
+                if let Some((_, peer, _)) = self.peer(id) {
+                    peer.outgoing.remove(&stream);
+                    // It may have ended long ago.
+                    let _ = peer.quic.send_stream(stream).reset(VarInt::from_u32(0));
+                    peer.stop(stream);
                 }
-                Order::Stop(id, stream) => {
-                    if let Some((_, peer, _)) = self.peer(id) {
-                        peer.stop(stream);
-                    }
+            }
+            Order::Stop(id, stream) => {
+                if let Some((_, peer, _)) = self.peer(id) {
+                    peer.stop(stream);
                 }
-                Order::Pause(id, stream) => {
-                    if let Some((_, peer, _)) = self.peer(id) {
-                        peer.reading.remove(&stream);
-                    }
+            }
+            Order::Pause(id, stream) => {
+                if let Some((_, peer, _)) = self.peer(id) {
+                    peer.reading.remove(&stream);
                 }
             }
         }
@@ -400,9 +443,10 @@ impl Driver {
             return;
         };
         config.transport_config(self.transport_to(address));
-        match self.endpoint.connect(now, config, address, name) {
-            Ok((handle, quic)) => self.adopt(id, handle, quic),
-            Err(error) => self.events.push(Event::Lost(id, error.to_string())),
+        match contain(Site::QuicOrder, || self.endpoint.connect(now, config, address, name)) {
+            Some(Ok((handle, quic))) => self.adopt(id, handle, quic),
+            Some(Err(error)) => self.events.push(Event::Lost(id, error.to_string())),
+            None => self.events.push(Event::Lost(id, PANICKED.into())),
         }
     }
 
@@ -464,39 +508,23 @@ impl Driver {
         let mut answer = std::mem::take(&mut self.packet);
         answer.clear();
         let ecn = meta.ecn.and_then(|codepoint| quinn_proto::EcnCodepoint::from_bits(codepoint as u8));
-        let endpoint = &mut self.endpoint;
-        let event = catch_unwind(AssertUnwindSafe(|| {
-            endpoint.handle(now, meta.addr, meta.dst_ip, ecn, packet, &mut answer)
-        }));
-        match event.unwrap_or(None) {
-            Some(DatagramEvent::ConnectionEvent(handle, event)) => self.guard(handle, |driver| {
-                if let Some(peer) = driver.peers.get_mut(&handle) {
-                    peer.quic.handle_event(event);
-                    driver.busy.insert(handle);
-                }
-            }),
-            Some(DatagramEvent::NewConnection(incoming))
-                if self.peers.len() >= UNPROVEN_MAX && !incoming.remote_address_validated() =>
-            {
-                if let Ok(transmit) = self.endpoint.retry(incoming, &mut answer) {
-                    self.send(&transmit, &answer);
-                }
+        let event = contain(Site::QuicPacket, || {
+            self.endpoint.handle(now, meta.addr, meta.dst_ip, ecn, packet, &mut answer)
+        });
+        match event.flatten() {
+            Some(DatagramEvent::ConnectionEvent(handle, event)) => {
+                self.guard(Site::QuicConnection, handle, |driver| {
+                    if let Some(peer) = driver.peers.get_mut(&handle) {
+                        peer.quic.handle_event(event);
+                        driver.busy.insert(handle);
+                    }
+                })
             }
             Some(DatagramEvent::NewConnection(incoming)) => {
-                self.shared.is_heavy.store(true, Ordering::SeqCst);
-                let mut config = self.settings.server.clone().expect("only a listener is dialled");
-                config.transport_config(self.transport_to(meta.addr));
-                match self.endpoint.accept(incoming, now, &mut answer, Some(Arc::new(config))) {
-                    Ok((handle, quic)) => {
-                        // Dialled connections have even numbers.
-                        self.accepted = self.accepted.wrapping_add(2);
-                        self.adopt(self.accepted.wrapping_sub(1), handle, quic);
-                    }
-                    Err(error) => {
-                        if let Some(transmit) = error.response {
-                            self.send(&transmit, &answer);
-                        }
-                    }
+                let mut incoming = Some(incoming);
+                contain(Site::QuicAccept, || incoming.take().map(|it| self.accept(now, it, &mut answer)));
+                if let Some(incoming) = incoming {
+                    self.endpoint.ignore(incoming);
                 }
             }
             Some(DatagramEvent::Response(transmit)) => {
@@ -505,6 +533,30 @@ impl Driver {
             None => {}
         }
         self.packet = answer;
+    }
+
+    fn accept(&mut self, now: Instant, incoming: Incoming, answer: &mut Vec<u8>) {
+        if self.peers.len() >= UNPROVEN_MAX && !incoming.remote_address_validated() {
+            if let Ok(transmit) = self.endpoint.retry(incoming, answer) {
+                self.send(&transmit, answer);
+            }
+            return;
+        }
+        self.shared.is_heavy.store(true, Ordering::SeqCst);
+        let mut config = self.settings.server.clone().expect("only a listener is dialled");
+        config.transport_config(self.transport_to(incoming.remote_address()));
+        match self.endpoint.accept(incoming, now, answer, Some(Arc::new(config))) {
+            Ok((handle, quic)) => {
+                // Dialled connections have even numbers.
+                self.accepted = self.accepted.wrapping_add(2);
+                self.adopt(self.accepted.wrapping_sub(1), handle, quic);
+            }
+            Err(error) => {
+                if let Some(transmit) = error.response {
+                    self.send(&transmit, answer);
+                }
+            }
+        }
     }
 
     /// False when the socket has no room.
@@ -522,11 +574,17 @@ impl Driver {
     // --- Connections -------------------------------------------------------------------------------------------------
 
     fn expire(&mut self, now: Instant) {
+        let mut failed = Vec::new();
         for (handle, peer) in &mut self.peers {
             if peer.timeout.is_some_and(|at| at <= now) {
-                peer.quic.handle_timeout(now);
+                if contain(Site::QuicTimer, || peer.quic.handle_timeout(now)).is_none() {
+                    failed.push(*handle);
+                }
                 self.busy.insert(*handle);
             }
+        }
+        for handle in failed {
+            self.discard(handle, PANICKED);
         }
     }
 
@@ -535,19 +593,30 @@ impl Driver {
             return;
         }
         for (handle, stream) in std::mem::take(&mut self.held) {
-            self.read(handle, stream);
+            self.guard(Site::QuicConnection, handle, |driver| driver.read(handle, stream));
             self.busy.insert(handle);
         }
     }
 
     /// A packet that quinn-proto stumbles over costs its connection, not the process.
-    fn guard(&mut self, handle: ConnectionHandle, work: impl FnOnce(&mut Driver)) {
-        if catch_unwind(AssertUnwindSafe(|| work(self))).is_ok() {
+    fn guard(&mut self, site: Site, handle: ConnectionHandle, work: impl FnOnce(&mut Driver)) {
+        if contain(site, || work(self)).is_none() {
+            self.discard(handle, PANICKED);
+        }
+    }
+
+    /// Drops a connection without using its state. The endpoint answers its further packets with a stateless reset.
+    fn discard(&mut self, handle: ConnectionHandle, reason: &str) {
+        let Some(peer) = self.forget(handle) else {
             return;
+        };
+        if !peer.is_lost {
+            self.events.push(Event::Lost(peer.id, reason.into()));
         }
-        if let Some(peer) = self.forget(handle) {
-            self.events.push(Event::Lost(peer.id, "the QUIC library failed".into()));
-        }
+        contain(Site::QuicConnection, || {
+            self.endpoint.handle_event(handle, EndpointEvent::drained());
+            drop(peer);
+        });
     }
 
     fn forget(&mut self, handle: ConnectionHandle) -> Option<Peer> {
@@ -573,6 +642,7 @@ impl Driver {
             return;
         };
         peer.open_wanted(&mut self.events);
+        peer.raise_stream_limit(self.settings.streams.into());
         self.transmit(now, handle);
         let Some(peer) = self.peers.get_mut(&handle) else {
             return;
@@ -622,9 +692,16 @@ impl Driver {
 
     /// Hands on what has arrived on a stream.
     fn read(&mut self, handle: ConnectionHandle, id: StreamId) {
-        let Some(peer) = self.peers.get_mut(&handle).filter(|peer| peer.reading.contains(&id)) else {
+        let Some(peer) = self.peers.get_mut(&handle) else {
             return;
         };
+        if !peer.reading.contains(&id) {
+            // A reset discards the unread bytes, so it need not wait for the reader.
+            if let Ok(Some(_)) = peer.quic.recv_stream(id).received_reset() {
+                self.events.push(Event::Failed(peer.id, id));
+            }
+            return;
+        }
         if self.shared.backlog.load(Ordering::SeqCst) > BACKLOG_BYTES_MAX {
             self.held.push((handle, id));
             return;
@@ -663,17 +740,17 @@ impl Driver {
     }
 
     /// Tells every peer that this end is gone; nobody waits for an answer.
-    fn say_goodbye(&mut self) {
+    fn say_goodbye(&mut self, reason: &str) {
         let now = Instant::now();
-        for (_, mut peer) in self.peers.drain().collect::<Vec<_>>() {
-            if !peer.is_lost {
-                peer.quic.close(now, VarInt::from_u32(0), Bytes::new());
-                self.events.push(Event::Lost(peer.id, "this end was closed".into()));
-            }
-            self.packet.clear();
-            if let Some(transmit) = peer.quic.poll_transmit(now, 1, &mut self.packet) {
-                self.send(&transmit, &self.packet);
-            }
+        for handle in self.peers.keys().copied().collect::<Vec<_>>() {
+            contain(Site::QuicConnection, || {
+                let quic = &mut self.peers.get_mut(&handle)?.quic;
+                quic.close(now, VarInt::from_u32(0), Bytes::new());
+                self.packet.clear();
+                let transmit = quic.poll_transmit(now, 1, &mut self.packet)?;
+                Some(self.send(&transmit, &self.packet))
+            });
+            self.discard(handle, reason);
         }
     }
 }
@@ -699,13 +776,17 @@ impl Peer {
             QuicEvent::Stream(StreamEvent::Opened { dir: Dir::Bi }) => {
                 while let Some(stream) = self.quic.streams().accept(Dir::Bi) {
                     events.push(Event::Accepted(self.id, stream));
+                    // quinn-proto reports no `Readable` for the frame that opens a stream, which may be a reset.
+                    readable.push(stream);
                 }
             }
             QuicEvent::Stream(StreamEvent::Readable { id }) => readable.push(id),
             QuicEvent::Stream(StreamEvent::Writable { id }) => self.send(id, events),
-            QuicEvent::Stream(StreamEvent::Stopped { id, .. }) => {
+            QuicEvent::Stream(StreamEvent::Stopped { id, error_code }) => {
                 self.outgoing.remove(&id);
-                events.push(Event::Failed(self.id, id));
+                // RFC 9000 section 3.5 requires RESET_STREAM; without it the stream is never freed. It may be reset already.
+                let _ = self.quic.send_stream(id).reset(error_code);
+                events.push(Event::Stopped(self.id, id));
             }
             _ => {}
         }
@@ -715,6 +796,14 @@ impl Peer {
         self.reading.remove(&id);
         // It may have ended long ago.
         let _ = self.quic.recv_stream(id).stop(VarInt::from_u32(0));
+    }
+
+    /// Doubles the limit, up to `most`, when the peer uses more than half of it.
+    fn raise_stream_limit(&mut self, most: u64) {
+        let limit = self.quic.max_concurrent_streams(Dir::Bi);
+        if limit < most && 2 * self.quic.streams().remote_open_streams(Dir::Bi) > limit {
+            self.quic.set_max_concurrent_streams(Dir::Bi, VarInt::from_u32(most.min(2 * limit) as u32));
+        }
     }
 
     fn open_wanted(&mut self, events: &mut Vec<Event>) {

@@ -21,7 +21,8 @@ use quinn_udp::UdpSocketState;
 use crate::bridge::{Bridge, Payload, Source, Teller};
 use crate::home::Home;
 use crate::node::{Answer, Call, Handle, Refusal};
-use endpoint::{ConnectionId, Driver, Event, Order, Settings, Shared};
+use crate::panics::lock;
+use endpoint::{ConnectionId, Driver, Event, Order, Settings, Shared, FIRST_STREAMS};
 use turns::Turns;
 
 /// The last packet of an answer is sent again only after the time that its acknowledgement may be held back: 25 ms otherwise.
@@ -65,13 +66,14 @@ pub fn open(call: &mut Call) -> Answer {
         server,
         first_window: first_window.into(),
         window: VarInt::from_u32(window),
+        streams,
         transport: Box::new(move || {
             let mut config = TransportConfig::default();
             let mut acks = AckFrequencyConfig::default();
             acks.max_ack_delay(Some(ACK_DELAY));
             config
                 .ack_frequency_config(Some(acks))
-                .max_concurrent_bidi_streams(VarInt::from_u32(streams))
+                .max_concurrent_bidi_streams(VarInt::from_u32(streams.min(FIRST_STREAMS)))
                 .max_concurrent_uni_streams(VarInt::from_u32(0))
                 .max_idle_timeout(Some(VarInt::from_u32(idle).into()))
                 .keep_alive_interval((keep_alive > 0).then(|| Duration::from_millis(keep_alive.into())))
@@ -154,7 +156,7 @@ pub fn connect(call: &mut Call) -> Answer {
 /// `quicOrder(endpoint, order, connection, stream, ...bytes)`
 pub fn order(call: &mut Call) -> Answer {
     let (order, connection) = (call.number(1)?, call.number(2)?);
-    let stream = StreamId::from(VarInt::from_u32(call.number(3)?));
+    let stream = StreamId::from(VarInt::from_u64(call.large_number(3)?).map_err(|error| error.to_string())?);
     let order = match order {
         0 => Order::Close,
         1 => Order::Disconnect(connection),
@@ -190,7 +192,7 @@ pub fn flush(call: &mut Call) -> Answer {
 
 /// `quicTake(endpoint, into)`
 pub fn take(call: &mut Call) -> Answer {
-    let mut arrived = QuicEndpoint::of(call, 0)?.shared.arrived.lock().expect("no thread panics with it");
+    let mut arrived = lock(&QuicEndpoint::of(call, 0)?.shared.arrived);
     let mut into = call.memory(1)?;
     while !into.is_empty() {
         let chunk = arrived.front_mut().ok_or("fewer bytes have arrived")?;
@@ -257,12 +259,13 @@ impl Source for Shared {
                 Event::Data(id, stream, chunks) => {
                     let bytes = chunks.iter().map(Bytes::len).sum();
                     self.taken(bytes);
-                    *self.arrived.lock().expect("no thread panics with it") = chunks.into();
+                    *lock(&self.arrived) = chunks.into();
                     tell(5, id, stream, Payload::Number(bytes));
-                    self.arrived.lock().expect("no thread panics with it").clear();
+                    lock(&self.arrived).clear();
                 }
                 Event::Ended(id, stream) => tell(6, id, stream, Payload::None),
                 Event::Failed(id, stream) => tell(7, id, stream, Payload::None),
+                Event::Stopped(id, stream) => tell(9, id, stream, Payload::None),
                 Event::Written(id, stream) => tell(8, id, stream, Payload::None),
             }
         }

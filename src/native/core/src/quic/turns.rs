@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use super::endpoint::{Driver, Shared};
 use crate::bridge::Notifier;
 use crate::home::Resident;
+use crate::panics::{contain, lock, Site, RESTART_DELAY};
 use crate::poll::{Bell, Poll};
 
 /// After the last heavy work the endpoint stays with its own thread for so long.
@@ -61,7 +62,11 @@ impl Turns {
         loop {
             let mut guard = self.seat();
             let seat = guard.as_mut().expect("only this thread empties the seat");
-            let has_more = self.drive(seat, true);
+            let Some(has_more) = self.drive(seat, true) else {
+                drop(guard);
+                std::thread::sleep(RESTART_DELAY);
+                continue;
+            };
             if seat.driver.is_closing() {
                 self.settle(seat, false);
                 guard.take().expect("it was there").driver.close(&self.notifier);
@@ -101,7 +106,7 @@ impl Turns {
         let Some(seat) = guard.as_mut() else {
             return false;
         };
-        let has_more = self.drive(seat, receives);
+        let has_more = self.drive(seat, receives).unwrap_or(true);
         let next = seat.driver.next_timeout();
         let is_sooner = next.is_some_and(|next| seat.alarm.is_none_or(|alarm| next < alarm));
         let is_needed = has_more || is_sooner || seat.driver.is_closing();
@@ -112,10 +117,13 @@ impl Turns {
         true
     }
 
-    /// One turn, and whose the next one is. True when there is more to do at once.
-    fn drive(&self, seat: &mut Seat, receives: bool) -> bool {
+    /// One turn, and whose the next one is. True when there is more to do at once; `None` after a panic outside of any connection.
+    fn drive(&self, seat: &mut Seat, receives: bool) -> Option<bool> {
         let now = Instant::now();
-        let has_more = seat.driver.turn(now, receives, &self.notifier);
+        let has_more = contain(Site::QuicThread, || seat.driver.turn(now, receives, &self.notifier));
+        if has_more.is_none() {
+            contain(Site::QuicThread, || seat.driver.restart(&self.notifier));
+        }
         if self.shared.is_heavy.swap(false, Ordering::SeqCst) || seat.driver.awaits_room() {
             seat.away_until = now + AWAY;
         }
@@ -135,7 +143,7 @@ impl Turns {
     }
 
     fn seat(&self) -> MutexGuard<'_, Option<Seat>> {
-        self.seat.lock().expect("no thread panics with it")
+        lock(&self.seat)
     }
 }
 
