@@ -8,6 +8,7 @@ import { loadMasterKey } from '../platform/master-key.ts';
 import { systemFiles } from '../platform/files.ts';
 import { requireKeysOf } from '../segments/rotate-state.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
+import { reportNativeCore } from '../platform/native-status.ts';
 import { PressureWatch } from '../platform/pressure.ts';
 import { readProcess } from '../platform/process-reading.ts';
 import {
@@ -97,6 +98,7 @@ class NodeBuilder {
   }
 
   async #startWith(keys: NodeKeys): Promise<void> {
+    await this.#reportNativeCore();
     await requireFreeAddresses(this.#settings, this.#directory);
     await this.#claimDirectory();
     await keepKeyChoice(this.#settings, this.#directory);
@@ -108,6 +110,14 @@ class NodeBuilder {
     const { NodeParts } = await import('./node-parts.ts');
     const ground = { directory: this.#directory, pressure: this.#pressure, certificate: this.#certificate };
     this.#store = await new NodeParts(this.#parts, this.#settings, this.#runtime, ground).start(keys);
+  }
+
+  async #reportNativeCore(): Promise<void> {
+    await this.#parts.start(
+      'native core',
+      () => Promise.resolve(reportNativeCore(this.#runtime.log, this.#runtime.metrics)),
+      (stopReporting) => Promise.resolve(stopReporting()),
+    );
   }
 
   async #watchPressure(): Promise<void> {

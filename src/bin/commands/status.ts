@@ -67,6 +67,19 @@ function layoutOf(health: Health): readonly string[] {
   ];
 }
 
+/** Nodes that are down, or of an earlier version, do not report it and are left out. */
+function nativeCoresOf(nodes: readonly NodeState[]): readonly string[] {
+  const loaded = nodes.filter((node) => node.status?.native_core === 'loaded').map(({ id }) => id);
+  return [
+    ...(loaded.length === 0 ? [] : [`The native core is loaded on ${nodeList(loaded)}.`]),
+    ...nodes.flatMap(({ id, status: reply }) =>
+      reply?.native_core_problem === undefined
+        ? []
+        : [`Node ${id} runs without the native core: ${reply.native_core_problem}.`],
+    ),
+  ];
+}
+
 function describe({ nodes, health, natsProblem, config }: Findings): readonly string[] {
   const unseen = nodes.filter((node) => node.unseen !== undefined);
   const isUnproven = unseen.some((node) => node.ready);
@@ -76,6 +89,7 @@ function describe({ nodes, health, natsProblem, config }: Findings): readonly st
     ...(isUnproven ? ['--ca FILE names the authority of S3 certificates that are not its own'] : []),
     ...(natsProblem === undefined ? [] : [`not asked: ${natsProblem}`]),
     ...(config === undefined ? ['not looked at: S3 endpoints, which the configuration names'] : []),
+    ...nativeCoresOf(nodes),
     ...layoutOf(health),
     health.summary,
     ...health.reasons.map((reason) => `  ${reason}`),

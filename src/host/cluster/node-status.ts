@@ -12,6 +12,7 @@ import type { SweepCoverage } from '../../maintenance/repair-coverage.ts';
 import type { SweepReport } from '../../maintenance/repair-sweep.ts';
 import type { RoomReport } from '../../metadata/space/metadata-room.ts';
 import type { MetadataPlane, PlaneStatus } from '../../metadata/metadata-store.ts';
+import { nativeCoreProblem, nativeCoreState } from '../../platform/native-status.ts';
 import type { ShardStore } from '../../segments/shard-store.ts';
 import type { ClusterMembership } from './membership.ts';
 import { natsServerName } from '../nats/nats-conf.ts';
@@ -55,6 +56,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     buckets: status.buckets,
     metadata_used_percent: percentOf(status.room),
     version: predastoreVersion(),
+    ...NATIVE_CORE,
     ready,
     ...(ready || reason === undefined ? {} : { not_ready: reason }),
     ...(freeFraction === undefined ? {} : { free_fraction: freeFraction }),
@@ -69,6 +71,11 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
 }
 
 type StatusFields = Partial<ReplyOf<'AdminStatus'>>;
+
+const NATIVE_CORE: StatusFields = {
+  native_core: nativeCoreState,
+  ...(nativeCoreProblem !== undefined && { native_core_problem: nativeCoreProblem.slice(0, 1024) }),
+};
 
 function redundancyOf(status: PlaneStatus, owed: number | undefined, sources: StatusSources): StatusFields {
   const { replicas, servers } = status;

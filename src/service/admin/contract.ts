@@ -99,6 +99,11 @@ export const adminStatus = operation('AdminStatus', {
       'How full the store of the metadata is, by the limit that is nearest; at 100 new objects are refused.',
     ).optional(),
     version: text(255, 'Version of the software.').optional(),
+    native_core: text(
+      64,
+      '`loaded`, or why the native core is not: `disabled`, `missing`, `damaged` or `incompatible`.',
+    ).optional(),
+    native_core_problem: text(1024, 'The cause and the remedy; absent if the core is loaded.').optional(),
     ready: flag('The node can serve requests: what `/-/readyz` says.').optional(),
     not_ready: text(1024, 'Why it cannot; absent where it can.').optional(),
     free_fraction: number([0, 1], 'Free part of the disk under its shards.').optional(),
