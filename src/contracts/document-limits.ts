@@ -110,6 +110,12 @@ export function jsonExcessOf(json: Uint8Array, limits: DocumentLimits): string |
   return undefined;
 }
 
+/** For JSON whose length is bounded already, such as a policy. */
+export function isNestedTooDeeply(json: string): boolean {
+  const unlimited = { bytes: Infinity, nodes: Infinity, children: Infinity };
+  return jsonExcessOf(Buffer.from(json), unlimited) !== undefined;
+}
+
 function endOfString(json: Uint8Array, start: number): number {
   let at = start + 1;
   while (at < json.length && json[at] !== QUOTE) at += json[at] === BACKSLASH ? 2 : 1;

@@ -38,6 +38,7 @@ import { Listener, type ListenOptions } from './listener.ts';
 import { GatewayRequest, type AnonymousCheck, type GatewayReply, type Operation } from './operation.ts';
 import { isOperatorsCall, operatorsCall, type OperatorCheck } from './operators-calls.ts';
 import type { Readiness } from './probes.ts';
+import { withoutDraining } from './request-document.ts';
 import { readableHeaders, requireHeaderSize, signedHeaders } from './request-headers.ts';
 import { parseTarget, type RequestTarget } from './request-target.ts';
 import { routeOf, UNSUPPORTED } from './routes.ts';
@@ -312,7 +313,8 @@ class RequestHandler {
     else if (shown.fields['Region'] !== undefined && entry.bucket !== '')
       response.setHeader(REGION_HEADER, shown.fields['Region']);
     try {
-      await sendError(exchange, withResource(shown, entry), (request.url ?? '/').split('?', 1)[0] ?? '/');
+      const sent = withoutDraining(withResource(shown, entry), request, entry.operation);
+      await sendError(exchange, sent, (request.url ?? '/').split('?', 1)[0] ?? '/');
     } catch (failure) {
       this.#options.logger.error('an error could not be answered', {
         error: failure,

@@ -1,22 +1,24 @@
 // Reads the document in the body of a request.
 //
 // Invariants:
-//  1. XML is parsed as it arrives, so a document is refused at its first excess and the rest is never looked at.
+//  1. XML is refused at the first excess that is found, without waiting for the rest of the body.
 //  2. No step works on much more than a slice before the event loop gets a turn.
 //  3. Nothing is returned before the digests of the whole body are verified.
 
+import type { IncomingMessage } from 'node:http';
 import type { DocumentLimits } from '../contracts/document-limits.ts';
+import { isOperationName, operations } from '../contracts/operations.ts';
 import { S3Error, type S3ErrorCode } from '../contracts/s3-errors.ts';
 import { collect, type DigestClaim, type IncomingBody } from '../core/body.ts';
 import { DigestMismatchError } from '../core/errors.ts';
+import { UNREAD_BODY_KEEP_ALIVE_BYTES_MAX } from '../core/limits.ts';
 import { decodeText } from '../core/text.ts';
 import { nextTurn } from '../platform/clock.ts';
 import { createDigest } from '../platform/digests.ts';
-import { tooLarge, XmlParser } from './xml-parser.ts';
+import { SecuredSocket } from '../platform/secured-socket.ts';
+import { TEXT_LENGTH_MAX, tooLarge, XmlParser } from './xml-parser.ts';
 import type { XmlElement } from './xml.ts';
 
-/** Also the longest text or comment: a key of 16,384 escaped characters, which gets its own error, is shorter. */
-const SLICE_BYTES = 128 * 1024;
 const TAG_START = 0x3c;
 
 /** `malformed` is the error for bytes that are not UTF-8. */
@@ -34,32 +36,54 @@ export async function readXmlBody(
 ): Promise<XmlElement | undefined> {
   const parser = new XmlParser(limits);
   const slices: Buffer[] = [];
-  let pending: Uint8Array[] = [];
-  let pendingBytes = 0;
-  let comment = '';
-  for await (const chunk of body.bytes) {
-    pending.push(chunk);
-    pendingBytes += chunk.length;
-    if (pendingBytes <= SLICE_BYTES) continue;
-    let bytes = Buffer.concat(pending);
-    while (bytes.length > SLICE_BYTES) {
-      const end = bytes.lastIndexOf(TAG_START, SLICE_BYTES);
-      if (end <= 0 || comment.length > SLICE_BYTES) throw tooLarge('has a text that is too long');
-      const slice = bytes.subarray(0, end);
-      comment = parser.push(comment + textOf(slice, 'MalformedXML'));
-      slices.push(slice);
-      bytes = bytes.subarray(slice.length);
-      await nextTurn();
-    }
-    [pending, pendingBytes] = [[bytes], bytes.length];
+  let items = 0;
+  // The first slice shows what the document is a list of. Counting those items is far cheaper than parsing them,
+  // so the other slices wait until the list is known to be short enough.
+  const last = await sliceAtTags(body.bytes, (slice) => {
+    if (slices.push(slice) === 1) parser.push(textOf(slice, 'MalformedXML'));
+    items += occurrences(slice, `</${parser.lastItemName}>`);
+    if (items > limits.children) throw tooLarge('has too many elements');
+  });
+  for (const slice of slices.slice(1)) {
+    await nextTurn();
+    parser.push(textOf(slice, 'MalformedXML'));
   }
-  const last = Buffer.concat(pending);
-  // Most documents are this one slice. Damage on the way is then BadDigest, which clients retry.
+  // Most documents are only this last slice. Damage on the way is then BadDigest, which clients retry.
   await verify([...slices, last], body.claims());
-  const root = parser.finish(comment + textOf(last, 'MalformedXML'), rootName);
+  const root = parser.finish(textOf(last, 'MalformedXML'), rootName);
   await decodeAhead(parser.escaped);
   if (slices.length > 0) await nextTurn();
   return root;
+}
+
+/** Cuts a body into slices that end before a `<`. Resolves with the last one; `take` gets all others. */
+async function sliceAtTags(
+  chunks: AsyncIterable<Uint8Array>,
+  take: (slice: Buffer) => void,
+): Promise<Buffer> {
+  let pending: Uint8Array[] = [];
+  let pendingBytes = 0;
+  for await (const chunk of chunks) {
+    pending.push(chunk);
+    pendingBytes += chunk.length;
+    if (pendingBytes <= TEXT_LENGTH_MAX) continue;
+    let bytes = Buffer.concat(pending);
+    while (bytes.length > TEXT_LENGTH_MAX) {
+      const end = bytes.lastIndexOf(TAG_START, TEXT_LENGTH_MAX);
+      if (end <= 0) throw tooLarge('has a text that is too long');
+      take(bytes.subarray(0, end));
+      bytes = bytes.subarray(end);
+    }
+    [pending, pendingBytes] = [[bytes], bytes.length];
+  }
+  return Buffer.concat(pending);
+}
+
+function occurrences(slice: Buffer, tag: string): number {
+  const wanted = Buffer.from(tag);
+  let count = 0;
+  for (let at = slice.indexOf(wanted); at >= 0; at = slice.indexOf(wanted, at + wanted.length)) count += 1;
+  return count;
 }
 
 /** Elements keep their decoded text, so that reading them later is quick. */
@@ -67,7 +91,7 @@ async function decodeAhead(elements: readonly XmlElement[]): Promise<void> {
   let characters = 0;
   for (const element of elements) {
     characters += element.text.length;
-    if (characters * '&amp;'.length < SLICE_BYTES) continue;
+    if (characters * '&amp;'.length < TEXT_LENGTH_MAX) continue;
     characters = 0;
     await nextTurn();
   }
@@ -93,4 +117,17 @@ async function verify(slices: readonly Uint8Array[], claims: readonly DigestClai
     const { algorithm, digest: claimed, ofChecksum = false } = claim;
     throw new DigestMismatchError(code, { algorithm, claimed, actual, ofChecksum });
   }
+}
+
+/**
+ * Closes the connection of a request that was refused inside a long document, instead of draining it on this
+ * thread at some 3 ms for each MB. The native core discards the rest by itself, so the client still gets the reply.
+ */
+export function withoutDraining(error: S3Error, request: IncomingMessage, operation: string): S3Error {
+  const isLong = Number(request.headers['content-length']) > UNREAD_BODY_KEEP_ALIVE_BYTES_MAX;
+  if (!isLong || request.complete || !(request.socket instanceof SecuredSocket)) return error;
+  // The core waits only two seconds, which may be too short for a client that is sending an object.
+  if (!isOperationName(operation) || operations[operation].takesBody) return error;
+  const headers = { ...error.headers, Connection: 'close' };
+  return new S3Error(error.code, error.message, { fields: error.fields, headers }, error);
 }

@@ -17,6 +17,8 @@ const ATTRIBUTE = new RegExp(`${SPACE}+(${NAME})${SPACE}*=${SPACE}*(?:"([^"<]*)"
 const TAG_END = new RegExp(`${SPACE}*/?>`, 'y');
 const NOT_SPACE = /[^ \t\n]/;
 const ATTRIBUTES_MAX = 16;
+/** Of a text or comment, and so of a slice. A key of 16,384 escaped characters, which has its own error, fits. */
+export const TEXT_LENGTH_MAX = 128 * 1024;
 const [SLASH, GREATER, BANG, QUESTION] = [0x2f, 0x3e, 0x21, 0x3f];
 
 export class XmlParser {
@@ -28,31 +30,40 @@ export class XmlParser {
   readonly #openNames: string[] = [];
   #root: XmlElement | undefined;
   #nodes = 0;
+  #lastItemName = '';
+  /** The start of a comment that a later slice must close. */
+  #unclosed = '';
 
   constructor(limits: Limits) {
     this.#limits = limits;
   }
 
-  /**
-   * Parses a slice that ends before a `<` or at the end of the document. Returns the start of a comment that is
-   * not closed in it, which must come again in front of the next slice.
-   */
-  push(slice: string): string {
+  /** Of the latest child of the root, with its prefix. */
+  get lastItemName(): string {
+    return this.#lastItemName;
+  }
+
+  /** Parses a slice that ends before a `<` or at the end of the document. */
+  push(slice: string): void {
     if (FOREIGN_TO_XML.test(slice)) throw malformed();
-    const text = slice.includes('\r') ? slice.replace(/\r\n?/g, '\n') : slice;
+    if (this.#unclosed.length > TEXT_LENGTH_MAX) throw tooLarge('has a comment that is too long');
+    const text = this.#unclosed + (slice.includes('\r') ? slice.replace(/\r\n?/g, '\n') : slice);
+    this.#unclosed = '';
     let at = 0;
     for (let start = text.indexOf('<'); start >= 0; start = text.indexOf('<', at)) {
       if (start > at) this.#characters(text.slice(at, start));
       at = this.#markup(text, start);
-      if (at < 0) return text.slice(start);
+      if (at >= 0) continue;
+      this.#unclosed = text.slice(start);
+      return;
     }
     if (at < text.length) this.#characters(text.slice(at));
-    return '';
   }
 
   /** Parses the last slice. Returns the root, or undefined if there was only white space. */
   finish(slice: string, rootName: string): XmlElement | undefined {
-    if (this.push(slice) !== '' || this.#open.length > 0) throw malformed();
+    this.push(slice);
+    if (this.#unclosed !== '' || this.#open.length > 0) throw malformed();
     if (this.#nodes > 0 && this.#root?.name !== rootName) throw malformed();
     return this.#root;
   }
@@ -83,6 +94,7 @@ export class XmlParser {
     const name = text.slice(from, nameEnd);
     const element = new XmlElement(localName(name));
     this.#add(element);
+    if (this.#open.length === 1) this.#lastItemName = name;
     const end =
       text.charCodeAt(nameEnd) === GREATER
         ? nameEnd + 1

@@ -3,6 +3,7 @@
 // Invariant: a secret leaves this file sealed, or once to whoever asked for the key.
 
 import { parseIdentityPolicy, PolicyProblem } from '../../auth/policy/document.ts';
+import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
@@ -121,6 +122,7 @@ export class AccessKeyChanges implements AdminKeys {
 
 function requirePolicy(text: string): void {
   try {
+    if (isNestedTooDeeply(text)) throw new PolicyProblem('The policy is nested too deeply.');
     parseIdentityPolicy(text);
   } catch (error) {
     if (error instanceof PolicyProblem) throw refusal(error.message);

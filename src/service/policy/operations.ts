@@ -3,6 +3,7 @@
 
 import { parseBucketPolicy, PolicyProblem, type Policy } from '../../auth/policy/document.ts';
 import { isPublicPolicy } from '../../auth/policy/public-policy.ts';
+import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { accessOf, enterOwnBucket } from '../access/access.ts';
 import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
@@ -33,6 +34,7 @@ export const policyOperations = (parts: ServiceParts) => ({
 });
 
 function readPolicy({ accounts }: ServiceParts, text: string, bucket: string): Policy {
+  if (isNestedTooDeeply(text)) throw new S3Error('MalformedPolicy', 'The policy is nested too deeply.');
   try {
     return parseBucketPolicy(text, { bucket, aliases: (name) => accounts.principalOf(name) });
   } catch (error) {

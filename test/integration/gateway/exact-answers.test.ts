@@ -474,6 +474,7 @@ describe('documents', () => {
 
   test.each([
     ['POST /photos?delete=', deletion(Array(9000).fill('k')), /too many elements/],
+    ['POST /photos?delete=', deletion(Array(1500).fill('k'.repeat(500))), /too many elements/],
     ['POST /photos?delete=', '<a>'.repeat(50_000), /nested too deeply/],
     ['POST /photos?delete=', `<Delete>${'<!---->'.repeat(30_000)}`, /too many elements/],
     ['POST /photos?delete=', `<Delete>${'x'.repeat(300_000)}`, /text that is too long/],
@@ -488,6 +489,18 @@ describe('documents', () => {
     ['PUT /photos?policy=', '', /MalformedPolicy.*maximum allowed/],
   ])('that are too large for %s are refused before their end (%#)', async (line, start, words) => {
     expect((await begun(line, start)).body).toMatch(words);
+  });
+
+  test('that are policies are not stored with deep nesting in a member that nothing reads', async () => {
+    const Statement = {
+      Sid: 0,
+      Effect: 'Deny',
+      Principal: '*',
+      Action: 's3:*',
+      Resource: 'arn:aws:s3:::photos',
+    };
+    const body = JSON.stringify({ Statement }).replace('0', '['.repeat(5000) + ']'.repeat(5000));
+    expect(field(await send('PUT', '/photos?policy=', { body }), 'Code')).toBe('MalformedPolicy');
   });
 
   test('may name 1000 keys of 1024 ampersands', async () => {

@@ -147,6 +147,17 @@ describe.each(['plain HTTP', 'the native core', 'TLS by Node.js'])('a connection
     expect(received).toContain('\r\n\r\nsecondHTTP');
   });
 
+  test('brings the refusal of a long document to a client that reads only after sending it', async () => {
+    const body = '<a>'.repeat(2_000_000);
+    const { head } = signedHead({ method: 'POST', path: '/photos', query: 'delete=' });
+    socket.pause();
+    await new Promise((resolve) =>
+      socket.write(`${head}Content-Length: ${body.length}\r\n\r\n${body}`, resolve),
+    );
+    await once(socket.resume(), 'end');
+    expect(received).toMatch(/^HTTP\/1.1 400.*nested too deeply/s);
+  });
+
   test('is not read while requests wait, and serves all of a long pipeline', async () => {
     let release;
     const held = new Promise((resolve) => (release = resolve));
