@@ -154,6 +154,7 @@ export class StreamMetadata {
       view,
       read,
       glimpse: (subject) => feed.recordAt(subject),
+      lastPartChange: (uploadId) => feed.lastPartChange(uploadId),
       catchUp: () => this.#catchUpWritten(),
       delivered: feed.delivered,
     };

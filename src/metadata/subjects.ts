@@ -139,6 +139,11 @@ export function partSubject(bucketId: string, uploadId: string, number: number):
 }
 
 /** Whether a text can be the id of an upload: whatever else a client sends names no upload. */
+/** The upload id in the subject of a part; undefined for other subjects. */
+export function uploadIdOfPart(subject: string): string | undefined {
+  return subject.startsWith(PARTS) ? subject.split('.').at(-2) : undefined;
+}
+
 export function isUploadId(text: string): boolean {
   return UPLOAD_ID_PATTERN.test(text);
 }

@@ -3,7 +3,8 @@
 
 import type { RequestOf } from '../../contracts/operations.ts';
 import { invalidArgument } from '../../contracts/s3-errors.ts';
-import { MULTIPART_PARTS_MAX } from '../../core/limits.ts';
+import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX } from '../../core/limits.ts';
+import { nextTurn } from '../../platform/clock.ts';
 import { CHECKSUM_KINDS, withoutChecksums } from '../checksum-headers.ts';
 import { declaredReply } from '../declared-operation.ts';
 import { readXml } from '../document-codec.ts';
@@ -23,6 +24,8 @@ export async function completeMultipartUpload(request: GatewayRequest): Promise<
   const options = { headers: withoutChecksums(request.headers) };
   const root = await request.xml('CompleteMultipartUpload', 'CompleteMultipartUpload', options);
   const Parts = readXml(root, parseParts);
+  // Reading many parts and sending them on each take tens of milliseconds.
+  if (Parts.length > LIST_PARTS_MAX) await nextTurn();
   const parameters = { ...fields, MultipartUpload: { Parts } };
   const { result } = await request.call('CompleteMultipartUpload', parameters);
   return declaredReply('CompleteMultipartUpload', { ...result, Location: request.url });

@@ -9,7 +9,7 @@ import { METADATA_PATIENCE_MS, RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../cor
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../platform/metrics.ts';
-import { isObjectSubject } from '../subjects.ts';
+import { isObjectSubject, uploadIdOfPart } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { ViewWriter } from '../view/view-writer.ts';
 import type { Versioned } from './commits.ts';
@@ -17,6 +17,7 @@ import { RevisionWaiters } from './revision-waiters.ts';
 
 /** A short record keeps a larger buffer alive. */
 const RECENT_BYTES_MIN = 1_024;
+const TRACKED_UPLOADS_MAX = 10_000;
 
 /** What came by of the subjects of a commit, since before it was sent. */
 export interface CommitWatch {
@@ -43,6 +44,10 @@ export class ViewFeed {
   /** For what was written: objects can be listed. */
   readonly written: RevisionWaiters;
   readonly #view: View;
+  /** By upload id: the last revision of one of its parts. */
+  readonly #partChanges = new Map<string, number>();
+  /** No part has changed after this revision, except those in `#partChanges`. */
+  #untrackedTo = 0;
   readonly #writer: ViewWriter;
   readonly #watches = new Map<string, Set<CommitWatch>>();
   /** Objects that were read lately, and of which nothing was delivered since: a guest reads one range by range. */
@@ -112,6 +117,23 @@ export class ViewFeed {
     return this.#recent.get(subject) ?? this.#remember(subject, this.#find(subject));
   }
 
+  /** No part of the upload was delivered after this revision. */
+  lastPartChange(uploadId: string): number {
+    return Math.max(this.#untrackedTo, this.#partChanges.get(uploadId) ?? 0);
+  }
+
+  #trackPart({ subject, sequence }: TailMessage): void {
+    const uploadId = uploadIdOfPart(subject);
+    if (uploadId === undefined) return;
+    if (this.#partChanges.size >= TRACKED_UPLOADS_MAX) this.#forgetPartChanges(sequence);
+    this.#partChanges.set(uploadId, sequence);
+  }
+
+  #forgetPartChanges(revision: number): void {
+    this.#untrackedTo = Math.max(this.#untrackedTo, revision);
+    this.#partChanges.clear();
+  }
+
   #find(subject: string): Versioned<Buffer> | undefined {
     const gathered = this.#writer.gathered(subject);
     if (gathered === undefined) return this.#view.recordAt(subject);
@@ -157,6 +179,7 @@ export class ViewFeed {
     const isWhole = batch.messages.length === batch.applied - this.position;
     for (const message of batch.messages) {
       this.#recent.delete(message.subject);
+      this.#trackPart(message);
       for (const watch of this.#watches.get(message.subject) ?? []) see(watch, message);
     }
     if (!isWhole) this.#miss(0);
@@ -167,10 +190,13 @@ export class ViewFeed {
 
   /** Has the view be another one: `replace` empties or exchanges it. */
   async replace(replace: () => Promise<void>): Promise<TailPosition> {
+    // What was read from the old view says nothing about the new one, even at the same position.
+    this.#forgetPartChanges(this.position + 1);
     this.delivered.restart();
     this.written.restart();
     await this.#writer.reset(replace).finally(() => {
       this.#forgetRecent();
+      this.#forgetPartChanges(this.position);
       this.#miss(Infinity);
       this.delivered.advance(this.#view.position.safe);
       this.written.advance(this.#view.position.safe);

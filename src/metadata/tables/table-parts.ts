@@ -13,6 +13,8 @@ export interface TableParts {
   readonly read: (subject: string) => Promise<Versioned<Buffer> | undefined>;
   /** What was delivered of it, without asking anybody. */
   readonly glimpse: (subject: string) => Versioned<Buffer> | undefined;
+  /** No part of the upload was delivered after this revision. */
+  readonly lastPartChange: (uploadId: string) => number;
   /** Resolves when the rows of the view hold every commit acknowledged before the call. Throws when it cannot, or is fenced. */
   readonly catchUp: () => Promise<void>;
   /** For what was delivered: small records are in memory then. */

@@ -12,7 +12,8 @@
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
-import { METADATA_PATIENCE_MS } from '../../core/limits.ts';
+import { LIST_PARTS_MAX, METADATA_PATIENCE_MS } from '../../core/limits.ts';
+import { nextTurn } from '../../platform/clock.ts';
 import type { CommitOutcome, Expectation, Versioned, ViewCondition } from '../log/commits.ts';
 import { decoded, decodeUpload, encodeRecord } from '../records/record-codec.ts';
 import { isUploadId, partSubject, uploadSubject } from '../subjects.ts';
@@ -30,7 +31,7 @@ import type { TableParts } from './table-parts.ts';
 export type UploadTable = ReturnType<typeof uploadTable>;
 
 export function uploadTable(parts: TableParts) {
-  const { log, view, read, glimpse, catchUp } = parts;
+  const { log, view, read, catchUp } = parts;
   /** Absence is proven, as for objects. */
   const get = async (address: UploadAddress): Promise<Versioned<UploadRecord> | undefined> =>
     isUploadId(address.uploadId) ? decoded(await read(subjectOf(address)), decodeUpload) : undefined;
@@ -71,11 +72,7 @@ export function uploadTable(parts: TableParts) {
 
     /** Whether the upload is still open in the local view, and none of these parts was replaced. */
     isUnchanged: (address: UploadAddress, uploaded: readonly Versioned<PartRecord>[]): boolean =>
-      glimpse(subjectOf(address)) !== undefined &&
-      uploaded.every(
-        ({ record, revision }) =>
-          glimpse(partSubject(address.bucketId, address.uploadId, record.number))?.revision === revision,
-      ),
+      isUnchanged(parts, address, uploaded),
 
     /** Whether the upload was still open at the stream position of a part's commit: waits for the view, else asks the leader. */
     wasOpenAt: (address: UploadAddress, revision: number): Promise<boolean> =>
@@ -85,9 +82,48 @@ export function uploadTable(parts: TableParts) {
     parts: async (address: UploadAddress, after: number, limit: number): Promise<PartPage> => {
       if (!isUploadId(address.uploadId)) return { parts: [], truncated: false };
       await catchUp();
-      return view.read((tables) => scanParts(tables, address, after, limit));
+      return readParts(parts, address, after, limit);
     },
   };
+}
+
+/** The position that the view had reached when it gave a part. */
+const readAt = new WeakMap<Versioned<PartRecord>, number>();
+
+/** Other work gets a turn after each page. */
+async function readParts(
+  { view }: TableParts,
+  address: UploadAddress,
+  after: number,
+  limit: number,
+): Promise<PartPage> {
+  const parts: Versioned<PartRecord>[] = [];
+  for (;;) {
+    const { safe } = view.position;
+    const from = parts.at(-1)?.record.number ?? after;
+    const count = Math.min(limit - parts.length, LIST_PARTS_MAX);
+    const page = view.read((tables) => scanParts(tables, address, from, count));
+    for (const part of page.parts) readAt.set(part, safe);
+    parts.push(...page.parts);
+    if (!page.truncated || parts.length >= limit) return { parts, truncated: page.truncated };
+    await nextTurn();
+  }
+}
+
+/** Looking up 10,000 parts takes hundreds of milliseconds, so it is done only if a part came after they were read. */
+function isUnchanged(
+  { glimpse, lastPartChange }: TableParts,
+  address: UploadAddress,
+  uploaded: readonly Versioned<PartRecord>[],
+): boolean {
+  const { bucketId, uploadId } = address;
+  if (glimpse(subjectOf(address)) === undefined) return false;
+  const changedAt = lastPartChange(uploadId);
+  return uploaded.every(
+    (part) =>
+      changedAt <= (readAt.get(part) ?? -1) ||
+      glimpse(partSubject(bucketId, uploadId, part.record.number))?.revision === part.revision,
+  );
 }
 
 async function wasOpenAt(

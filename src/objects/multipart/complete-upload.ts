@@ -6,7 +6,8 @@
 //   C2. The commit has the condition that the upload is open and its parts are unchanged, so no blob can have been reclaimed.
 // A completion and an abort at the same moment may both succeed: then the object stands.
 
-import { MULTIPART_PARTS_MAX } from '../../core/limits.ts';
+import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX } from '../../core/limits.ts';
+import { nextTurn } from '../../platform/clock.ts';
 import { assembledObject } from './assembled-object.ts';
 import { journalMissing } from '../write/after-write.ts';
 import { commitOnce, judgeCommit, type CommitDecision } from '../commit/commit-object.ts';
@@ -42,7 +43,9 @@ async function tryToComplete(context: ObjectContext, request: CompleteUploadRequ
   if (upload === undefined) return completedBefore(context, request);
   const current = await objects.get(addressOf(request));
   const uploaded = await uploads.parts(address, 0, MULTIPART_PARTS_MAX);
+  await yieldIfMany(uploaded.parts);
   const assembled = await assemble(context, request, upload.record, uploaded.parts);
+  await yieldIfMany(uploaded.parts);
   if ('kind' in assembled) {
     // Its parts go with an upload: perhaps somebody completed it between the two questions.
     const isOpen = (await uploads.get(address)) !== undefined;
@@ -67,6 +70,11 @@ async function tryToComplete(context: ObjectContext, request: CompleteUploadRequ
   await uploads.remove(address, { revision: upload.revision });
   journalMissing(context, request, assembled.blobs);
   return { kind: 'completed', record: ending.record };
+}
+
+/** Each step over 10,000 parts takes tens of milliseconds. */
+async function yieldIfMany(parts: readonly unknown[]): Promise<void> {
+  if (parts.length > LIST_PARTS_MAX) await nextTurn();
 }
 
 /** The upload is gone: either this very completion has happened already, or somebody ended it otherwise. */
@@ -100,7 +108,9 @@ async function assemble(
     return { kind: 'size-mismatch', sizeBytes };
   const plan = planOf(request, upload);
   if (plan !== undefined && 'kind' in plan) return plan;
+  await yieldIfMany(parts);
   const checksum = plan === undefined ? undefined : await checksumOfParts(plan, parts);
+  await yieldIfMany(parts);
   // A claim of an upload that keeps no such checksum is nothing that could be checked.
   if (request.checksum !== undefined && checksum !== undefined) {
     const { algorithm, digest } = request.checksum;

@@ -80,6 +80,26 @@ describe('uploads', () => {
     expect((await one.uploads.parts(address, 0, 10)).parts).toEqual([]);
   });
 
+  test('give many parts in order, and notice when one of them is replaced', async () => {
+    const { plane } = await planes.open(nats.urls, 1);
+    const { address, revision } = await begin(plane, 'many');
+    const put = (number: number) => plane.uploads.putPart(address, somePart({ number }));
+    const numbers = Array.from({ length: 1010 }, (_, at) => at + 1);
+    for (let at = 0; at < numbers.length; at += 101) await Promise.all(numbers.slice(at, at + 101).map(put));
+    const { parts, truncated } = await plane.uploads.parts(address, 0, 10_000);
+    expect([parts.map(({ record }) => record.number), truncated]).toEqual([numbers, false]);
+    const isUnchanged = async () => {
+      await plane.uploads.get(address);
+      return plane.uploads.isUnchanged(address, parts);
+    };
+    expect(await isUnchanged()).toBe(true);
+    await put(2000);
+    expect(await isUnchanged()).toBe(true);
+    await put(1005);
+    expect(await isUnchanged()).toBe(false);
+    await plane.uploads.remove(address, { revision });
+  });
+
   test('of many that end one upload exactly one succeeds', async () => {
     const one = (await planes.open(nats.urls, 1)).plane;
     const two = (await planes.open(nats.urls, 2)).plane;
