@@ -22,6 +22,7 @@ const MAY_IMPORT = {
   maintenance: [...GROUND, 'objects', 'metadata', 'shards', 'segments'],
   health: [...GROUND, 'bus', 'client', 'metadata'],
   gateway: [...GROUND, 'client', 'auth'],
+  website: [...GROUND, 'gateway'],
   // Runs in browsers: of everything else it knows types.
   console: ['contracts'],
 };

@@ -41,8 +41,19 @@ export interface Config {
   readonly sites: readonly SiteConfig[];
   /** UDP port at which every node takes bodies of NATS clients over QUIC; absent: bodies go over NATS. */
   readonly quicTickets?: { readonly port: number };
+  /** Absent: no websites are served. */
+  readonly website?: WebsiteConfig;
   /** What the operator should know of this file: accepted settings that have no effect, doubtful choices. */
   readonly notices: readonly string[];
+}
+
+export interface WebsiteConfig {
+  readonly port: number;
+  /** Absent: the address of the S3 endpoint. */
+  readonly host?: string;
+  readonly tls: boolean;
+  /** Domains whose subdomains name buckets. */
+  readonly domains: readonly string[];
 }
 
 export interface SiteConfig {

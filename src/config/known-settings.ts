@@ -142,6 +142,15 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
       enable_http2: ['', IGNORED],
     },
   },
+  website: {
+    about: 'A listener of every gateway for static websites (docs/operate.md).',
+    settings: {
+      port: ['-', 'Not a port of `[s3]`.'],
+      host: ['that of `[s3]`', 'Where it listens.'],
+      domains: ['[]', 'Sites are BUCKET.DOMAIN; any other host name is taken as a bucket name.'],
+      tls: ['false', 'HTTPS, with the certificate of the S3 endpoint.'],
+    },
+  },
   auth: {
     about: 'Access keys, an entry each. `predastore key` makes more while the cluster runs.',
     settings: {

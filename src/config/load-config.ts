@@ -32,6 +32,7 @@ import {
   pathIn,
 } from './parse-services.ts';
 import { parseErasure, parseNodes } from './parse-topology.ts';
+import { parseWebsite } from './parse-website.ts';
 import { refuseConfig, Section } from './section.ts';
 import { messageOf } from '../core/errors.ts';
 import { openTextFile, readSecretFile, textIn } from '../platform/text-file.ts';
@@ -105,6 +106,7 @@ export function parseConfig(text: string, source: ConfigSource): Config {
     ...node,
     ...(node.gateway === undefined ? {} : { gateway: moved(node.gateway, overrides) }),
   }));
+  const website = parseWebsite(root, { s3, nodes });
   const config = {
     file,
     region,
@@ -127,6 +129,7 @@ export function parseConfig(text: string, source: ConfigSource): Config {
     sites: parseSites(root, { directory, region, readSecret: source.readSecret }),
     maintenance: parseMaintenance(root),
     ...(quicTickets === undefined ? {} : { quicTickets }),
+    ...(website && { website }),
   };
   const notices = [...parseUnused(root), ...noEffectNotices(root, config), ...noticesOf(config)];
   root.finish();

@@ -93,7 +93,7 @@ function parsePlainListener(section: Section): S3Config['http'] {
   return undefined;
 }
 
-function parseDomains(section: Section): readonly string[] {
+export function parseDomains(section: Section): readonly string[] {
   const domains = section.strings('domains');
   const wrong = domains.find((domain) => !DOMAIN.test(domain));
   if (wrong === undefined) return domains;

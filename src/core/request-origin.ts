@@ -18,4 +18,6 @@ export interface RequestOrigin {
   readonly isForm?: true;
   readonly signatureAgeMs?: number;
   readonly contentSha256?: string;
+  /** It came to the website listener. */
+  readonly website?: true;
 }

@@ -35,7 +35,13 @@ import { HandshakeFailures } from './handshake-failures.ts';
 import { HostNames, type HostNameOptions } from './host-names.ts';
 import { NodePages } from './node-pages.ts';
 import { Listener, type ListenOptions } from './listener.ts';
-import { GatewayRequest, type AnonymousCheck, type GatewayReply, type Operation } from './operation.ts';
+import {
+  GatewayRequest,
+  type AnonymousCheck,
+  type GatewayReply,
+  type GatewayRequestParts,
+  type Operation,
+} from './operation.ts';
 import { isOperatorsCall, operatorsCall, type OperatorCheck } from './operators-calls.ts';
 import type { Readiness } from './probes.ts';
 import { withoutDraining } from './request-document.ts';
@@ -46,6 +52,7 @@ import type { RequestContext } from './s3-client.ts';
 import type { HttpExchange } from './http-exchange.ts';
 import { sendError, sendReply } from './send-reply.ts';
 import { originOf, senderFinder, type SenderFinder } from './sender.ts';
+import type { Site } from './site.ts';
 import { expectsContinue, SocketBody } from './socket-body.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
 
@@ -85,7 +92,8 @@ export interface GatewayOptions extends HostNameOptions {
 
 export interface Gateway {
   readonly handler: Express;
-  listen(options: ListenOptions): Promise<Listener>;
+  /** With `site`, the listener serves that in place of the S3 API. */
+  listen(options: ListenOptions, site?: Site): Promise<Listener>;
 }
 
 /** ListBuckets belongs to no region; SDKs sign it for this one. */
@@ -114,12 +122,22 @@ export function createGateway(options: GatewayOptions): Gateway {
       supervise(handler.handle(request, response), options.logger, 'a request without a path');
     });
   };
+  const listenerOf =
+    (site: Site): RequestListener =>
+    (request, response) =>
+      supervise(handler.handle(request, response, site), options.logger, 'a request to a site');
   return {
     handler: app,
-    listen: (listenOptions) =>
-      Listener.open(listener, { ...options, messages, handshakeFailures }, listenOptions),
+    listen: (listenOptions, site) =>
+      Listener.open(
+        site ? listenerOf(site) : listener,
+        { ...options, messages, handshakeFailures },
+        listenOptions,
+      ),
   };
 }
+
+type Verified = Pick<GatewayRequestParts, 'target' | 'headers' | 'authentication' | 'context' | 'body'>;
 
 class RequestHandler {
   readonly #options: GatewayOptions;
@@ -148,16 +166,16 @@ class RequestHandler {
     });
   }
 
-  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const url = request.url ?? '/';
+  async handle(request: IncomingMessage, response: ServerResponse, site?: Site): Promise<void> {
     const hostBucket = this.#hosts.bucketOf(request.headers.host);
-    if (this.#pages.mayAnswer(request) && (await this.#pages.answer(request, response, hostBucket))) return;
+    const mayBePage = site === undefined && this.#pages.mayAnswer(request);
+    if (mayBePage && (await this.#pages.answer(request, response, hostBucket))) return;
     const { clock } = this.#options;
     const requestId = this.#requestIds.next();
     const sender = this.#senderOf(request);
     const entry = this.#watch.start(requestId, request.method ?? 'GET', sender.address);
     this.#metrics.running(this.#watch.size);
-    const traffic = isOperatorsCall(url, hostBucket) ? undefined : this.#options.traffic;
+    const traffic = site ? this.#options.traffic : this.#trafficOf(request, hostBucket);
     let continued = !expectsContinue(request);
     const body = new SocketBody(request, {
       clock,
@@ -172,6 +190,7 @@ class RequestHandler {
       request,
       sender,
       response,
+      site,
       clock,
       idleTimeoutMs: this.#idleTimeoutMs,
       requestId,
@@ -184,12 +203,17 @@ class RequestHandler {
       },
     };
     try {
-      await this.#answer(exchange, entry, body, hostBucket);
+      if (site === undefined) await this.#answer(exchange, entry, body, hostBucket);
+      else await this.#answerSite(site, exchange, entry, body);
     } catch (error) {
       await this.#answerError(exchange, entry, error);
     } finally {
       this.#finish(exchange, entry, traffic);
     }
+  }
+
+  #trafficOf({ url = '/' }: IncomingMessage, hostBucket: string | undefined): TrafficMeter | undefined {
+    return isOperatorsCall(url, hostBucket) ? undefined : this.#options.traffic;
   }
 
   get #idleTimeoutMs(): number {
@@ -224,6 +248,36 @@ class RequestHandler {
     if (this.#hosts.isUnknown(host, target))
       await this.#hosts.requirePathStyle({ method: entry.method, host, target, authentication, context });
     checkAccess(operation, target, authentication);
+    await this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
+  }
+
+  async #answerSite(site: Site, exchange: HttpExchange, entry: InFlight, body: SocketBody): Promise<void> {
+    const { url = '/', headers, rawHeaders } = exchange.request;
+    this.#refuseUnderPressure(exchange.response);
+    requireHeaderSize(rawHeaders);
+    const target = site.targetOf(url, headers.host);
+    const operation = site.operationOf(entry.method);
+    Object.assign(entry, { operation: operation.name, bucket: target.bucket, key: target.key });
+    if (operation.unsigned !== true) exchange.crossOrigin = this.#crossOrigin(exchange, target);
+    const anonymous = contextOf(exchange, UNSIGNED, this.#options.clock.nowMs());
+    const context = { ...anonymous, origin: { ...anonymous.origin, website: true } } as const;
+    await this.#perform(exchange, entry, operation, {
+      target,
+      headers,
+      authentication: UNSIGNED,
+      context,
+      body,
+    });
+  }
+
+  async #perform(
+    exchange: HttpExchange,
+    entry: InFlight,
+    operation: Operation,
+    parts: Verified,
+  ): Promise<void> {
+    const { target, headers, authentication, context, body } = parts;
+    const { request } = exchange;
     try {
       const gatewayRequest = new GatewayRequest({
         http: request,
@@ -314,7 +368,7 @@ class RequestHandler {
       response.setHeader(REGION_HEADER, shown.fields['Region']);
     try {
       const sent = withoutDraining(withResource(shown, entry), request, entry.operation);
-      await sendError(exchange, sent, (request.url ?? '/').split('?', 1)[0] ?? '/');
+      await sendRefusal(exchange, sent);
     } catch (failure) {
       this.#options.logger.error('an error could not be answered', {
         error: failure,
@@ -444,6 +498,12 @@ function traceOf(request: IncomingMessage): Pick<RequestContext, 'traceparent' |
     ...(typeof traceparent === 'string' ? { traceparent } : {}),
     ...(typeof tracestate === 'string' ? { tracestate } : {}),
   };
+}
+
+function sendRefusal(exchange: HttpExchange, error: S3Error): Promise<void> {
+  const { site, request, requestId } = exchange;
+  if (site !== undefined) return sendReply(exchange, site.errorReply(error, requestId), {});
+  return sendError(exchange, error, (request.url ?? '/').split('?', 1)[0] ?? '/');
 }
 
 /** Names what is missing, as AWS does. */

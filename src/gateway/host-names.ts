@@ -135,7 +135,7 @@ export class HostNames {
 }
 
 /** Without the port and the final dot, which names the same host (RFC 1034, 3.1). */
-function nameOf(host: string): string {
+export function nameOf(host: string): string {
   return host.replace(/\.?(:\d*)?$/, '').toLowerCase();
 }
 

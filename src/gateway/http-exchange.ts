@@ -5,11 +5,14 @@ import type { Clock } from '../platform/clock.ts';
 import type { Span } from '../platform/tracer.ts';
 import type { CrossOriginHeaders } from './cross-origin.ts';
 import type { Sender } from './sender.ts';
+import type { Site } from './site.ts';
 
 export interface HttpExchange {
   readonly request: IncomingMessage;
   readonly sender: Sender;
   readonly response: ServerResponse;
+  /** What the listener serves in place of the S3 API. */
+  readonly site?: Site | undefined;
   readonly clock: Clock;
   readonly idleTimeoutMs: number;
   readonly requestId: string;

@@ -164,6 +164,17 @@ export class GatewayRequest {
     return new GatewayRequest({ ...this.#parts, context }, this.#forwarded);
   }
 
+  /** This request as a read of another key of its bucket, with other headers. */
+  reading(key: string, headers: IncomingHttpHeaders): GatewayRequest {
+    const target = { ...this.#parts.target, level: 'object', key } as const;
+    return new GatewayRequest({ ...this.#parts, target, headers }, this.#forwarded);
+  }
+
+  /** Path and query as received. */
+  get rawTarget(): string {
+    return this.#parts.target.raw;
+  }
+
   /** The body as it comes off the wire. */
   get bytes(): AsyncIterable<Uint8Array> {
     return this.#parts.body;

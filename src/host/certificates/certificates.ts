@@ -42,10 +42,14 @@ export interface CertificateRequest {
 }
 
 /** Addresses and names by which clients call these nodes. */
-export function endpointNames({ s3 }: Pick<Config, 's3'>, nodes: readonly NodeConfig[]): readonly string[] {
+export function endpointNames(
+  { s3, website }: Pick<Config, 's3' | 'website'>,
+  nodes: readonly NodeConfig[],
+): readonly string[] {
   const hosts = nodes.flatMap(({ host, gateway }) => (gateway === undefined ? [host] : [host, gateway.host]));
   // Buckets are the first label of a domain.
-  const domains = s3.domains.flatMap((domain) => [domain, `*.${domain}`]);
+  const ofWebsites = website?.tls === true ? website.domains : [];
+  const domains = [...s3.domains, ...ofWebsites].flatMap((domain) => [domain, `*.${domain}`]);
   return [...hosts.filter((host) => !isWildcard(host)), ...domains];
 }
 

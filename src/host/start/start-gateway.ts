@@ -14,6 +14,7 @@ import { createGateway, type Gateway, type GatewayOptions } from '../../gateway/
 import { CONNECTIONS_MAX, type Listener, type ListenOptions } from '../../gateway/listener.ts';
 import type { Readiness } from '../../gateway/probes.ts';
 import type { S3Client } from '../../gateway/s3-client.ts';
+import type { Site } from '../../gateway/site.ts';
 import { nativeCore } from '../../native/addon.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { PressureGauge } from '../../platform/pressure.ts';
@@ -21,6 +22,7 @@ import { descriptorsLimit } from '../../platform/process-reading.ts';
 import { admitAnonymousDocument } from '../../service/access/anonymous-documents.ts';
 import { isOperator } from '../../service/access/operators.ts';
 import { QuicHost } from '../../transport/http-over-quic.ts';
+import { createWebsite } from '../../website/website.ts';
 import type { Runtime } from '../node-settings.ts';
 import type { ServedCertificate } from '../certificates/served-certificate.ts';
 import { PROJECT_DIRECTORY } from '../version.ts';
@@ -92,7 +94,7 @@ export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise
     await quic?.close();
   };
   const plain = plainListenerOf(config, plan.node);
-  const connectionsMax = connectionsFor(plain === undefined ? 1 : 2);
+  const connectionsMax = connectionsFor([at, plain, config.website].filter(Boolean).length);
   try {
     const listener = await listen(gateway, '[s3] port', { ...at, ...secured, connectionsMax });
     listeners.push(listener);
@@ -106,6 +108,7 @@ export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise
       listeners.push(await listen(gateway, '[s3] http_port', { ...plain, connectionsMax }));
       log.info('serving S3 without encryption', plain);
     }
+    listeners.push(...(await listenForWebsites(gateway, plan, { connectionsMax, log })));
   } catch (error) {
     // One that listens would keep clients waiting in front of a node that does not start.
     await stop();
@@ -126,6 +129,23 @@ function hostNamesOf({
       certificate !== undefined &&
       new X509Certificate(certificate.current.cert).checkHost(name, { wildcards: false }) === name,
   };
+}
+
+/** One listener, or none without `[website]`. */
+async function listenForWebsites(
+  gateway: Gateway,
+  { config: { website, s3 }, at, certificate }: GatewayPlan,
+  { connectionsMax, log }: { readonly connectionsMax: number; readonly log: Logger },
+): Promise<readonly Listener[]> {
+  if (website === undefined) return [];
+  const { host = at.host, port, tls, domains } = website;
+  const served = tls ? certificate : undefined;
+  const minVersion = s3.minTlsVersion;
+  const options = { host, port, connectionsMax, ...(served && { tls: { ...served.current, minVersion } }) };
+  const listener = await listen(gateway, '[website] port', options, createWebsite(domains));
+  served?.follow((next) => listener.secure({ ...next, minVersion }));
+  log.info('serving websites', { host, port, tls, domains });
+  return [listener];
 }
 
 /** For copies from other sites. Where there is none they come over HTTPS. */
@@ -170,9 +190,14 @@ function forOperators(
 }
 
 /** Listens, and names the setting when somebody else does so there. */
-async function listen(gateway: Gateway, setting: string, options: ListenOptions): Promise<Listener> {
+async function listen(
+  gateway: Gateway,
+  setting: string,
+  options: ListenOptions,
+  site?: Site,
+): Promise<Listener> {
   try {
-    return await gateway.listen(options);
+    return await gateway.listen(options, site);
   } catch (error) {
     if (systemCodeOf(error) !== 'EADDRINUSE') throw error;
     const who = 'another program has it, or another node of this machine';

@@ -85,6 +85,7 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
   const table = withNoEffectWarnings(createService(parts), {
     accounts: parts.accounts,
     runsLifecycle: config.maintenance.lifecycle.enabled,
+    servesWebsites: config.website !== undefined,
     clock: runtime.clock,
     log: runtime.log,
   });

@@ -231,6 +231,8 @@ export async function concealed(
   { bucketName, key }: Hidden,
   error: S3Error,
 ): Promise<S3Error> {
+  // AWS's websites answer 404 to whoever could have read the key.
+  if (call.context.origin?.website === true) return error;
   const bucket = await parts.buckets.resolve(bucketName);
   if (bucket === undefined) return error;
   const refusal = await refusalOnKey(parts, call, bucket, { action: 's3:ListBucket', Prefix: key });

@@ -28,6 +28,8 @@ export const NO_EFFECT = {
   'storage-class': 'The storage class is stored and returned. All classes are kept the same way.',
   'upload-checksum':
     'The checksum of a completed upload was neither verified nor stored. Name its algorithm in CreateMultipartUpload.',
+  website:
+    'The website configuration is stored, but no site is served until the operator sets [website] port.',
 } as const;
 
 export type NoEffectCode = keyof typeof NO_EFFECT;
@@ -36,6 +38,7 @@ export type NoEffectCode = keyof typeof NO_EFFECT;
 export interface NoEffectContext {
   readonly accounts: AccountDirectory;
   readonly runsLifecycle: boolean;
+  readonly servesWebsites: boolean;
 }
 
 /** For each code that an operation can have: whether this request, which succeeded, has it. */
@@ -115,6 +118,7 @@ export const RULES: Rules = {
   PutBucketRequestPayment: ({ RequestPaymentConfiguration: { Payer } }) => ({
     'requester-billing': Payer === 'Requester',
   }),
+  PutBucketWebsite: (_request, _reply, { servesWebsites }) => ({ website: !servesWebsites }),
   PutObject: ofNewObject,
   PutObjectAcl: ofAcl,
   UpdateObjectEncryption: ({ ObjectEncryption }) => ({

@@ -38,15 +38,14 @@ const redirect = object(
 
 const routingRule = object({ Condition: redirectCondition.optional(), Redirect: redirect }, 'A redirect.');
 
-const websiteConfiguration = object(
-  {
-    IndexDocument: indexDocument.optional(),
-    ErrorDocument: errorDocument.optional(),
-    RedirectAllRequestsTo: redirectAllRequestsTo.optional(),
-    RoutingRules: list(1000, routingRule, 'Redirects.').wrapping('RoutingRule').optional(),
-  },
-  'The configuration.',
-);
+const settings = {
+  IndexDocument: indexDocument.optional(),
+  ErrorDocument: errorDocument.optional(),
+  RedirectAllRequestsTo: redirectAllRequestsTo.optional(),
+  RoutingRules: list(1000, routingRule, 'Redirects.').wrapping('RoutingRule').optional(),
+};
+
+const websiteConfiguration = object(settings, 'The configuration.');
 
 export const getBucketWebsite = operation('GetBucketWebsite', {
   about: 'Reads the website configuration of a bucket.',
@@ -56,17 +55,21 @@ export const getBucketWebsite = operation('GetBucketWebsite', {
   errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchWebsiteConfiguration'],
   request: ofBucket,
   replyDocument: 'WebsiteConfiguration',
-  reply: {
-    IndexDocument: indexDocument.optional(),
-    ErrorDocument: errorDocument.optional(),
-    RedirectAllRequestsTo: redirectAllRequestsTo.optional(),
-    RoutingRules: list(1000, routingRule, 'Redirects.').wrapping('RoutingRule').optional(),
-  },
+  reply: settings,
+});
+
+export const resolveWebsite = operation('ResolveWebsite', {
+  about:
+    "Gives a gateway's website listener the configuration of a bucket that it is to serve. Other callers are refused.",
+  readOnly: true,
+  errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchWebsiteConfiguration'],
+  request: { Bucket: ofBucket.Bucket },
+  reply: settings,
 });
 
 export const putBucketWebsite = operation('PutBucketWebsite', {
-  about: 'Sets the website configuration of a bucket. It is kept; nothing serves the site.',
-  support: { partly: 'kept; nothing serves the site' },
+  about: 'Sets the website configuration of a bucket.',
+  support: { remark: 'served where `[website]` is configured' },
   http: 'PUT bucket?website',
   action: 's3:PutBucketWebsite',
   errors: [

@@ -203,6 +203,7 @@ const ELSEWHERE: readonly OperationName[] = [
   'ListBucketUsage',
   'DeleteObjects',
   'OptionsObject',
+  'ResolveWebsite',
   'AdminStatus',
   'AdminHealth',
   'AdminTraffic',

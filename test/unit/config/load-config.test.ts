@@ -213,6 +213,16 @@ interval_seconds = 5
     expect(notices.find((notice) => notice.includes('no effect'))?.split(' has no')[0]).toBe(setting);
   });
 
+  test('may serve websites, but not on an origin of the S3 API', () => {
+    const parsed = (text: string) =>
+      parse(`${HEAD + RS + host(1) + host(2) + host(3)}[website]\n${text}`).website;
+    expect(parsed('port = 8081')).toEqual({ port: 8081, tls: false, domains: [] });
+    expect(() => parsed('port = 8443')).toThrow(/8443 is a port of the S3 API/);
+    expect(() => parsed('port = 80\n[s3]\nhttp_port = 80')).toThrow(/80 is a port of the S3 API/);
+    const domains = 'domains = ["example.org"]';
+    expect(() => parsed(`port = 80\n${domains}\n[s3]\n${domains}`)).toThrow(/also in \[s3\] domains/);
+  });
+
   test('says where the identities of Spinifex are', () => {
     const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text).iam;
     expect(parsed(unused)).toEqual({

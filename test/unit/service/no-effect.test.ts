@@ -11,13 +11,13 @@ import { benchOn } from '../../support/service-bench.ts';
 const NATS = 'arn:predastore:nats:::events';
 let bench, clock, lines;
 
-async function start(runsLifecycle) {
+async function start(runsLifecycle, servesWebsites = false) {
   bench = await benchOn(new ObjectBench(), { replicationSites: ['far'] });
   clock = new ManualClock();
   lines = [];
   const log = { ...silentLogger, warn: (_message, fields) => lines.push(fields) };
   const accounts = new ConfiguredCredentials([]);
-  bench.table = withNoEffectWarnings(bench.table, { accounts, runsLifecycle, clock, log });
+  bench.table = withNoEffectWarnings(bench.table, { accounts, runsLifecycle, servesWebsites, clock, log });
 }
 beforeEach(() => start(true));
 
@@ -116,4 +116,12 @@ test('every reply has the header, and the log has a line every ten minutes', asy
     ['photos', 0],
     ['photos', 2],
   ]);
+});
+
+test('a website configuration has no effect without [website], and the log says what to set', async () => {
+  const website = { WebsiteConfiguration: { IndexDocument: { Suffix: 'index.html' } } };
+  expect(await codesOf('PutBucketWebsite', website)).toBe('website');
+  expect(lines[0].reason).toContain('[website] port');
+  await start(true, true);
+  expect(await codesOf('PutBucketWebsite', website)).toBeUndefined();
 });
