@@ -91,6 +91,10 @@ const [OPENING, CLOSING] = [0x7b, 0x7d];
 export function jsonExcessOf(json: Uint8Array, limits: DocumentLimits): string | undefined {
   if (json.length <= HARMLESS_BYTES) return undefined;
   if (json.length > limits.bytes) return `exceeds ${limits.bytes} bytes`;
+  return structuralExcessOf(json, limits);
+}
+
+function structuralExcessOf(json: Uint8Array, limits: DocumentLimits): string | undefined {
   const outer: number[] = [];
   let [nodes, children] = [0, 0];
   for (let at = 0; at < json.length; at += 1) {

@@ -207,10 +207,7 @@ export class GatewayRequest {
     if (headers['content-length'] === undefined && headers['transfer-encoding'] === undefined)
       return undefined;
     const { authentication, http, target, admitAnonymous } = this.#parts;
-    // AWS takes chunks for objects, not for configurations.
-    const configures = target.level === 'bucket' && http.method === 'PUT';
-    if (configures && authentication.payload.startsWith('STREAMING-'))
-      throw new S3Error('InvalidRequest', 'The value of x-amz-content-sha256 header is invalid.');
+    if (target.level === 'bucket' && http.method === 'PUT') refuseChunks(authentication);
     const body = describeUpload(headers, authentication, this.#parts.body);
     if (this.isAnonymous) await admitAnonymous?.(name, target.bucket);
     if (body.lengthBytes <= limitBytes) return body;
@@ -230,6 +227,12 @@ export class GatewayRequest {
   get isAnonymous(): boolean {
     return this.#parts.authentication.kind === 'anonymous';
   }
+}
+
+/** AWS takes chunks for objects, not for configurations. */
+function refuseChunks({ payload }: Authentication): void {
+  if (payload.startsWith('STREAMING-'))
+    throw new S3Error('InvalidRequest', 'The value of x-amz-content-sha256 header is invalid.');
 }
 
 function messageTooLong(limitBytes: number): S3Error {

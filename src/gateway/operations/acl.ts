@@ -61,11 +61,11 @@ function readGrant(grant: XmlElement): Grant {
   const permission = grant.child('Permission')?.text.trim();
   const may = ACL_PERMISSIONS.find((one) => one === permission);
   if (grantee === undefined || may === undefined) throw malformedAcl();
+  if (grantee.type !== undefined && !GRANTEE_TYPES.has(grantee.type)) throw malformedAcl();
   return { Grantee: readGrantee(grantee), Permission: may };
 }
 
 function readGrantee(grantee: XmlElement): Grant['Grantee'] {
-  if (grantee.type !== undefined && !GRANTEE_TYPES.has(grantee.type)) throw malformedAcl();
   const id = grantee.child('ID')?.text.trim() ?? '';
   const uri = grantee.child('URI')?.text.trim() ?? '';
   const email = grantee.child('EmailAddress')?.text.trim() ?? '';

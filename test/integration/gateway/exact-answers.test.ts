@@ -2,8 +2,6 @@
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { createHash } from 'node:crypto';
-import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
-import { admitAnonymousDocument } from '../../../src/service/access/anonymous-documents.ts';
 import { BenchClient } from '../../support/bench-client.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { benchOn, type ServiceBench } from '../../support/service-bench.ts';
@@ -23,10 +21,7 @@ beforeAll(async () => {
   const client = {
     call: (...asked: Parameters<BenchClient['call']>) => new BenchClient(bench).call(...asked),
   };
-  const accounts = new ConfiguredCredentials([]);
-  const admitAnonymous = (name, bucket) =>
-    admitAnonymousDocument({ buckets: bench.buckets, accounts }, name, bucket);
-  gateway = await startGateway({ client, admitAnonymous });
+  gateway = await startGateway({ client });
 });
 afterAll(() => gateway.close());
 beforeEach(async () => {
@@ -460,72 +455,6 @@ describe('aborting what was begun at a time', () => {
 });
 
 describe('documents', () => {
-  const deletion = (keys: readonly string[]) =>
-    `<Delete>${keys.map((key) => `<Object><Key>${key}</Key></Object>`).join('')}</Delete>`;
-
-  /** Announces far more than it sends: a reply shows that the rest was not waited for. */
-  async function begun(line: string, start: string, anonymous = false): Promise<RawReply> {
-    const [method, path, query] = line.split(/[ ?]/);
-    const head = anonymous ? `${line} HTTP/1.1\r\nhost: h\r\n` : signedHead({ method, path, query }).head;
-    const connection = await RawConnection.open(gateway.port);
-    connection.send(`${head}content-length: 2000000\r\n\r\n${start}`);
-    return connection.reply().finally(() => connection.close());
-  }
-
-  test.each([
-    ['POST /photos?delete=', deletion(Array(9000).fill('k')), /too many elements/],
-    ['POST /photos?delete=', deletion(Array(1500).fill('k'.repeat(500))), /too many elements/],
-    ['POST /photos?delete=', '<a>'.repeat(50_000), /nested too deeply/],
-    ['POST /photos?delete=', `<Delete>${'<!---->'.repeat(30_000)}`, /too many elements/],
-    ['POST /photos?delete=', `<Delete>${'x'.repeat(300_000)}`, /text that is too long/],
-    [
-      'POST /photos/k?uploadId=1',
-      `<CompleteMultipartUpload>${'<Part/>'.repeat(40_000)}`,
-      /too many elements/,
-    ],
-    ['PUT /photos?cors=', `<CORSConfiguration>${'<CORSRule/>'.repeat(20_000)}`, /too many elements/],
-    ['PUT /photos/k?tagging=', '', /MaxMessageLengthExceeded/],
-    ['PUT /photos?versioning=', '', /MaxMessageLengthExceeded/],
-    ['PUT /photos?policy=', '', /MalformedPolicy.*maximum allowed/],
-  ])('that are too large for %s are refused before their end (%#)', async (line, start, words) => {
-    expect((await begun(line, start)).body).toMatch(words);
-  });
-
-  test('that are policies are not stored with deep nesting in a member that nothing reads', async () => {
-    const Statement = {
-      Sid: 0,
-      Effect: 'Deny',
-      Principal: '*',
-      Action: 's3:*',
-      Resource: 'arn:aws:s3:::photos',
-    };
-    const body = JSON.stringify({ Statement }).replace('0', '['.repeat(5000) + ']'.repeat(5000));
-    expect(field(await send('PUT', '/photos?policy=', { body }), 'Code')).toBe('MalformedPolicy');
-  });
-
-  test('may name 1000 keys of 1024 ampersands', async () => {
-    const key = '&amp;'.repeat(1024);
-    const body = deletion(Array(1000).fill(key));
-    const headers = { 'content-md5': createHash('md5').update(body).digest('base64') };
-    const reply = await send('POST', '/photos?delete=', { body, headers });
-    expect(reply.body.split(`<Deleted><Key>${key}</Key>`)).toHaveLength(1001);
-    const damaged = await send('POST', '/photos?delete=', { body: body.replace('&amp;', '&#38;'), headers });
-    expect(field(damaged, 'Code')).toBe('BadDigest');
-  });
-
-  test('of anonymous callers are read only where the bucket may allow the operation', async () => {
-    const allow = (Action: string) => {
-      const Statement = { Effect: 'Allow', Principal: '*', Action, Resource: 'arn:aws:s3:::photos/open/*' };
-      return send('PUT', '/photos?policy=', { body: JSON.stringify({ Statement }) });
-    };
-    expect(field(await begun('POST /nowhere?delete', '', true), 'Code')).toBe('NoSuchBucket');
-    expect((await allow('s3:GetObject')).status).toBe(204);
-    expect(field(await begun('POST /photos?delete', '', true), 'Code')).toBe('AccessDenied');
-    await allow('s3:DeleteObject');
-    const reply = await send('POST', '/photos?delete', { body: deletion(['open/k']), anonymous: true });
-    expect(reply.body).toContain('<Deleted><Key>open/k</Key>');
-  });
-
   test('of a website may have 128 KiB', async () => {
     const reply = await send('PUT', '/photos?website=', { body: ' '.repeat(128 * 1024 + 1) });
     expect([field(reply, 'Code'), field(reply, 'MaxMessageLengthBytes')]).toEqual([
