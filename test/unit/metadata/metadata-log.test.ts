@@ -44,7 +44,8 @@ test.each([1, 2])('a commit of %i records is not sent after a pause beyond its d
   let sent = 0;
   const connection = {
     outbox: { turn: async () => (pausedMs = 3_600_000) },
-    nats: { publish: () => undefined, request: async () => ((sent += 1), { data: Buffer.from('{}') }) },
+    nats: { publish: () => undefined },
+    request: async () => ((sent += 1), { data: Buffer.from('{}') }),
   };
   const log = new MetadataLog({
     client: new StreamClient(connection, 'KV_s3'),
