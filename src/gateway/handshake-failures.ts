@@ -1,4 +1,5 @@
-// Counts failed TLS handshakes by reason, and logs the first of each reason with its remedy.
+// Counts failed TLS handshakes by reason, and connections refused at the limit. Logs the first of each
+// reason with its remedy.
 
 import type { Logger } from '../platform/log.ts';
 import type { CounterMetric, Metrics } from '../platform/metrics.ts';
@@ -15,14 +16,13 @@ const ADVICE: Partial<Record<HandshakeReason, string>> = {
     'The client does not trust the certificate. Give it the authority (`predastore ca`), add the name that it uses to [s3] domains, or set --tls-cert and --tls-key.',
   not_tls: 'The client does not speak TLS. Use https://, or set [s3] http_port for plain HTTP.',
   alpn: 'The client does not offer HTTP/1.1, and no setting enables HTTP/2. Let it use HTTP/1.1.',
-  connection_limit:
-    'The node has reached its limit of connections. Spread the clients over more nodes, or raise a low limit of open files (ulimit -n).',
   internal: 'The cause is in this node. If it has run out of descriptors, raise the limit (ulimit -n).',
   other: 'No setting affects this. Check the client, and what stands between it and this node.',
 };
 
 export class HandshakeFailures {
   readonly #counter: CounterMetric;
+  readonly #refusedConnections: CounterMetric;
   readonly #logger: Logger;
   readonly #logged = new Set<HandshakeReason>();
 
@@ -32,10 +32,28 @@ export class HandshakeFailures {
       'Failed TLS handshakes of S3 clients, by reason',
       ['reason'],
     );
+    this.#refusedConnections = metrics.counter(
+      'predastore_s3_connections_refused_total',
+      'Connections closed because a listener was at its limit',
+    );
     this.#logger = logger;
   }
 
+  recordConnectionLimit(peer: string | undefined): void {
+    this.#refusedConnections.add(1);
+    if (this.#logged.has('connection_limit')) return;
+    this.#logged.add('connection_limit');
+    this.#logger.warn(
+      'A connection was refused because the listener is at its limit. Spread the clients over more nodes, or raise a low limit of open files (ulimit -n). Further refusals are only counted.',
+      { peer },
+    );
+  }
+
   record({ peer, reason, detail }: HandshakeFailure, acceptsTls12: boolean): void {
+    if (reason === 'connection_limit') {
+      this.recordConnectionLimit(peer);
+      return;
+    }
     this.#counter.add(1, { reason });
     const fields = { peer, reason, detail };
     const advice = reason === 'protocol_version' && !acceptsTls12 ? ALLOW_TLS_12 : ADVICE[reason];

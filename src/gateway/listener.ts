@@ -114,6 +114,9 @@ export class Listener {
       if (connection?.isBusy === true) socket.destroy();
       else refuseUnparsed(error, socket);
     });
+    server.on('drop', (client?: { readonly remoteAddress?: string }) => {
+      context.handshakeFailures?.recordConnectionLimit(client?.remoteAddress);
+    });
     server.on('tlsClientError', (error: Error, socket: Socket) => {
       onRefused(handshakeFailureOf(error, socket));
     });

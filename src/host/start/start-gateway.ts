@@ -30,6 +30,8 @@ import { principalsWith } from './start-service.ts';
 
 /** Requests under way may take this long to end; then their connections are cut. */
 const GATEWAY_DRAIN_MS = 15_000;
+/** A connection through the TLS front takes its TCP socket and both ends of a socket pair. */
+const FRONT_DESCRIPTORS = 3;
 /** Where `npm run build` puts the files of the console. */
 const PAGES = join(PROJECT_DIRECTORY, 'dist/src/console');
 /** Of the operations that one node answers for all; the others are asked again and again. */
@@ -94,7 +96,7 @@ export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise
     await quic?.close();
   };
   const plain = plainListenerOf(config, plan.node);
-  const connectionsMax = connectionsFor([at, plain, config.website].filter(Boolean).length);
+  const connectionsMax = connectionsFor(plan, plain !== undefined, descriptorsLimit());
   try {
     const listener = await listen(gateway, '[s3] port', { ...at, ...secured, connectionsMax });
     listeners.push(listener);
@@ -211,7 +213,13 @@ async function listen(
 }
 
 /** Of each listener: all of them together leave half of the descriptors to segments, peers and NATS. */
-function connectionsFor(listeners: number): number {
-  const limit = descriptorsLimit();
-  return limit === 0 ? CONNECTIONS_MAX : Math.min(CONNECTIONS_MAX, Math.floor(limit / 2 / listeners));
+export function connectionsFor(
+  { config: { website }, certificate }: GatewayPlan,
+  hasPlainListener: boolean,
+  limit: number,
+): number {
+  const secure = certificate !== undefined && nativeCore !== null ? FRONT_DESCRIPTORS : 1;
+  const ofWebsite = website?.tls === true ? secure : 1;
+  const descriptors = secure + (hasPlainListener ? 1 : 0) + (website === undefined ? 0 : ofWebsite);
+  return limit === 0 ? CONNECTIONS_MAX : Math.min(CONNECTIONS_MAX, Math.floor(limit / 2 / descriptors));
 }

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { Agent, request } from 'node:https';
 import { connect as connectTcp } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -12,10 +12,13 @@ import { connect } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import express from 'express';
 import { messageClassesOf } from '../../../src/gateway/express-messages.ts';
+import { HandshakeFailures } from '../../../src/gateway/handshake-failures.ts';
 import { Listener } from '../../../src/gateway/listener.ts';
+import { connectionsFor } from '../../../src/host/start/start-gateway.ts';
 import { nativeCore } from '../../../src/native/addon.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
+import { createMetrics } from '../../../src/platform/prometheus.ts';
 import { openTlsFront } from '../../../src/platform/tls-front.ts';
 import { until } from '../../support/until.ts';
 
@@ -286,6 +289,59 @@ test.each(['first', 'rare'])('no more clients are served than are allowed (%s ce
       if (reply !== undefined) break;
     }
   });
+});
+
+test.each([true, false])(
+  'connections above the limit are counted, and logged once (TLS: %s)',
+  async (isSecure) => {
+    const warnings: string[] = [];
+    const metrics = createMetrics();
+    const logger = {
+      ...silentLogger,
+      warn: (message: string) => warnings.push(message),
+      debug: () => undefined,
+    };
+    const options = {
+      host: '127.0.0.1',
+      port: 0,
+      connectionsMax: 1,
+      ...(isSecure && { tls: certificates.first }),
+    };
+    const handshakeFailures = new HandshakeFailures(metrics, logger);
+    const listener = await Listener.open(() => undefined, { ...context, handshakeFailures }, options);
+    const sockets = [1, 2, 3].map(() => connectTcp(listener.port, '127.0.0.1').on('error', () => undefined));
+    try {
+      await until(
+        async () => /^predastore_s3_connections_refused_total 2$/m.test(await metrics.render()),
+        10_000,
+      );
+      expect(warnings).toEqual([expect.stringContaining('ulimit -n')]);
+    } finally {
+      for (const socket of sockets) socket.destroy();
+      await listener.close(0);
+    }
+  },
+);
+
+withCore('connections through the front leave half of the descriptors free', async () => {
+  const isSocket = (fd: string): boolean =>
+    statSync(`/proc/self/fd/${fd}`, { throwIfNoEntry: false })?.isSocket() === true;
+  const sockets = (): number => readdirSync('/proc/self/fd').filter(isSocket).length;
+  const connectionsMax = connectionsFor({ config: {}, certificate: {} }, false, 60);
+  await withServer(
+    (_request, response) => response.end(),
+    { connectionsMax },
+    async ({ port }) => {
+      const before = sockets();
+      const agents = Array.from({ length: connectionsMax }, () => new Agent({ keepAlive: true }));
+      for (const agent of agents) await ask(port, { agent });
+      // Each client has a socket in this process, too.
+      const taken = sockets() - before - connectionsMax;
+      for (const agent of agents) agent.destroy();
+      expect(taken).toBeGreaterThan(15);
+      expect(taken).toBeLessThanOrEqual(30);
+    },
+  );
 });
 
 test('a server that closes sends what it has begun, and a port in use is named', async () => {
