@@ -29,6 +29,7 @@ import { systemClock as clock } from '../../src/platform/clock.ts';
 import { silentLogger as logger } from '../../src/platform/log.ts';
 import { loadMasterKey } from '../../src/platform/master-key.ts';
 import { systemRandom as random } from '../../src/platform/random.ts';
+import { runInSlices } from '../../src/platform/steps.ts';
 import { BUCKET, compare, prepareTurns, type Store, type Work } from './load/turns.ts';
 import { keyOf, record, report } from './metadata-bench.ts';
 
@@ -166,10 +167,11 @@ async function fill(site: Site): Promise<void> {
   const bucketId = present(view.buckets.get(BUCKET), 'the bucket').record.id;
   const older = Math.max(0, site.objects - STREAMED);
   for (let at = 0; at < older; at += BURSTS_AT_ONCE * BURST) {
-    await view.update((tables) => {
+    await view.update(async (tables) => {
       const batch = new ViewBatch({ tables, logger, nowMs: clock.nowMs() });
       for (let burst = 0; burst < BURSTS_AT_ONCE; burst += 1)
-        for (const message of burstOf(bucketId, at + burst * BURST, older)) batch.gather(message);
+        for (const message of burstOf(bucketId, at + burst * BURST, older))
+          await runInSlices(batch.steps(message));
       return undefined;
     });
     if (at % 1_000_000 === 0) report({ written: at, atSeconds: Math.round(performance.now() / 1000) });

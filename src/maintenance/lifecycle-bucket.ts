@@ -35,6 +35,8 @@ import type { Pace } from './pace.ts';
 
 /** Rows a page: a millisecond or two of reading. */
 const PAGE_ROWS = 500;
+/** One record of 10,000 parts takes as long to read as a whole page of plain ones. */
+const PAGE_BYTES = 512 * 1024;
 /** Between two pages: leaves the thread to requests. */
 const BREATH_MS = 5;
 /** Deletions under way at once: they wait for disks, not for us. */
@@ -115,6 +117,7 @@ export class BucketWalk {
           keyMarker,
           versionMarker,
           limit: PAGE_ROWS,
+          bytesMax: PAGE_BYTES,
         });
         if (page.kind === 'no-such-bucket' || !this.#readRules()) return !this.#isStopping();
         const { entries, truncated } = page.page;

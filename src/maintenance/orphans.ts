@@ -16,9 +16,11 @@
 import type { ShardKey } from '../core/shard-key.ts';
 import { shardKeyText } from '../core/shard-key.ts';
 import { messageOf } from '../core/errors.ts';
-import { writeTimeMs } from '../core/ids.ts';
+import { writeTimeMs, type WriteId } from '../core/ids.ts';
+import type { BlobNames, BlobWalk } from '../metadata/blobs/blob-walk.ts';
 import type { CounterMetric, GaugeMetric } from '../platform/metrics.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
+import { rowStateOf } from './shard-state.ts';
 import { ThreadShare } from './thread-share.ts';
 import { UnnamedWrites } from './unnamed-writes.ts';
 
@@ -27,6 +29,8 @@ const PAGE_KEYS = 50;
 /** Shards remembered between two looks; more are found by the next passes. */
 const SUSPECTS_MAX = 100_000;
 const DELETE_KEYS = 500;
+/** Shards that are looked up together, so that a large record is read once for all of them. */
+const CANDIDATES_MAX = 2_000;
 /** Crashes leave a few orphans. More than this, and more than this part of all shards, is a mistake about the metadata. */
 const HOLD_SHARDS = 1000;
 const HOLD_FRACTION = 0.25;
@@ -43,12 +47,18 @@ export interface OrphanReport {
   readonly completedMs: number;
 }
 
-/** `moved`: a record names the blob, and has this shard on another node. */
-type Verdict = 'ours' | 'unnamed' | 'moved';
-
 interface Suspect {
   readonly key: ShardKey;
   readonly sinceMs: number;
+}
+
+/** What one walk over the store has found so far. */
+interface Look {
+  readonly suspects: Map<string, Suspect>;
+  readonly unnamed: UnnamedWrites;
+  /** Shards that some record places on another node. Another record may still place them here. */
+  readonly candidates: ShardKey[];
+  shards: number;
 }
 
 export class Orphans {
@@ -59,7 +69,7 @@ export class Orphans {
   readonly #collected: CounterMetric;
   readonly #suspectGauge: GaugeMetric;
   readonly #heldGauge: GaugeMetric;
-  #suspects: ReadonlyMap<string, Suspect> = new Map();
+  #suspects = new Map<string, Suspect>();
   /** The operator has looked at what is held and says that it may go. */
   #accepted = false;
   #report: OrphanReport = { running: false, shards: 0, suspects: 0, collected: 0, held: '', completedMs: 0 };
@@ -160,44 +170,87 @@ export class Orphans {
     this.#report = { ...this.#report, held: reason };
   }
 
-  async #look(): Promise<{ suspects: ReadonlyMap<string, Suspect>; unnamed: UnnamedWrites; shards: number }> {
-    const { clock, store } = this.#context;
-    const suspects = new Map<string, Suspect>();
-    const unnamed = new UnnamedWrites();
-    let shards = 0;
-    let after: ShardKey | undefined;
+  async #look(): Promise<Look> {
+    const { metadata, store } = this.#context;
+    const look: Look = { suspects: new Map(), unnamed: new UnnamedWrites(), candidates: [], shards: 0 };
+    const walk = metadata.blobs.walk();
     this.#share.begin();
-    for (;;) {
-      const keys = await store.keys(after, PAGE_KEYS);
-      after = keys.at(-1);
-      if (after === undefined || this.#stopping.aborted) break;
-      for (const key of keys) {
-        const verdict = this.#isYoung(key) ? 'ours' : this.#judge(key);
-        if (verdict === 'unnamed') unnamed.add(key.writeId);
-        if (verdict === 'ours' || suspects.size >= SUSPECTS_MAX) continue;
-        const name = shardKeyText(key);
-        suspects.set(name, this.#suspects.get(name) ?? { key, sinceMs: clock.monotonicMs() });
+    try {
+      let keys = await store.keys(undefined, PAGE_KEYS);
+      while (keys.length > 0 && !this.#stopping.aborted) {
+        await this.#lookAt(keys, walk, look);
+        look.shards += keys.length;
+        this.#report = { ...this.#report, shards: look.shards };
+        await this.#share.rest();
+        keys = await store.keys(keys.at(-1), PAGE_KEYS);
       }
-      shards += keys.length;
-      this.#report = { ...this.#report, shards };
-      await this.#share.rest();
+      await this.#judgeCandidates(look);
+    } finally {
+      walk.close();
     }
-    return { suspects, unnamed, shards };
+    return look;
+  }
+
+  async #lookAt(keys: readonly ShardKey[], walk: BlobWalk, look: Look): Promise<void> {
+    const named = new Set<WriteId>();
+    for (const key of keys.filter(({ writeId }) => !this.#isYoung(writeId))) {
+      const fate = this.#context.metadata.blobs.fateOf(key.writeId);
+      if (fate === 'named') named.add(key.writeId);
+      if (fate !== 'unknown') continue;
+      look.unnamed.add(key.writeId);
+      this.#suspect(key, look);
+    }
+    let pages = 0;
+    for (const page of walk.around(named)) {
+      for (const names of page) look.candidates.push(...(await this.#placedElsewhere(names, keys)));
+      if (look.candidates.length >= CANDIDATES_MAX) await this.#judgeCandidates(look);
+      pages += 1;
+      if (pages > 1 || page.length < named.size) await this.#share.rest();
+      if (this.#stopping.aborted) return;
+    }
+  }
+
+  /** The shards of a blob that are stored here although its records place them elsewhere. `keys` is the current page of the store. */
+  async #placedElsewhere(
+    { write, blobs, isOfLargeRecord }: BlobNames,
+    keys: readonly ShardKey[],
+  ): Promise<readonly ShardKey[]> {
+    const { self, store } = this.#context;
+    const isElsewhere = ({ writeId, index }: ShardKey): boolean =>
+      writeId === write && blobs.every(({ nodes }) => nodes[index] !== self);
+    if (!isOfLargeRecord) return keys.filter(isElsewhere);
+    if (this.#isYoung(write)) return [];
+    // The walk does not report this blob again when the page with its shards comes.
+    const stored: ShardKey[] = [];
+    for (const index of blobs[0]?.nodes.keys() ?? []) {
+      const key = { writeId: write, index };
+      if (isElsewhere(key) && (await rowStateOf(store, key)) !== 'absent') stored.push(key);
+    }
+    return stored;
+  }
+
+  async #judgeCandidates(look: Look): Promise<void> {
+    const candidates = look.candidates.splice(0);
+    if (look.suspects.size >= SUSPECTS_MAX) return;
+    for (const key of await this.#unused(candidates)) this.#suspect(key, look);
+  }
+
+  #suspect(key: ShardKey, { suspects }: Look): void {
+    if (suspects.size >= SUSPECTS_MAX) return;
+    const name = shardKeyText(key);
+    suspects.set(name, this.#suspects.get(name) ?? { key, sinceMs: this.#context.clock.monotonicMs() });
   }
 
   /** Spares looking at what is being written; safety does not depend on clocks, it is the two looks. */
-  #isYoung({ writeId }: ShardKey): boolean {
+  #isYoung(writeId: WriteId): boolean {
     return writeTimeMs(writeId) > this.#context.clock.nowMs() - this.#graceMs;
   }
 
-  #judge({ writeId, index }: ShardKey): Verdict {
+  /** Those of the shards that no record places on this node, and that do not wait to be reclaimed. */
+  async #unused(keys: readonly ShardKey[]): Promise<readonly ShardKey[]> {
     const { metadata, self } = this.#context;
-    const fate = metadata.blobs.fateOf(writeId);
-    if (fate === 'queued') return 'ours';
-    if (fate === 'unknown') return 'unnamed';
-    const named = metadata.blobs.naming(writeId);
-    if (named.length === 0) return 'ours';
-    return named.some(({ nodes }) => nodes[index] === self) ? 'ours' : 'moved';
+    const uses = await metadata.blobs.usesOf(keys, self);
+    return keys.filter((_key, at) => uses[at] === 'unused');
   }
 
   async #collectRipe(): Promise<void> {
@@ -209,11 +262,11 @@ export class Orphans {
       await metadata.blobs.catchUp();
       if (!metadata.blobs.complete) return;
       const batch = ripe.slice(at, at + DELETE_KEYS).map(({ key }) => key);
-      const doomed = batch.filter((key) => this.#judge(key) !== 'ours');
+      const doomed = await this.#unused(batch);
       if (!(await this.#condemn(doomed))) return;
-      const unused = await metadata.confirmUnused(doomed.filter((key) => this.#judge(key) !== 'ours'));
+      const unused = await metadata.confirmUnused(await this.#unused(doomed));
       // A move to this node may have been recorded while the other nodes answered.
-      await this.#collect(unused.filter((key) => this.#judge(key) !== 'ours'));
+      await this.#collect(await this.#unused(unused));
     }
   }
 
@@ -229,8 +282,7 @@ export class Orphans {
   async #collect(keys: readonly ShardKey[]): Promise<void> {
     if (keys.length === 0) return;
     const removed = await this.#context.store.delete(keys);
-    const gone = new Set(keys.map(shardKeyText));
-    this.#suspects = new Map([...this.#suspects].filter(([name]) => !gone.has(name)));
+    for (const key of keys) this.#suspects.delete(shardKeyText(key));
     this.#collected.add(removed);
     this.#report = { ...this.#report, collected: this.#report.collected + removed };
     this.#context.logger.info('orphaned shards were collected', { shards: removed });

@@ -16,7 +16,7 @@ import type { ShardClient } from '../shards/shard-client.ts';
 export interface ReclaimerOptions {
   readonly self: NodeId;
   readonly metadata: Pick<MetadataPlane, 'reclaimable' | 'confirmUnused' | 'reclaimed'>;
-  readonly shards: ShardClient;
+  readonly shards: Pick<ShardClient, 'remove'>;
   /** How long a replaced blob is kept for readers that found it in an older record. */
   readonly graceMs: number;
   /** Pause between two looks at the queue. */

@@ -3,8 +3,11 @@
 // The repair journal alone cannot show that a node has all its shards: it knows nothing of a replaced disk,
 // and writers drop entries when it is full or slow. So a sweep must have started after the last event that
 // may have cost the node shards: the start of any node, a membership change, a pause, a lost connection to
-// NATS, or a view that could not be read.
+// NATS, or a view that could not be read. Degraded writes since then are tracked one by one (late-writes.ts),
+// and cause a sweep only if the journal does not have them.
 
+import { messageOf } from '../core/errors.ts';
+import type { WriteId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { supervise } from '../platform/supervise.ts';
@@ -18,11 +21,17 @@ const RETRY_MIN_MS = 1_000;
 const RETRY_MAX_MS = 10 * 60_000;
 /** A retry waits this many times the duration of the last walk, which bounds its share of the thread. */
 const RETRY_REST_FACTOR = 5;
+/** How long the writer of a degraded write has to add it to the journal, and how often the journal is asked. */
+const JOURNAL_WAIT_MS = 3_000;
+/** More degraded writes than this are left to a sweep. */
+const OWED_MAX = 100_000;
 
 export interface CoverageParts {
   readonly isRepairEnabled: boolean;
   readonly report: () => SweepReport;
   readonly requestSweep: () => void;
+  /** The number of journal entries for this node; undefined if the journal does not answer. */
+  readonly journalled: () => Promise<number | undefined>;
   /** Why a sweep could not see every record right now, as a clause; undefined if it could. */
   readonly obstacle: () => string | undefined;
   readonly clock: Clock;
@@ -41,6 +50,9 @@ export class SweepCoverage {
   #retries = 0;
   /** When the last sweep was first seen to have ended with work left. */
   #idleSinceMs: number | undefined;
+  /** Writes whose records say that this node lacks a shard, with the time at which each was seen. Oldest first. */
+  readonly #owed = new Map<WriteId, number>();
+  #journalAskedMs = -Infinity;
 
   constructor(parts: CoverageParts) {
     this.#parts = parts;
@@ -57,7 +69,19 @@ export class SweepCoverage {
     // A request may be handled before the first timer after a pause.
     this.#noticeAbsence();
     const isCurrent = report().completedPass >= this.#neededPass;
-    return obstacle() ?? (isCurrent ? undefined : `no repair sweep has finished since ${this.#event}`);
+    if (!isCurrent) return obstacle() ?? `no repair sweep has finished since ${this.#event}`;
+    return obstacle() ?? (this.#owed.size === 0 ? undefined : 'a recent write did not reach it');
+  }
+
+  /** A record says that this node lacks a shard of the write. */
+  noteOwed(write: WriteId): void {
+    if (this.#owed.size >= OWED_MAX) this.invalidate('many writes did not reach it');
+    else if (!this.#owed.has(write)) this.#owed.set(write, this.#parts.clock.monotonicMs());
+  }
+
+  /** The shard was rebuilt, or no record names the write any more. */
+  noteSettled(write: WriteId): void {
+    if (this.#owed.size > 0) this.#owed.delete(write);
   }
 
   /** Discards the result of every sweep that has started so far. `event` completes "since …". */
@@ -65,6 +89,7 @@ export class SweepCoverage {
     this.#neededPass = this.#parts.report().startedPass + 1;
     this.#event = event;
     this.#retries = 0;
+    this.#owed.clear();
     this.#parts.requestSweep();
   }
 
@@ -80,7 +105,28 @@ export class SweepCoverage {
       if (signal.aborted) return;
       this.#noticeAbsence();
       if (!this.#wasObstructed) this.#retryIfDue();
+      if (this.#isJournalDue())
+        supervise(this.#askJournal(), this.#parts.logger, 'reading the repair journal');
     }
+  }
+
+  #isJournalDue(): boolean {
+    const [oldestMs = Infinity] = this.#owed.values();
+    return this.#tickMs - Math.max(oldestMs, this.#journalAskedMs) >= JOURNAL_WAIT_MS;
+  }
+
+  /** While the journal has entries, the repair queue is at work and the health verdict counts them. */
+  async #askJournal(): Promise<void> {
+    const askedMs = this.#tickMs;
+    this.#journalAskedMs = askedMs;
+    try {
+      if (((await this.#parts.journalled()) ?? 0) > 0) return;
+    } catch (error) {
+      this.#parts.logger.debug('the repair journal does not answer', { reason: messageOf(error) });
+      return;
+    }
+    const [oldestMs = Infinity] = this.#owed.values();
+    if (askedMs - oldestMs >= JOURNAL_WAIT_MS) this.invalidate('a write did not reach it');
   }
 
   #noticeAbsence(): void {

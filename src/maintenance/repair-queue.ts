@@ -9,7 +9,9 @@ import { errorCodeOf, messageOf } from '../core/errors.ts';
 import type { QueuedRepair } from '../metadata/metadata-store.ts';
 import { settled, supervise } from '../platform/supervise.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
+import { OwedRecords } from './owed-records.ts';
 import type { ShardMender } from './shard-mender.ts';
+import { rowStateOf } from './shard-state.ts';
 
 /** One wait at the journal; a longer one costs nothing but the time to notice a lost connection. */
 const WAIT_MS = 20_000;
@@ -39,10 +41,13 @@ export class RepairQueue {
 
   /** Runs `workers` until the signal fires. */
   async run(workers: number): Promise<void> {
-    await Promise.all(Array.from({ length: workers }, () => this.#work()));
+    const records = new OwedRecords(this.#context, this.#mender, { workers, stopping: this.#stopping });
+    await Promise.all(Array.from({ length: workers }, () => this.#work(records))).finally(() =>
+      records.close(),
+    );
   }
 
-  async #work(): Promise<void> {
+  async #work(records: OwedRecords): Promise<void> {
     const { clock, logger, metadata } = this.#context;
     while (!this.#isStopping()) {
       try {
@@ -54,7 +59,7 @@ export class RepairQueue {
             next.then((late) => late?.later(0)),
             'the journal hands it out again',
           );
-        else await this.#pay(debt);
+        else await this.#pay(debt, records);
       } catch (error) {
         if (this.#isStopping()) return;
         logger.debug('the repair journal does not answer', { reason: messageOf(error) });
@@ -63,14 +68,16 @@ export class RepairQueue {
     }
   }
 
-  async #pay(debt: QueuedRepair): Promise<void> {
-    const { logger, self } = this.#context;
+  async #pay(debt: QueuedRepair, records: OwedRecords): Promise<void> {
+    const { logger, self, store } = this.#context;
     const { blob, damaged } = debt.entry;
     const indices = (damaged ?? blob.missing ?? []).filter((index) => blob.nodes[index] === self);
     const working = new AbortController();
     supervise(this.#sayAlive(debt, working.signal), logger, 'keeping an entry of the repair journal');
     try {
+      const isSettled = damaged === undefined && (await records.settle(blob.write));
       for (const index of indices) {
+        if (isSettled && (await rowStateOf(store, { writeId: blob.write, index })) === 'stored') continue;
         await this.#mender.mend({ write: blob.write, index, suspect: damaged !== undefined });
       }
       debt.done();

@@ -5,24 +5,20 @@
 //
 // Invariants:
 //   1. It concludes from a view that has caught up, and only about shards of this node.
-//   2. Memory is a page of blobs and a line of repairs, however much is lost.
+//   2. Memory is a page of blobs and a batch of repairs, however much is lost.
 
 import { errorCodeOf, messageOf } from '../core/errors.ts';
-import type { WriteId } from '../core/ids.ts';
 import { shardBytes } from '../objects/layout.ts';
 import { shapeOf } from '../objects/read/read-plan.ts';
-import { movesOf, type ShardMove } from '../objects/repair/shard-moves.ts';
-import { Limiter } from '../platform/limiter.ts';
+import { movesOf } from '../objects/repair/shard-moves.ts';
 import type { GaugeMetric } from '../platform/metrics.ts';
 import type { BlobNames } from '../metadata/metadata-store.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
+import { RepairBatch, type BatchedRepair } from './repair-batch.ts';
 import { ProtectionCensus, type Protection } from './repair-census.ts';
 import type { ShardMender } from './shard-mender.ts';
 import { rowStateOf } from './shard-state.ts';
 import { ThreadShare } from './thread-share.ts';
-
-/** Repairs that may wait in line; the sweep itself waits before it adds more. */
-const LINE_MAX = 64;
 
 export interface SweepReport {
   readonly running: boolean;
@@ -50,11 +46,7 @@ export interface SweepReport {
   readonly protection: Protection | undefined;
 }
 
-interface Finding {
-  readonly write: WriteId;
-  readonly index: number;
-  /** The shard comes from another node, because the set of nodes changed. */
-  readonly move?: ShardMove;
+interface Finding extends BatchedRepair {
   /** No member has the shard. False for one that only moves between members. */
   readonly isMissing: boolean;
 }
@@ -133,24 +125,29 @@ export class RepairSweep {
     const census = new ProtectionCensus();
     let waitedMs = 0;
     this.#share.begin();
-    const line = new Limiter(this.#workers, LINE_MAX);
-    const running = new Set<Promise<void>>();
-    for (const page of metadata.blobs.pages()) {
-      const findings = await this.#findingsOf(page, census);
-      const foundMs = clock.monotonicMs();
-      this.#missingNow += findings.filter(({ isMissing }) => isMissing).length;
-      for (const finding of findings) {
-        while (line.waiting >= LINE_MAX - 1) await Promise.race(running);
+    const batch = new RepairBatch<Finding>({
+      mender: this.#mender,
+      workers: this.#workers,
+      clock,
+      stopping: this.#stopping,
+      onDone: ({ isMissing }) => void (this.#missingNow -= Number(isMissing)),
+      onFailure: (finding, error) => this.#noteFailure(finding, error),
+    });
+    try {
+      for (const page of metadata.blobs.pages()) {
+        const findings = await this.#findingsOf(page, census);
+        const foundMs = clock.monotonicMs();
+        this.#missingNow += findings.filter(({ isMissing }) => isMissing).length;
+        for (const finding of findings) await batch.add(finding);
+        const hasRecorded = await batch.recordIfDue();
+        waitedMs += clock.monotonicMs() - foundMs;
+        this.#progress(page.length, waitedMs);
+        await (findings.length > 0 || hasRecorded ? this.#share.found() : this.#share.rest());
         if (this.#stopping.aborted) break;
-        const work = line.run(() => this.#mend(finding)).finally(() => running.delete(work));
-        running.add(work);
       }
-      waitedMs += clock.monotonicMs() - foundMs;
-      this.#progress(page.length, waitedMs);
-      await (findings.length > 0 ? this.#share.found() : this.#share.rest());
-      if (this.#stopping.aborted) break;
+    } finally {
+      await batch.finish();
     }
-    await Promise.all(running);
     return census.result;
   }
 
@@ -158,11 +155,16 @@ export class RepairSweep {
     const seen = this.#report.blobs + blobs;
     const tookMs = this.#context.clock.monotonicMs() - this.#startedMs;
     const left = Math.max(0, this.#report.total - seen);
-    this.#report = { ...this.#report, blobs: seen, etaMs: (tookMs / seen) * left, walkMs: tookMs - waitedMs };
+    this.#report = {
+      ...this.#report,
+      blobs: seen,
+      etaMs: (tookMs / Math.max(1, seen)) * left,
+      walkMs: tookMs - waitedMs,
+    };
   }
 
   /** What other nodes have and this one should: computed alike everywhere, so that each node does its own. */
-  #movesTo({ blobs, write }: BlobNames, census: ProtectionCensus): readonly Finding[] {
+  #movesTo({ blobs, write, isOfLargeRecord }: BlobNames, census: ProtectionCensus): readonly Finding[] {
     const { ring, self } = this.#context;
     const findings = new Map<string, Finding>();
     // Records that share a blob disagree after a move that was interrupted, so each variant is checked.
@@ -173,7 +175,7 @@ export class RepairSweep {
         const { index, from } = move;
         const isGone = !ring.members.has(from) || blob.missing?.includes(index) === true;
         const isMissing = isGone && shardBytes(shapeOf(blob), index) > 0;
-        findings.set(`${index} from ${from}`, { write, index, move, isMissing });
+        findings.set(`${index} from ${from}`, { write, index, move, isMissing, isOfLargeRecord });
       }
     }
     if (findings.size > 0) this.#report = { ...this.#report, moving: this.#report.moving + findings.size };
@@ -183,8 +185,9 @@ export class RepairSweep {
   async #findingsOf(page: readonly BlobNames[], census: ProtectionCensus): Promise<readonly Finding[]> {
     const { self, store } = this.#context;
     const findings: Finding[] = [];
-    for (const { write, blobs } of page) {
-      findings.push(...this.#movesTo({ write, blobs }, census));
+    for (const names of page) {
+      const { write, blobs, isOfLargeRecord } = names;
+      findings.push(...this.#movesTo(names, census));
       const indices = new Set<number>();
       const owed = new Set<number>();
       for (const blob of blobs) {
@@ -197,28 +200,19 @@ export class RepairSweep {
       for (const index of indices) {
         if (owed.has(index)) {
           this.#report = { ...this.#report, owed: this.#report.owed + 1 };
-          findings.push({ write, index, isMissing: true });
+          findings.push({ write, index, isMissing: true, isOfLargeRecord });
         } else if ((await rowStateOf(store, { writeId: write, index })) !== 'stored') {
           this.#report = { ...this.#report, lost: this.#report.lost + 1 };
-          findings.push({ write, index, isMissing: true });
+          findings.push({ write, index, isMissing: true, isOfLargeRecord });
         }
       }
     }
     return findings;
   }
 
-  async #mend(finding: Finding): Promise<void> {
-    if (this.#stopping.aborted) return;
-    try {
-      const { write, index, move } = finding;
-      if (move === undefined) await this.#mender.mend({ write, index, suspect: false });
-      else await this.#mender.adopt(write, move);
-      if (finding.isMissing) this.#missingNow -= 1;
-    } catch (error) {
-      this.#report = { ...this.#report, failed: this.#report.failed + 1 };
-      const { write, index } = finding;
-      const fields = { write, index, code: errorCodeOf(error), reason: messageOf(error) };
-      this.#context.logger.warn('a shard cannot be rebuilt yet; the next sweep tries again', fields);
-    }
+  #noteFailure({ write, index }: Finding, error: unknown): void {
+    this.#report = { ...this.#report, failed: this.#report.failed + 1 };
+    const fields = { write, index, code: errorCodeOf(error), reason: messageOf(error) };
+    this.#context.logger.warn('a shard cannot be rebuilt yet; the next sweep tries again', fields);
   }
 }

@@ -109,7 +109,7 @@ export class Scrub {
     try {
       if (this.#note.after === '') {
         this.#note = { ...this.#note, startedMs: clock.nowMs(), shards: 0, damaged: 0 };
-        await metadata.scrubView();
+        await metadata.scrubView({ isRoutine: !this.#hurried });
       }
       let keys = await this.#nextKeys();
       while (keys.length > 0 && !this.#stopping.aborted) {
@@ -165,7 +165,7 @@ export class Scrub {
         index,
         code: errorCodeOf(error),
       });
-      const blob = metadata.blobs.naming(writeId).find(({ nodes }) => nodes[index] === self);
+      const blob = await metadata.blobs.find(writeId, ({ nodes }) => nodes[index] === self);
       if (blob === undefined) return;
       await metadata.oweRepair({ v: 1, blob, damaged: [index] }).catch((reason: unknown) => {
         logger.error('a damaged shard is left to the next pass of scrubbing', { reason: messageOf(reason) });

@@ -10,13 +10,15 @@
 
 import { PredastoreError, messageOf } from '../core/errors.ts';
 import type { WriteId } from '../core/ids.ts';
-import { shardKeyText } from '../core/shard-key.ts';
+import { shardKeyText, type ShardKey } from '../core/shard-key.ts';
 import { copyShard, rebuildShard } from '../objects/repair/rebuild-shard.ts';
 import { moved as movedBlob, type ShardMove } from '../objects/repair/shard-moves.ts';
 import { shardBytes } from '../objects/layout.ts';
 import { shapeOf } from '../objects/read/read-plan.ts';
 import type { BlobRecord } from '../contracts/records.ts';
+import type { WriteWatch } from '../metadata/metadata-store.ts';
 import type { CounterMetric } from '../platform/metrics.ts';
+import { TimeSlice } from '../platform/steps.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { rowStateOf } from './shard-state.ts';
 
@@ -30,6 +32,24 @@ export interface MendRequest {
   readonly suspect: boolean;
 }
 
+/** A shard that this node should have. */
+export interface Repair {
+  readonly write: WriteId;
+  readonly index: number;
+  /** The shard comes from another node, because the set of nodes changed. */
+  readonly move?: ShardMove;
+}
+
+/** A repair whose shard is on this disk, and whose records do not say so yet. */
+export interface StagedRepair {
+  readonly write: WriteId;
+  readonly outcome: MendOutcome;
+  readonly isMove: boolean;
+  /** Absent: no record has to change. */
+  readonly correct?: (blob: BlobRecord) => BlobRecord;
+  readonly adoption?: { readonly blob: BlobRecord; readonly move: ShardMove; readonly watch: WriteWatch };
+}
+
 export interface MenderTotals {
   readonly rebuilt: number;
   readonly rebuiltBytes: number;
@@ -41,7 +61,7 @@ export interface MenderTotals {
 
 export class ShardMender {
   readonly #context: MaintenanceContext;
-  readonly #running = new Map<string, Promise<MendOutcome>>();
+  readonly #running = new Map<string, Promise<unknown>>();
   readonly #stopping: AbortSignal;
   readonly #mended: CounterMetric;
   readonly #bytes: CounterMetric;
@@ -70,64 +90,116 @@ export class ShardMender {
   }
 
   /** Throws what kept the shard from being rebuilt; most of it passes (a node is away), so ask again later. */
-  mend(request: MendRequest): Promise<MendOutcome> {
-    const name = shardKeyText({ writeId: request.write, index: request.index });
-    const running = this.#running.get(name);
-    if (running !== undefined) return running;
-    const mending = this.#mend(request).finally(() => this.#running.delete(name));
-    this.#running.set(name, mending);
-    return mending;
+  async mend(request: MendRequest): Promise<MendOutcome> {
+    return this.#recordOne(await this.#stageRebuild(request));
   }
 
   /**
    * Takes a shard over from another node: copied where that node has it, rebuilt where it does not, and then said in every
    * record. The other node's own copy becomes an orphan there.
    */
-  adopt(write: WriteId, move: ShardMove): Promise<MendOutcome> {
-    const name = `${write}/${move.index} from ${move.from}`;
-    const running = this.#running.get(name);
-    if (running !== undefined) return running;
-    const adopting = this.#adopt(write, move).finally(() => this.#running.delete(name));
-    this.#running.set(name, adopting);
-    return adopting;
+  async adopt(write: WriteId, move: ShardMove): Promise<MendOutcome> {
+    return this.#recordOne(await this.#stageMove(write, move));
   }
 
-  async #adopt(write: WriteId, move: ShardMove): Promise<MendOutcome> {
+  /** The first half of `mend` or `adopt`. The result must be passed to `record`. */
+  stage({ write, index, move }: Repair): Promise<StagedRepair> {
+    return move === undefined
+      ? this.#stageRebuild({ write, index, suspect: false })
+      : this.#stageMove(write, move);
+  }
+
+  /** Corrects the records of these repairs, with one commit for each record. Resolves with the repairs that failed, and why. */
+  async record(staged: readonly StagedRepair[]): Promise<ReadonlyMap<StagedRepair, unknown>> {
+    const failures = new Map<StagedRepair, unknown>();
+    for (const repair of staged.filter(isCondemned))
+      failures.set(repair, new PredastoreError('metadata-unavailable', 'the copied shard was collected'));
+    const intact = staged.filter((repair) => repair.correct !== undefined && !failures.has(repair));
+    try {
+      const revised = await this.#revise(intact).finally(() => {
+        for (const { adoption } of staged) adoption?.watch.end();
+      });
+      if (revised > 0) await this.#checkAdopted(intact, failures);
+    } catch (error) {
+      for (const repair of intact) failures.set(repair, error);
+    }
+    for (const repair of staged)
+      if (!repair.isMove) this.#count(failures.has(repair) ? 'failed' : repair.outcome);
+    return failures;
+  }
+
+  async #recordOne(staged: StagedRepair): Promise<MendOutcome> {
+    const failures = await this.record([staged]);
+    if (failures.has(staged)) throw failures.get(staged);
+    return staged.outcome;
+  }
+
+  /** Resolves with the number of records that were changed. */
+  async #revise(staged: readonly StagedRepair[]): Promise<number> {
+    if (staged.length === 0) return 0;
+    const byWrite = new Map<WriteId, StagedRepair[]>();
+    for (const repair of staged) byWrite.set(repair.write, [...(byWrite.get(repair.write) ?? []), repair]);
+    const change = (blob: BlobRecord): BlobRecord =>
+      (byWrite.get(blob.write) ?? []).reduce((result, { correct }) => correct?.(result) ?? result, blob);
+    const hasMoves = staged.some(({ adoption }) => adoption !== undefined);
+    const isIntact = hasMoves ? () => !staged.some(isCondemned) : undefined;
+    const { blobs } = this.#context.metadata;
+    const { revised, contended } = await blobs.revise(new Set(byWrite.keys()), change, isIntact);
+    if (contended === 0) return revised;
+    throw new PredastoreError(
+      'metadata-unavailable',
+      `a record of the blob keeps changing${hasMoves ? ', or the copied shard was collected' : ''}`,
+    );
+  }
+
+  /** A copy from an earlier attempt may have been condemned before the watch began, and deleted since. */
+  async #checkAdopted(staged: readonly StagedRepair[], failures: Map<StagedRepair, unknown>): Promise<void> {
+    if (staged.every(({ adoption }) => adoption === undefined)) return;
+    await this.#context.metadata.blobs.catchUp();
+    const slice = new TimeSlice();
+    for (const repair of staged) {
+      if (repair.adoption === undefined) continue;
+      const { blob, move } = repair.adoption;
+      await this.#takeIfAbsent(blob, move).catch((error: unknown) => failures.set(repair, error));
+      if (slice.isOver) await slice.pause();
+    }
+  }
+
+  async #stageMove(write: WriteId, move: ShardMove): Promise<StagedRepair> {
     const { metadata, ring } = this.#context;
     const { epoch } = ring;
-    const blob = (await this.#naming(write)).find(({ nodes }) => nodes[move.index] === move.from);
-    if (blob === undefined) return 'void';
+    const blob = await this.#find(write, ({ nodes }) => nodes[move.index] === move.from);
+    if (blob === undefined) return { write, outcome: 'void', isMove: true };
     const watch = metadata.objects.watchWrite(write);
     try {
       await this.#takeIfAbsent(blob, move);
-      const isIntact = (): boolean => !watch.isCondemned();
-      const { revised, contended } = await metadata.blobs.revise(
-        write,
-        (named) => movedBlob(named, move, epoch),
-        isIntact,
-      );
-      if (contended > 0)
-        throw new PredastoreError(
-          'metadata-unavailable',
-          'a record of the blob keeps changing, or the copied shard was collected',
-        );
-      if (revised === 0) return 'rebuilt';
-    } finally {
+    } catch (error) {
       watch.end();
+      throw error;
     }
-    // A copy from an earlier attempt may have been condemned before the watch began, and deleted since.
-    await metadata.blobs.catchUp();
-    await this.#takeIfAbsent(blob, move);
-    return 'rebuilt';
+    const correct = (named: BlobRecord): BlobRecord => movedBlob(named, move, epoch);
+    return { write, outcome: 'rebuilt', isMove: true, correct, adoption: { blob, move, watch } };
   }
 
-  async #takeIfAbsent(blob: BlobRecord, move: ShardMove): Promise<void> {
+  /** Runs `work` when no other work on the shard is running. */
+  async #exclusively<T>(key: ShardKey, work: () => Promise<T>): Promise<T> {
+    const name = shardKeyText(key);
+    for (let other = this.#running.get(name); other !== undefined; other = this.#running.get(name))
+      await Promise.allSettled([other]);
+    const running = work().finally(() => this.#running.delete(name));
+    this.#running.set(name, running);
+    return running;
+  }
+
+  #takeIfAbsent(blob: BlobRecord, move: ShardMove): Promise<void> {
     const key = { writeId: blob.write, index: move.index };
-    if ((await rowStateOf(this.#context.store, key)) === 'stored') return;
-    const movedBytes = await this.#take(blob, move);
-    const { moved, movedBytes: before } = this.#totals;
-    this.#totals = { ...this.#totals, moved: moved + 1, movedBytes: before + movedBytes };
-    this.#movedBytes.add(movedBytes);
+    return this.#exclusively(key, async () => {
+      if ((await rowStateOf(this.#context.store, key)) === 'stored') return;
+      const movedBytes = await this.#take(blob, move);
+      const { moved, movedBytes: before } = this.#totals;
+      this.#totals = { ...this.#totals, moved: moved + 1, movedBytes: before + movedBytes };
+      this.#movedBytes.add(movedBytes);
+    });
   }
 
   async #take(blob: BlobRecord, { index, from }: ShardMove): Promise<number> {
@@ -146,40 +218,40 @@ export class ShardMender {
     return rebuildShard(objects, work);
   }
 
-  async #mend(request: MendRequest): Promise<MendOutcome> {
+  #count(outcome: MendOutcome | 'failed'): void {
+    if (outcome === 'failed') this.#totals = { ...this.#totals, failures: this.#totals.failures + 1 };
+    this.#mended.add(1, { outcome });
+  }
+
+  async #stageRebuild(request: MendRequest): Promise<StagedRepair> {
     try {
-      const outcome = await this.#tryToMend(request);
-      this.#mended.add(1, { outcome });
-      return outcome;
+      return await this.#exclusively({ writeId: request.write, index: request.index }, () =>
+        this.#makeWhole(request),
+      );
     } catch (error) {
-      this.#totals = { ...this.#totals, failures: this.#totals.failures + 1 };
-      this.#mended.add(1, { outcome: 'failed' });
+      this.#count('failed');
       throw error;
     }
   }
 
-  async #tryToMend({ write, index, suspect }: MendRequest): Promise<MendOutcome> {
-    const { metadata, self } = this.#context;
-    const isOurs = (blob: BlobRecord): boolean => blob.nodes[index] === self;
-    const blob = (await this.#naming(write)).find(isOurs);
-    if (blob === undefined || shardBytes(shapeOf(blob), index) === 0) return 'void';
+  async #makeWhole({ write, index, suspect }: MendRequest): Promise<StagedRepair> {
+    const isOurs = (blob: BlobRecord): boolean => blob.nodes[index] === this.#context.self;
+    const blob = await this.#find(write, isOurs);
+    if (blob === undefined || shardBytes(shapeOf(blob), index) === 0)
+      return { write, outcome: 'void', isMove: false };
     const state = await this.#stateOf({ writeId: write, index }, suspect);
     if (state !== 'whole') await this.#rebuild(blob, index, state);
-    const { contended } = await metadata.blobs.revise(write, (named) =>
-      isOurs(named) ? withoutMissing(named, index) : named,
-    );
-    if (contended > 0)
-      throw new PredastoreError('metadata-unavailable', 'a record of the blob keeps changing');
-    return state === 'whole' ? 'whole' : 'rebuilt';
+    const correct = (named: BlobRecord): BlobRecord => (isOurs(named) ? withoutMissing(named, index) : named);
+    return { write, outcome: state === 'whole' ? 'whole' : 'rebuilt', isMove: false, correct };
   }
 
   /** A journal can be ahead of our view: only a view that has caught up may say that nobody names a blob. */
-  async #naming(write: WriteId): Promise<readonly BlobRecord[]> {
+  async #find(write: WriteId, matches: (blob: BlobRecord) => boolean): Promise<BlobRecord | undefined> {
     const { blobs } = this.#context.metadata;
-    const known = blobs.naming(write);
-    if (known.length > 0) return known;
+    const known = await blobs.find(write, matches);
+    if (known !== undefined) return known;
     await blobs.catchUp();
-    return blobs.naming(write);
+    return blobs.find(write, matches);
   }
 
   async #stateOf(
@@ -210,6 +282,10 @@ export class ShardMender {
     const { rebuilt, rebuiltBytes: before } = this.#totals;
     this.#totals = { ...this.#totals, rebuilt: rebuilt + 1, rebuiltBytes: before + rebuiltBytes };
   }
+}
+
+function isCondemned({ adoption }: StagedRepair): boolean {
+  return adoption?.watch.isCondemned() === true;
 }
 
 /** The blob without `index` among its missing shards; the very same blob where it is not. */

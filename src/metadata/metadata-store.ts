@@ -7,7 +7,7 @@
 
 import type { StreamMetadata } from './stream-metadata.ts';
 
-export type { BlobNames } from './blobs/view-blobs.ts';
+export type { BlobNames } from './blobs/blob-walk.ts';
 export type { ReclaimEntry } from './blobs/reclaim-queue.ts';
 export type { QueuedRepair, RepairEntry } from './blobs/repair-journal.ts';
 export type { CommitOutcome, Expectation, Versioned, ViewCondition, WriteWatch } from './log/commits.ts';

@@ -246,10 +246,13 @@ export class StreamMetadata {
     return this.viewProblem !== undefined && !isBeingReplaced;
   }
 
-  /** Verifies the view from disk and compares it with the other nodes. A damaged view is then replaced in the background. */
-  async scrubView(): Promise<void> {
+  /**
+   * Verifies the view from disk and compares it with the other nodes. A damaged view is then replaced in the background.
+   * A routine scrub accepts a recent verification.
+   */
+  async scrubView({ isRoutine = false } = {}): Promise<void> {
     const { upkeep, comparison } = this.#parts;
-    await upkeep.check(this.#closing.signal);
+    if (!isRoutine || !upkeep.isRecentlyChecked) await upkeep.check(this.#closing.signal);
     await comparison.compareQuietly();
   }
 

@@ -4,9 +4,11 @@ import type { Bus } from '../../bus/connection.ts';
 import { storageNodes, type Config } from '../../config/config.ts';
 import { HealthMonitor } from '../../health/health-monitor.ts';
 import { askOverBus } from '../../health/observe.ts';
+import { lateWriteWatcher } from '../../maintenance/late-writes.ts';
 import type { Maintenance } from '../../maintenance/maintenance.ts';
 import { SweepCoverage } from '../../maintenance/repair-coverage.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { BlobContext } from '../../objects/blob-context.ts';
 import type { ClusterRing } from '../cluster/cluster-ring.ts';
 import type { ClusterMembership } from '../cluster/membership.ts';
 import { describeMembers } from '../cluster/ring-changes.ts';
@@ -20,6 +22,7 @@ interface HealthPlan {
 }
 
 interface CoveragePlan extends HealthPlan {
+  readonly objects: Pick<BlobContext, 'self'>;
   readonly maintenance: Maintenance;
   readonly membership: ClusterMembership;
 }
@@ -36,13 +39,19 @@ export function startHealthMonitor(plan: HealthPlan, { clock, log, metrics }: Ru
 }
 
 export function startSweepCoverage(
-  { config, bus, metadata, ring, maintenance, membership }: CoveragePlan,
+  { objects, config, bus, metadata, ring, maintenance, membership }: CoveragePlan,
   { clock, log }: Runtime,
 ): SweepCoverage {
   const coverage = new SweepCoverage({
     isRepairEnabled: config.maintenance.repair.enabled,
     report: () => maintenance.report.repair,
     requestSweep: () => maintenance.ask('repair'),
+    journalled: async () => {
+      const entries = await metadata.repairsOwed();
+      // The view has to show the repairs whose entries have just left the journal.
+      await metadata.blobs.catchUp();
+      return entries;
+    },
     obstacle: () => {
       if (!bus.control.connected) return 'it is not connected to NATS';
       const isReadable = metadata.viewProblem === undefined && metadata.blobs.complete;
@@ -55,5 +64,6 @@ export function startSweepCoverage(
   ring.onEpoch(() => coverage.invalidate('the last membership change'));
   // A node that stopped may have committed degraded writes without adding them to the repair journal.
   membership.onReturn((id) => coverage.invalidate(`node ${id} started`));
+  metadata.blobs.changes.watch(lateWriteWatcher({ self: objects.self, ring, coverage }));
   return coverage;
 }

@@ -12,6 +12,7 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
 import type { WriteId } from '../../core/ids.ts';
 import type { Logger } from '../../platform/log.ts';
+import { runInSlices } from '../../platform/steps.ts';
 import type { ViewCondition } from '../log/commits.ts';
 import { REVISED } from '../log/event-note.ts';
 import type { StreamTrust } from '../log/stream-trust.ts';
@@ -52,20 +53,20 @@ export class BlobLedger extends ViewBlobs {
   }
 
   /**
-   * Applies `change` to the blob in every record that names it; it returns what it was given where nothing is to do. Resolves with how
-   * many records say so now, and how many others kept changing.
+   * Applies `change` to these blobs in every record that names one, with one commit for each record. `change` returns what it was
+   * given where nothing is to do. Resolves with how many records say so now, and how many others kept changing.
    */
   async revise(
-    write: WriteId,
+    writes: ReadonlySet<WriteId>,
     change: (blob: BlobRecord) => BlobRecord,
     condition?: ViewCondition,
   ): Promise<{ readonly revised: number; readonly contended: number }> {
     let revised = 0;
     let contended = 0;
-    for (const subject of this.holders(write)) {
+    for (const subject of (await runInSlices(this.holdings(writes))).keys()) {
       const ending = await this.#reviseAt(
         subject,
-        (blob) => (blob.write === write ? change(blob) : blob),
+        (blob) => (writes.has(blob.write) ? change(blob) : blob),
         condition,
       );
       if (ending === 'revised') revised += 1;
@@ -101,7 +102,7 @@ export class BlobLedger extends ViewBlobs {
     for (let tries = 0; tries < REVISE_TRIES_MAX; tries += 1) {
       const kept = await read(subject);
       if (kept === undefined) return 'unchanged';
-      const record = withBlobs(subject, kept.record, change);
+      const record = await runInSlices(withBlobs(subject, kept.record, change));
       if (record === undefined) return 'unchanged';
       const expected = { revision: kept.revision };
       const outcome = await log.commit({ subject, record, expected, note: REVISED, condition });

@@ -18,10 +18,12 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import { checked, fields } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { writeIdBytes, type WriteId } from '../../core/ids.ts';
+import type { Steps } from '../../platform/steps.ts';
 import { blob } from '../records/blob-pack.ts';
 import type { RowGroups } from '../view/row-groups.ts';
-import type { ChangedTables, ViewTables } from '../view/view-tables.ts';
+import type { ChangedTables } from '../view/view-tables.ts';
 import { blobsOf, type Naming } from '../records/record-codec.ts';
+import type { BlobChange } from './record-changes.ts';
 
 const COUNT_BYTES = 4;
 const DIGEST_BYTES = 16;
@@ -29,9 +31,9 @@ const DIGEST_BYTES = 16;
 const HOLDER_BYTES = DIGEST_BYTES + 1;
 const QUEUE_KEY_BYTES = 20;
 /** Counts the records that cannot be read: no write has this id. */
-const UNREADABLE = 'f'.repeat(32) as WriteId;
+export const UNREADABLE = 'f'.repeat(32) as WriteId;
 
-interface Reference {
+export interface Reference {
   readonly count: number;
   /** Key of the row in the reclaim queue. */
   readonly queued?: Buffer;
@@ -52,17 +54,16 @@ export function referenceIn(row: Buffer | undefined): Reference {
   return { count: row.readUInt32BE() };
 }
 
-/** Subjects of the records that name a blob. */
+/** Subjects of the records that name a blob with a count, from behind the subject `after`. */
 export function holdersOf(
-  { references, holders }: ViewTables,
+  holders: RowGroups,
   write: WriteId,
-  { holder } = readReference(references, write),
+  { after, limit }: { readonly after: string | undefined; readonly limit: number },
 ): readonly string[] {
-  if (write === UNREADABLE) return [];
-  if (holder !== undefined) return [holder];
-  const start = writeIdBytes(write);
-  const end = Buffer.concat([start, Buffer.alloc(HOLDER_BYTES, 0xff)]);
-  return Array.from(holders.getRange({ start, end }), ({ value }) => value.toString('latin1'));
+  const first = writeIdBytes(write);
+  const start = after === undefined ? first : Buffer.concat([holderKey(write, after), Buffer.alloc(1)]);
+  const end = Buffer.concat([first, Buffer.alloc(HOLDER_BYTES, 0xff)]);
+  return Array.from(holders.getRange({ start, end, limit }), ({ value }) => value.toString('latin1'));
 }
 
 /** Whether some record of the view cannot be read. */
@@ -111,44 +112,65 @@ export class ReferenceChanges {
   }
 
   /** The record at `subject` was `before` and is `after` now, with the message of this revision. */
-  replace(subject: string, before: Naming, after: Naming, revision: number): void {
-    if (nameTheSame(before, after)) return;
-    // What both name leaves the queue again before anybody sees it there.
-    this.#drop(subject, before, revision);
-    this.#add(subject, after);
+  *replace(subject: string, was: Naming, is: Naming, revision: number): Steps<BlobChange> {
+    const [before, after] = [blobsOf(was), blobsOf(is)];
+    if (nameTheSame(before, after)) return { before, after, keepsWrites: true, added: [], released: [] };
+    // Adding first would count a blob twice under one subject. What both name leaves the queue before anybody sees it there.
+    const dropped = yield* this.#drop(subject, was, revision);
+    const counted = yield* this.#add(subject, is);
+    return {
+      before,
+      after,
+      keepsWrites: false,
+      added: without(counted, dropped),
+      released: without(dropped, counted),
+    };
   }
 
   /** Queues what a record names that nobody keeps. */
-  discard(subject: string, naming: Naming, revision: number): void {
-    this.#add(subject, naming);
-    this.#drop(subject, naming, revision);
+  *discard(subject: string, naming: Naming, revision: number): Steps {
+    yield* this.#add(subject, naming);
+    yield* this.#drop(subject, naming, revision);
   }
 
-  #add(subject: string, naming: Naming): void {
+  /** Returns the blobs that had no name. */
+  *#add(subject: string, naming: Naming): Steps<readonly BlobRecord[]> {
     if (naming === 'unreadable') this.#count(UNREADABLE, subject);
-    for (const { write } of blobsOf(naming)) this.#count(write, subject);
+    const added: BlobRecord[] = [];
+    for (const blob of blobsOf(naming)) {
+      if (this.#count(blob.write, subject)) added.push(blob);
+      yield;
+    }
+    return added;
   }
 
-  #drop(subject: string, naming: Naming, revision: number): void {
+  /** Returns the blobs that were queued. */
+  *#drop(subject: string, naming: Naming, revision: number): Steps<readonly BlobRecord[]> {
     if (naming === 'unreadable') this.#uncount(UNREADABLE, subject);
+    const released: BlobRecord[] = [];
     for (const blob of blobsOf(naming)) {
+      yield;
       if (!this.#uncount(blob.write, subject)) continue;
       const queued = queueKey(this.#nowMs, revision, this.#place);
       this.#place += 1;
       this.#tables.reclaim.set(queued, queueRow(blob));
       this.#tables.references.set(writeIdBytes(blob.write), queued);
+      released.push(blob);
     }
+    return released;
   }
 
-  #count(write: WriteId, subject: string): void {
+  /** True when that was the first one. */
+  #count(write: WriteId, subject: string): boolean {
     const { references, holders, reclaim } = this.#tables;
     const key = writeIdBytes(write);
     const { count, queued, holder } = referenceIn(references.get(key));
     if (queued !== undefined) reclaim.set(queued, undefined);
     references.set(key, count === 0 ? Buffer.from(subject, 'latin1') : countRow(count + 1));
-    if (count === 0) return;
+    if (count === 0) return true;
     for (const one of holder === undefined ? [subject] : [holder, subject])
       holders.set(holderKey(write, one), Buffer.from(one, 'latin1'));
+    return false;
   }
 
   /** True when that was the last one. */
@@ -165,11 +187,16 @@ export class ReferenceChanges {
 }
 
 /** So it is after a change of tags or a repair, of an object that may have 10 000 blobs. */
-function nameTheSame(before: Naming, after: Naming): boolean {
-  const [were, are] = [blobsOf(before), blobsOf(after)];
+function nameTheSame(were: readonly BlobRecord[], are: readonly BlobRecord[]): boolean {
   return (
     were.length > 0 && were.length === are.length && were.every(({ write }, at) => write === are[at]?.write)
   );
+}
+
+function without(blobs: readonly BlobRecord[], others: readonly BlobRecord[]): readonly BlobRecord[] {
+  if (blobs.length === 0 || others.length === 0) return blobs;
+  const writes = new Set(others.map(({ write }) => write));
+  return blobs.filter(({ write }) => !writes.has(write));
 }
 
 function holderKey(write: WriteId, subject: string): Buffer {

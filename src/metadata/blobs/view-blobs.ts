@@ -1,41 +1,53 @@
 // What the view knows of blobs: the way from a shard on a disk back to the records that must change when it moves.
 //
 // Records that name one blob may differ for a moment in where its shards lie: a repair changes them one after the other.
+//
+// Invariant: a lookup may take many turns of the event loop, but "unused" and "not found" are true at the moment at which
+// it ends. Whatever changed meanwhile is looked up again.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { messageOf } from '../../core/errors.ts';
-import { parseWriteId, writeIdBytes, type NodeId, type WriteId } from '../../core/ids.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import type { NodeId, WriteId } from '../../core/ids.ts';
 import type { ShardKey } from '../../core/shard-key.ts';
 import type { Logger } from '../../platform/log.ts';
-import { storedRow } from '../view/stored-row.ts';
-import { storedRecord } from '../view/view-rows.ts';
-import type { ViewTables } from '../view/view-tables.ts';
-import { hasUnreadable, holdersOf, readReference, referenceIn } from './blob-references.ts';
-import { namingRecord } from '../records/record-codec.ts';
+import { runInSlices, type Steps } from '../../platform/steps.ts';
+import { BlobRecords, isLarge, type ReadView } from './blob-records.ts';
+import { hasUnreadable, readReference } from './blob-references.ts';
+import { BlobWalk, type BlobNames } from './blob-walk.ts';
+import type { RecordChanges } from './record-changes.ts';
 
-/** A page is read in one go, in a millisecond or two; between two pages the walker decides how long others have the thread. */
-const PAGE_BLOBS = 50;
+const LOOKUPS_MAX = 3;
+/** Large records that `find` keeps decoded. Repairs go through one record after the other. */
+const RECENT_RECORDS_MAX = 4;
 
-/** A blob as the records that name it have it. */
-export interface BlobNames {
-  readonly write: WriteId;
-  /** Different ways in which records name it; usually one. */
-  readonly blobs: readonly BlobRecord[];
-}
+/**
+ * `queued`: no record names the blob, and it waits to be reclaimed.
+ * `changing`: the records of the blob changed during every attempt to look it up.
+ */
+export type ShardUse = 'used' | 'queued' | 'unused' | 'changing';
 
-interface ReadView {
-  read<T>(look: (tables: ViewTables) => T): T;
-}
+/** The shards of one blob that a node has to keep. */
+type Placement = 'all' | 'queued' | Set<number>;
+
+type BlobIndex = ReadonlyMap<WriteId, BlobRecord>;
+
+/** The subjects of records, each with those of the wanted writes that it names. */
+type Holdings = ReadonlyMap<string, readonly WriteId[]>;
 
 export class ViewBlobs {
   readonly #view: ReadView;
-  readonly #logger: Logger;
-  /** The row that was decoded last: pages and shards of one upload follow each other, too. */
-  #decoded: { readonly row: Buffer; readonly blobs: ReturnType<BlobReader> } | undefined;
+  readonly #records: BlobRecords;
+  readonly #recent = new Map<string, BlobIndex>();
+  readonly changes: RecordChanges;
 
   constructor(view: ReadView, logger: Logger) {
     this.#view = view;
-    this.#logger = logger;
+    this.#records = new BlobRecords(view, logger);
+    this.changes = view.changes;
+    this.changes.watch({
+      onChange: (subject) => void this.#recent.delete(subject),
+      onReplaced: () => this.#recent.clear(),
+    });
   }
 
   /** Blobs that are named or wait to be reclaimed, about. */
@@ -55,79 +67,133 @@ export class ViewBlobs {
     return queued === undefined ? 'unknown' : 'queued';
   }
 
-  /** Whether a record places this shard on this node. A record that cannot be read might. */
-  isInUse({ writeId, index }: ShardKey, node: NodeId): boolean {
-    if (this.fateOf(writeId) !== 'named') return false;
-    const named = this.naming(writeId);
-    return named.length === 0 || named.some(({ nodes }) => nodes[index] === node);
-  }
-
-  /** Different ways in which records name a blob, usually one; none when no record does. */
-  naming(write: WriteId): readonly BlobRecord[] {
-    return differentOf(write, this.holders(write), this.#reader());
-  }
-
-  /** Every blob that a record names, in pages (some may be empty), in the order of writes. What is written behind the walk is not seen by it. */
-  *pages(): Generator<readonly BlobNames[], void> {
-    let range = {};
-    for (;;) {
-      const page = this.#view.read((tables) =>
-        Array.from(tables.references.getRange({ ...range, limit: PAGE_BLOBS }), ({ key, value }) => {
-          const write = parseWriteId(key.toString('hex'));
-          return { write, subjects: holdersOf(tables, write, referenceIn(value)) };
-        }),
-      );
-      const last = page.at(-1);
-      if (last === undefined) return;
-      range = { start: Buffer.concat([writeIdBytes(last.write), Buffer.alloc(1)]) };
-      const read = this.#reader();
-      yield page.flatMap(({ write, subjects }) =>
-        subjects.length === 0 ? [] : { write, blobs: differentOf(write, subjects, read) },
-      );
+  /** For each shard, whether a record places it on `node`. A record that cannot be read counts as doing so. */
+  async usesOf(keys: readonly ShardKey[], node: NodeId): Promise<readonly ShardUse[]> {
+    const writes = new Set(keys.map(({ writeId }) => writeId));
+    for (let lookups = 1; ; lookups += 1) {
+      const { result, changed } = await this.#watching(writes, this.#placements(writes, node));
+      if (changed.size > 0 && lookups < LOOKUPS_MAX) continue;
+      return keys.map(({ writeId, index }) => {
+        if (changed.has(writeId)) return 'changing';
+        const placement = result.get(writeId);
+        if (placement === 'queued') return 'queued';
+        return placement === 'all' || placement?.has(index) === true ? 'used' : 'unused';
+      });
     }
   }
 
-  protected holders(write: WriteId): readonly string[] {
-    return this.#view.read((tables) => holdersOf(tables, write));
+  /** The blob as some record names it for which `matches` holds. Throws `metadata-unavailable` if its records keep changing. */
+  async find(write: WriteId, matches: (blob: BlobRecord) => boolean): Promise<BlobRecord | undefined> {
+    for (let lookups = 0; lookups < LOOKUPS_MAX; lookups += 1) {
+      const { result, changed } = await this.#watching(new Set([write]), this.#search(write, matches));
+      if (result !== undefined || changed.size === 0) return result;
+    }
+    throw new PredastoreError('metadata-unavailable', 'the records of the blob keep changing');
   }
 
-  /** Blobs of one upload follow each other and share a record, which may have 10 000 of them: it is decoded once. */
-  #reader(): BlobReader {
-    let last = '';
-    let blobs: ReturnType<BlobReader> = new Map();
-    return (subject) => {
-      if (subject !== last) blobs = this.#blobsAt(subject);
-      last = subject;
-      return blobs;
-    };
+  /** The caller closes it. */
+  walk(): BlobWalk {
+    return new BlobWalk(this.#records);
   }
 
-  #blobsAt(subject: string): ReturnType<BlobReader> {
+  /** Every blob that a record names, in pages, some of which may be empty. What is written behind the walk is not seen by it. */
+  *pages(): Generator<readonly BlobNames[], void> {
+    const walk = this.walk();
     try {
-      const row = this.#view.read((tables) => storedRow(tables, subject));
-      if (row === undefined) return new Map();
-      if (this.#decoded?.row.equals(row) !== true) {
-        const { blobs } = namingRecord(
-          subject,
-          this.#view.read(() => storedRecord(row)),
-        );
-        this.#decoded = { row, blobs: new Map(blobs.map((blob) => [blob.write, blob])) };
+      yield* walk.all();
+    } finally {
+      walk.close();
+    }
+  }
+
+  protected *holdings(writes: Iterable<WriteId>): Steps<Holdings> {
+    const holdings = new Map<string, WriteId[]>();
+    for (const write of writes) {
+      for (const subject of this.#records.holders(write)) {
+        const known = holdings.get(subject);
+        if (known === undefined) holdings.set(subject, [write]);
+        else known.push(write);
+        yield;
       }
-      return this.#decoded.blobs;
-    } catch (error) {
-      this.#logger.error('an unreadable record in the metadata view', { subject, reason: messageOf(error) });
-      return new Map();
+      yield;
+    }
+    return holdings;
+  }
+
+  /** For each write, the indices of the shards that records place on `node`. Each record is read once. */
+  *#placements(writes: ReadonlySet<WriteId>, node: NodeId): Steps<ReadonlyMap<WriteId, Placement>> {
+    const placed = new Map<WriteId, Placement>();
+    const referenced: WriteId[] = [];
+    for (const write of writes) {
+      const fate = this.fateOf(write);
+      if (fate === 'named') referenced.push(write);
+      if (fate === 'queued') placed.set(write, 'queued');
+      yield;
+    }
+    for (const [subject, named] of yield* this.holdings(referenced)) {
+      const blobs = indexOf(this.#records.read(subject) ?? []);
+      for (const write of named) placed.set(write, withShardsOf(placed.get(write), blobs.get(write), node));
+      yield;
+    }
+    // A count without holders is damage, and no reason to delete.
+    for (const write of referenced) if (!placed.has(write)) placed.set(write, 'all');
+    return placed;
+  }
+
+  *#search(write: WriteId, matches: (blob: BlobRecord) => boolean): Steps<BlobRecord | undefined> {
+    for (const subject of this.#records.holders(write)) {
+      const blob = (this.#recent.get(subject) ?? this.#readAndKeep(subject)).get(write);
+      if (blob !== undefined && matches(blob)) return blob;
+      yield;
+    }
+    return undefined;
+  }
+
+  #readAndKeep(subject: string): BlobIndex {
+    const blobs = this.#records.read(subject) ?? [];
+    const index = indexOf(blobs);
+    if (!isLarge(blobs) || this.changes.pendingOf(subject).length > 0) return index;
+    const [oldest = ''] = this.#recent.keys();
+    if (this.#recent.size >= RECENT_RECORDS_MAX) this.#recent.delete(oldest);
+    this.#recent.set(subject, index);
+    return index;
+  }
+
+  /** Runs a lookup. `changed` has those of the writes whose records may have changed while it ran. */
+  async #watching<Result>(
+    writes: ReadonlySet<WriteId>,
+    lookup: Steps<Result>,
+  ): Promise<{ readonly result: Result; readonly changed: ReadonlySet<WriteId> }> {
+    const changed = new Set<WriteId>();
+    const note = ({ write }: BlobRecord): void => {
+      if (writes.has(write)) changed.add(write);
+    };
+    let endWatch: (() => void) | undefined;
+    // No transaction begins or ends before the first pause, and a watch also hears of the one in progress.
+    const onPause = (): void => {
+      endWatch ??= this.changes.watch({
+        onChange: (_subject, { before, after }) => [before, after].forEach((blobs) => blobs.forEach(note)),
+        onReplaced: () => writes.forEach((write) => changed.add(write)),
+      });
+    };
+    try {
+      return { result: await runInSlices(lookup, onPause), changed };
+    } finally {
+      endWatch?.();
     }
   }
 }
 
-type BlobReader = (subject: string) => ReadonlyMap<WriteId, BlobRecord>;
+/** `blob` is undefined if a record that should name it does not, or cannot be read. */
+function withShardsOf(known: Placement | undefined, blob: BlobRecord | undefined, node: NodeId): Placement {
+  if (blob === undefined || known === 'all') return 'all';
+  const indices = known instanceof Set ? known : new Set<number>();
+  for (const [index, holder] of blob.nodes.entries()) if (holder === node) indices.add(index);
+  return indices;
+}
 
-function differentOf(write: WriteId, subjects: readonly string[], read: BlobReader): readonly BlobRecord[] {
-  const different = new Map<string, BlobRecord>();
-  for (const subject of subjects) {
-    const blob = read(subject).get(write);
-    if (blob !== undefined) different.set(JSON.stringify(blob), blob);
-  }
-  return [...different.values()];
+function indexOf(blobs: readonly BlobRecord[]): BlobIndex {
+  const index = new Map<WriteId, BlobRecord>();
+  for (const blob of blobs) index.set(blob.write, blob);
+  return index;
 }

@@ -12,7 +12,7 @@ import type { ShardKey } from '../../core/shard-key.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { ViewPoll, type PollParts } from './view-poll.ts';
 
-/** A node answers in one turn of its event loop. */
+/** A node has to look up this many before the question times out. */
 const SHARDS_PER_QUESTION = 500;
 
 const question = fields({ node: count, shards: list(fields({ writeId: text, index: count }, {})) }, {});
@@ -34,12 +34,12 @@ export class DeletionQuorum {
       subject: 's3.unused',
       question,
       answer: list(count),
-      answerOf: ({ node, shards }) =>
-        blobs.hasUnreadable
-          ? undefined
-          : shards.flatMap(({ writeId, index }, at) =>
-              blobs.isInUse({ writeId: parseWriteId(writeId), index }, nodeId(node)) ? at : [],
-            ),
+      answerOf: async ({ node, shards }) => {
+        const keys = shards.map(({ writeId, index }) => ({ writeId: parseWriteId(writeId), index }));
+        const uses = await blobs.usesOf(keys, nodeId(node));
+        if (blobs.hasUnreadable || uses.includes('changing')) return undefined;
+        return uses.flatMap((use, at) => (use === 'used' ? at : []));
+      },
     });
   }
 
@@ -84,7 +84,7 @@ export class DeletionQuorum {
     const { self, log, feed, view } = this.#parts;
     if (disputed.length === 0 || !(await feed.isWrittenWithin(await log.extent(), METADATA_PATIENCE_MS)))
       return;
-    if (disputed.some((key) => !view.blobs.isInUse(key, self)))
+    if ((await view.blobs.usesOf(disputed, self)).some((use) => use === 'unused' || use === 'queued'))
       view.rot ??= 'It lacks references to shards that the majority of the nodes have';
   }
 }

@@ -37,7 +37,10 @@ export interface PollKind<Question, Answer> {
   readonly question: Check<Question>;
   readonly answer: Check<Answer>;
   /** Called when the view has reached the position. Undefined abstains. */
-  readonly answerOf: (question: Question, position: number) => Answer | undefined;
+  readonly answerOf: (
+    question: Question,
+    position: number,
+  ) => Answer | undefined | Promise<Answer | undefined>;
 }
 
 export interface PollResult<Answer> {
@@ -128,7 +131,7 @@ export class ViewPoll<Question extends object, Answer> {
       view.stream === stream && view.fence === '' && view.damage === undefined && view.isDurable;
     if (!canVote() || !(await feed.isWrittenWithin(position, REACH_TIMEOUT_MS)) || !canVote())
       return undefined;
-    const answer = this.#kind.answerOf(question, position);
+    const answer = await this.#kind.answerOf(question, position);
     // Computing the answer may have found corruption.
     return canVote() ? answer : undefined;
   }

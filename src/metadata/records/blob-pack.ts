@@ -3,7 +3,7 @@
 //
 // A record must fit one NATS message, and an object of 10 000 parts has 10 000 blobs: 2 MB of plain JSON. They are kept by
 // column, with what most blobs share (k, m, cell, epoch, nodes, missing) once: base64(deflateRaw(JSON)). Measured with SHA-256
-// of every part, the worst case: 0.68 MB, about 35 ms to write and 15 ms to read; without checksums 0.23 MB.
+// of every part, the worst case: 0.68 MB; without checksums 0.23 MB.
 
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { BlobRecord, PartSummary } from '../../contracts/records.ts';
@@ -21,10 +21,13 @@ import {
 import { PredastoreError } from '../../core/errors.ts';
 import { isWriteId, NODE_ID_MAX, parseWriteId, type NodeId, type WriteId } from '../../core/ids.ts';
 import { METADATA_PACK_BYTES_MAX, SHARDS_MAX } from '../../core/limits.ts';
+import type { Steps } from '../../platform/steps.ts';
 
 /** Random hex and base64 do not get smaller with more effort, only slower. */
 const DEFLATE_LEVEL = 1;
 const WRITE_ID_DIGITS = 32;
+/** One pack of 10,000 parts holds about 3 MB. */
+const RECENT_PACKS_MAX = 4;
 
 export const node: Check<NodeId> = is(
   (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= NODE_ID_MAX,
@@ -74,27 +77,52 @@ export interface PackedFields {
   readonly parts?: readonly PartSummary[];
 }
 
-export function packBlobs({ blobs, parts }: PackedFields): string {
-  const layouts = new Map<string, number>();
-  const layout = blobs.map((blob) => {
-    const text = JSON.stringify(layoutOf(blob));
-    const index = layouts.get(text) ?? layouts.size;
-    layouts.set(text, index);
-    return index;
-  });
+/** The last packs that were decoded, newest first. A change of tags, a copy and an archived version all keep the pack as it is. */
+let recent: readonly { readonly packed: string; readonly unpacked: PackedFields }[] = [];
+
+export function* packBlobs({ blobs, parts }: PackedFields): Steps<string> {
+  const known = recent.find(({ unpacked }) => unpacked.blobs === blobs && unpacked.parts === parts);
+  if (known !== undefined) return known.packed;
+  const { layouts, layout } = layoutColumns(blobs);
+  yield;
   const sizes = blobs.map(({ size }) => size);
   const packed: Columns = {
-    layouts: [...layouts.keys()].map((text) => JSON.parse(text) as Layout),
+    layouts,
     layout,
     sizes,
     writes: blobs.map(({ write }) => write).join(''),
     ...(parts && { parts: partColumns(parts, sizes) }),
   };
-  return deflateRawSync(JSON.stringify(packed), { level: DEFLATE_LEVEL }).toString('base64');
+  const json = Buffer.from(JSON.stringify(packed));
+  yield;
+  const deflated = deflateRawSync(json, { level: DEFLATE_LEVEL });
+  yield;
+  return deflated.toString('base64');
+}
+
+function layoutColumns(blobs: readonly BlobRecord[]): Pick<Columns, 'layouts' | 'layout'> {
+  const layouts: Layout[] = [];
+  const indices = new Map<string, number>();
+  let index = 0;
+  const layout = blobs.map((blob) => {
+    const previous = layouts[index];
+    if (previous !== undefined && isSameLayout(previous, blob)) return index;
+    const name = `${blob.k} ${blob.m} ${blob.cell} ${blob.epoch} ${blob.nodes.join()} ${blob.missing?.join() ?? '-'}`;
+    index = indices.get(name) ?? layouts.push(layoutOf(blob)) - 1;
+    indices.set(name, index);
+    return index;
+  });
+  return { layouts, layout };
 }
 
 /** Throws what does not come from `packBlobs`; never inflates past METADATA_PACK_BYTES_MAX. */
 export function unpackBlobs(packed: string): PackedFields {
+  const pack = recent.find((known) => known.packed === packed) ?? { packed, unpacked: decodePack(packed) };
+  recent = [pack, ...recent.filter((other) => other !== pack)].slice(0, RECENT_PACKS_MAX);
+  return pack.unpacked;
+}
+
+function decodePack(packed: string): PackedFields {
   const json = inflateRawSync(Buffer.from(packed, 'base64'), { maxOutputLength: METADATA_PACK_BYTES_MAX });
   const { layouts, layout, sizes, writes, parts } = checked(
     columns,
@@ -106,9 +134,21 @@ export function unpackBlobs(packed: string): PackedFields {
     const shared = layouts[layout[at] ?? -1];
     if (shared === undefined) throw new PredastoreError('metadata-corrupt', 'a packed blob without a layout');
     const write = parseWriteId(writes.slice(at * WRITE_ID_DIGITS, (at + 1) * WRITE_ID_DIGITS));
-    return { ...shared, write, size };
+    return { write, size, ...shared };
   });
   return parts === undefined ? { blobs } : { blobs, parts: unpackParts(parts, sizes) };
+}
+
+/** Whether two blobs have the same code, and their shards on the same nodes. */
+export function isSameLayout(one: Layout, other: Layout): boolean {
+  const isSameCode = one.k === other.k && one.m === other.m && one.cell === other.cell;
+  const isSamePlace = one.epoch === other.epoch && isSameList(one.nodes, other.nodes);
+  return isSameCode && isSamePlace && isSameList(one.missing, other.missing);
+}
+
+function isSameList(one: readonly number[] | undefined, other: readonly number[] | undefined): boolean {
+  if (one === other) return true;
+  return one !== undefined && one.length === other?.length && one.every((value, at) => value === other[at]);
 }
 
 function layoutOf({ k, m, cell, epoch, nodes, missing }: BlobRecord): Layout {
@@ -132,7 +172,8 @@ function unpackParts(parts: PartColumns, blobSizes: readonly number[]): PartSumm
   requireRows(numbers.length, sizes.length, checksums?.length ?? numbers.length);
   return numbers.map((number, at) => {
     const checksum = checksums?.[at] ?? '';
-    return { number, size: sizes[at] ?? 0, ...(checksum !== '' && { checksum }) };
+    const size = sizes[at] ?? 0;
+    return checksum === '' ? { number, size } : { number, size, checksum };
   });
 }
 

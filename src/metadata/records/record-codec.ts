@@ -41,6 +41,7 @@ import {
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { isVersionId } from '../../core/ids.ts';
 import { METADATA_RECORD_BYTES_MAX, MULTIPART_PARTS_MAX } from '../../core/limits.ts';
+import { runAtOnce, type Steps } from '../../platform/steps.ts';
 import { parseSubject } from '../subjects.ts';
 import { blob, node, packBlobs, part, unpackBlobs } from './blob-pack.ts';
 
@@ -72,12 +73,16 @@ export function encodeRecord(
 
 /** As `encodeRecord`, for those that name blobs: an object may have so many that they have to be packed. */
 export function encodeObject(record: ObjectRecord | PartRecord): Buffer {
+  return runAtOnce(encoding(record));
+}
+
+function* encoding(record: ObjectRecord | PartRecord): Steps<Buffer> {
   if (record.blobs.length <= PLAIN_BLOBS_MAX) {
     const plain = Buffer.from(JSON.stringify(record));
     if (plain.length <= RECORD_PLAIN_BYTES_MAX) return plain;
   }
   const { blobs, parts, ...summary } = record as ObjectRecord;
-  const packed = packBlobs({ blobs, ...(parts && { parts }) });
+  const packed = yield* packBlobs({ blobs, ...(parts && { parts }) });
   return bounded(Buffer.from(JSON.stringify({ ...summary, packed })));
 }
 
@@ -297,13 +302,16 @@ export function blobsOf(naming: Naming): readonly BlobRecord[] {
 }
 
 /** The record at `subject` with every blob replaced by what `change` makes of it; `undefined` when that changes nothing. */
-export function withBlobs(
+export function* withBlobs(
   subject: string,
   payload: Uint8Array,
   change: (blob: BlobRecord) => BlobRecord,
-): Buffer | undefined {
+): Steps<Buffer | undefined> {
+  yield;
   const record = namingRecord(subject, payload);
+  yield;
   const blobs = record.blobs.map(change);
   if (blobs.every((blob, at) => blob === record.blobs[at])) return undefined;
-  return encodeObject({ ...record, blobs });
+  yield;
+  return yield* encoding({ ...record, blobs });
 }

@@ -70,6 +70,8 @@ export interface Scan<Entry> extends Pick<ListQuery, 'prefix' | 'delimiter' | 'l
   /** Of one key, the rows of an earlier source come first. */
   readonly sources: readonly Source[];
   readonly marker: string;
+  /** The page also ends once its rows have this many bytes. */
+  readonly bytesMax?: number;
   /** Row keys at which the sources go on behind a marker that is a key. */
   readonly behind: (marker: Buffer) => readonly Buffer[];
   /** Whether a row shows what another one has shown. */
@@ -141,7 +143,8 @@ class PageScan<Entry> {
   }
 
   run(): Page<Entry> {
-    const { limit, isRepeated, entryOf } = this.#scan;
+    const { limit, bytesMax = Infinity, isRepeated, entryOf } = this.#scan;
+    let bytes = 0;
     const entries: (Entry | PrefixEntry)[] = [];
     this.#start();
     for (let cursor = this.#first(); cursor?.found !== undefined; cursor = this.#first()) {
@@ -151,7 +154,8 @@ class PageScan<Entry> {
         cursor.advance();
         continue;
       }
-      if (entries.length >= limit) return { entries, truncated: true };
+      if (entries.length >= limit || bytes >= bytesMax) return { entries, truncated: true };
+      bytes += found.row.length;
       if (group === undefined) {
         entries.push(entryOf(found));
         cursor.advance();

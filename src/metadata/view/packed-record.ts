@@ -51,6 +51,10 @@ const PHRASES = [
   'application/octet-stream"',
 ].map((phrase) => Buffer.from(phrase));
 
+const PHRASE_BYTES_MAX = Math.max(...PHRASES.map(({ length }) => length));
+/** Shorter records are not searched for long texts. */
+const LONG_RECORD_BYTES = 16 * 1024;
+
 /** Codes of the phrases that begin with a byte. */
 const CODES: readonly (readonly number[])[] = Array.from({ length: 256 }, (_, byte) =>
   PHRASES.flatMap((phrase, at) => (phrase[0] === byte ? [FIRST_PHRASE + at] : [])),
@@ -137,7 +141,7 @@ class Packer {
       if (!this.#takesPhrase()) this.#takeByte();
       // What is written shorter stands between quotes.
       if (this.#record[this.#from - 1] !== QUOTE || this.#takesMoment()) continue;
-      if (!this.#takesDigits(LOWER)) this.#takesDigits(UPPER);
+      if (!this.#takesDigits(LOWER) && !this.#takesDigits(UPPER)) this.#takeLongText();
     }
     return this.#packed.subarray(0, this.#to);
   }
@@ -152,6 +156,19 @@ class Packer {
     if (byte < FIRST_PLAIN) this.#put(LITERAL);
     this.#put(byte);
     this.#from += 1;
+  }
+
+  /** Copies a long text without looking for phrases. Each phrase has a quote, so none begins far from the next one. */
+  #takeLongText(): void {
+    const record = this.#record;
+    if (record.length - this.#from < LONG_RECORD_BYTES) return;
+    const end = record.indexOf(QUOTE, this.#from) - PHRASE_BYTES_MAX;
+    let at = this.#from;
+    while (at < end && (record[at] ?? 0) >= FIRST_PLAIN) at += 1;
+    if (at === this.#from) return;
+    this.#packed.set(record.subarray(this.#from, at), this.#to);
+    this.#to += at - this.#from;
+    this.#from = at;
   }
 
   #takesPhrase(): boolean {

@@ -2,6 +2,7 @@
 //
 // Invariant: `totals` always describes the table with the changes so far, so the view knows its digest after each message.
 
+import type { Steps } from '../../platform/steps.ts';
 import {
   bytesOf,
   covers,
@@ -85,10 +86,12 @@ export class RowChanges {
   }
 
   /** The keys from `start` up to but excluding `end` that have a row. */
-  keys(start: Buffer, end: Buffer): readonly Buffer[] {
-    const found = Array.from(this.rows.getRange({ start, end }), ({ key }) => key).filter(
-      (key) => this.#slots.get(textOf(key))?.isChanged !== true,
-    );
+  *keys(start: Buffer, end: Buffer): Steps<readonly Buffer[]> {
+    const found: Buffer[] = [];
+    for (const { key } of this.rows.getRange({ start, end })) {
+      if (this.#slots.get(textOf(key))?.isChanged !== true) found.push(key);
+      yield;
+    }
     const [from, to] = [textOf(start), textOf(end)];
     for (const { key, row, isChanged } of this.#slots.values())
       if (isChanged && row !== undefined && key >= from && key < to) found.push(bytesOf(key));
@@ -96,18 +99,23 @@ export class RowChanges {
   }
 
   /** The groups to write, by key; `undefined` removes one. */
-  writes(): ReadonlyMap<string, Buffer | undefined> {
-    const made = new Map<string, Group | undefined>();
+  *writes(): Steps<ReadonlyMap<string, Buffer | undefined>> {
+    const made = new Map<string, Buffer | undefined>();
     let previous: Group | undefined;
     const groupBefore = (group: Group): Group | undefined =>
       previous?.next === group.first ? previous : this.rows.groupBefore(group);
-    for (const [group, changes] of this.#byGroup()) {
+    for (const [group, changes] of yield* this.#byGroup()) {
+      changes.sort((one, other) => (one.key < other.key ? -1 : 1));
+      yield;
       const parts = changed(group, changes, this.rows.groupBytes, groupBefore);
       made.set(group.first, undefined);
-      for (const part of parts) made.set(part.first, part);
-      previous = parts.at(-1);
+      for (const part of parts) {
+        made.set(part.first, encodeGroup(this.rows.seed, part));
+        previous = part;
+        yield;
+      }
     }
-    return new Map(Array.from(made, ([key, group]) => [key, group && encodeGroup(this.rows.seed, group)]));
+    return made;
   }
 
   #put(slot: Slot, row: Row | undefined): void {
@@ -130,16 +138,17 @@ export class RowChanges {
     return slot;
   }
 
-  /** In key order. */
-  #byGroup(): readonly (readonly [Group, readonly Slot[]])[] {
-    const changes = [...this.#slots.values()].filter(({ isChanged }) => isChanged);
-    const groups: (readonly [Group, Slot[]])[] = [];
-    for (const slot of changes.sort((one, other) => (one.key < other.key ? -1 : 1))) {
-      const last = groups.at(-1);
-      if (last?.[0].first === slot.group.first) last[1].push(slot);
-      else groups.push([slot.group, [slot]]);
+  /** The changed groups in key order, each with its changes in any order. */
+  *#byGroup(): Steps<readonly (readonly [Group, Slot[]])[]> {
+    const groups = new Map<string, readonly [Group, Slot[]]>();
+    for (const slot of this.#slots.values()) {
+      if (!slot.isChanged) continue;
+      const known = groups.get(slot.group.first);
+      if (known === undefined) groups.set(slot.group.first, [slot.group, [slot]]);
+      else known[1].push(slot);
+      yield;
     }
-    return groups;
+    return [...groups.values()].sort(([one], [other]) => (one.first < other.first ? -1 : 1));
   }
 }
 
@@ -149,18 +158,18 @@ function changed(
   changes: readonly Slot[],
   groupBytes: number,
   groupBefore: (group: Group) => Group | undefined,
-): readonly Group[] {
+): Iterable<Group> {
   if (changes.length <= SPLICES_MAX) {
     const whole = changes.reduce((result, { key, row }) => spliced(result, key, row), group);
     if (whole.index !== '' && encodedBytes(whole) <= groupBytes) return [whole];
   }
   const rows = merged(rowsOf(group), changes);
   const parts = divided(group, rows, groupBytes);
-  if (group.first === FIRST_KEY || (rows.length > 0 && parts.length === 1)) return parts;
+  if (group.first === FIRST_KEY || (rows.length > 0 && parts.count === 1)) return parts.groups;
   // The group before it takes over an empty range. Before a split it is filled up, because ascending keys never go there.
   const before = groupBefore(group);
-  if (before === undefined) return parts;
-  return divided({ first: before.first, next: group.next }, rowsOf(before).concat(rows), groupBytes);
+  if (before === undefined) return parts.groups;
+  return divided({ first: before.first, next: group.next }, rowsOf(before).concat(rows), groupBytes).groups;
 }
 
 /** Both lists are in key order. */

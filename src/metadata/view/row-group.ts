@@ -140,9 +140,14 @@ function placeOf(
 
 /**
  * Divides the rows of a range into full groups of at most `groupBytes`; a larger row gets a group of its own. A small
- * last group takes rows from the one before it, so that both have room for keys that arrive late.
+ * last group takes rows from the one before it, so that both have room for keys that arrive late. Each group is
+ * built when it is asked for.
  */
-export function divided(bounds: Bounds, rows: readonly Row[], groupBytes: number): Group[] {
+export function divided(
+  bounds: Bounds,
+  rows: readonly Row[],
+  groupBytes: number,
+): { readonly count: number; readonly groups: Iterable<Group> } {
   let parts = filled(bounds, rows, groupBytes);
   const [full, rest] = parts.slice(-2);
   if (full !== undefined && rest !== undefined && 2 * rest.length < full.length) {
@@ -151,9 +156,13 @@ export function divided(bounds: Bounds, rows: readonly Row[], groupBytes: number
     parts = [...parts.slice(0, -1), ...filled(lastBounds, last, groupBytes)];
   }
   const firsts = parts.map((part, at) => (at === 0 ? bounds.first : (part[0]?.[0] ?? FIRST_KEY)));
-  return parts.map((part, at) =>
-    groupOf({ first: firsts[at] ?? FIRST_KEY, next: firsts[at + 1] ?? bounds.next }, part),
-  );
+  return { count: parts.length, groups: groupsOf(parts, [...firsts, bounds.next]) };
+}
+
+/** `keys` has the lower bound of each part, and then the upper bound of the last one. */
+function* groupsOf(parts: readonly (readonly Row[])[], keys: readonly string[]): Generator<Group> {
+  for (const [at, part] of parts.entries())
+    yield groupOf({ first: keys[at] ?? FIRST_KEY, next: keys[at + 1] ?? NO_NEXT }, part);
 }
 
 function filled(bounds: Bounds, rows: readonly Row[], groupBytes: number): Row[][] {

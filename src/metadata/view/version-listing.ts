@@ -38,6 +38,8 @@ export interface VersionQuery extends Omit<ListQuery, 'after'> {
   readonly keyMarker: string;
   /** An id or `null`; a `null` version that is gone has no place any more, and its key is listed from its newest version on. */
   readonly versionMarker: string;
+  /** Ends the page early, once its records have about this many bytes. */
+  readonly bytesMax?: number;
 }
 
 export interface ListedVersion extends ListedObject {

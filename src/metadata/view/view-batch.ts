@@ -9,7 +9,9 @@ import type { TailMessage } from '../../bus/stream-session.ts';
 import { messageOf } from '../../core/errors.ts';
 import { NULL_VERSION } from '../../core/ids.ts';
 import type { Logger } from '../../platform/log.ts';
+import type { Steps } from '../../platform/steps.ts';
 import { ReferenceChanges } from '../blobs/blob-references.ts';
+import type { RecordChanges } from '../blobs/record-changes.ts';
 import { decodeSummary, isDeleteMarker, type Naming, namingRecord } from '../records/record-codec.ts';
 import { parseSubject, partSubject, type RecordName } from '../subjects.ts';
 import type { ChangedTables } from './view-tables.ts';
@@ -29,6 +31,8 @@ import {
 } from './view-rows.ts';
 
 const NO_PAYLOAD = new Uint8Array(0);
+/** LMDB takes all writes of a transaction in one step of the event loop, so their number is bounded. */
+const BLOBS_PER_TRANSACTION = 4_096;
 
 type NameOf<K extends RecordName['kind']> = RecordName & { readonly kind: K };
 
@@ -36,26 +40,38 @@ export interface BatchOptions {
   readonly tables: ChangedTables;
   readonly logger: Logger;
   readonly nowMs: number;
+  /** Absent: nobody reads this view yet. */
+  readonly changes?: RecordChanges;
 }
 
 export class ViewBatch {
   readonly #logger: Logger;
   readonly tables: ChangedTables;
   readonly #references: ReferenceChanges;
+  readonly #changes: RecordChanges | undefined;
+  #blobs = 0;
 
-  constructor({ tables, logger, nowMs }: BatchOptions) {
+  constructor({ tables, logger, nowMs, changes }: BatchOptions) {
+    this.#changes = changes;
     this.#logger = logger;
     this.tables = tables;
     this.#references = new ReferenceChanges(this.tables, nowMs);
   }
 
-  gather(message: TailMessage): void {
+  /** The transaction should end before the next message. */
+  get isFull(): boolean {
+    return this.#blobs >= BLOBS_PER_TRANSACTION;
+  }
+
+  /** Gathers the changes of one message. */
+  *steps(message: TailMessage): Steps {
+    yield;
     const { subject } = message;
     const name = parseSubject(subject);
-    if (name.kind === 'object') this.#gatherObject(name, message);
-    else if (name.kind === 'version') this.#gatherVersion(name, message);
-    else if (name.kind === 'upload') this.#gatherUpload(name, message);
-    else if (name.kind === 'part') this.#gatherPart(name, message);
+    if (name.kind === 'object') yield* this.#gatherObject(name, message);
+    else if (name.kind === 'version') yield* this.#gatherVersion(name, message);
+    else if (name.kind === 'upload') yield* this.#gatherUpload(name, message);
+    else if (name.kind === 'part') yield* this.#gatherPart(name, message);
     else if (name.kind === 'foreign')
       this.#logger.warn('unknown subject in the metadata stream', { subject });
     else {
@@ -64,7 +80,7 @@ export class ViewBatch {
     }
   }
 
-  #gatherObject(name: NameOf<'object'>, message: TailMessage): void {
+  *#gatherObject(name: NameOf<'object'>, message: TailMessage): Steps {
     const { objects, markers } = this.tables;
     const rowKey = viewKey(name.bucketId, name.key);
     const object = objects.getReplaced(rowKey);
@@ -72,18 +88,22 @@ export class ViewBatch {
     if (before !== undefined) (object === undefined ? markers : objects).set(rowKey, undefined);
     const row = rowOf(message);
     if (row !== undefined) (isDeleteMarker(message.payload) ? markers : objects).set(rowKey, row);
-    this.#rename(name, before, message);
+    yield* this.#rename(name, before, message);
   }
 
   /** The record at `subject` was `before` (a row) and becomes what the message says. */
-  #rename(at: Counted, before: Buffer | undefined, { subject, payload, sequence }: TailMessage): void {
+  *#rename(at: Counted, before: Buffer | undefined, { subject, payload, sequence }: TailMessage): Steps {
+    yield;
     const after = payload.length === 0 ? undefined : this.#naming(subject, () => payload);
+    yield;
     const replaced = before && this.#naming(subject, () => storedRecord(before));
-    this.#references.replace(subject, replaced, after, sequence);
+    const change = yield* this.#references.replace(subject, replaced, after, sequence);
+    this.#blobs += Math.max(change.before.length, change.after.length);
+    this.#changes?.announce(subject, change);
     countRecord(this.tables.usage, at, replaced, after);
   }
 
-  #gatherVersion(name: NameOf<'version'>, message: TailMessage): void {
+  *#gatherVersion(name: NameOf<'version'>, message: TailMessage): Steps {
     const { versions, nullVersions } = this.tables;
     const isNull = name.version === NULL_VERSION;
     const nullKey = viewKey(name.bucketId, name.key);
@@ -99,7 +119,7 @@ export class ViewBatch {
     versions.set(keyBefore, undefined);
     versions.set(rowKey, rowOf(message));
     if (isNull) nullVersions.set(nullKey, message.payload.length === 0 ? undefined : rowKey);
-    this.#rename(name, before, message);
+    yield* this.#rename(name, before, message);
   }
 
   /** Of an archived record, or of the tombstone of one with an id of its own. */
@@ -111,7 +131,7 @@ export class ViewBatch {
     return payload.length === 0 ? undefined : versionRowKey(bucketId, key, versionIdOf(payload));
   }
 
-  #gatherUpload({ bucketId, uploadId, key }: NameOf<'upload'>, message: TailMessage): void {
+  *#gatherUpload({ bucketId, uploadId, key }: NameOf<'upload'>, message: TailMessage): Steps {
     const { uploads, openUploads, parts, usage } = this.tables;
     const rowKey = uploadRowKey(bucketId, key, uploadId);
     if (rowKey.length > ROW_KEY_BYTES_MAX) {
@@ -124,19 +144,23 @@ export class ViewBatch {
     uploads.set(rowKey, rowOf(message));
     openUploads.set(openUploadKey(bucketId, uploadId), isEnd ? undefined : rowKey);
     if (!isEnd) return;
-    for (const part of parts.keys(partRowKey(bucketId, uploadId, 0), partsEnd(bucketId, uploadId))) {
+    for (const part of yield* parts.keys(partRowKey(bucketId, uploadId, 0), partsEnd(bucketId, uploadId))) {
       const subject = partSubject(bucketId, uploadId, partNumberOf(part));
-      this.#rename({ bucketId, kind: 'part' }, parts.get(part), { ...message, subject, payload: NO_PAYLOAD });
+      yield* this.#rename({ bucketId, kind: 'part' }, parts.get(part), {
+        ...message,
+        subject,
+        payload: NO_PAYLOAD,
+      });
       parts.set(part, undefined);
     }
   }
 
-  #gatherPart(name: NameOf<'part'>, message: TailMessage): void {
+  *#gatherPart(name: NameOf<'part'>, message: TailMessage): Steps {
     const { openUploads, parts } = this.tables;
     const { bucketId, uploadId, number } = name;
     if (openUploads.get(openUploadKey(bucketId, uploadId)) !== undefined) {
       const rowKey = partRowKey(bucketId, uploadId, number);
-      this.#rename(name, parts.getReplaced(rowKey), message);
+      yield* this.#rename(name, parts.getReplaced(rowKey), message);
       parts.set(rowKey, rowOf(message));
       return;
     }
@@ -144,7 +168,7 @@ export class ViewBatch {
     const naming = payload.length === 0 ? undefined : this.#naming(subject, () => payload);
     // The upload has ended: what the part brought is garbage.
     if (naming === 'unreadable') return;
-    this.#references.discard(subject, naming, sequence);
+    yield* this.#references.discard(subject, naming, sequence);
   }
 
   /** Unpacking a row may fail as well as reading a record: neither must hold up the view. */

@@ -4,6 +4,7 @@
 
 import type { TailMessage } from '../../bus/stream-session.ts';
 import { writeIdBytes } from '../../core/ids.ts';
+import { runInSlices, type Steps } from '../../platform/steps.ts';
 import { blobsOf, decodeObject } from '../records/record-codec.ts';
 import { parseSubject } from '../subjects.ts';
 import { storedRecord, viewKey } from './view-rows.ts';
@@ -12,6 +13,8 @@ import type { Rows, ViewTables } from './view-tables.ts';
 /** Half of the threads that a node has for files. */
 const READERS = 8;
 const MESSAGES_AT_ONCE = 256;
+/** The references of a large object mostly share their pages, so its first blobs stand for all. */
+const BLOBS_PER_RECORD = 16;
 
 /** Changes nothing. Corrupt rows are left to the batch, which reports them. */
 export async function prefetchFor(tables: ViewTables, messages: readonly TailMessage[]): Promise<void> {
@@ -25,17 +28,25 @@ export async function prefetchFor(tables: ViewTables, messages: readonly TailMes
       objects.groups,
       keys.map((key) => objects.groupKeyOf(key)),
     );
-    await prefetch(
-      references.groups,
-      keys.flatMap((key) => writesAt(tables, key)),
-    );
+    await prefetch(references.groups, await runInSlices(replacedWrites(tables, keys)));
   }
+}
+
+function* replacedWrites(tables: ViewTables, keys: readonly Buffer[]): Steps<readonly Buffer[]> {
+  const writes: Buffer[] = [];
+  for (const key of keys) {
+    writes.push(...writesAt(tables, key));
+    yield;
+  }
+  return writes;
 }
 
 function writesAt({ objects }: ViewTables, key: Buffer): readonly Buffer[] {
   try {
     const row = objects.getBinary(key);
-    return blobsOf(row && decodeObject(storedRecord(row))).map(({ write }) => writeIdBytes(write));
+    return blobsOf(row && decodeObject(storedRecord(row)))
+      .slice(0, BLOBS_PER_RECORD)
+      .map(({ write }) => writeIdBytes(write));
   } catch {
     return []; // the batch meets it again, and reports it
   }

@@ -5,6 +5,7 @@
 
 import type { Transaction } from 'lmdb';
 import { PredastoreError } from '../../core/errors.ts';
+import { runInSlices, type Steps } from '../../platform/steps.ts';
 import { allRecordsOf, type ViewRecord } from './stored-row.ts';
 import { ViewBatch } from './view-batch.ts';
 import { digestOf } from './view-digests.ts';
@@ -13,7 +14,6 @@ import { readState } from './view-state.ts';
 import { ViewStore } from './view-store.ts';
 import type { ViewTables } from './view-tables.ts';
 
-/** About 10 ms of the event loop. */
 const RECORDS_PER_TRANSACTION = 500;
 
 /** Rejects with `metadata-corrupt` if a record is corrupt or missing. */
@@ -25,21 +25,31 @@ export async function rebuildView(
 ): Promise<void> {
   const { totals, ...state } = readState(tables.state, transaction);
   const store = await ViewStore.create(path, state);
-  const records: ViewRecord[] = [];
-  const flush = (): Promise<void> =>
-    store.update((changes) => {
-      signal.throwIfAborted();
-      const batch = new ViewBatch({ tables: changes, logger, nowMs: clock.nowMs() });
-      for (const record of records.splice(0)) batch.gather(record);
-      return undefined;
-    });
+  const records = allRecordsOf(tables, transaction);
+  const progress = { isDone: false };
   try {
-    for (const record of allRecordsOf(tables, transaction))
-      if (records.push(record) === RECORDS_PER_TRANSACTION) await flush();
-    await flush();
+    while (!progress.isDone) {
+      await store.update(async (changes) => {
+        signal.throwIfAborted();
+        const batch = new ViewBatch({ tables: changes, logger, nowMs: clock.nowMs() });
+        progress.isDone = await runInSlices(gatherSome(batch, records));
+        return undefined;
+      });
+    }
     if (digestOf((name) => store.tables[name].totals[1]) !== digestOf((name) => totals[name][1]))
       throw new PredastoreError('metadata-corrupt', 'the records of the view do not match its digest');
   } finally {
+    records.return(undefined);
     await store.close();
   }
+}
+
+/** Returns true when there are no more records. */
+function* gatherSome(batch: ViewBatch, records: Iterator<ViewRecord>): Steps<boolean> {
+  for (let count = 0; count < RECORDS_PER_TRANSACTION && !batch.isFull; count += 1) {
+    const next = records.next();
+    if (next.done === true) return true;
+    yield* batch.steps(next.value);
+  }
+  return false;
 }

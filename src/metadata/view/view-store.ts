@@ -7,6 +7,7 @@
 import { appendFile, stat } from 'node:fs/promises';
 import { Limiter } from '../../platform/limiter.ts';
 import { lmdbCommit } from '../../platform/lmdb-commit.ts';
+import { runInSlices, type Steps } from '../../platform/steps.ts';
 import { settled } from '../../platform/supervise.ts';
 import { RowChanges } from './row-changes.ts';
 import { bytesOf, encodeGroup, FIRST_KEY, groupOf, NO_NEXT } from './row-group.ts';
@@ -27,6 +28,12 @@ export type ViewEdit = (
 ) => Partial<ViewState> | undefined | Promise<Partial<ViewState> | undefined>;
 
 type Writes = readonly (readonly [Rows, ReadonlyMap<string, Buffer | undefined>])[];
+
+function* writesOf(changes: ChangedTables): Steps<Writes> {
+  const writes: Writes[number][] = [];
+  for (const name of TABLES) writes.push([changes[name].rows.groups, yield* changes[name].writes()]);
+  return writes;
+}
 
 export class ViewStore {
   readonly tables: ViewTables;
@@ -85,7 +92,7 @@ export class ViewStore {
       const changes = byTable((name) => new RowChanges(tables[name]));
       const patch = await edit(changes);
       const totals = byTable((name) => changes[name].totals);
-      const writes = TABLES.map((name) => [tables[name].groups, changes[name].writes()] as const);
+      const writes = await runInSlices(writesOf(changes));
       await this.#commit(writes, encodeState({ ...this.#state, ...patch, totals }));
       for (const name of TABLES) tables[name].totals = totals[name];
       this.#state = { ...this.#state, ...patch };

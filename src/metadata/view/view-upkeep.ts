@@ -12,6 +12,8 @@ const CHECKED_AT_START_BYTES = 64 * 1024 * 1024;
 /** The rest of the start has the disk first. */
 const FIRST_CHECK_MS = 30_000;
 const CHECK_INTERVAL_MS = 24 * 60 * 60 * 1000;
+/** Routine verifications that are due within this time of one another count as one. */
+const RECENT_MS = 10 * 60_000;
 const RESERVE_INTERVAL_MS = 5_000;
 const RESERVE_FRACTION_MAX = 0.02;
 
@@ -27,6 +29,7 @@ export class ViewUpkeep {
   readonly #parts: UpkeepParts;
   #firstCheckMs = FIRST_CHECK_MS;
   #checking: Promise<void> | undefined;
+  #checkedMs = -Infinity;
 
   constructor(parts: UpkeepParts) {
     this.#parts = parts;
@@ -37,16 +40,24 @@ export class ViewUpkeep {
     const { view } = this.#parts;
     if (view.usedBytes > CHECKED_AT_START_BYTES) return;
     await view.check(new AbortController().signal);
+    this.#checkedMs = this.#parts.clock.monotonicMs();
     this.#firstCheckMs = CHECK_INTERVAL_MS;
+  }
+
+  get isRecentlyChecked(): boolean {
+    return this.#parts.clock.monotonicMs() - this.#checkedMs < RECENT_MS;
   }
 
   /** Verifies the whole view from disk, or joins the verification in progress. */
   check(signal: AbortSignal): Promise<void> {
-    const { view, logger } = this.#parts;
+    const { view, clock, logger } = this.#parts;
     this.#checking ??= view
       .check(signal)
       .then(
-        () => logger.info('Verified the metadata view', { damage: view.damage ?? 'none' }),
+        () => {
+          this.#checkedMs = clock.monotonicMs();
+          logger.info('Verified the metadata view', { damage: view.damage ?? 'none' });
+        },
         (error: unknown) => {
           if (!signal.aborted) throw error;
         },
@@ -67,7 +78,7 @@ export class ViewUpkeep {
     for (let pauseMs = this.#firstCheckMs; ; pauseMs = CHECK_INTERVAL_MS) {
       await this.#parts.clock.sleep(pauseMs, signal);
       if (signal.aborted) return;
-      await this.check(signal);
+      if (!this.isRecentlyChecked) await this.check(signal);
     }
   }
 

@@ -23,7 +23,6 @@ import type {
 import type { Usage } from '../../contracts/usage.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { WriteId } from '../../core/ids.ts';
-import { nextTurn } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { causeOfCommit } from '../../platform/lmdb-commit.ts';
 import { pageWaits } from '../../platform/process-reading.ts';
@@ -40,6 +39,7 @@ import {
 } from '../records/record-codec.ts';
 import { queuedBlob } from '../blobs/blob-references.ts';
 import { ReclaimQueue } from '../blobs/reclaim-queue.ts';
+import { RecordChanges } from '../blobs/record-changes.ts';
 import type { Versioned } from '../log/commits.ts';
 import { kmsKeyOf, parseSubject, quotaAccount, TRUNCATION_SUBJECT, type RecordName } from '../subjects.ts';
 import { DecodedRows } from './decoded-rows.ts';
@@ -47,7 +47,8 @@ import { ViewImage } from './view-image.ts';
 import { LEGACY_FORMATS } from './legacy-view.ts';
 import { recordsOf, smallPlace, storedRow, type ViewRecord } from './stored-row.ts';
 import { usageIn } from './usage-rows.ts';
-import { rowOf, ViewBatch } from './view-batch.ts';
+import { applyBatch, type ViewChanges } from './view-apply.ts';
+import { rowOf } from './view-batch.ts';
 import { checkView, type ViewDamage } from './view-check.ts';
 import { digestOf, ViewDigests } from './view-digests.ts';
 import {
@@ -68,18 +69,11 @@ import type { ViewTables } from './view-tables.ts';
 
 /** Formats of views that another node may hand over. */
 export const FETCHED_FORMATS: readonly string[] = [VIEW_FORMAT, ...LEGACY_FORMATS];
-/** Each may have to wait for the disk, on the one thread that requests and heartbeats have. */
-const GATHERED_AT_ONCE = 128;
 /** Waits for the disk in a batch, at least, and for each of its messages, from which on the next batch has its pages read ahead. */
 const COLD_WAITS_MIN = 16;
 const COLD_WAITS_PER_MESSAGE = 0.5;
 /** Ends of uploads that are kept in memory: more than the tail can deliver before LMDB has it (view-writer.ts). */
 const ENDED_UPLOADS_MAX = 16_384;
-
-export interface ViewChanges extends TailBatch {
-  /** Positions at which the view lacks messages that the stream has dropped in favour of later ones. */
-  readonly incomplete?: ReadonlySet<number>;
-}
 
 /** The view as it was at one moment. Pages that it sees are not used anew until `close`, so the file may grow: a copy has to end. */
 export interface ViewSnapshot {
@@ -96,6 +90,7 @@ export class View {
   readonly #place: ViewPlace;
   readonly #digests = new ViewDigests();
   #store: ViewStore;
+  readonly changes = new RecordChanges();
   readonly blobs: ViewBlobs;
   readonly reclaim: ReclaimQueue;
   // Decoded copies of small tables, as of the last message delivered: never behind the rows.
@@ -349,30 +344,24 @@ export class View {
     return membersChanged;
   }
 
-  /** Applies a batch and its position in one transaction. */
+  /** Applies a batch and its position, one call at a time. After a failure the view may hold the beginning of the batch. */
   async apply(batch: ViewChanges): Promise<void> {
-    const digests: (readonly [number, number])[] = [];
+    const { clock, logger } = this.#place;
     const waitsBefore = pageWaits();
-    await this.update(async (tables) => {
-      if (this.#isCold) await prefetchFor(this.#store.tables, batch.messages);
-      const { clock, logger } = this.#place;
-      const changes = new ViewBatch({ tables, logger, nowMs: clock.nowMs() });
-      const { applied } = this.position;
-      const sumOf = (name: keyof typeof tables): number => tables[name].sum;
-      for (const [at, message] of batch.messages.entries()) {
-        if (message.sequence <= applied) continue;
-        changes.gather(message);
-        if (batch.incomplete?.has(message.sequence) !== true)
-          digests.push([message.sequence, digestOf(sumOf)]);
-        if ((at + 1) % GATHERED_AT_ONCE === 0) await nextTurn();
-      }
-      const last = batch.messages.at(-1);
-      const appliedMs = last?.sequence === batch.applied ? last.storedMs : undefined;
-      return { position: { applied: batch.applied, safe: batch.safe }, appliedMs };
-    });
-    for (const [position, digest] of digests) this.#digests.add(position, digest);
+    if (this.#isCold) await this.#prefetch(batch.messages);
+    await applyBatch({ view: this, digests: this.#digests, clock, logger }, batch);
     const waitsMax = Math.max(COLD_WAITS_MIN, COLD_WAITS_PER_MESSAGE * batch.messages.length);
     this.#isCold = pageWaits() - waitsBefore > waitsMax;
+  }
+
+  async #prefetch(messages: readonly TailMessage[]): Promise<void> {
+    const store = this.#store;
+    try {
+      await store.exclusively(() => prefetchFor(store.tables, messages));
+    } catch (error) {
+      this.#notice(error);
+      throw error;
+    }
   }
 
   /** Runs one write transaction. */
@@ -522,6 +511,7 @@ export class View {
         this.#isDurable = false;
         this.generation += 1;
         this.rot = this.#hiddenDamage = undefined;
+        this.changes.announceReplacement();
         this.#digests.clear();
         this.#learnedTo = 0;
         this.#forgetAll();

@@ -5,6 +5,8 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamClient } from '../../../src/bus/stream-client.ts';
+import { decodeBucket, decodeObject, encodeObject } from '../../../src/metadata/records/record-codec.ts';
+import { bucketSubject, METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 
@@ -67,4 +69,21 @@ test('status and the metrics show the same verdict', async () => {
       /replicas are on nodes 1, 2, 3\.\nHealthy: the cluster tolerates 1 node failure/,
     ),
   });
+}, 120_000);
+
+test('a degraded write that never reached the journal is reported, and repaired without waiting for the periodic sweep', async () => {
+  const bus = await cluster.nodeBus();
+  try {
+    const stream = new StreamClient(bus.control, METADATA_STREAM);
+    const payloadAt = async (subject) => (await stream.last(subject, 5_000)).message.payload;
+    const subject = objectSubject(decodeBucket(await payloadAt(bucketSubject('kept'))).id, 'meanwhile');
+    const record = decodeObject(await payloadAt(subject));
+    const blobs = record.blobs.map((blob) => ({ ...blob, missing: [blob.nodes.indexOf(3)] }));
+    await stream.append({ subject, payload: encodeObject({ ...record, blobs }), messageId: 'late' }, 5_000);
+    await until(async () => (await cluster.ask(1, 'AdminHealth')).state !== 'healthy', 30_000);
+    await until(async () => (await cluster.ask(1, 'AdminHealth')).state === 'healthy', 60_000);
+    expect(decodeObject(await payloadAt(subject))).toEqual(record);
+  } finally {
+    await bus.close();
+  }
 }, 120_000);

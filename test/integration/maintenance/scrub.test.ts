@@ -88,7 +88,7 @@ test('a rotten shard that cannot be repaired yet is owed as rotten: its row look
   const owed: unknown[] = [];
   const plane = {
     blobs: {
-      naming: (write: string) => (write === blob.write ? [blob] : []),
+      find: async (write: string) => (write === blob.write ? blob : undefined),
       catchUp: async () => undefined,
     },
     scrubView: async () => undefined,

@@ -21,6 +21,7 @@ afterAll(async () => {
 });
 
 const at = (key: string) => ({ bucketId: 'ledger', key });
+const variantsOf = (write) => [...plane.blobs.pages()].flat().find((names) => names.write === write).blobs;
 
 test('a debt is handed to the node that owes it, again when it was postponed, and not once it is done', async () => {
   const blob = someBlob({ missing: [0] });
@@ -61,15 +62,18 @@ test('every record that names a blob is found and revised: object, copy and part
   const address = { ...at('parts'), uploadId: upload.id };
   await plane.uploads.putPart(address, somePart({ blobs: [blob] }));
   await plane.blobs.catchUp();
-  expect(plane.blobs.naming(blob.write)).toEqual([blob]);
+  expect(variantsOf(blob.write)).toEqual([blob]);
 
   const { missing: _missing, ...whole } = blob;
-  expect(await plane.blobs.revise(blob.write, () => whole)).toEqual({ revised: 3, contended: 0 });
+  expect(await plane.blobs.revise(new Set([blob.write]), () => whole)).toEqual({ revised: 3, contended: 0 });
   await plane.blobs.catchUp();
-  expect(plane.blobs.naming(blob.write)).toEqual([whole]);
+  expect(variantsOf(blob.write)).toEqual([whole]);
   expect((await plane.objects.get(at('copy')))?.record.blobs[1]).toEqual(whole);
   // Nothing to do is nothing done.
-  expect(await plane.blobs.revise(blob.write, (named) => named)).toEqual({ revised: 0, contended: 0 });
+  expect(await plane.blobs.revise(new Set([blob.write]), (named) => named)).toEqual({
+    revised: 0,
+    contended: 0,
+  });
 });
 
 test('an object that was overwritten is not revised, and one that was removed does not come back', async () => {
@@ -78,25 +82,25 @@ test('an object that was overwritten is not revised, and one that was removed do
   await plane.blobs.catchUp();
   const fresh = someObject({ blobs: [someBlob()] });
   await plane.objects.put(at('over'), fresh, 'any');
-  await plane.blobs.revise(blob.write, ({ missing: _missing, ...whole }) => whole);
+  await plane.blobs.revise(new Set([blob.write]), ({ missing: _missing, ...whole }) => whole);
   expect((await plane.objects.get(at('over')))?.record).toEqual(fresh);
   await plane.objects.remove(at('over'), 'request', 'any');
-  await plane.blobs.revise(blob.write, ({ missing: _missing, ...whole }) => whole);
+  await plane.blobs.revise(new Set([blob.write]), ({ missing: _missing, ...whole }) => whole);
   expect(await plane.objects.get(at('over'))).toBeUndefined();
   await plane.blobs.catchUp();
-  expect(plane.blobs.naming(blob.write)).toEqual([]);
+  expect(await plane.blobs.find(blob.write, () => true)).toBeUndefined();
   expect(plane.blobs.fateOf(blob.write)).toBe('queued');
   expect(plane.blobs.fateOf(someBlob().write)).toBe('unknown');
 });
 
-test('blobs are walked through in the order of their writes, each once', async () => {
+test('the walk reports each blob of an object and its copy once', async () => {
   const nodes = [nodeId(4), nodeId(5), nodeId(6)];
   const blobs = Array.from({ length: 600 }, () => someBlob({ nodes }));
   await plane.objects.put(at('many'), someObject({ blobs }), 'any');
-  await plane.objects.put(at('many-again'), someObject({ blobs: blobs.slice(5) }), 'any');
+  await plane.objects.put(at('many-again'), someObject({ blobs }), 'any');
   await plane.blobs.catchUp();
   const seen: string[] = [];
   for (const page of plane.blobs.pages())
     seen.push(...page.filter((one) => one.blobs[0]?.nodes[0] === nodes[0]).map(({ write }) => write));
-  expect(seen).toEqual(blobs.map(({ write }) => write).sort());
+  expect(seen.sort()).toEqual(blobs.map(({ write }) => write).sort());
 });

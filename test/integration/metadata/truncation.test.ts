@@ -110,7 +110,10 @@ test('a record that has left is still corrected by repairs, and another node can
   await one.plane.lifecycle.put({ v: 1, holder: 'one' }, undefined);
   await outlive();
   const { missing: _missing, ...whole } = blob;
-  expect(await two.plane.blobs.revise(blob.write, () => whole)).toEqual({ revised: 1, contended: 0 });
+  expect(await two.plane.blobs.revise(new Set([blob.write]), () => whole)).toEqual({
+    revised: 1,
+    contended: 0,
+  });
   expect((await one.plane.objects.get(at('repaired'))).record.blobs).toEqual([whole]);
   const { record, revision } = await two.plane.lifecycle.get();
   expect(record.holder).toBe('one');

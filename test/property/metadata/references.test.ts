@@ -147,7 +147,7 @@ function expectExact(view: View, model: Model): void {
   expect(view.reclaim.length).toBe(unused.length);
   expect(view.blobs.count).toBe(model.seen.size);
   const walked = [...view.blobs.pages()].flat().flatMap(({ blobs }) => blobs.map(({ write }) => write));
-  expect(walked).toEqual([...named].sort());
+  expect([...new Set(walked)].sort()).toEqual([...named].sort());
 }
 
 describe('a blob', () => {

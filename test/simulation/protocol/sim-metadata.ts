@@ -159,7 +159,16 @@ export class SimMetadata {
         return view.records.size;
       },
       catchUp: () => this.#barrier(life, view),
-      naming: (write) => view.naming(write),
+      find: async (write, matches) => view.naming(write).find(matches),
+      usesOf: async (keys, node) =>
+        keys.map(({ writeId, index }) => {
+          if (view.naming(writeId).some(({ nodes }) => nodes[index] === node)) return 'used';
+          return view.queue.has(writeId) && !view.names(writeId) ? 'queued' : 'unused';
+        }),
+      walk: () => ({
+        around: (writes) => [[...writes].map((write) => view.namesOf(write))],
+        close: () => undefined,
+      }),
       pages: () => view.pages(),
       fateOf: (write) => {
         if (view.names(write)) return 'named';
@@ -167,11 +176,11 @@ export class SimMetadata {
       },
       condemn: (writes) =>
         this.#ask(life, () => writes.forEach((write) => this.condemned.add(write)), 'commit'),
-      revise: async (write, change) => {
+      revise: async (writes, change) => {
         let [revised, contended] = [0, 0];
-        for (const name of view.holders(write)) {
+        for (const name of new Set([...writes].flatMap((write) => view.holders(write)))) {
           const ending = await this.#reviseAt(life, name, (blob) =>
-            blob.write === write ? change(blob) : blob,
+            writes.has(blob.write) ? change(blob) : blob,
           );
           if (ending === 'revised') revised += 1;
           if (ending === 'contended') contended += 1;
@@ -330,6 +339,11 @@ export class SimView {
     return [...different.values()];
   }
 
+  /** Every other blob passes for one of a large record, so that its repairs are staged and recorded in batches. */
+  namesOf(write: string): BlobNames {
+    return { write, blobs: this.naming(write), isOfLargeRecord: Number.parseInt(write.at(-1), 16) % 2 === 0 };
+  }
+
   *pages(): Generator<readonly BlobNames[]> {
     for (let after = ''; ;) {
       const writes = new Set<WriteId>();
@@ -337,7 +351,7 @@ export class SimView {
         for (const { write } of record.blobs) if (write > after) writes.add(write);
       if (writes.size === 0) return;
       const page = [...writes].sort().slice(0, PAGE_BLOBS);
-      yield page.map((write) => ({ write, blobs: this.naming(write) }));
+      yield page.map((write) => this.namesOf(write));
       after = page.at(-1) ?? '';
     }
   }

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseWriteId } from '../../../src/core/ids.ts';
+import { RecordChanges } from '../../../src/metadata/blobs/record-changes.ts';
 import { ViewBlobs } from '../../../src/metadata/blobs/view-blobs.ts';
 import { queueKey, queueRow } from '../../../src/metadata/blobs/blob-references.ts';
 import { scanObjects } from '../../../src/metadata/view/listing.ts';
@@ -101,13 +102,13 @@ function readersOf(all: ViewTables): readonly (() => unknown)[] {
     () => scanVersions(all, { ...query, ...markers, delimiter }),
     () => scanUploads(all, { ...query, ...markers, delimiter }),
   ]);
-  const blobs = new ViewBlobs({ read: (look) => look(all) }, silentLogger);
+  const blobs = new ViewBlobs({ read: (look) => look(all), changes: new RecordChanges() }, silentLogger);
   return [
     ...listings,
     () => scanParts(all, { bucketId: BUCKET, key: 'k', uploadId: UPLOAD }, 0, LIMIT),
     () => [...recordsOf(all)],
     () => [...blobs.pages()],
-    () => blobs.naming(blob.write),
+    () => [...blobs.walk().around([blob.write])],
     () => blobs.fateOf(blob.write),
     () => blobs.hasUnreadable,
     () => new ReclaimQueue({ tables: all } as never, silentLogger).ripe(Number.MAX_SAFE_INTEGER, LIMIT),

@@ -24,7 +24,7 @@ async function fateOf(mend: () => Promise<unknown>, redeliveries = 0): Promise<r
       self: blob.nodes[0],
       clock: new ManualClock(),
       logger: silentLogger,
-      metadata: { nextRepair },
+      metadata: { nextRepair, blobs: { fateOf: () => 'unknown' } },
     };
     const drain = new RepairQueue(context as never, { mend } as never, stopping.signal);
     void drain.run(1);

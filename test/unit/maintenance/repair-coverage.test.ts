@@ -1,9 +1,16 @@
 // A node calls its shards checked only after a sweep that began after the last event that may have cost it some.
 
 import { afterEach, expect, test } from '@jest/globals';
+import { lateWriteWatcher } from '../../../src/maintenance/late-writes.ts';
 import { SweepCoverage } from '../../../src/maintenance/repair-coverage.ts';
+import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
+import { objectSubject } from '../../../src/metadata/subjects.ts';
+import { View } from '../../../src/metadata/view/view.ts';
+import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
+import { someBlob, someObject } from '../../support/metadata-planes.ts';
+import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 
 let coverage;
 afterEach(() => coverage.stop());
@@ -15,6 +22,7 @@ function startCoverage({ isRepairEnabled = true } = {}) {
     clock,
     requests: 0,
     pausedMs: 0,
+    journalled: 0,
     obstacle: undefined,
     begin: () => Object.assign(report, { running: true, startedPass: report.startedPass + 1 }),
     end: (changes = {}) =>
@@ -28,6 +36,7 @@ function startCoverage({ isRepairEnabled = true } = {}) {
     isRepairEnabled,
     report: () => report,
     requestSweep: () => (node.requests += 1),
+    journalled: async () => node.journalled,
     obstacle: () => node.obstacle,
     clock: { monotonicMs: () => clock.monotonicMs() + node.pausedMs, sleep: clock.sleep.bind(clock) },
     logger: silentLogger,
@@ -82,6 +91,61 @@ test('shards that could not be rebuilt are retried with backoff, and rarely wher
   await node.wait(70);
   expect(node.requests).toBe(1 + 6 + 1);
 });
+
+/** Node 1 has finished a sweep under a ring from which node 4 was removed. `put` commits a record of one blob. */
+const afterSweep = (run) => () =>
+  inTemporaryDirectory(async (directory) => {
+    const node = startCoverage();
+    node.sweep();
+    const view = await View.open({ directory, clock: systemClock, logger: silentLogger });
+    const ring = { epoch: 2, members: new Map([1, 2, 3].map((id) => [id, {}])) };
+    view.changes.watch(lateWriteWatcher({ self: 1, ring, coverage }));
+    const put = (key, blob) => {
+      const sequence = view.position.applied + 1;
+      const payload = encodeObject(someObject({ blobs: [blob] }));
+      const messages = [{ subject: objectSubject('b', key), payload, sequence }];
+      return view.apply({ messages, applied: sequence, safe: sequence });
+    };
+    await run(node, put).finally(() => view.close());
+  });
+
+test(
+  'a degraded write is unknown until it is repaired or replaced, and needs no sweep while the journal has it',
+  afterSweep(async (node, put) => {
+    await put('of another node', someBlob({ missing: [2] }));
+    expect(coverage.gap).toBeUndefined();
+    const blob = someBlob();
+    node.journalled = 2;
+    await put('repaired', { ...blob, missing: [0] });
+    await put('replaced', someBlob({ missing: [0] }));
+    await node.wait(60);
+    await put('repaired', blob);
+    expect(coverage.gap).toBe('a recent write did not reach it');
+    await put('replaced', someBlob());
+    expect([coverage.gap, node.requests]).toEqual([undefined, 1]);
+  }),
+);
+
+test(
+  'a degraded write that the journal lacks causes a sweep within seconds',
+  afterSweep(async (node, put) => {
+    await put('key', someBlob({ missing: [0] }));
+    await node.wait(4);
+    expect([coverage.gap, node.requests]).toEqual([expect.stringMatching(/since a write did not reach/), 2]);
+  }),
+);
+
+test(
+  'a write that commits on a removed node causes a sweep, and a copy of it no second one',
+  afterSweep(async (node, put) => {
+    await put('on members', someBlob({ epoch: 1 }));
+    expect(coverage.gap).toBeUndefined();
+    const blob = someBlob({ epoch: 1, nodes: [4, 2, 3] });
+    await put('late', blob);
+    await put('copy', blob);
+    expect([coverage.gap, node.requests]).toEqual([expect.stringMatching(/on a removed node/), 2]);
+  }),
+);
 
 test('with repair disabled the shards are never called checked', () => {
   startCoverage({ isRepairEnabled: false });

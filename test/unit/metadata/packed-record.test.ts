@@ -37,3 +37,9 @@ test('a record of a version to come is refused', () => {
   later[0] = 2;
   expect(() => unpackRecord(later)).toThrow(expect.objectContaining({ code: 'metadata-corrupt' }));
 });
+
+test('a long text is packed as short ones are, because all nodes must compute the same checksums', () => {
+  const text = 'xyz'.repeat(10_000);
+  const packed = packRecord(Buffer.from(`"${text}\x01${text}"${text}application/octet-stream"`));
+  expect(packed.toString('latin1', 4)).toBe(`"${text}\x05\x01${text}"${text}\x1d`);
+});

@@ -94,7 +94,10 @@ describe.each([
     const copy = subjects.objectSubject('b1', 'a/copy.jpg');
     await apply(copy, record);
     for (const { subject } of holders) await apply(subject, Buffer.alloc(0));
-    expect([view.blobs.fateOf(write), view.blobs.naming(write).length]).toEqual(['named', 1]);
+    expect([view.blobs.fateOf(write), (await view.blobs.find(write, () => true))?.write]).toEqual([
+      'named',
+      write,
+    ]);
     await apply(copy, Buffer.alloc(0));
     expect(view.blobs.fateOf(write)).toBe('queued');
   });

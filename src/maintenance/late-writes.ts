@@ -1,0 +1,40 @@
+// Notices commits that leave the cluster short of a shard after the last repair sweep began.
+//
+// Every node applies every record, so it learns of such a write even if the writer could not add it to the repair
+// journal, or placed it by a ring that has changed since.
+
+import type { BlobRecord } from '../contracts/records.ts';
+import type { NodeId } from '../core/ids.ts';
+import type { BlobChange, RecordWatcher } from '../metadata/blobs/record-changes.ts';
+import { shardBytes } from '../objects/layout.ts';
+import { shapeOf } from '../objects/read/read-plan.ts';
+import type { MoveRing } from '../objects/repair/shard-moves.ts';
+import type { SweepCoverage } from './repair-coverage.ts';
+
+interface LateWriteParts {
+  readonly self: NodeId;
+  readonly ring: Pick<MoveRing, 'epoch' | 'members'>;
+  readonly coverage: Pick<SweepCoverage, 'invalidate' | 'noteOwed' | 'noteSettled'>;
+}
+
+export function lateWriteWatcher({ self, ring, coverage }: LateWriteParts): RecordWatcher {
+  const isOwed = (blob: BlobRecord): boolean =>
+    blob.missing?.some((index) => blob.nodes[index] === self && hasBytes(blob, index)) === true;
+  const isOnRemovedNode = (blob: BlobRecord): boolean =>
+    blob.epoch < ring.epoch &&
+    blob.nodes.some((node, index) => !ring.members.has(node) && hasBytes(blob, index));
+  return {
+    onChange(_subject: string, { after, added, released }: BlobChange): void {
+      for (const blob of released) coverage.noteSettled(blob.write);
+      for (const blob of after) {
+        if (isOwed(blob)) coverage.noteOwed(blob.write);
+        else coverage.noteSettled(blob.write);
+      }
+      if (added.some(isOnRemovedNode)) coverage.invalidate('a write placed a shard on a removed node');
+    },
+  };
+}
+
+function hasBytes(blob: BlobRecord, index: number): boolean {
+  return shardBytes(shapeOf(blob), index) > 0;
+}

@@ -1,0 +1,79 @@
+// Reads from the view which records name a blob, and which blobs a record names. Each call does a bounded amount of work.
+
+import type { BlobRecord } from '../../contracts/records.ts';
+import { messageOf } from '../../core/errors.ts';
+import { parseWriteId, writeIdBytes, type WriteId } from '../../core/ids.ts';
+import type { Logger } from '../../platform/log.ts';
+import { namingRecord } from '../records/record-codec.ts';
+import { storedRow } from '../view/stored-row.ts';
+import { storedRecord } from '../view/view-rows.ts';
+import type { ViewTables } from '../view/view-tables.ts';
+import { holdersOf, readReference, referenceIn, UNREADABLE, type Reference } from './blob-references.ts';
+import type { RecordChanges } from './record-changes.ts';
+
+/** A record with at most this many blobs is cheap enough to decode once for each of them. */
+const SMALL_RECORD_BLOBS_MAX = 4;
+const HOLDERS_PER_READ = 256;
+
+export interface ReadView {
+  readonly changes: RecordChanges;
+  read<T>(look: (tables: ViewTables) => T): T;
+}
+
+export function isLarge(blobs: readonly BlobRecord[]): boolean {
+  return blobs.length > SMALL_RECORD_BLOBS_MAX;
+}
+
+export class BlobRecords {
+  readonly #view: ReadView;
+  readonly #logger: Logger;
+  readonly changes: RecordChanges;
+
+  constructor(view: ReadView, logger: Logger) {
+    this.#view = view;
+    this.#logger = logger;
+    this.changes = view.changes;
+  }
+
+  /** The next writes that are named or wait to be reclaimed. */
+  references(
+    after: WriteId | undefined,
+    limit: number,
+  ): readonly (Reference & { readonly write: WriteId })[] {
+    const range = after && { start: Buffer.concat([writeIdBytes(after), Buffer.alloc(1)]) };
+    return this.#view.read(({ references }) =>
+      Array.from(references.getRange({ limit, ...range }), ({ key, value }) => ({
+        write: parseWriteId(key.toString('hex')),
+        ...referenceIn(value),
+      })).filter(({ write }) => write !== UNREADABLE),
+    );
+  }
+
+  /** Subjects of the records that name a blob. A long list is read piece by piece, so it is not a snapshot. */
+  *holders(write: WriteId): Generator<string, void> {
+    if (write === UNREADABLE) return;
+    const { count, holder } = this.#view.read(({ references }) => readReference(references, write));
+    if (holder !== undefined) yield holder;
+    if (holder !== undefined || count === 0) return;
+    for (let after: string | undefined; ;) {
+      const range = { after, limit: HOLDERS_PER_READ };
+      const subjects = this.#view.read(({ holders }) => holdersOf(holders, write, range));
+      yield* subjects;
+      if (subjects.length < HOLDERS_PER_READ) return;
+      after = subjects.at(-1);
+    }
+  }
+
+  /** The blobs of a record: none if there is no such record, and undefined if it cannot be read. */
+  read(subject: string): readonly BlobRecord[] | undefined {
+    try {
+      return this.#view.read((tables) => {
+        const row = storedRow(tables, subject);
+        return row === undefined ? [] : namingRecord(subject, storedRecord(row)).blobs;
+      });
+    } catch (error) {
+      this.#logger.error('an unreadable record in the metadata view', { subject, reason: messageOf(error) });
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,155 @@
+// Walks over blobs in the order of their writes, and decodes each large record once.
+//
+// Neighbours in that order often belong to different records, because uploads are sent side by side and copies share
+// their blobs. So the walk reports all blobs of a large record when it meets the first one, and skips the record from
+// then on. It remembers the subject only, and forgets it when the record begins to name other blobs.
+//
+// Invariant: a blob that is named for the whole walk is reported, even if it moves to another record meanwhile. It is
+// reported more than once if records that differ share it, or if its record is replaced or copied during the walk.
+
+import type { BlobRecord } from '../../contracts/records.ts';
+import type { WriteId } from '../../core/ids.ts';
+import { TimeSlice } from '../../platform/steps.ts';
+import { isSameLayout } from '../records/blob-pack.ts';
+import { isLarge, type BlobRecords } from './blob-records.ts';
+
+/** Bounds the work that the caller does for one page. */
+const PAGE_BLOBS = 50;
+/** How many blobs are held in order to report those that copies share only once. */
+const MERGED_BLOBS_MAX = 20_000;
+/** Large records that are remembered before those behind the walk are dropped. */
+const REPORTED_MAX = 200_000;
+const VISITS_MAX = 3;
+
+/** A blob as the records that name it have it. */
+export interface BlobNames {
+  readonly write: WriteId;
+  /** Different ways in which records name it; usually one. */
+  readonly blobs: readonly BlobRecord[];
+  /** It was reported together with all other blobs of a large record, out of order. */
+  readonly isOfLargeRecord: boolean;
+}
+
+/** Yields `undefined` wherever the walk may be interrupted. */
+type Visit<Result = void> = Generator<BlobNames | undefined, Result, void>;
+
+export class BlobWalk {
+  readonly #records: BlobRecords;
+  /** Subjects of the large records that were reported, with the highest write of each. */
+  readonly #reported = new Map<string, WriteId>();
+  /** The number of pages so far. The view may change between two pages. */
+  #pages = 0;
+  /** Must be called when the walk is over. */
+  readonly close: () => void;
+
+  constructor(records: BlobRecords) {
+    this.#records = records;
+    this.close = records.changes.watch({
+      onChange: (subject, { keepsWrites }) => {
+        if (!keepsWrites) this.#reported.delete(subject);
+      },
+      onReplaced: () => this.#reported.clear(),
+    });
+  }
+
+  /** Every blob that a record names. Pages may be empty. */
+  all(): Generator<readonly BlobNames[], void> {
+    return this.#paged(this.#visitAll());
+  }
+
+  /** These blobs and all others of their large records, except for what was reported before. Pages may be empty. */
+  around(writes: Iterable<WriteId>): Generator<readonly BlobNames[], void> {
+    return this.#paged(this.#visitEach(writes));
+  }
+
+  *#paged(visit: Visit): Generator<readonly BlobNames[], void> {
+    const slice = new TimeSlice();
+    let page: BlobNames[] = [];
+    for (const names of visit) {
+      if (names !== undefined) page.push(names);
+      if (page.length < PAGE_BLOBS && !slice.isOver) continue;
+      yield page;
+      this.#pages += 1;
+      page = [];
+      slice.restart();
+    }
+    if (page.length > 0) yield page;
+  }
+
+  *#visitEach(writes: Iterable<WriteId>): Visit {
+    for (const write of writes) yield* this.#visit(write);
+  }
+
+  *#visitAll(): Visit {
+    for (let after: WriteId | undefined; ;) {
+      const references = this.#records.references(after, PAGE_BLOBS);
+      if (references.length === 0) return;
+      const readAt = this.#pages;
+      for (const { write, count, holder } of references) {
+        after = write;
+        if (count > 0) yield* this.#visit(write, holder);
+        else yield;
+        if (this.#pages !== readAt) break;
+      }
+    }
+  }
+
+  /** `holder`: the only record that names the write, if the caller has just read that. */
+  *#visit(write: WriteId, holder?: string): Visit {
+    let holders: Iterable<string> = holder === undefined ? this.#records.holders(write) : [holder];
+    for (let visits = 0; visits < VISITS_MAX; visits += 1) {
+      if (yield* this.#visitHolders(write, holders)) return;
+      holders = this.#records.holders(write);
+    }
+  }
+
+  /** Returns false if a holder no longer names the write, which may have moved to another record. */
+  *#visitHolders(write: WriteId, holders: Iterable<string>): Visit<boolean> {
+    const found = new Map<WriteId, BlobRecord[]>();
+    let large: readonly BlobRecord[] | undefined;
+    let last = write;
+    let isSettled = true;
+    for (const subject of holders) {
+      const blobs = this.#reported.has(subject) ? undefined : this.#records.read(subject);
+      const own = blobs?.find((blob) => blob.write === write);
+      if (own === undefined) isSettled &&= blobs === undefined;
+      else if (blobs === undefined || !isLarge(blobs)) merge(found, own);
+      else {
+        // Copies decode to the very same list.
+        if (blobs !== large) last = mergeAll(found, blobs);
+        large = blobs;
+        this.#remember(subject, last, write);
+      }
+      if (found.size >= MERGED_BLOBS_MAX) yield* drain(found, true);
+      yield;
+    }
+    yield* drain(found, large !== undefined);
+    return isSettled;
+  }
+
+  #remember(subject: string, last: WriteId, position: WriteId): void {
+    if (this.#records.changes.pendingOf(subject).some(({ keepsWrites }) => !keepsWrites)) return;
+    this.#reported.set(subject, last);
+    if (this.#reported.size < REPORTED_MAX) return;
+    for (const [other, itsLast] of this.#reported) if (itsLast < position) this.#reported.delete(other);
+    // A forgotten record is reported again, which costs time only.
+    if (this.#reported.size > REPORTED_MAX / 2) this.#reported.clear();
+  }
+}
+
+function* drain(found: Map<WriteId, BlobRecord[]>, isOfLargeRecord: boolean): Visit {
+  for (const [write, blobs] of found) yield { write, blobs, isOfLargeRecord };
+  found.clear();
+}
+
+/** Returns the highest write of `blobs`. */
+function mergeAll(found: Map<WriteId, BlobRecord[]>, blobs: readonly BlobRecord[]): WriteId {
+  for (const blob of blobs) merge(found, blob);
+  return blobs.reduce((last, blob) => (blob.write > last.write ? blob : last)).write;
+}
+
+function merge(found: Map<WriteId, BlobRecord[]>, blob: BlobRecord): void {
+  const known = found.get(blob.write);
+  if (known === undefined) found.set(blob.write, [blob]);
+  else if (!known.some((other) => isSameLayout(other, blob))) known.push(blob);
+}

@@ -1,0 +1,78 @@
+// Applies a batch of the stream to the view, in slices of the event loop and in transactions of bounded size.
+//
+// Invariant: a transaction ends after a whole message, and stores the position of that message.
+
+import type { TailMessage } from '../../bus/stream-session.ts';
+import type { TailBatch } from '../../bus/stream-tail.ts';
+import { runInSlices, type Steps } from '../../platform/steps.ts';
+import type { RecordChanges } from '../blobs/record-changes.ts';
+import { ViewBatch } from './view-batch.ts';
+import { digestOf, type ViewDigests } from './view-digests.ts';
+import type { ViewPlace } from './view-directory.ts';
+import type { ViewState } from './view-state.ts';
+import type { ViewEdit } from './view-store.ts';
+import type { ChangedTables } from './view-tables.ts';
+
+export interface ViewChanges extends TailBatch {
+  /** Positions at which the view lacks messages that the stream has dropped in favour of later ones. */
+  readonly incomplete?: ReadonlySet<number>;
+}
+
+interface AppliedView {
+  readonly position: ViewState['position'];
+  readonly changes: RecordChanges;
+  update(edit: ViewEdit): Promise<void>;
+}
+
+interface ApplyParts extends Pick<ViewPlace, 'clock' | 'logger'> {
+  readonly view: AppliedView;
+  readonly digests: ViewDigests;
+}
+
+/** What one transaction has taken of a batch. */
+interface Progress {
+  readonly digests: (readonly [position: number, digest: number])[];
+  hasMore: boolean;
+}
+
+export async function applyBatch(parts: ApplyParts, batch: ViewChanges): Promise<void> {
+  const { view, digests } = parts;
+  for (;;) {
+    const progress: Progress = { digests: [], hasMore: false };
+    try {
+      await view.update((tables) => runInSlices(gather(parts, tables, batch, progress)));
+    } finally {
+      view.changes.settle();
+    }
+    for (const [position, digest] of progress.digests) digests.add(position, digest);
+    if (!progress.hasMore) return;
+  }
+}
+
+function* gather(
+  { view, clock, logger }: ApplyParts,
+  tables: ChangedTables,
+  batch: ViewChanges,
+  progress: Progress,
+): Steps<Partial<ViewState>> {
+  const rows = new ViewBatch({ tables, logger, nowMs: clock.nowMs(), changes: view.changes });
+  const { applied, safe } = view.position;
+  const sumOf = (name: keyof ChangedTables): number => tables[name].sum;
+  const last = batch.messages.at(-1);
+  for (const message of batch.messages) {
+    const { sequence, storedMs } = message;
+    if (sequence <= applied) continue;
+    yield* rows.steps(message);
+    const isComplete = batch.incomplete?.has(sequence) !== true;
+    if (isComplete) progress.digests.push([sequence, digestOf(sumOf)]);
+    if (!rows.isFull || message === last) continue;
+    progress.hasMore = true;
+    const isSafe = isComplete && sequence <= batch.safe;
+    return { position: { applied: sequence, safe: isSafe ? sequence : safe }, appliedMs: storedMs };
+  }
+  return endOf(batch, last);
+}
+
+function endOf({ applied, safe }: ViewChanges, last: TailMessage | undefined): Partial<ViewState> {
+  return { position: { applied, safe }, appliedMs: last?.sequence === applied ? last.storedMs : undefined };
+}
