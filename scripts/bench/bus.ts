@@ -10,6 +10,9 @@ import { availableParallelism, totalmem, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
+import { Admission } from '../../src/admission/admission.ts';
+import { budgetBytesFor } from '../../src/admission/memory-budget.ts';
+import { loopUtilizationMeter, memoryLimitBytes } from '../../src/platform/process-reading.ts';
 import { connectBus, type Bus } from '../../src/bus/connection.ts';
 import { LocalBodies } from '../../src/bus/local-bodies.ts';
 import type { OperationHandler } from '../../src/bus/operation.ts';
@@ -85,6 +88,14 @@ async function serveNode(
     node: nodeId(1),
     operations: [served('PutObject', put), served('GetObject', get), served('HeadObject', head)],
     version: '0.1.0',
+    admission: new Admission({
+      clock: bus.clock,
+      metrics: noMetrics,
+      budgetBytes: budgetBytesFor(memoryLimitBytes()),
+      uploadsMax: Infinity,
+      utilization: loopUtilizationMeter(),
+      pressure: () => undefined,
+    }),
     ...(localBodies === undefined ? {} : { localBodies }),
     tickets,
   });

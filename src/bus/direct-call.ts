@@ -2,7 +2,7 @@
 //
 // Owns: what a request over the bus would have gone through on its way to the handler. Not here: envelopes
 // and streams; a body is the caller's own stream, a result is the handler's own object.
-//   D1. The limiter, the validators and the counters are those of the server: a direct call is refused where
+//   D1. Admission, the validators and the counters are those of the server: a direct call is refused where
 //       a message is.
 //   D2. Every failure is an S3Error; the body of a refused call is left to its owner.
 
@@ -12,9 +12,8 @@ import { S3Error } from '../contracts/s3-errors.ts';
 import { withoutNulls } from '../contracts/validators.ts';
 import type { OperationName } from '../contracts/operations.ts';
 import type { IncomingBody, OutgoingBody } from '../core/body.ts';
-import type { Limiter } from '../platform/limiter.ts';
 import type { CallContext, OperationReply } from './operation.ts';
-import type { ServedOperation } from './operation-parts.ts';
+import { permitFor, type ServedOperation, type ServerParts } from './operation-parts.ts';
 
 export interface DirectOptions {
   readonly context: CallContext;
@@ -57,13 +56,13 @@ export function directObjects(calls: DirectCalls): DirectCalls {
 const NEVER = new AbortController().signal;
 
 export async function callDirectly(
-  limiter: Limiter,
+  parts: ServerParts,
   operation: ServedOperation,
   parameters: object,
   options: DirectOptions,
 ): Promise<DirectReply> {
   const { context, body, signal = NEVER } = options;
-  const release = await limiter.acquire();
+  const permit = await permitFor(parts, operation, context, options.signal);
   try {
     const checked = withoutNulls(parameters as Record<string, unknown>);
     const problem = operation.validate(checked);
@@ -75,13 +74,14 @@ export async function callDirectly(
       context,
       parameters: checked,
       ...(body === undefined ? {} : { body }),
+      admission: permit.admission,
       signal,
     });
     return directReply(reply, context);
   } catch (error) {
     throw s3ErrorOf(error);
   } finally {
-    release();
+    permit.end();
   }
 }
 

@@ -43,7 +43,13 @@ import {
   type RequestBody,
 } from './operation-request.ts';
 import type { GrantedTicket, TicketHolder } from './ticket-registry.ts';
-import { placesFor, type ServedOperation, type ServerParts } from './operation-parts.ts';
+import {
+  isAdminOperation,
+  permitFor,
+  type Permit,
+  type ServedOperation,
+  type ServerParts,
+} from './operation-parts.ts';
 
 const EMPTY = new Uint8Array(0);
 /** Room for the headers beside an inline body or result. */
@@ -76,13 +82,14 @@ export class OperationExchange {
   async run(): Promise<string | undefined> {
     try {
       this.#readHeaders();
-      const release = await placesFor(this.#parts, this.#operation).acquire();
+      const { operators, callerChecks } = this.#parts;
+      await (isAdminOperation(this.#operation) ? operators : callerChecks).run(() => this.#checkCaller());
+      const permit = await permitFor(this.#parts, this.#operation, this.#context);
       try {
-        await this.#checkCaller();
-        await this.#reply(await this.#operation.handler(await this.#readCall()));
+        await this.#reply(await this.#operation.handler(await this.#readCall(permit)));
         return undefined;
       } finally {
-        release();
+        permit.end();
       }
     } catch (error) {
       return this.#replyError(error);
@@ -114,7 +121,7 @@ export class OperationExchange {
     this.#context = checked instanceof Promise ? await checked : checked;
   }
 
-  async #readCall(): Promise<OperationCall> {
+  async #readCall({ admission }: Permit): Promise<OperationCall> {
     const { description } = this.#operation;
     const { takesBody, name } = description;
     requireBoundedParameters(this.#msg, this.#headers, description);
@@ -132,6 +139,7 @@ export class OperationExchange {
       context: this.#context,
       parameters,
       ...(body === undefined ? {} : { body }),
+      admission,
       get signal() {
         return signal();
       },
@@ -355,7 +363,8 @@ export class OperationExchange {
   #logError(s3: S3Error, error: unknown): void {
     const fields = { operation: this.#operation.description.name, requestId: this.#context.requestId, error };
     if (s3.code === 'InternalError') this.#parts.log.error('an operation failed', fields);
-    else if (s3.status >= 500) this.#parts.log.warn('an operation could not be done', fields);
+    else if (s3.status >= 500 && s3.code !== 'SlowDown')
+      this.#parts.log.warn('an operation could not be done', fields);
     else this.#parts.log.debug('an operation was refused', fields);
   }
 

@@ -1,6 +1,8 @@
 // What the server of operations and its exchanges share.
 
 import type { MsgHdrs } from '@nats-io/transport-node';
+import type { Admission } from '../admission/admission.ts';
+import type { BodyAdmission } from '../core/body-admission.ts';
 import type { LazyBulkLink } from './bulk-link.ts';
 import type { HeaderMap } from './envelope.ts';
 import type { LocalBodies } from './local-bodies.ts';
@@ -24,20 +26,33 @@ export function isAdminOperation({ description }: ServedOperation): boolean {
   return description.subject.startsWith(OPERATORS);
 }
 
-/** Where an operation has to stand in line. */
-export function placesFor({ places }: Pick<ServerParts, 'places'>, operation: ServedOperation): Limiter {
-  return isAdminOperation(operation) ? places.operators : places.users;
+/** The permission to run a handler. */
+export interface Permit {
+  readonly admission?: BodyAdmission;
+  end(): void;
+}
+
+/** Waits until the operation may run for this caller, or throws `overloaded`. */
+export async function permitFor(
+  { admission, operators }: Pick<ServerParts, 'admission' | 'operators'>,
+  operation: ServedOperation,
+  { accountId }: CallContext,
+  signal?: AbortSignal,
+): Promise<Permit> {
+  if (isAdminOperation(operation)) return { end: await operators.acquire() };
+  const request = await admission.admit(accountId, signal);
+  return { admission: request, end: () => request.end() };
 }
 
 /** What exchanges share. */
 export interface ServerParts {
   readonly clock: Clock;
   readonly log: Logger;
-  /**
-   * Places for requests of users, and others for those of operators: these are answered however many of those
-   * wait.
-   */
-  readonly places: { readonly users: Limiter; readonly operators: Limiter };
+  readonly admission: Pick<Admission, 'admit'>;
+  /** Operators have slots of their own, so they are answered however many users wait. */
+  readonly operators: Limiter;
+  /** Bounds the checks of callers, which come before admission because admission needs the account. */
+  readonly callerChecks: Limiter;
   readonly bulk: LazyBulkLink;
   readonly localBodies: LocalBodies | undefined;
   /** Absent: no body goes past NATS. */

@@ -2,9 +2,8 @@
 //
 //   O1. Every operation listens on its general subject (queue group), its aliases, and its subject at this
 //       node.
-//   O2. At most OPERATIONS_RUNNING_MAX handlers run; a bounded line waits, for a bounded time; the next
-//       request is answered SlowDown. What operators ask has places of its own, so that a node under a flood
-//       still says how it is.
+//   O2. A handler of a user runs only after admission control has admitted it. Operators have slots of their
+//       own, so that a node under a flood still reports its state.
 //   O3. `stop` loses no request: listening ends first, what was received is answered, then streams run out.
 //   O4. A direct call of the same process (direct-call.ts) counts, waits and drains like a message.
 //   O5. A request whose reply subject is missing, or not one a caller may name, is dropped unhandled.
@@ -13,28 +12,27 @@
 
 import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 
+import type { Admission } from '../admission/admission.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
 import {
   ADMIN_OPERATIONS_RUNNING_MAX,
   ADMIN_OPERATIONS_WAITING_MAX,
   CALL_ALIVE_INTERVAL_MS,
+  CALLS_PENDING_MAX,
   OPERATION_WAIT_MAX_MS,
   OPERATIONS_RUNNING_MAX,
-  OPERATIONS_WAITING_MAX,
 } from '../core/limits.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { subjectAtNode, type OperationName } from '../contracts/operations.ts';
 import { settledWithin } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';
 import { LATENCY_BUCKETS_S, noMetrics, type HistogramMetric, type Metrics } from '../platform/metrics.ts';
-import type { PressureGauge } from '../platform/pressure.ts';
 import { settled, supervise } from '../platform/supervise.ts';
 import { LazyBulkLink } from './bulk-link.ts';
 import {
   type CallerCheck,
   isAdminOperation,
-  placesFor,
   type ServedOperation,
   type ServerParts,
 } from './operation-parts.ts';
@@ -63,8 +61,7 @@ export interface OperationServerOptions {
   /** Semantic version, for `nats micro`. */
   readonly version: string;
   readonly metrics?: Metrics;
-  /** While it gives a reason requests of users are answered SlowDown; those of operators are taken. */
-  readonly pressure?: PressureGauge;
+  readonly admission: Pick<Admission, 'admit'>;
   /** Why this node cannot serve users right now; undefined if it can. It is polled. */
   readonly cannotServe?: () => string | undefined;
 }
@@ -101,10 +98,9 @@ export class OperationServer implements DirectCalls {
     this.#parts = {
       clock: bus.clock,
       log: bus.log,
-      places: {
-        users: new Limiter(OPERATIONS_RUNNING_MAX, OPERATIONS_WAITING_MAX, wait, options.pressure),
-        operators: new Limiter(ADMIN_OPERATIONS_RUNNING_MAX, ADMIN_OPERATIONS_WAITING_MAX, wait),
-      },
+      admission: options.admission,
+      operators: new Limiter(ADMIN_OPERATIONS_RUNNING_MAX, ADMIN_OPERATIONS_WAITING_MAX, wait),
+      callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
       bulk: new LazyBulkLink(bus, `s3.io.${node}`),
       localBodies,
       tickets: options.tickets,
@@ -152,12 +148,11 @@ export class OperationServer implements DirectCalls {
     options: DirectOptions,
   ): Promise<DirectReply> {
     const { clock } = this.#parts;
-    const limiter = placesFor(this.#parts, operation);
     const startedMs = clock.monotonicMs();
     let code: string | undefined;
     this.#directCalls += 1;
     try {
-      return await callDirectly(limiter, operation, parameters, options);
+      return await callDirectly(this.#parts, operation, parameters, options);
     } catch (error) {
       code = s3ErrorOf(error).code;
       throw error;

@@ -1,6 +1,7 @@
 // One `s3.*` operation on the bus, as both ends see it: the envelope of docs/nats-api.md without its
 // encoding.
 
+import type { BodyAdmission } from '../core/body-admission.ts';
 import type { IncomingBody, OutgoingBody } from '../core/body.ts';
 import type { RequestOrigin } from '../core/request-origin.ts';
 
@@ -25,6 +26,8 @@ export interface OperationCall {
   readonly parameters: Readonly<Record<string, unknown>>;
   /** Present for operations that take a body. */
   readonly body?: IncomingBody;
+  /** Reserves memory for the bodies that the handler moves. Absent for the requests of operators. */
+  readonly admission?: BodyAdmission | undefined;
   /** Fires when the caller is known to be gone. */
   readonly signal: AbortSignal;
 }

@@ -257,6 +257,8 @@ export interface S3Config {
    * 0006).
    */
   readonly directCalls: boolean;
+  /** The memory budget of transfers. Absent: it is derived from the node's memory limit. */
+  readonly transferMemoryBytes?: number;
   /** Addresses and ranges of proxies that are believed about who sent a request, and whether over TLS. */
   readonly trustedProxies: readonly string[];
   /** Take keys of clients (SSE-C) over connections without TLS, where they can be read on the way. */

@@ -135,6 +135,7 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
       ],
       plain_customer_keys: ['only without tls', 'Take SSE-C keys over plain HTTP too.'],
       unlimited_list_accounts: ['[]', 'Accounts whose programs cannot page: they get listings whole.'],
+      transfer_memory_mib: ['by the memory limit', 'Memory for uploads, downloads and copies on each node.'],
       direct_calls: [
         'true',
         'GET, HEAD, PUT and listings reach the node in the same process without a NATS message.',

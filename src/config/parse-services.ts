@@ -34,6 +34,7 @@ const GIB = 1024 ** 3;
 const FILE_STORE_BYTES_DEFAULT = 10 * GIB;
 const FILE_STORE_BOUNDS = { min: GIB / 16, max: Number.MAX_SAFE_INTEGER };
 /** Below that a node would need the view of another one after every absence. */
+const TRANSFER_MEMORY_BOUNDS = { min: 32, max: 65_536 };
 const STREAM_MESSAGES_BOUNDS = { min: 1_000, max: Number.MAX_SAFE_INTEGER };
 /** JetStream replicates at most five times. */
 const REPLICA_BOUNDS = { min: 1, max: 5 };
@@ -54,6 +55,7 @@ export function parseS3(root: Section): { s3: S3Config; endpoint: EndpointDefaul
     port: section.optionalInteger('port', PORT_BOUNDS),
   };
   const http = parsePlainListener(section);
+  const transferMib = section.optionalInteger('transfer_memory_mib', TRANSFER_MEMORY_BOUNDS);
   const quicPort = section.optionalInteger('quic_port', OPTIONAL_PORT_BOUNDS);
   const tls = section.boolean('tls', true);
   // Spinifex also reads files with [[host]] entries and refuses our settings in them, so they keep its behaviour.
@@ -64,6 +66,7 @@ export function parseS3(root: Section): { s3: S3Config; endpoint: EndpointDefaul
     minTlsVersion: `TLSv${minTlsVersion}`,
     ...(http === undefined ? {} : { http }),
     ...(quicPort === undefined ? {} : { quicPort }),
+    ...(transferMib === undefined ? {} : { transferMemoryBytes: transferMib * 2 ** 20 }),
     domains: parseDomains(section),
     pathStyleHosts: parsePathStyleHosts(section, isOfSpinifex ? ['*'] : []),
     trustedProxies: parseProxies(section),

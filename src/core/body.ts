@@ -4,6 +4,7 @@
 // the producer lets go of its resources. A producer that fails throws out of the iteration; ending without a
 // throw means every byte was delivered.
 
+import type { BodyAdmission } from './body-admission.ts';
 import { PredastoreError } from './errors.ts';
 
 /** Digests that a sender may claim for a body, by their S3 names in lower case. */
@@ -46,6 +47,8 @@ export interface IncomingBody {
   readonly announced: readonly DigestAlgorithm[];
   /** The claims; complete only after `bytes` has ended, because trailers come last. */
   claims(): readonly DigestClaim[];
+  /** Present if the body comes from a client. Whoever stores it reserves memory before the first read. */
+  readonly admission?: BodyAdmission | undefined;
 }
 
 /** A body on its way out. `lengthBytes` is exact. */
@@ -53,10 +56,14 @@ export interface OutgoingBody {
   readonly lengthBytes: number;
   readonly bytes: AsyncIterable<Uint8Array>;
   /**
-   * In place of `bytes`, into memory of the reader: fills `target` as far as the body goes, and resolves with how much that is. The last
-   * byte comes when the source has ended well. Who stops early calls `return()` of `bytes`.
+   * Used in place of `bytes`: writes the next bytes into `target` and resolves with their number. The last
+   * byte comes only after the source has ended well. A reader that stops early calls `return()` of `bytes`.
    */
   readonly fill?: (target: Uint8Array) => Promise<number>;
+  /** The length of the next `target` that the body's memory reservation covers. */
+  readonly windowBytes?: () => number;
+  /** Keeps that reservation after the last `fill`, until the returned function is called. */
+  readonly retain?: () => () => void;
 }
 
 /** A half-open byte range `[start, end)` of an object or shard. */

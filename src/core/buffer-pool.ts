@@ -38,6 +38,12 @@ export class BufferPool {
     return block.bytes.subarray(0, lengthBytes);
   }
 
+  /** Leaves all idle buffers to the garbage collector. */
+  clear(): void {
+    this.#idle.clear();
+    this.#idleBytes = 0;
+  }
+
   /** One more holds the buffer that `part` lies in. Other memory is passed over, as by `give`. */
   share(part: Uint8Array): void {
     const block = this.#blocks.get(part.buffer);

@@ -190,7 +190,7 @@ export const TICKET_CONNECTIONS_MAX = 128;
 
 /** Streams waiting for one of those places, per direction; the next one is answered SlowDown. */
 export const STREAMS_WAITING_MAX = 256;
-/** Operations of one node that run at once; each may hold a stripe or a window of memory. */
+/** Request slots of one node. Long transfers give theirs back and reserve memory instead (src/admission/). */
 export const OPERATIONS_RUNNING_MAX = 256;
 /** Operations of one node waiting for a place; the next one is answered SlowDown. */
 export const OPERATIONS_WAITING_MAX = 2048;

@@ -14,6 +14,8 @@ import type { Random } from '../platform/random.ts';
 const FIRST_NOTICE_MS = 5_000;
 const NEXT_NOTICE_MS = 15_000;
 const LOOK_EVERY_MS = 1_000;
+/** Thousands of slow clients must not flood the log. */
+const NOTICES_PER_LOOK_MAX = 5;
 
 // Slow requests are named in the log while they still run: after five seconds, then every fifteen. One timer
 // serves all of them, and none runs while there are no requests.
@@ -91,9 +93,12 @@ export class InFlightWatch {
 
   #look(): void {
     const nowMs = this.#clock.monotonicMs();
+    let notices = 0;
     for (const entry of this.#running) {
       if (nowMs < entry.noticeAtMs) continue;
       entry.noticeAtMs = nowMs + NEXT_NOTICE_MS;
+      notices += 1;
+      if (notices > NOTICES_PER_LOOK_MAX) continue;
       const { requestId, method, from, operation, bucket, startedMs } = entry;
       this.#logger.warn('S3 request still running', {
         requestId,
@@ -103,6 +108,7 @@ export class InFlightWatch {
         bucket,
         object: entry.key,
         elapsedMs: Math.round(nowMs - startedMs),
+        inFlight: this.#running.size,
       });
     }
   }

@@ -3,14 +3,16 @@
 // Invariants:
 //  1. A 2xx with a body ends properly only when every byte of it was written and its source ended without an
 //     error; otherwise the connection is cut, so that no client takes a part for the whole.
-//  2. A client that reads nothing is given up, after two BODY_IDLE_TIMEOUT_MS at most, and the source is
-//     stopped.
+//  2. A client that reads nothing is given up, and the source is stopped. One that reads 256 KiB in every
+//     BODY_IDLE_TIMEOUT_MS is never given up.
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { OutgoingBody } from '../core/body.ts';
 import { bodyBuffers } from '../core/buffer-pool.ts';
 import { PredastoreError } from '../core/errors.ts';
+import { lagFree } from '../platform/clock.ts';
+import { SecuredSocket } from '../platform/secured-socket.ts';
 import { settled } from '../platform/supervise.ts';
 import type { HttpExchange } from './http-exchange.ts';
 
@@ -18,8 +20,15 @@ import type { HttpExchange } from './http-exchange.ts';
 const WINDOW_BYTES = 512 * 1024;
 /** What a client has to take within the idle timeout. */
 const PROGRESS_BYTES = 256 * 1024;
+/**
+ * Linux lets a send queue grow to 4 MiB, and reports room only after a third of it has left. The native TLS
+ * front keeps that queue short, but Node.js cannot.
+ */
+const UNREPORTED_BYTES = 1536 * 1024;
 
 export async function sendBody(exchange: HttpExchange, body: OutgoingBody): Promise<void> {
+  if (body.retain !== undefined && !exchange.response.destroyed)
+    exchange.response.once('close', body.retain());
   if (body.fill === undefined) await sendPortions(exchange, body);
   else await sendFilled(exchange, body, body.fill);
 }
@@ -40,17 +49,18 @@ async function sendPortions(exchange: HttpExchange, body: OutgoingBody): Promise
   endWith(exchange, last);
 }
 
-/** Sends by turns from two windows: one is filled while the other one is on its way. */
+/** Fills one window while another one is on its way. A body with short windows has only one at a time. */
 async function sendFilled(
   exchange: HttpExchange,
-  { lengthBytes, bytes }: OutgoingBody,
+  { lengthBytes, bytes, windowBytes = () => WINDOW_BYTES }: OutgoingBody,
   fill: NonNullable<OutgoingBody['fill']>,
 ): Promise<void> {
   let left = lengthBytes;
   try {
     let leaving: Promise<void> | undefined;
     while (left > 0) {
-      const window = bodyBuffers.take(Math.min(left, WINDOW_BYTES));
+      if (windowBytes() < WINDOW_BYTES) await leaving;
+      const window = bodyBuffers.take(Math.min(left, windowBytes()));
       const part = window.subarray(0, await fill(window));
       await leaving;
       left -= part.length;
@@ -80,12 +90,13 @@ export function endWith(
   response.end(last, onTaken);
   if (last !== undefined) onSent(last.length);
   if (request.socket.writableNeedDrain) readInOrder(request.socket);
-  if (!response.writableFinished) request.socket.setTimeout(patienceMs(idleTimeoutMs, last?.length ?? 0));
+  if (!response.writableFinished) request.socket.setTimeout(patienceMs(request.socket, idleTimeoutMs));
 }
 
-/** A socket tells of whole windows only: a slow client gets the time that a long one takes. */
-function patienceMs(idleTimeoutMs: number, lengthBytes: number): number {
-  return idleTimeoutMs * Math.max(1, Math.ceil(Math.min(lengthBytes, WINDOW_BYTES) / PROGRESS_BYTES));
+/** The time that the slowest accepted client may need before the socket reports that a write is done. */
+function patienceMs(socket: Socket, idleTimeoutMs: number): number {
+  const bytes = WINDOW_BYTES + (socket instanceof SecuredSocket ? 0 : UNREPORTED_BYTES);
+  return (idleTimeoutMs * bytes) / PROGRESS_BYTES;
 }
 
 /**
@@ -104,7 +115,7 @@ const inOrder = new WeakSet<Socket>();
 /** Writes a part of a body, and waits until the socket has taken it. */
 function written(exchange: HttpExchange, part: Uint8Array): Promise<void> {
   const { request, response, clock, idleTimeoutMs } = exchange;
-  const timeoutMs = patienceMs(idleTimeoutMs, part.length);
+  const timeoutMs = patienceMs(request.socket, idleTimeoutMs);
   if (response.destroyed) return Promise.reject(wentAway());
   return new Promise((resolve, reject) => {
     const settle = (): void => {
@@ -115,7 +126,7 @@ function written(exchange: HttpExchange, part: Uint8Array): Promise<void> {
       settle();
       reject(wentAway());
     };
-    const timer = clock.after(timeoutMs, () => {
+    const timer = lagFree(clock).after(timeoutMs, () => {
       settle();
       reject(new PredastoreError('cancelled', `the client read next to nothing for ${timeoutMs} ms`));
     });

@@ -21,7 +21,17 @@ export async function sendReply(
     await sendWhole(exchange, reply.status, headers, reply.xml);
     return;
   }
-  writeHead(exchange, reply.status, headers, unreadBodyOf(exchange.request, exchange.continued()) !== 'none');
+  try {
+    writeHead(
+      exchange,
+      reply.status,
+      headers,
+      unreadBodyOf(exchange.request, exchange.continued()) !== 'none',
+    );
+  } catch (error) {
+    await reply.stream.bytes[Symbol.asyncIterator]().return?.();
+    throw error;
+  }
   await sendBody(exchange, reply.stream);
 }
 
@@ -73,7 +83,7 @@ async function sendWhole(
     response.write(sentBody);
     exchange.onSent(sentBody.length);
   }
-  await endAfterDraining(request, response, exchange.clock);
+  await endAfterDraining(request, response, exchange.clock, status === 503 && unread === 'long');
 }
 
 function describeBody(headers: OutgoingHttpHeaders, status: number, body: Buffer | undefined): void {

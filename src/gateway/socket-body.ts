@@ -17,7 +17,8 @@ import {
   UNREAD_BODY_KEEP_ALIVE_BYTES_MAX,
   UNREAD_BODY_LINGER_BYTES_MAX,
 } from '../core/limits.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import { lagFree, type Clock, type Timer } from '../platform/clock.ts';
+import { Limiter } from '../platform/limiter.ts';
 
 export interface SocketBodyOptions {
   readonly clock: Clock;
@@ -33,6 +34,9 @@ interface Waiter {
   reject(error: unknown): void;
 }
 
+/** A body that has arrived at a lower rate is not read ahead, because there may be thousands of them. */
+const READ_AHEAD_BYTES_PER_MS_MIN = 256;
+
 const END: IteratorResult<Uint8Array> = { done: true, value: undefined };
 
 export class SocketBody implements AsyncIterableIterator<Uint8Array> {
@@ -42,6 +46,7 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
   #queuedBytes = 0;
   #receivedBytes = 0;
   #started = false;
+  #startedMs = 0;
   #ended = false;
   #failure: PredastoreError | undefined;
   #waiter: Waiter | undefined;
@@ -80,7 +85,7 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
     assert(this.#waiter === undefined, 'a body has one reader');
     return new Promise((resolve, reject) => {
       this.#waiter = { resolve, reject };
-      this.#waitingSinceMs = this.#options.clock.monotonicMs();
+      this.#waitingSinceMs = lagFree(this.#options.clock).monotonicMs();
       this.#timer ??= this.#watch(this.#options.idleTimeoutMs);
     });
   }
@@ -95,6 +100,7 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
 
   #start(): void {
     this.#started = true;
+    this.#startedMs = this.#options.clock.monotonicMs();
     this.#options.onFirstRead();
     const request = this.#request;
     if (request.destroyed && !request.complete) {
@@ -118,7 +124,9 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
     }
     this.#queue.push(chunk);
     this.#queuedBytes += chunk.length;
-    if (this.#queuedBytes >= REQUEST_BUFFER_BYTES_MAX) this.#request.pause();
+    const elapsedMs = this.#options.clock.monotonicMs() - this.#startedMs;
+    const isSlow = this.#receivedBytes < elapsedMs * READ_AHEAD_BYTES_PER_MS_MIN;
+    if (isSlow || this.#queuedBytes >= REQUEST_BUFFER_BYTES_MAX) this.#request.pause();
   };
 
   readonly #onEnd = (): void => {
@@ -141,8 +149,9 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
 
   /** One timer for the whole body, set again when it finds progress. */
   #watch(delayMs: number): Timer {
-    return this.#options.clock.after(delayMs, () => {
-      const { clock, idleTimeoutMs } = this.#options;
+    const clock = lagFree(this.#options.clock);
+    return clock.after(delayMs, () => {
+      const { idleTimeoutMs } = this.#options;
       const idleMs = this.#waiter === undefined ? 0 : clock.monotonicMs() - this.#waitingSinceMs;
       if (idleMs >= idleTimeoutMs) {
         this.#fail(new PredastoreError('body-stalled', `no byte of the body came for ${idleTimeoutMs} ms`));
@@ -182,6 +191,10 @@ function interrupted(): PredastoreError {
 
 /** How long a client may go on sending after it was answered. */
 const LINGER_MS = 5_000;
+/** Discarding a body costs a third of what storing it does, so an overloaded node discards few at once. */
+const overloadDrains = new Limiter(4, Infinity);
+/** How long a client that reads its answer only after sending may wait for its turn. */
+const DRAIN_WAIT_MS = 20_000;
 
 export type UnreadBody = 'none' | 'short' | 'long' | 'awaiting-continue';
 
@@ -203,10 +216,18 @@ export async function endAfterDraining(
   request: IncomingMessage,
   response: ServerResponse,
   clock: Clock,
+  isOverloaded: boolean,
 ): Promise<void> {
-  await drain(request, clock);
+  await (isOverloaded ? drainInTurn(request, clock) : drain(request, clock));
   response.end();
   if (!request.complete) request.socket.destroySoon();
+}
+
+async function drainInTurn(request: IncomingMessage, clock: Clock): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + DRAIN_WAIT_MS;
+  await overloadDrains.run(async () => {
+    if (clock.monotonicMs() < deadlineMs) await drain(request, clock);
+  });
 }
 
 function drain(request: IncomingMessage, clock: Clock): Promise<void> {

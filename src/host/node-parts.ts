@@ -14,7 +14,7 @@ import type { Maintenance } from '../maintenance/maintenance.ts';
 import { startReclaimer } from '../maintenance/reclaimer.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
-import type { PressureWatch } from '../platform/pressure.ts';
+import type { RunningAdmission } from './start/start-admission.ts';
 import { withStartPatience } from '../platform/start-patience.ts';
 import { createShardClient } from '../shards/node-shard-client.ts';
 import type { ShardClient } from '../shards/shard-client.ts';
@@ -80,7 +80,7 @@ interface GatewayParts {
 /** What is there before the parts. */
 interface Ground {
   readonly directory: DataDirectory;
-  readonly pressure: PressureWatch;
+  readonly load: RunningAdmission;
   readonly certificate: ServedCertificate | undefined;
 }
 
@@ -89,7 +89,7 @@ export class NodeParts {
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
   readonly #directory: DataDirectory;
-  readonly #pressure: PressureWatch;
+  readonly #load: RunningAdmission;
   readonly #certificate: ServedCertificate | undefined;
   readonly #lines: ShardViewLines;
   #traffic: TrafficShare | undefined;
@@ -99,7 +99,7 @@ export class NodeParts {
     this.#settings = settings;
     this.#runtime = runtime;
     this.#directory = ground.directory;
-    this.#pressure = ground.pressure;
+    this.#load = ground.load;
     this.#certificate = ground.certificate;
     this.#lines = new ShardViewLines(settings.config, runtime);
   }
@@ -158,8 +158,8 @@ export class NodeParts {
     const sources = { config, self, metadata, membership, certificate: this.#certificate };
     const reports = await this.#startReports(bus, new ClusterRing(config, metadata.members), sources);
     const localBodies = new LocalBodies(clock, random);
-    const pressure = this.#pressure.reason;
-    const plan = { config, self, bus, localBodies, identities, pressure, metadata, ...reports };
+    const { admission } = this.#load;
+    const plan = { config, self, bus, localBodies, identities, admission, metadata, ...reports };
     await this.#parts.start(
       'service',
       () => startFencedService(plan, this.#runtime),
@@ -347,9 +347,9 @@ export class NodeParts {
     traffic.repairs = () => maintenance.report.repair;
     const adminTraffic = (): ReplyOf<'AdminTraffic'> => traffic.answer();
     const admin = { adminMaintenance, adminMembership, adminTraffic, usage: metadata.usage, ...reports };
-    const pressure = this.#pressure.reason;
+    const { admission } = this.#load;
     const tickets = await this.#startTickets();
-    const edges = { config, self, bus, localBodies, stores, identities, pressure, metadata };
+    const edges = { config, self, bus, localBodies, stores, identities, admission, metadata };
     const replication = await this.#parts.start(
       'replication',
       () => startReplication({ config, self, bus, metadata, objects: stores.objects }, this.#runtime),
@@ -438,7 +438,13 @@ export class NodeParts {
     return { maintenance, sweeps: { coverage, report: () => maintenance.report.repair } };
   }
 
-  async #startGateway({ client: ours, identities, readiness, logged, buckets }: GatewayParts): Promise<void> {
+  async #startGateway({
+    client: ours,
+    identities,
+    readiness: others,
+    logged,
+    buckets,
+  }: GatewayParts): Promise<void> {
     const { config, node } = this.#settings;
     const at = present(node.gateway, 'the address of the gateway');
     const client = await this.#parts.start(
@@ -449,7 +455,8 @@ export class NodeParts {
         return Promise.resolve();
       },
     );
-    const pressure = this.#pressure.reason;
+    const pressure = this.#load.admission.checkPressure;
+    const readiness = (): Promise<Readiness> => this.#load.readiness(others);
     const certificate = this.#certificate;
     const access = await this.#parts.start(
       'access log',

@@ -9,8 +9,6 @@ import { systemFiles } from '../platform/files.ts';
 import { requireKeysOf } from '../segments/rotate-state.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { reportNativeCore } from '../platform/native-status.ts';
-import { PressureWatch } from '../platform/pressure.ts';
-import { readProcess } from '../platform/process-reading.ts';
 import {
   claimDataDirectory,
   dataDirectoryOf,
@@ -23,6 +21,7 @@ import { forgetKeys, keepKeyChoice, loadNodeKeys, type NodeKeys } from './data/n
 import type { NodeSettings, Runtime } from './node-settings.ts';
 import { startServedCertificate, type ServedCertificate } from './certificates/served-certificate.ts';
 import { SpaceReserve } from './data/space-reserve.ts';
+import { startAdmission } from './start/start-admission.ts';
 import { requireStartRoom } from './start-room.ts';
 import { startNatsServer } from './nats/start-nats-server.ts';
 
@@ -58,7 +57,6 @@ class NodeBuilder {
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
   readonly #directory: DataDirectory;
-  readonly #pressure: PressureWatch;
   #store: ShardStore | undefined;
   #certificate: ServedCertificate | undefined;
 
@@ -67,9 +65,6 @@ class NodeBuilder {
     this.#settings = settings;
     this.#runtime = runtime;
     this.#directory = dataDirectoryOf(settings.basePath, settings.node.id);
-    const { clock, metrics } = runtime;
-    const logger = runtime.log.child({ part: 'pressure' });
-    this.#pressure = new PressureWatch({ read: readProcess, clock, logger, metrics });
   }
 
   async start(): Promise<void> {
@@ -104,11 +99,15 @@ class NodeBuilder {
     await keepKeyChoice(this.#settings, this.#directory);
     await this.#startCertificate(keys.clusterKey);
     await requireKeysOf({ ...keys, files: systemFiles, directory: this.#directory.segments });
-    await this.#watchPressure();
+    const load = await this.#parts.start(
+      'admission control',
+      () => startAdmission(this.#settings.config, this.#runtime),
+      (started) => started.stop(),
+    );
     await this.#startNatsServer(keys.clusterKey);
     // Loading the rest of the program takes a second, and the NATS servers need longer to elect their leaders.
     const { NodeParts } = await import('./node-parts.ts');
-    const ground = { directory: this.#directory, pressure: this.#pressure, certificate: this.#certificate };
+    const ground = { directory: this.#directory, load, certificate: this.#certificate };
     this.#store = await new NodeParts(this.#parts, this.#settings, this.#runtime, ground).start(keys);
   }
 
@@ -117,17 +116,6 @@ class NodeBuilder {
       'native core',
       () => Promise.resolve(reportNativeCore(this.#runtime.log, this.#runtime.metrics)),
       (stopReporting) => Promise.resolve(stopReporting()),
-    );
-  }
-
-  async #watchPressure(): Promise<void> {
-    await this.#parts.start(
-      'pressure watch',
-      () => this.#pressure.start(),
-      () => {
-        this.#pressure.stop();
-        return Promise.resolve();
-      },
     );
   }
 

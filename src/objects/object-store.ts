@@ -3,6 +3,7 @@
 // Failures that are nobody's answer (a plane unreachable, a body cut short, a digest that does not match) are thrown
 // PredastoreErrors; after any of them the object is what it was before.
 
+import type { BodyAdmission } from '../core/body-admission.ts';
 import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../core/body.ts';
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
 import type { CustomerKey, KeyRefusal, ShownKeys } from './customer-key.ts';
@@ -99,6 +100,8 @@ export type PutOutcome =
 
 export interface GetRequest extends VersionLocator, ShownKeys {
   readonly conditions: Conditions;
+  /** Absent for the node's own reads, which take no part of the memory budget. */
+  readonly admission?: BodyAdmission | undefined;
   /** For `head`: what is on record is asked for, no key has to be shown. */
   readonly recordOnly?: true;
   /** The raw Range header. Multiple and malformed ranges are ignored, as AWS does. */

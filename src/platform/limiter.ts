@@ -13,26 +13,15 @@ export class Limiter {
   readonly #places: number;
   readonly #lineMax: number;
   readonly #wait: QueueWait | undefined;
-  readonly #closed: () => string | undefined;
   /** In the order of their coming. */
   readonly #line = new Set<() => void>();
   #busy = 0;
 
-  /**
-   * `places` run at once; at most `lineMax` wait, each within `wait`; the next one is refused with
-   * `overloaded`. So is every request that comes while `closed` gives a reason; requests in the queue are
-   * still admitted.
-   */
-  constructor(
-    places: number,
-    lineMax: number,
-    wait?: QueueWait,
-    closed: () => string | undefined = () => undefined,
-  ) {
+  /** `places` run at once, and at most `lineMax` wait, each within `wait`. The next one gets `overloaded`. */
+  constructor(places: number, lineMax: number, wait?: QueueWait) {
     this.#places = places;
     this.#lineMax = lineMax;
     this.#wait = wait;
-    this.#closed = closed;
   }
 
   get busy(): number {
@@ -45,8 +34,6 @@ export class Limiter {
 
   /** Waits for a place; the returned function gives it back (once; further calls do nothing). */
   async acquire(): Promise<() => void> {
-    const reason = this.#closed();
-    if (reason !== undefined) throw new PredastoreError('overloaded', `no work is taken: ${reason}`);
     if (this.#busy < this.#places) {
       this.#busy += 1;
     } else {

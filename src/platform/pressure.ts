@@ -3,8 +3,8 @@
 //
 // Measures and judges only: the queues that admit work ask for the reason. Operators are always answered.
 // Invariants:
-//   1. One stall is no pressure: the event loop counts as late when it was late in every tick of
-//      LOOP_WINDOW_MS.
+//   1. One stall is no pressure, however long: the event loop must be late in every tick of LOOP_WINDOW_MS,
+//      and in at least LATE_TICKS_MIN ticks.
 //   2. Pressure ends below a lower mark than it begins at, so that admission does not flutter.
 
 import type { Clock, Timer } from './clock.ts';
@@ -28,6 +28,8 @@ export type PressureGauge = () => PressureKind | undefined;
 
 export interface PressureOptions {
   readonly read: () => ProcessReading;
+  /** Receives each reading, about once a second. */
+  readonly onReading?: (reading: ProcessReading) => void;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -35,10 +37,11 @@ export interface PressureOptions {
 
 const TICK_MS = 100;
 /** Reading memory and descriptors costs some milliseconds where there are thousands. */
-const READ_EVERY_TICKS = 10;
+const READ_EVERY_MS = 1_000;
 /** Clients wait longer than this for every turn of the loop: more of them would only make all wait longer. */
 const LOOP_LATE_MS = 500;
 const LOOP_WINDOW_MS = 3_000;
+const LATE_TICKS_MIN = 3;
 const USED_HIGH = 0.9;
 const USED_LOW = 0.85;
 
@@ -51,7 +54,8 @@ export class PressureWatch {
   #timer: Timer | undefined;
   #expectedMs = 0;
   #onTimeMs = 0;
-  #ticks = 0;
+  #lateTicks = 0;
+  #readMs = 0;
 
   constructor(options: PressureOptions) {
     this.#options = options;
@@ -85,15 +89,17 @@ export class PressureWatch {
 
   #tick(): void {
     const nowMs = this.#options.clock.monotonicMs();
-    if (nowMs - this.#expectedMs < LOOP_LATE_MS) this.#onTimeMs = nowMs;
-    this.#set('event-loop', nowMs - this.#onTimeMs >= LOOP_WINDOW_MS);
-    this.#ticks += 1;
-    if (this.#ticks % READ_EVERY_TICKS === 0) this.#look();
+    this.#lateTicks = nowMs - this.#expectedMs < LOOP_LATE_MS ? 0 : this.#lateTicks + 1;
+    if (this.#lateTicks === 0) this.#onTimeMs = nowMs;
+    this.#set('event-loop', this.#lateTicks >= LATE_TICKS_MIN && nowMs - this.#onTimeMs >= LOOP_WINDOW_MS);
+    if (nowMs - this.#readMs >= READ_EVERY_MS) this.#look();
     this.#tickLater(nowMs);
   }
 
   #look(): void {
+    this.#readMs = this.#options.clock.monotonicMs();
     const reading = this.#options.read();
+    this.#options.onReading?.(reading);
     this.#judge('memory', reading.memoryBytes, reading.memoryLimitBytes);
     this.#judge('heap', reading.heapBytes, reading.heapLimitBytes);
     this.#judge('descriptors', reading.descriptors, reading.descriptorsLimit);

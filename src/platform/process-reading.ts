@@ -3,18 +3,25 @@
 
 import { readFileSync, readdirSync } from 'node:fs';
 import { totalmem } from 'node:os';
-import { getHeapStatistics } from 'node:v8';
+import { performance } from 'node:perf_hooks';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { systemCodeOf } from '../core/errors.ts';
+import { nativeCore } from '../native/addon.ts';
 import type { ProcessReading } from './pressure.ts';
 
 const ANONYMOUS_KIB = /^RssAnon:\s+(\d+)/m;
+/** An allowance for what V8 does not count: thread stacks, LMDB and TLS. */
+const UNTRACKED_BYTES = 96 * 1024 * 1024;
 const OPEN_FILES_LIMIT = /^Max open files\s+(\d+)/m;
 
 /** Costs a millisecond or two per ten thousand open descriptors. */
 export function readProcess(): ProcessReading {
   const heap = getHeapStatistics();
+  // Only the native core can make malloc return free memory. Without it, that memory must not count as used.
+  const usedBytes = heap.total_physical_size + heap.external_memory + UNTRACKED_BYTES;
   return {
-    memoryBytes: ownMemoryBytes(),
+    memoryBytes: nativeCore === null ? Math.min(ownMemoryBytes(), usedBytes) : ownMemoryBytes(),
     memoryLimitBytes: memoryLimitBytes(),
     heapBytes: heap.used_heap_size,
     heapLimitBytes: heap.heap_size_limit,
@@ -59,6 +66,28 @@ export function descriptorsLimit(): number {
     if (systemCodeOf(error) !== 'EMFILE') return 0;
   }
   return lastLimit;
+}
+
+/** Returns a function that gives the fraction of the time since its last call in which the event loop was busy. */
+export function loopUtilizationMeter(): () => number {
+  let before = performance.eventLoopUtilization();
+  return () => {
+    const now = performance.eventLoopUtilization();
+    const { utilization } = performance.eventLoopUtilization(now, before);
+    before = now;
+    return utilization;
+  };
+}
+
+let collector: (() => void) | undefined;
+
+/** Runs a full garbage collection, which blocks the event loop for some tens of milliseconds. */
+export function collectGarbage(): void {
+  if (collector === undefined) {
+    setFlagsFromString('--expose-gc');
+    collector = runInNewContext('gc') as () => void;
+  }
+  collector();
 }
 
 /** How often threads of this process have waited for a page of a mapped file. */

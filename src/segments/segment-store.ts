@@ -328,6 +328,7 @@ class SegmentStore implements ShardStore {
       lengthBytes,
       reservation,
       nonces: this.#nonces,
+      clock: this.#parts.options.clock,
       sealsBeside: this.#sealsBeside,
       commit: (shard) => this.#commit({ expects, isSynced: false, ...shard }),
       release: (unused) => {

@@ -27,6 +27,7 @@ import { nodeId } from '../../src/core/ids.ts';
 import { systemClock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { systemRandom } from '../../src/platform/random.ts';
+import { testAdmission } from './admission.ts';
 import { underLoad } from './load.ts';
 
 export const CONTEXT: CallContext = { requestId: 'TEST-1', accountId: '123456789012' };
@@ -153,6 +154,7 @@ export class BusFixture {
       node: nodeId(id),
       operations: options.operations ?? this.store.served(),
       version: '0.1.0',
+      admission: testAdmission(),
       ...(options.localBodies === undefined ? {} : { localBodies: options.localBodies }),
       ...(options.callers === undefined ? {} : { callers: options.callers }),
       tickets: options.tickets,

@@ -58,6 +58,8 @@ export interface TestClusterOptions {
   readonly later?: number;
   /** More lines for the configuration: tables (`[reclaim]\ngrace_seconds = 1`) or keys of tables that are not used here. */
   readonly config?: string;
+  /** More lines for the table `[s3]`. */
+  readonly s3?: string;
   /** The failure domain of each node, in the order of their ids. */
   readonly domains?: readonly string[];
   readonly logLevel?: string;
@@ -367,6 +369,7 @@ secret_access_key = "${TEST_CREDENTIALS.secretAccessKey}"
 account_id = "${TEST_CREDENTIALS.accountId}"
 [s3]
 port = ${PORTS.s3}
+${options.s3 ?? ''}
 ${entries.join('')}
 ${config}
 `;

@@ -1,5 +1,6 @@
 // The operations of this node on NATS.
 
+import type { Admission } from '../../admission/admission.ts';
 import { principalArnOf } from '../../auth/credentials.ts';
 import { SignatureVerifier } from '../../auth/sigv4.ts';
 import type { Bus } from '../../bus/connection.ts';
@@ -13,7 +14,6 @@ import { validateRequest } from '../../contracts/validators.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { PressureGauge } from '../../platform/pressure.ts';
 import { BusCallers } from '../../service/access/bus-callers.ts';
 import type { HealthSource } from '../../service/admin/operations.ts';
 import { AnswerBook } from '../../service/idempotency/answer-book.ts';
@@ -37,7 +37,7 @@ interface ServerPlan extends Required<HealthSource> {
   readonly metadata: MetadataPlane;
   readonly localBodies: LocalBodies;
   readonly identities: Identities;
-  readonly pressure: PressureGauge;
+  readonly admission: Admission;
   readonly tickets?: TicketRegistry;
   readonly adminStatus: () => Promise<ReplyOf<'AdminStatus'>>;
 }
@@ -126,7 +126,7 @@ function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Pr
     queueGroup: config.nats.queueGroup,
     version: predastoreVersion(),
     metrics: runtime.metrics,
-    pressure: plan.pressure,
+    admission: plan.admission,
     cannotServe: () => plan.metadata.viewProblem,
   });
 }

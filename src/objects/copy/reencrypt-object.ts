@@ -18,6 +18,7 @@ import { writesOf } from './copy-object.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ReencryptOutcome, ReencryptRequest } from '../multipart/multipart-store.ts';
+import { copyBytes } from '../transfer-memory.ts';
 import type { ObjectContext } from '../object-context.ts';
 
 type Encryption = Pick<ObjectRecord, 'kms' | 'customerKey'>;
@@ -105,6 +106,7 @@ async function rewrite(
   const customerKey = newKeyRecord(context.random, secret);
   const cipher = unlock(customerKey, secret);
   assert(cipher !== undefined && !isKeyRefusal(cipher), 'a key fits the record that was made of it');
+  await request.admission?.reserveUpload(copyBytes(source.size), source.size);
   const opened = await openRange(context, source.blobs, { start: 0, end: source.size });
   if (opened.kind === 'gone')
     throw new PredastoreError('shards-unavailable', 'the object was replaced while it was opened');

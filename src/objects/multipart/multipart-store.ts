@@ -8,6 +8,7 @@ import type {
   PartRecord,
   UploadRecord,
 } from '../../contracts/records.ts';
+import type { BodyAdmission } from '../../core/body-admission.ts';
 import type { ByteRange, DigestAlgorithm, IncomingBody } from '../../core/body.ts';
 import type { PartPage, UploadPage, UploadQuery } from '../../metadata/metadata-store.ts';
 import type { CustomerKey, KeyRefusal, ShownKeys } from '../customer-key.ts';
@@ -85,6 +86,8 @@ export interface ChecksumDiffers {
 /** The keys decipher the source. */
 export interface CopySource extends VersionLocator, ShownKeys {
   readonly conditions: Conditions;
+  /** Absent for the node's own reads, which take no part of the memory budget. */
+  readonly admission?: BodyAdmission | undefined;
   /** UploadPartCopy only. */
   readonly range?: ByteRange;
 }
@@ -214,6 +217,8 @@ export type CopyOutcome =
   | { readonly kind: 'pointless' };
 
 export interface ReencryptRequest extends VersionLocator {
+  /** Absent for the node's own reads, which take no part of the memory budget. */
+  readonly admission?: BodyAdmission | undefined;
   /** What the version shall be under, and the secret of that. */
   readonly kms: KmsUse;
   readonly secret: CustomerKey;

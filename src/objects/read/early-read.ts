@@ -9,11 +9,9 @@
 
 import { EARLY_READS_MAX } from '../../core/limits.ts';
 import { settled } from '../../platform/supervise.ts';
-import { openRange, type OpenRange } from './open-range.ts';
+import type { OpenRange } from './open-range.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { ByteRange } from '../../core/body.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
-import type { ObjectContext } from '../object-context.ts';
 
 /** Counts the GETs of a process that wait for the leader. */
 export class EarlyReads {
@@ -35,15 +33,11 @@ export class EarlyRead {
   readonly #opening: Promise<OpenRange>;
   #taken = false;
 
-  private constructor(guess: Versioned<ObjectRecord>, opening: Promise<OpenRange>) {
+  /** `opening` is that of `guess`, the record that the local view has. */
+  constructor(guess: Versioned<ObjectRecord>, opening: Promise<OpenRange>) {
     this.#guess = guess;
     this.#opening = opening;
     settled(opening, 'it may fail long before it is taken, while the leader is still silent');
-  }
-
-  /** Begins to open `range` of what the local view has. */
-  static begin(context: ObjectContext, guess: Versioned<ObjectRecord>, range: ByteRange): EarlyRead {
-    return new EarlyRead(guess, openRange(context, guess.record.blobs, range));
   }
 
   /** The opening, when it is of the record that was found; undefined when it is not, or when it failed. Once. */

@@ -9,12 +9,12 @@ import { isKeyRefusal, unlock, unlockObject } from '../customer-key.ts';
 import { EarlyRead } from './early-read.ts';
 import { addressOf, findRecord } from './find-record.ts';
 import { isLive } from '../commit/next-version.ts';
-import { openRange } from './open-range.ts';
+import { openDownload } from './download.ts';
+import type { OpenRange } from './open-range.ts';
 import { rangeOfPart } from './part-range.ts';
 import { applyRange } from './range-header.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { ByteRange } from '../../core/body.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { FoundObject, GetOutcome, GetRequest, HeadOutcome, ReadRefusal } from '../object-store.ts';
@@ -46,7 +46,7 @@ function beginEarly(context: ObjectContext, request: GetRequest): EarlyRead | un
   const guess = context.metadata.objects.glimpse(addressOf(request));
   if (guess === undefined || !isAskedFor(request, guess.record)) return undefined;
   const verdict = judge(request, guess);
-  return verdict.kind === 'found' ? EarlyRead.begin(context, guess, rangeOf(verdict)) : undefined;
+  return verdict.kind === 'found' ? new EarlyRead(guess, open(context, request, verdict)) : undefined;
 }
 
 function isAskedFor({ versionId }: GetRequest, record: ObjectRecord): boolean {
@@ -66,8 +66,7 @@ async function readFound(
     if (verdict.kind !== 'found') return verdict;
     const cipher = await unlockObject(context.kmsSecrets, verdict.record, request);
     if (isKeyRefusal(cipher)) return cipher;
-    const opened =
-      (await early?.take(found)) ?? (await openRange(context, verdict.record.blobs, rangeOf(verdict)));
+    const opened = (await early?.take(found)) ?? (await open(context, request, verdict));
     if (opened.kind === 'open')
       return { body: opened.read(cipher), degradedShards: opened.degradedShards, ...verdict };
     if (found.revision === revision) break;
@@ -76,8 +75,19 @@ async function readFound(
   throw new PredastoreError('shards-unavailable', 'the shards of the object cannot be found');
 }
 
-function rangeOf({ range, record }: FoundObject): ByteRange {
-  return range ?? { start: 0, end: record.size };
+function open(context: ObjectContext, request: GetRequest, found: FoundObject): Promise<OpenRange> {
+  const { record, range = { start: 0, end: record.size } } = found;
+  const isReplaced = (): boolean => hasChanged(context, request, found.revision);
+  return openDownload(context, { blobs: record.blobs, range, admission: request.admission, isReplaced });
+}
+
+function hasChanged({ metadata }: ObjectContext, request: GetRequest, revision: number): boolean {
+  const names = request.versionId === undefined ? [undefined] : [undefined, request.versionId];
+  try {
+    return !names.some((name) => metadata.objects.isUnchanged(addressOf(request), revision, name));
+  } catch {
+    return true; // A view that cannot be read does not show that the shards will stay.
+  }
 }
 
 /** A key of the cluster is asked for its bytes alone. */

@@ -8,12 +8,14 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import type { BlobContext } from '../blob-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 
+export type FillingBody = OutgoingBody & Required<Pick<OutgoingBody, 'fill'>>;
+
 /** Shards that are open, and not read yet. */
 export interface OpenShards {
   readonly kind: 'open';
   readonly degradedShards: number;
   /** The bytes, deciphered where the object has a cipher. Once. */
-  read(cipher: ObjectCipher | undefined): OutgoingBody;
+  read(cipher: ObjectCipher | undefined): FillingBody;
   /** Lets go of what nobody reads. */
   close(): void;
 }
@@ -33,7 +35,7 @@ export async function openRange(
   const opened = await openBlob(context, first.blob, first.range);
   if (opened.kind === 'gone') return opened;
   const { close, degradedShards } = opened;
-  const read = (cipher: ObjectCipher | undefined): OutgoingBody => {
+  const read = (cipher: ObjectCipher | undefined): FillingBody => {
     const plain = deciphered(opened.bytes, first, cipher);
     const all = others.length === 0 ? plain : chain(context, plain, { others, cipher });
     return new LentBody(lengthBytes, releasing(all, close));
@@ -42,7 +44,7 @@ export async function openRange(
 }
 
 function openEmpty(): OpenShards {
-  const read = (): OutgoingBody => ({ lengthBytes: 0, bytes: once(new Uint8Array(0)) });
+  const read = (): FillingBody => new LentBody(0, once(new Uint8Array(0)));
   return { kind: 'open', degradedShards: 0, read, close: () => undefined };
 }
 

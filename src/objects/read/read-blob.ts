@@ -10,6 +10,7 @@ import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError, errorCodeOf, messageOf } from '../../core/errors.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../core/limits.ts';
 import { present } from '../../core/assert.ts';
+import { lagFree } from '../../platform/clock.ts';
 import { ShardSource } from './shard-source.ts';
 import {
   cellColumns,
@@ -84,7 +85,8 @@ class BlobReading {
       const plan = this.#plan(range, this.#excluded);
       if (plan === undefined) {
         if (this.#absent.size > 0) return 'gone';
-        throw new PredastoreError('shards-unavailable', 'fewer than K shards can be read', this.#lastFailure);
+        const code = errorCodeOf(this.#lastFailure) === 'overloaded' ? 'overloaded' : 'shards-unavailable';
+        throw new PredastoreError(code, 'fewer than K shards can be read', this.#lastFailure);
       }
       const session = await this.#openHedged(range, plan);
       if (session === undefined) continue;
@@ -248,13 +250,12 @@ class BlobReading {
   async #openSource(plan: SourcePlan, pace: PeerPace, stallMs: number): Promise<ShardSource | undefined> {
     const { clock, shards } = this.#context;
     const node = this.#nodeOf(plan.index);
-    const startedMs = clock.monotonicMs();
+    const startedMs = lagFree(clock).monotonicMs();
     try {
       const key = { writeId: this.#blob.write, index: plan.index };
       const outcome = await shards.get(node, key, plan.range);
       // Also when nobody waits for it any more: so it is known how slow the node is.
-      const nowMs = clock.monotonicMs();
-      pace.answered(nowMs - startedMs, nowMs);
+      pace.answered(lagFree(clock).monotonicMs() - startedMs, clock.monotonicMs());
       if (outcome.kind === 'found') return new ShardSource(plan.index, outcome.download, { clock, stallMs });
       this.#absent.add(plan.index);
       this.#exclude(

@@ -6,6 +6,7 @@ import { isKeyRefusal, unlockObject } from '../customer-key.ts';
 import { findRecord, type FoundRecord } from './find-record.ts';
 import { READ_TRIES_MAX } from './get-object.ts';
 import { openRange } from './open-range.ts';
+import { copyBytes } from '../transfer-memory.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { ByteRange, OutgoingBody } from '../../core/body.ts';
 import type { CopySource, SourceRefusal } from '../multipart/multipart-store.ts';
@@ -49,10 +50,12 @@ export async function openSource<R extends { readonly kind: string }>(
     const range: ByteRange = source.range ?? { start: 0, end: record.size };
     if (range.end > record.size)
       return { kind: 'source', refusal: { kind: 'invalid-range', sizeBytes: record.size } };
-    const refusal = accept(range.end - range.start);
+    const lengthBytes = range.end - range.start;
+    const refusal = accept(lengthBytes);
     if (refusal !== undefined) return refusal;
     const cipher = await unlockObject(context.kmsSecrets, record, source);
     if (isKeyRefusal(cipher)) return { kind: 'source', refusal: cipher };
+    await source.admission?.reserveUpload(copyBytes(lengthBytes), lengthBytes);
     const opened = await openRange(context, record.blobs, range);
     if (opened.kind === 'open') return { kind: 'open', record, body: opened.read(cipher) };
   }

@@ -35,11 +35,18 @@ export interface StripeRun {
   readonly buffer: Buffer;
 }
 
+interface StripeOptions {
+  readonly digests: ByteWitness;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  /** While the sender is slow, only the data of one stripe is held. It is checked with every chunk. */
+  readonly sender?: { readonly isSlow: boolean } | undefined;
+}
+
 /** Yields the whole body, in order. */
 export async function* readStripes(
   shape: BlobShape,
   body: Pick<IncomingBody, 'bytes'>,
-  { digests, clock }: { readonly digests: ByteWitness; readonly clock: Pick<Clock, 'monotonicMs'> },
+  { digests, clock, sender }: StripeOptions,
 ): AsyncGenerator<StripeRun> {
   let left = shape.sizeBytes;
   let stripes = 0;
@@ -48,8 +55,15 @@ export async function* readStripes(
     digests.update(chunk);
     left -= chunk.length;
     if (left < 0) throw new PredastoreError('body-too-long', 'the body goes on past its declared length');
+    const isSlow = sender?.isSlow === true;
+    if (isSlow && run?.isNarrow === false) {
+      const wide = run;
+      stripes += wide.stripes;
+      run = wide.moveUnfinishedStripe();
+      if (wide.stripes > 0) yield wide.finish();
+    }
     for (let offset = 0; offset < chunk.length;) {
-      run ??= new RunFiller(shape, stripeAt(shape, stripes), clock);
+      run ??= new RunFiller(shape, stripeAt(shape, stripes), clock, isSlow);
       offset += run.take(chunk, offset);
       if (!run.isComplete) continue;
       stripes += run.stripes;
@@ -69,25 +83,42 @@ class RunFiller {
   readonly #stripesMax: number;
   /** From what one shard has of the run to what the next one has. */
   readonly #pitch: number;
-  readonly #buffer: Buffer;
+  #buffer: Buffer;
   readonly #cells: Uint8Array[] = [];
   /** Bytes in the stripe that is being filled. */
   #filled = 0;
   /** Filled ones. */
   stripes = 0;
   isComplete = false;
+  /** It takes one stripe, and has no room for parity until it is finished. */
+  readonly isNarrow: boolean;
 
-  constructor(shape: BlobShape, first: Stripe, clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(shape: BlobShape, first: Stripe, clock: Pick<Clock, 'monotonicMs'>, isNarrow: boolean) {
     const { k, m, cellBytes, sizeBytes } = shape;
     const fullStripes = (sizeBytes - first.start) / (k * cellBytes);
-    const fitting = RUN_BYTES_MAX / ((k + m) * cellBytes);
+    const fitting = isNarrow ? 1 : RUN_BYTES_MAX / ((k + m) * cellBytes);
     this.#shape = shape;
     this.#first = first;
     this.#clock = clock;
     this.#begunMs = clock.monotonicMs();
     this.#stripesMax = Math.max(1, Math.floor(Math.min(RUN_STRIPES_MAX, fullStripes, fitting)));
     this.#pitch = this.#stripesMax * first.cellBytes;
-    this.#buffer = bodyBuffers.take(this.#stripesMax * first.dataBytes + m * this.#pitch);
+    this.#buffer = bodyBuffers.take(this.#stripesMax * first.dataBytes + (isNarrow ? 0 : m * this.#pitch));
+    this.isNarrow = isNarrow;
+  }
+
+  /** Returns a narrow run with the bytes of the unfinished stripe, if any. This run keeps its full stripes. */
+  moveUnfinishedStripe(): RunFiller | undefined {
+    const [shape, { cellBytes, number }] = [this.#shape, this.#first];
+    const next =
+      this.#filled === 0
+        ? undefined
+        : new RunFiller(shape, stripeAt(shape, number + this.stripes), this.#clock, true);
+    for (let moved = 0, at = this.stripes * cellBytes; next && moved < this.#filled; at += this.#pitch)
+      moved += next.take(this.#buffer.subarray(at, at + Math.min(cellBytes, this.#filled - moved)), 0);
+    this.#cells.length = this.stripes * shape.k;
+    if (this.stripes === 0) bodyBuffers.give(this.#buffer);
+    return next;
   }
 
   /** Takes bytes up to the end of a cell; returns how many. */
@@ -112,6 +143,7 @@ class RunFiller {
   }
 
   finish(): StripeRun {
+    if (this.isNarrow) this.#addRoomForParity();
     const [shape, first, buffer] = [this.#shape, this.#first, this.#buffer];
     const parityAt = this.#stripesMax * first.dataBytes;
     const data: Uint8Array[] = [];
@@ -123,5 +155,15 @@ class RunFiller {
     }
     const columns = this.stripes * storedCellBytes(shape, first, 0);
     return { data, parity, columns, cells: this.#cells, buffer };
+  }
+
+  #addRoomForParity(): void {
+    const data = this.#buffer;
+    this.#buffer = bodyBuffers.take(data.length + this.#shape.m * this.#pitch);
+    this.#buffer.set(data);
+    this.#cells.forEach(({ length }, index) => {
+      this.#cells[index] = this.#buffer.subarray(index * this.#pitch, index * this.#pitch + length);
+    });
+    bodyBuffers.give(data);
   }
 }

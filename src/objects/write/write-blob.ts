@@ -16,6 +16,8 @@ import { settled } from '../../platform/supervise.ts';
 import { within } from '../../platform/clock.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
 import { shardBytes, type BlobShape } from '../layout.ts';
+import { uploadBytes } from '../transfer-memory.ts';
+import { MeteredUpload } from './metered-upload.ts';
 import { place } from './placement.ts';
 import { ShardLane } from './shard-lane.ts';
 import { readStripes, type StripeRun } from '../read/stripe-reader.ts';
@@ -45,18 +47,30 @@ export interface WrittenBlob {
 /** Makes the object record that is sealed beside every shard, once the digests are known. */
 export type RecordMaker = (blob: BlobRecord, digests: VerifiedDigests) => Uint8Array;
 
-/** Stores a body that is not empty. Throws `shards-unavailable`, `store-full`, or what the body threw. */
+/** Stores a body that is not empty. Throws `overloaded`, `shards-unavailable`, `store-full`, or what the body threw. */
 export async function writeBlob(
   context: BlobContext,
   write: BlobWrite,
   makeRecord: RecordMaker,
 ): Promise<WrittenBlob> {
+  const { body } = write;
+  const { admission, lengthBytes } = body;
+  const meter =
+    admission &&
+    new MeteredUpload(
+      context,
+      body,
+      admission,
+      await admission.reserveUpload(uploadBytes(lengthBytes), lengthBytes),
+    );
   const writing = await BlobWriting.open(context, write);
   try {
-    return await writing.run(write, makeRecord);
+    return await writing.run(write, makeRecord, meter);
   } catch (error) {
     writing.giveUp(errorOf(error));
     throw error;
+  } finally {
+    meter?.stop();
   }
 }
 
@@ -126,12 +140,21 @@ class BlobWriting {
     return new BlobWriting({ context, shape, writeId, nodes, lanes: opened, failures });
   }
 
-  async run(write: BlobWrite, makeRecord: RecordMaker): Promise<WrittenBlob> {
+  async run(
+    write: BlobWrite,
+    makeRecord: RecordMaker,
+    sender: MeteredUpload | undefined,
+  ): Promise<WrittenBlob> {
     this.#requireFloor();
     const digests = await DigestCheck.start(write.body, write.checksum);
     const encipher = write.cipher?.stream(this.#writeId, 0);
     const moved = this.#context.bodyTurns.begin(this.#shape.sizeBytes);
-    for await (const run of readStripes(this.#shape, write.body, { digests, clock: this.#context.clock })) {
+    const bytes = sender ?? write.body.bytes;
+    for await (const run of readStripes(
+      this.#shape,
+      { bytes },
+      { digests, clock: this.#context.clock, sender },
+    )) {
       write.signal.throwIfAborted();
       const hashed = digests.hashBeside(run.cells);
       if (encipher !== undefined) {
@@ -139,9 +162,11 @@ class BlobWriting {
         // They lie in a buffer that is this write's own.
         for (const cell of run.cells) cell.set(encipher.update(cell));
       }
+      const runBytes = run.data.reduce((sum, { length }) => sum + length, 0);
+      await sender?.beforeSending(runBytes);
       this.#send(run, hashed);
       await Promise.all([this.#makeRoom(), digests.keepUp()]);
-      await moved(run.data.reduce((sum, { length }) => sum + length, 0));
+      await moved(runBytes);
     }
     const verified = await digests.finish(write.body.claims());
     const blob = this.#describe(this.#missing());
@@ -239,7 +264,12 @@ class BlobWriting {
     const [first] = full;
     if (first !== undefined && full.length > this.#nodes.length - this.#floor()) throw first;
     const detail = `${safe} of ${this.#nodes.length} shards can be written, ${this.#floor()} are needed`;
-    throw new PredastoreError('shards-unavailable', detail, failures[0]);
+    const busy = failures.find((error) => isPredastoreError(error) && error.code === 'overloaded');
+    throw new PredastoreError(
+      busy === undefined ? 'shards-unavailable' : 'overloaded',
+      detail,
+      busy ?? failures[0],
+    );
   }
 
   #describe(missing: readonly number[]): BlobRecord {

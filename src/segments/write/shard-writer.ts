@@ -8,6 +8,7 @@ import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { FRAGMENT_BODY_BYTES, SHARD_RECORD_BYTES_MAX } from '../../core/limits.ts';
 import { shardKeyText } from '../../core/shard-key.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
 import { settled } from '../../platform/supervise.ts';
 import type { CommitRequest } from './committer.ts';
 import { diskError } from '../disk-errors.ts';
@@ -24,6 +25,9 @@ import type { WatchedWriter } from './open-writers.ts';
 import type { Reservation } from './segment-set.ts';
 import { outletOf, type WindowOutlet } from './window-outlet.ts';
 
+/** A window that has taken no byte for this long is written early, so that a slow upload holds none. */
+const IDLE_FLUSH_MS = 200;
+
 /** A shard whose fragments are all sealed, ready for the committer. */
 type SealedShard = Omit<CommitRequest, 'expects' | 'isSynced'>;
 
@@ -33,6 +37,8 @@ export interface WriterParts<Receipt> {
   readonly lengthBytes: number;
   readonly reservation: Reservation;
   readonly nonces: NonceSource;
+  /** Times the early flush of an idle window. Absent where the bytes do not come from a client. */
+  readonly clock?: Pick<Clock, 'after'>;
   /** Large runs are sealed on the thread pool. */
   readonly sealsBeside: boolean;
   /** Hands the sealed shard to the committer, with what is still on its way to the disk. */
@@ -63,6 +69,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   #windowBytes = 0;
   /** The window that is on its way to the disk. */
   #writing: Promise<void> = Promise.resolve();
+  #idleTimer: Timer | undefined;
   #failure: unknown;
   #ended = false;
 
@@ -92,6 +99,27 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     } finally {
       this.#busy = false;
     }
+    this.#watchWindow();
+  }
+
+  #watchWindow(): void {
+    const [received, { isInline, lengthBytes }] = [this.#received, this.#extent];
+    if (this.#window === undefined || isInline || received === lengthBytes || this.#ended) return;
+    this.#idleTimer ??= this.#parts.clock?.after(IDLE_FLUSH_MS, () => {
+      this.#idleTimer = undefined;
+      if (this.#busy) return;
+      if (this.#received !== received) this.#watchWindow();
+      else if (received % FRAGMENT_BODY_BYTES === 0) this.#flushEarly();
+    });
+  }
+
+  /** Changes all state synchronously, because the owner may call again at any time. */
+  #flushEarly(): void {
+    const full = this.#detachWindow();
+    if (full === undefined) return;
+    const window = full.window.subarray(0, full.count * FRAGMENT_BYTES);
+    this.#writing = this.#writing.then(() => this.#writeWindow({ ...full, window }));
+    settled(this.#writing, 'the next flush or the commit awaits it');
   }
 
   async #write(chunk: Uint8Array): Promise<void> {
@@ -188,22 +216,26 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     return this.#window;
   }
 
-  /** Sends the window to the disk once the one before it has arrived there. */
-  async #flush(): Promise<void> {
-    const window = this.#window;
-    if (window === undefined) return;
-    const first = this.#first;
-    const count = fragmentsOf(this.#windowBytes);
+  #detachWindow(): FullWindow | undefined {
+    if (this.#window === undefined) return undefined;
+    const full = { window: this.#window, first: this.#first, count: fragmentsOf(this.#windowBytes) };
     this.#window = undefined;
     this.#windowBytes = 0;
-    this.#first += count;
+    this.#first += full.count;
+    return full;
+  }
+
+  /** Sends the window to the disk once the one before it has arrived there. */
+  async #flush(): Promise<void> {
+    const full = this.#detachWindow();
+    if (full === undefined) return;
     try {
       await this.#writing;
     } catch (error) {
-      bodyBuffers.give(window);
+      bodyBuffers.give(full.window);
       throw error;
     }
-    this.#writing = this.#writeWindow({ window, first, count });
+    this.#writing = this.#writeWindow(full);
     settled(this.#writing, 'the next flush or the commit awaits it');
   }
 
@@ -224,6 +256,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
 
   /** The extent is let go only when no write is on its way into it. */
   async #end(unused: boolean): Promise<void> {
+    this.#idleTimer?.cancel();
     await this.#writing.catch(() => undefined);
     if (this.#window !== undefined) bodyBuffers.give(this.#window);
     this.#window = undefined;

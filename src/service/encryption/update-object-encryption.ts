@@ -47,6 +47,7 @@ export function updateObjectEncryption(parts: ServiceParts): TypedHandler<'Updat
       secret: chosen.secret,
       permitKms: (use: KmsUse) => permit(OF_PRESENT, use),
       requestId: call.context.requestId,
+      admission: call.admission,
     };
     const outcome = await parts.multipart.reencrypt(change, call.signal);
     if (outcome.kind !== 'reencrypted') throw refusalOf(outcome, request);

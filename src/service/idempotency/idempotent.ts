@@ -64,12 +64,13 @@ async function perform(
 
 /** The call as it is, its lazily made signal included, with another body. */
 function withBody(call: OperationCall, body: NonNullable<OperationCall['body']>): OperationCall {
-  const { operation, context, parameters } = call;
+  const { operation, context, parameters, admission } = call;
   return {
     operation,
     context,
     parameters,
     body,
+    admission,
     get signal() {
       return call.signal;
     },

@@ -53,6 +53,7 @@ export async function enterSource(
     key,
     ...version,
     conditions,
+    admission: call.admission,
     ...sourceKeyOf(request),
     ...kmsPermit(parts, call, { bucketName, key }),
   };

@@ -191,13 +191,19 @@ interface BodyRequest extends BodyClaims {
  * The body with the claims that came as parameters. Throws what S3 answers to one that is missing, cut short
  * or too large.
  */
-export function requestBody(request: BodyRequest, { body }: OperationCall, limitBytes: number): IncomingBody {
+export function requestBody(
+  request: BodyRequest,
+  { body, admission }: OperationCall,
+  limitBytes: number,
+): IncomingBody {
   if (body === undefined) throw new S3Error('MissingContentLength');
   if (request.ContentLength !== undefined && request.ContentLength !== body.lengthBytes) {
     throw new S3Error('IncompleteBody');
   }
   if (body.lengthBytes > limitBytes) throw entityTooLarge(body.lengthBytes, limitBytes);
-  return withClaims(body, request);
+  const claimed = withClaims(body, request);
+  const { lengthBytes, bytes, announced } = claimed;
+  return { lengthBytes, bytes, announced, claims: () => claimed.claims(), admission };
 }
 
 export function entityTooLarge(sizeBytes: number, limitBytes: number): S3Error {

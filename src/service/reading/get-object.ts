@@ -11,7 +11,7 @@ export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {
     const { bucket } = question;
     // Before the body is open: nothing may fail between that and the reply.
     const sight = await lockSightOf(parts, call, bucket, request);
-    const outcome = await parts.objects.get(question);
+    const outcome = await parts.objects.get({ admission: call.admission, ...question });
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
     const reply = {
       result: describeFound(outcome, request, { bucket, sight }),

@@ -1,33 +1,24 @@
-// Far more clients at once than a node has places for. What has no place is told so, and when to come back; what was acknowledged is
-// there; operators and probes are answered meanwhile; memory stays bounded.
+// A node whose memory budget is used up by slow clients. Further transfers get SlowDown, small requests and
+// operators are still served, and every transfer that was admitted finishes.
 
 import { randomBytes } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Bus } from '../../../src/bus/connection.ts';
 import { createClient, storeOver, type Store } from '../../../src/client/index.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
-import {
-  OPERATION_WAIT_MAX_MS,
-  OPERATIONS_RUNNING_MAX,
-  OPERATIONS_WAITING_MAX,
-} from '../../../src/core/limits.ts';
+import { collect } from '../../../src/core/body.ts';
+import { OPERATIONS_RUNNING_MAX } from '../../../src/core/limits.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import type { S3Wire } from '../../support/faults/s3-wire.ts';
 
-/** Each takes a place and keeps it: half of its body comes, then nothing. */
-const SLOW_CLIENTS = OPERATIONS_RUNNING_MAX;
-/** More than the line holds; over NATS, where a client costs the test little. */
-const CALLERS = OPERATIONS_WAITING_MAX + 300;
-/** Over HTTP, when the line is full. */
-const LATE_CLIENTS = 40;
+/** More than there are request slots, and more downloads than the budget holds. */
+const SLOW_CLIENTS = OPERATIONS_RUNNING_MAX + 20;
 const BODY_BYTES = 8 * 1024;
+const LARGE_BYTES = 32 * 1024 * 1024;
 const SILENCE_MS = 90_000;
-/** Of an operator's request under the flood, on a machine that runs other tests beside; without places of its own it would be for ever. */
-const CONTROL_LIMIT_MS = 15_000;
-/** Nobody waits in line for longer than OPERATION_WAIT_MAX_MS; the rest is the machine. */
-const ANSWERED_LIMIT_MS = OPERATION_WAIT_MAX_MS + 20_000;
-const MEMORY_GROWTH_MAX = 600 * 1024 * 1024;
+const MEMORY_GROWTH_MAX = 300 * 1024 * 1024;
 
 let cluster: TestCluster;
 let bus: Bus;
@@ -36,14 +27,19 @@ let clients: S3Wire;
 let operator: S3Wire;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
-  clients = cluster.wire(1, { silenceMs: SILENCE_MS, socketsMax: SLOW_CLIENTS + LATE_CLIENTS });
+  cluster = await TestCluster.start({
+    nodes: 1,
+    dataShards: 1,
+    parityShards: 0,
+    s3: 'transfer_memory_mib = 32',
+  });
+  clients = cluster.wire(1, { silenceMs: SILENCE_MS, socketsMax: SLOW_CLIENTS });
   operator = cluster.wire(1, { silenceMs: SILENCE_MS });
   bus = await cluster.nodeBus();
   store = storeOver(createClient({ bus }), { accountId: TEST_CREDENTIALS.accountId, attempts: 1 });
   await store.createBucket({ Bucket: 'flood' });
   await store.putObject({ Bucket: 'flood', Key: 'known', Body: 'known' });
-  await cluster.ask(1, 'AdminStatus');
+  await operator.send({ method: 'PUT', path: '/flood/large', body: Buffer.alloc(LARGE_BYTES) });
 }, 120_000);
 
 afterAll(async () => {
@@ -54,64 +50,69 @@ afterAll(async () => {
   await cluster.close();
 });
 
-/** The operator's look at the node; how long it took. */
-async function look(): Promise<number> {
-  const beganMs = performance.now();
-  const { state } = await cluster.ask<ReplyOf<'AdminStatus'>>(1, 'AdminStatus');
-  const health = await operator.send({ method: 'GET', path: '/-/healthz' });
-  expect({ state, health: health.status }).toEqual({ state: 'Leader', health: 200 });
-  return performance.now() - beganMs;
+async function metric(name: string): Promise<number> {
+  const { body } = await operator.send({ method: 'GET', path: '/-/metrics' });
+  return Number(new RegExp(`^predastore_${name} (.*)`, 'm').exec(body.toString())?.[1]);
 }
 
-/** Resolves when all places are taken by the slow ones: the next request does not get its answer before it has left the line. */
-async function untilFull(): Promise<void> {
-  while ((await Promise.race([read(), systemClock.sleep(2_000).then(() => 'waits')])) !== 'waits');
+/** Resolves with the head of the reply. */
+function pausedDownload(): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    const onHead = (response: IncomingMessage): void => resolve(response.pause().removeAllListeners('data'));
+    clients.send({ method: 'GET', path: '/flood/large', onHead }).catch(reject);
+  });
 }
 
-const read = (): Promise<string> =>
-  store.getObject({ Bucket: 'flood', Key: 'known' }).then(
-    ({ Body }) => Body.text(),
-    (error: unknown) => (error as { code: string }).code,
-  );
+async function untilMetric(name: string, value: number): Promise<void> {
+  const deadlineMs = performance.now() + 25_000;
+  while ((await metric(name)) !== value && performance.now() < deadlineMs) await systemClock.sleep(100);
+  expect({ [name]: await metric(name) }).toEqual({ [name]: value });
+}
 
-test('a flood is answered SlowDown with Retry-After in bounded time, and the node stays within reach of its operator', async () => {
-  const before = await cluster.residentBytes(1);
+async function expectSmallRequestsServed(): Promise<void> {
+  expect(await (await store.getObject({ Bucket: 'flood', Key: 'known' })).Body.text()).toBe('known');
+  const put = await operator.send({ method: 'PUT', path: '/flood/small', body: randomBytes(BODY_BYTES) });
+  expect(put.status).toBe(200);
+  expect(await cluster.ask<ReplyOf<'AdminStatus'>>(1, 'AdminStatus')).toMatchObject({ state: 'Leader' });
+}
+
+test('uploads that stand still block no other request, and finish when they go on', async () => {
   const body = randomBytes(BODY_BYTES);
   let letGo = (): void => undefined;
   const halfway = new Promise<void>((resolve) => (letGo = resolve));
-  const slow = Array.from({ length: SLOW_CLIENTS }, (_, n) =>
-    clients.send({ method: 'PUT', path: `/flood/${n}`, body, halfway }),
-  );
-  await untilFull();
-
-  const beganMs = performance.now();
-  const flooded = { isOver: false };
-  const flood = Promise.all(Array.from({ length: CALLERS }, read)).finally(() => (flooded.isOver = true));
-  const late = Array.from({ length: LATE_CLIENTS }, () =>
-    clients.send({ method: 'GET', path: '/flood/known' }),
-  );
-  let [slowestMs, most] = [0, 0];
-  while (!flooded.isOver) {
-    slowestMs = Math.max(slowestMs, await look());
-    most = Math.max(most, await cluster.residentBytes(1));
-    await systemClock.sleep(100);
+  const writers = [];
+  // In batches, because a busy machine cannot finish all handshakes at once in time.
+  while (writers.length < SLOW_CLIENTS) {
+    writers.push(clients.send({ method: 'PUT', path: `/flood/${writers.length}`, body, halfway }));
+    if (writers.length % (SLOW_CLIENTS / 4) === 0) await untilMetric('s3_in_flight', writers.length);
   }
-  expect(countOf(await flood)).toEqual({ SlowDown: CALLERS });
-  expect(performance.now() - beganMs).toBeLessThan(ANSWERED_LIMIT_MS);
-  for (const { status, headers, body: text } of await Promise.all(late)) {
-    expect([status, Number(headers['retry-after']) > 0]).toEqual([503, true]);
-    expect(text.toString()).toContain('<Code>SlowDown</Code>');
-  }
-  expect(slowestMs).toBeLessThan(CONTROL_LIMIT_MS);
-  expect(most - before).toBeLessThan(MEMORY_GROWTH_MAX);
+  await untilMetric('admission_running', 0);
+  await expectSmallRequestsServed();
 
   letGo();
-  const stored = await Promise.all(slow);
+  const stored = await Promise.all(writers);
   expect(countOf(stored.map(({ status }) => String(status)))).toEqual({ 200: SLOW_CLIENTS });
-  expect(await read()).toBe('known');
   const last = await operator.send({ method: 'GET', path: `/flood/${SLOW_CLIENTS - 1}` });
   expect(last.body.equals(body)).toBe(true);
-}, 240_000);
+}, 120_000);
+
+test('downloads beyond the memory budget get SlowDown, and the admitted ones hold little', async () => {
+  const before = await cluster.residentBytes(1);
+  const readers = await Promise.all(Array.from({ length: SLOW_CLIENTS }, pausedDownload));
+  expect(Object.keys(countOf(readers.map(({ statusCode }) => String(statusCode))))).toEqual(['200', '503']);
+  for (const { statusCode, headers } of readers)
+    expect(headers['retry-after']).toBe(statusCode === 503 ? '1' : undefined);
+  const ready = await operator.send({ method: 'GET', path: '/-/readyz' });
+  expect([ready.status, ready.body.toString()]).toEqual([200, expect.stringContaining('memory budget')]);
+  await expectSmallRequestsServed();
+  expect((await cluster.residentBytes(1)) - before).toBeLessThan(MEMORY_GROWTH_MAX);
+
+  const finishing = readers.findLast(({ statusCode }) => statusCode === 200);
+  expect((await collect(finishing, LARGE_BYTES)).length).toBe(LARGE_BYTES);
+  for (const reader of readers) reader.destroy();
+  await untilMetric('s3_in_flight', 0);
+  await untilMetric('admission_reserved_bytes', 0);
+}, 120_000);
 
 function countOf(answers: readonly string[]): Record<string, number> {
   const counts: Record<string, number> = {};

@@ -426,7 +426,9 @@ describe('replies', () => {
     });
     connection.socket.pause();
     connection.send(`${signedHead(GET).head}\r\n`);
-    await new Promise((resolve) => setTimeout(resolve, 1200));
+    // Eight idle timeouts where the kernel's send queue hides the client's progress, two behind the front.
+    for (let waitedMs = 0; !stopped && waitedMs < 10_000; waitedMs += 100)
+      await new Promise((resolve) => setTimeout(resolve, 100));
     expect(stopped).toBe(true);
   });
 

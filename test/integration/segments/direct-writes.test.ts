@@ -4,12 +4,14 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, statSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import { bodyBuffers } from '../../../src/core/buffer-pool.ts';
 import { nativeCore } from '../../../src/native/addon.ts';
 import { systemFiles } from '../../../src/platform/files.ts';
 import { extentBytes } from '../../../src/segments/format/extent.ts';
+import { eventually } from '../../support/bus-fixture.ts';
 import { HandClock } from '../../support/hand-clock.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 import {
   bytesOf,
   FAST_DISK,
@@ -59,6 +61,29 @@ test.each([
     for (const [number, length] of LENGTHS.slice(0, -1).entries()) await expectShard(shards, number, length);
     await shards.close();
   }, parent),
+);
+
+test.each([0, Infinity])('an idle writer writes its window early (direct from %d bytes)', (directBytesMin) =>
+  inTemporaryDirectory(async (directory) => {
+    const clock = new ManualClock();
+    const shards = await openStore(directory, { clock, directBytesMin });
+    const [key, lengthBytes] = [keyOf(1), 2 * MIB + 77];
+    const bytes = bytesOf(key, lengthBytes);
+    const writer = await shards.append({ key, objectHash: hashOf(key), lengthBytes });
+    const give = jest.spyOn(bodyBuffers, 'give');
+    let at = 0;
+    for (const end of [64 * KIB, 128 * KIB, 128 * KIB + 5, 1536 * KIB]) {
+      await writer.write(bytes.subarray(at, (at = end)));
+      give.mockClear();
+      await clock.advance(500);
+      if (end <= 128 * KIB) await eventually(() => give.mock.calls.length > 0);
+    }
+    give.mockRestore();
+    await writer.write(bytes.subarray(at));
+    await writer.commit(Buffer.from('{}'));
+    await expectShard(shards, 1, lengthBytes);
+    await shards.close();
+  }),
 );
 
 test('a reader that runs ahead into extents which are being written leaves nothing stale behind', () =>

@@ -3,7 +3,7 @@
 // Refuses: retries. Whether an operation happened is exactly what these tests are about, so no layer may repeat one.
 
 import { createHash, createHmac } from 'node:crypto';
-import type { IncomingHttpHeaders } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
 
 export interface WireCredentials {
@@ -38,6 +38,8 @@ export interface WireRequest {
   readonly body?: Buffer;
   /** Only half of the body is sent before this resolves. */
   readonly halfway?: Promise<unknown>;
+  /** Receives the reply as soon as its head is there, and may pause it. */
+  readonly onHead?: (response: IncomingMessage) => void;
 }
 
 export class S3Wire {
@@ -70,6 +72,7 @@ export class S3Wire {
         (response) => {
           const parts: Buffer[] = [];
           response.on('data', (part: Buffer) => parts.push(part));
+          call.onHead?.(response);
           response.once('error', reject);
           response.once('close', () => reject(new Error('the reply was cut off')));
           response.once('end', () => {

@@ -5,12 +5,13 @@ import { expect, test } from '@jest/globals';
 import { LentBody, once, releasing } from '../../../src/core/body.ts';
 import { sendBody } from '../../../src/gateway/send-body.ts';
 import { nextTurn } from '../../../src/platform/clock.ts';
+import { SecuredSocket } from '../../../src/platform/secured-socket.ts';
 
 const IDLE_MS = 30_000;
 const LENGTH_BYTES = 4 * 1024 * 1024;
 
-/** Sends to a client that takes so many bytes in the idle timeout. Resolves with how many were handed to it, and the error if any. */
-async function sendTo(bytesPerTimeout) {
+/** Sends to a client that takes so many bytes in the idle timeout. `queuedBytes` must leave the kernel before it takes a write. */
+async function sendTo(bytesPerTimeout, { queuedBytes = 0 } = {}) {
   const timers = new Set();
   const clock = {
     after(delayMs, action) {
@@ -19,13 +20,14 @@ async function sendTo(bytesPerTimeout) {
       return timer;
     },
   };
-  const timeFor = (part) => (IDLE_MS * part.length) / bytesPerTimeout;
+  const timeFor = (part) => (IDLE_MS * (part.length + queuedBytes)) / bytesPerTimeout;
   let [sentBytes, lastMs, outcome] = [0, 0, undefined];
   const response = Object.assign(new EventEmitter(), {
     write: (part, done) => clock.after(timeFor(part), done),
     end: (part) => (lastMs = timeFor(part)),
   });
   const socket = { setTimeout: (timeoutMs) => (outcome = timeoutMs < lastMs ? 'cut' : 'whole') };
+  if (queuedBytes === 0) Object.setPrototypeOf(socket, SecuredSocket.prototype);
   const onSent = (bytes) => (sentBytes += bytes);
   const exchange = { request: { socket }, response, clock, idleTimeoutMs: IDLE_MS, onSent };
   const body = new LentBody(LENGTH_BYTES, once(Buffer.alloc(LENGTH_BYTES)));
@@ -46,6 +48,12 @@ test('a client that takes 9 KiB a second gets everything', async () => {
 
 test('one that takes less than 256 KiB in the timeout is given up', async () => {
   expect(await sendTo(240 * 1024)).toEqual({ outcome: 'cancelled', isAllSent: false });
+});
+
+test('it also gets everything through a send queue of 4 MiB, which reports room when a third has left', async () => {
+  const queue = { queuedBytes: (4 * 1024 * 1024) / 3 };
+  expect(await sendTo(270 * 1024, queue)).toEqual({ outcome: 'whole', isAllSent: true });
+  expect(await sendTo(100 * 1024, queue)).toEqual({ outcome: 'cancelled', isAllSent: false });
 });
 
 test('a write that fails before the response closes ends the request and releases the source', async () => {

@@ -9,16 +9,19 @@ import { HandClock } from '../../support/hand-clock.ts';
 
 const CELL = 65_536;
 
-async function runsOf(shape, body, { chunkBytes, chunkMs }) {
+async function runsOf(shape, body, { chunkBytes, chunkMs, slowChunks = [] }) {
   const clock = new HandClock();
+  const sender = { isSlow: false };
   async function* bytes() {
     for (let at = 0; at < body.length; at += chunkBytes) {
       clock.advance(chunkMs);
+      sender.isSlow = slowChunks[(at / chunkBytes) % slowChunks.length];
+      if (sender.isSlow) yield Buffer.alloc(0);
       yield body.subarray(at, at + chunkBytes);
     }
   }
   const runs = [];
-  for await (const run of readStripes(shape, { bytes: bytes() }, { clock, digests: { update() {} } }))
+  for await (const run of readStripes(shape, { bytes: bytes() }, { clock, sender, digests: { update() {} } }))
     runs.push(run);
   return runs;
 }
@@ -43,6 +46,7 @@ test('runs hold the shards as the layout has them, and the body in its order', a
     ),
     chunkBytes: fc.constantFrom(5000, CELL, 1_000_001),
     chunkMs: fc.constantFrom(0, 7, 90),
+    slowChunks: fc.array(fc.boolean(), { maxLength: 12 }),
   });
   const property = fc.asyncProperty(cases, async (given) => {
     const [shape, part] = [{ ...given, cellBytes: CELL }, body.subarray(0, given.sizeBytes)];

@@ -3,7 +3,6 @@
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../src/platform/log.ts';
-import { Limiter } from '../../../src/platform/limiter.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
 import { PressureWatch, type ProcessReading } from '../../../src/platform/pressure.ts';
 import { readProcess } from '../../../src/platform/process-reading.ts';
@@ -73,8 +72,8 @@ test('one stall of the event loop is no pressure; being late all the time is', a
   const { watch, clock } = watched();
   clock.lateMs += 60_000;
   await clock.advance(100);
-  await clock.advance(100);
   expect(watch.reason()).toBeUndefined();
+  await clock.advance(100);
   for (let turn = 0; turn < 6; turn += 1) {
     clock.lateMs += 600;
     await clock.advance(100);
@@ -83,20 +82,6 @@ test('one stall of the event loop is no pressure; being late all the time is', a
   await clock.advance(100);
   expect(watch.reason()).toBeUndefined();
   watch.stop();
-});
-
-test('a limiter that is closed refuses whoever comes, and lets in who waits', async () => {
-  let reason: string | undefined;
-  const limiter = new Limiter(1, 1, undefined, () => reason);
-  const release = await limiter.acquire();
-  const waiting = limiter.acquire();
-  reason = 'memory';
-  await expect(limiter.acquire()).rejects.toMatchObject({ code: 'overloaded' });
-  release();
-  (await waiting)();
-  reason = undefined;
-  (await limiter.acquire())();
-  expect(limiter.busy).toBe(0);
 });
 
 test('what a process really uses is below what it may', () => {

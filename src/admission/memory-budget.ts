@@ -1,0 +1,136 @@
+// The memory that uploads, downloads and copies may hold on one node.
+//
+// Invariant: a transfer can finish with what it reserved at its admission. More is optional, and nothing is
+// ever taken away, so admitted work never fails because of this budget.
+
+import { SHORT_BODY_BYTES_MAX, type MemoryUse, type Reservation } from '../core/body-admission.ts';
+import { OPERATIONS_WAITING_MAX } from '../core/limits.ts';
+import type { Clock } from '../platform/clock.ts';
+import { FairQueue, type Claimant } from './fair-queue.ts';
+import { Shares } from './shares.ts';
+
+const MIB = 1024 * 1024;
+/** What an idle node and its NATS server need. */
+const IDLE_NODE_BYTES = 256 * MIB;
+const BUDGET_BYTES_MIN = 64 * MIB;
+/** Enough for 256 transfers at full speed. More of them only lengthen the turns of the event loop. */
+const DERIVED_BUDGET_BYTES_MAX = 2048 * MIB;
+
+/** The fraction of the budget that may be reserved after a reservation for each use. */
+const CEILINGS: Readonly<Record<MemoryUse, number>> = {
+  short: 1,
+  resumed: 0.98,
+  download: 0.96,
+  upload: 0.93,
+  'read-ahead': 0.75,
+  speculative: 0.5,
+};
+/** A queued upload is not read, but the buffers of its socket fill up. This bounds the queue's length. */
+const QUEUED_UPLOAD_BYTES = 512 * 1024;
+/** Below the 30 s after which the least patient AWS SDK gives up a blocked write. */
+const UPLOAD_WAIT_MAX_MS = 20_000;
+/** After this a resumed upload goes on for a little with the memory that it has. */
+const RESUMED_WAIT_MAX_MS = 10_000;
+
+/** The default budget of a node whose control group or machine has `limitBytes`. */
+export function budgetBytesFor(limitBytes: number): number {
+  const bytes = Math.min(limitBytes / 2, ((limitBytes - IDLE_NODE_BYTES) * 2) / 3, DERIVED_BUDGET_BYTES_MAX);
+  return Math.max(BUDGET_BYTES_MIN, Math.floor(bytes));
+}
+
+export interface MemoryBudgetOptions {
+  readonly clock: Clock;
+  readonly budgetBytes: number;
+  /** Every upload keeps a stream to each of its shards' nodes open, and those are limited. */
+  readonly uploadsMax: number;
+  /** Counts a refusal and returns its error. */
+  readonly refuse: () => Error;
+  readonly onChange: () => void;
+}
+
+export class MemoryBudget {
+  readonly #options: MemoryBudgetOptions;
+  readonly #bytes: Shares;
+  readonly #uploads: Shares;
+  readonly #queues: Readonly<Record<'short' | 'resumed' | 'upload', FairQueue>>;
+
+  constructor(options: MemoryBudgetOptions) {
+    const { clock, budgetBytes, refuse } = options;
+    this.#options = options;
+    this.#bytes = new Shares(budgetBytes);
+    this.#uploads = new Shares(options.uploadsMax);
+    const lengthMax = Math.min(OPERATIONS_WAITING_MAX, Math.floor(budgetBytes / QUEUED_UPLOAD_BYTES));
+    const queue = { clock, lengthMax, waitMaxMs: UPLOAD_WAIT_MAX_MS, refuse };
+    const resumed = new FairQueue({
+      clock,
+      lengthMax: Number.MAX_SAFE_INTEGER,
+      waitMaxMs: RESUMED_WAIT_MAX_MS,
+    });
+    this.#queues = { short: new FairQueue(queue), resumed, upload: new FairQueue(queue) };
+  }
+
+  get reservedBytes(): number {
+    return this.#bytes.used;
+  }
+
+  get waiting(): number {
+    return this.#queues.short.length + this.#queues.resumed.length + this.#queues.upload.length;
+  }
+
+  /** A download needs so little that waiting would not help: the budget is then held by slow clients. */
+  reserveDownload(claimant: Claimant, bytes: number, lengthBytes: number): Reservation {
+    const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'short' : 'download';
+    if (!this.#bytes.fits(claimant.account, bytes, CEILINGS[use])) throw this.#options.refuse();
+    return this.#reserve(claimant, bytes, 0);
+  }
+
+  reserveUpload(claimant: Claimant, bytes: number, lengthBytes: number): Reservation | Promise<Reservation> {
+    const { account } = claimant;
+    const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'short' : 'upload';
+    return this.#queues[use].take(claimant, () =>
+      this.#bytes.fits(account, bytes, CEILINGS[use]) && this.#uploads.fits(account, 1, CEILINGS[use])
+        ? this.#reserve(claimant, bytes, 1)
+        : undefined,
+    );
+  }
+
+  #reserve(claimant: Claimant, bytes: number, uploads: number): Reservation {
+    const { account } = claimant;
+    let isReleased = false;
+    const change = (by: number): void => {
+      reservation.bytes += by;
+      this.#bytes.add(account, by);
+      this.#options.onChange();
+      if (by < 0) this.#serve();
+    };
+    const reservation = {
+      bytes: 0,
+      tryGrow: (wanted: number, use: MemoryUse): boolean => {
+        const moreBytes = Math.max(0, wanted - reservation.bytes);
+        if (isReleased || !this.#bytes.fits(account, moreBytes, CEILINGS[use])) return false;
+        change(moreBytes);
+        return true;
+      },
+      grow: (wanted: number): Promise<boolean> =>
+        this.#queues.resumed.takeOrGiveUp(claimant, () => reservation.tryGrow(wanted, 'resumed')),
+      shrink: (wanted: number): void => {
+        if (wanted < reservation.bytes) change(wanted - reservation.bytes);
+      },
+      release: (): void => {
+        if (isReleased) return;
+        isReleased = true;
+        this.#uploads.add(account, -uploads);
+        change(-reservation.bytes);
+      },
+    };
+    this.#uploads.add(account, uploads);
+    change(bytes);
+    return reservation;
+  }
+
+  #serve(): void {
+    this.#queues.short.serve();
+    this.#queues.resumed.serve();
+    this.#queues.upload.serve();
+  }
+}

@@ -1,0 +1,63 @@
+// Decides when the process returns unused memory to the system.
+//
+// After a burst, freed buffers stay in the buffer pool, in garbage that V8 has no reason to collect, and in
+// malloc's free lists. Returning them takes a full garbage collection, so it is done once after each burst,
+// when the node is calm again, and also when resident memory nears the limit.
+
+import type { ProcessReading } from '../platform/pressure.ts';
+
+export interface MemoryReleaseOptions {
+  readonly reservedBytes: () => number;
+  /** The fraction of the time since its last call in which the event loop was busy. */
+  readonly utilization: () => number;
+  /** Empties the buffer pool and collects garbage. */
+  readonly collect: () => void;
+  /** Returns malloc's free memory to the system. */
+  readonly trim: () => void;
+}
+
+const CALM_UTILIZATION = 0.3;
+/** Readings come once a second. */
+const CALM_READINGS = 10;
+const READINGS_BETWEEN_MIN = 10;
+const GROWTH_FACTOR = 1.2;
+/** Less than this is not worth a collection. */
+const WORTHWHILE_BYTES = 16 * 1024 * 1024;
+/** Below the fraction of the limit at which memory pressure begins or ends. */
+const NEAR_LIMIT = 0.8;
+
+export class MemoryRelease {
+  readonly #options: MemoryReleaseOptions;
+  #calmReadings = 0;
+  #readingsSinceRelease = READINGS_BETWEEN_MIN;
+  /** The lowest resident memory and the highest reservation since the last release. */
+  #lowestBytes = Infinity;
+  #reservedPeakBytes = 0;
+
+  constructor(options: MemoryReleaseOptions) {
+    this.#options = options;
+  }
+
+  observe(reading: ProcessReading): void {
+    const { collect, trim, utilization, reservedBytes } = this.#options;
+    this.#calmReadings = utilization() < CALM_UTILIZATION ? this.#calmReadings + 1 : 0;
+    this.#readingsSinceRelease += 1;
+    // V8 frees the buffers on another thread, some time after the collection.
+    if (this.#readingsSinceRelease === 1) trim();
+    this.#lowestBytes = Math.min(this.#lowestBytes, reading.memoryBytes);
+    this.#reservedPeakBytes = Math.max(this.#reservedPeakBytes, reservedBytes());
+    if (this.#readingsSinceRelease < READINGS_BETWEEN_MIN || !this.#isDue(reading)) return;
+    collect();
+    this.#readingsSinceRelease = 0;
+    this.#lowestBytes = Infinity;
+    this.#reservedPeakBytes = 0;
+  }
+
+  #isDue({ memoryBytes, memoryLimitBytes }: ProcessReading): boolean {
+    if (memoryLimitBytes > 0 && memoryBytes >= memoryLimitBytes * NEAR_LIMIT) return true;
+    if (this.#calmReadings < CALM_READINGS) return false;
+    const hasGrown = memoryBytes > this.#lowestBytes * GROWTH_FACTOR + WORTHWHILE_BYTES;
+    const peakBytes = this.#reservedPeakBytes;
+    return hasGrown || (peakBytes >= WORTHWHILE_BYTES && this.#options.reservedBytes() < peakBytes / 4);
+  }
+}

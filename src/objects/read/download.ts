@@ -1,0 +1,245 @@
+// The body of a GET, which holds memory in proportion to the speed of its client.
+//
+// With read-ahead, the shards are open to the end of the range and their nodes send megabytes in advance. On
+// demand, each read opens the shards for one cell and nothing stays open between reads. A download starts with
+// read-ahead if the budget has plenty of room, stops it when its client falls behind, and resumes it when the
+// client has proven fast.
+//
+// Invariants:
+//   D1. Reading on demand needs no more than the reservation made at admission, so every download can finish.
+//   D2. Only open shards outlive the reclaim grace. A download whose object is replaced therefore opens its
+//       shards and keeps them open, if the budget has room.
+
+import { SHORT_BODY_BYTES_MAX, type BodyAdmission, type Reservation } from '../../core/body-admission.ts';
+import type { ByteRange, OutgoingBody } from '../../core/body.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import { CELL_BYTES, RECLAIM_GRACE_MIN_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../core/limits.ts';
+import { lagFree, type TimeoutClock, type Timer } from '../../platform/clock.ts';
+import { settled } from '../../platform/supervise.ts';
+import {
+  ON_DEMAND_BYTES,
+  readAheadBytes,
+  SEND_WINDOW_BYTES,
+  SEND_WINDOWS_BYTES,
+} from '../transfer-memory.ts';
+import { openRange, type FillingBody, type OpenRange } from './open-range.ts';
+import type { BlobRecord } from '../../contracts/records.ts';
+import type { BlobContext } from '../blob-context.ts';
+import type { ObjectCipher } from '../customer-key.ts';
+
+export interface DownloadPlan {
+  readonly blobs: readonly BlobRecord[];
+  readonly range: ByteRange;
+  /** Absent for the node's own reads, whose number is limited where they are made. */
+  readonly admission: BodyAdmission | undefined;
+  /** Whether the record has changed since it was read. Never throws. */
+  readonly isReplaced: () => boolean;
+}
+
+/** A client that takes less than this in an interval loses its read-ahead … */
+const BEHIND_BYTES = 256 * 1024;
+const BEHIND_INTERVAL_MS = 500;
+/** … and one that takes this much within that time gets it. Socket buffers alone take less. */
+const FAST_BYTES = 1024 * 1024;
+const FAST_MS = 1_000;
+const REPLACED_INTERVAL_MS = RECLAIM_GRACE_MIN_MS / 2;
+/** Every reader gives its client up before this, so the body was dropped without being closed. */
+const ABANDONED_MS = 3 * STREAM_PROGRESS_TIMEOUT_MS;
+
+/** Like `openRange`, within the memory budget. Throws `overloaded` when the budget has no room. */
+export async function openDownload(context: BlobContext, plan: DownloadPlan): Promise<OpenRange> {
+  const { blobs, range, admission } = plan;
+  const lengthBytes = range.end - range.start;
+  // So short a body takes no more memory than its connection.
+  if (admission === undefined || lengthBytes <= CELL_BYTES) return openRange(context, blobs, range);
+  const reservation = admission.reserveDownload(ON_DEMAND_BYTES, lengthBytes);
+  const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'download' : 'speculative';
+  const readsAhead = reservation.tryGrow(readAheadBytes(lengthBytes), use);
+  const end = readsAhead ? range.end : cellEndAfter(range.start);
+  const opened = await openRange(context, blobs, { start: range.start, end }).catch((error: unknown) => {
+    reservation.release();
+    throw error;
+  });
+  if (opened.kind === 'gone') {
+    reservation.release();
+    return opened;
+  }
+  return {
+    kind: 'open',
+    degradedShards: opened.degradedShards,
+    read: (cipher) => {
+      const source = { body: Promise.resolve(opened.read(cipher)), end, readsAhead };
+      return new Download({ context, plan, admission, reservation, cipher }, source);
+    },
+    close: () => {
+      opened.close();
+      reservation.release();
+    },
+  };
+}
+
+interface DownloadParts {
+  readonly context: BlobContext;
+  readonly plan: DownloadPlan;
+  readonly admission: BodyAdmission;
+  readonly reservation: Reservation;
+  readonly cipher: ObjectCipher | undefined;
+}
+
+/** Open shards, which deliver the bytes from the download's position up to `end`. */
+interface Source {
+  readonly body: Promise<FillingBody>;
+  readonly end: number;
+  readonly readsAhead: boolean;
+}
+
+class Download implements OutgoingBody {
+  readonly lengthBytes: number;
+  readonly bytes: AsyncIterable<Uint8Array> = {
+    [Symbol.asyncIterator]: () => ({ next: () => this.#next(), return: () => this.#return() }),
+  };
+  readonly #parts: DownloadParts;
+  readonly #clock: TimeoutClock;
+  readonly #end: number;
+  #source: Source | undefined;
+  #position: number;
+  #isFilling = false;
+  #isClosed = false;
+  #isRetained = false;
+  /** Since the last verdict on the client: the bytes that it has taken on demand, and the time it needed. */
+  #measured = { bytes: 0, ms: 0 };
+  #filledMs: number;
+  #timer: Timer;
+
+  constructor(parts: DownloadParts, source: Source) {
+    const { start, end } = parts.plan.range;
+    this.lengthBytes = end - start;
+    this.#parts = parts;
+    this.#clock = lagFree(parts.context.clock);
+    this.#end = end;
+    this.#source = source;
+    this.#position = start;
+    this.#filledMs = this.#clock.monotonicMs();
+    parts.admission.keepTurn();
+    this.#timer = this.#watch();
+  }
+
+  readonly windowBytes = (): number => (this.#source?.readsAhead === true ? SEND_WINDOW_BYTES : CELL_BYTES);
+
+  readonly retain = (): (() => void) => {
+    this.#isRetained = true;
+    return () => {
+      this.#isRetained = false;
+      this.#close();
+    };
+  };
+
+  readonly fill = async (target: Uint8Array): Promise<number> => {
+    this.#isFilling = true;
+    try {
+      const { admission } = this.#parts;
+      if (this.#source === undefined) this.#adaptToClient(target.length);
+      await admission.beforeMoving(target.length);
+      if (this.#source?.readsAhead === true) return await this.#fillFromSource(target);
+      const filled = await admission.readOnDemand(() => this.#fillFromSource(target));
+      admission.endTurn();
+      return filled;
+    } catch (error) {
+      this.#close();
+      throw error;
+    } finally {
+      this.#isFilling = false;
+      this.#filledMs = this.#clock.monotonicMs();
+    }
+  };
+
+  async #fillFromSource(target: Uint8Array): Promise<number> {
+    if (this.#isClosed) throw new PredastoreError('cancelled', 'the download was closed');
+    const source = (this.#source ??= this.#open(false));
+    const filled = await (await source.body).fill(target);
+    this.#position += filled;
+    if (this.#position === source.end) this.#source = undefined;
+    if (this.#position === this.#end) this.#close();
+    return filled;
+  }
+
+  /** Called between two on-demand reads. By then the reader has sent its larger windows. */
+  #adaptToClient(bytes: number): void {
+    this.#parts.reservation.shrink(ON_DEMAND_BYTES);
+    this.#measured.bytes += bytes;
+    this.#measured.ms += this.#clock.monotonicMs() - this.#filledMs;
+    if (this.#measured.bytes < FAST_BYTES) return;
+    if (this.#measured.ms < FAST_MS && this.#tryReadAhead()) {
+      this.#timer.cancel();
+      this.#timer = this.#watch();
+    }
+    this.#measured = { bytes: 0, ms: 0 };
+  }
+
+  #tryReadAhead(): boolean {
+    const bytes = readAheadBytes(this.#end - this.#position);
+    if (this.#isClosed || !this.#parts.reservation.tryGrow(bytes, 'read-ahead')) return false;
+    this.#source = this.#open(true);
+    return true;
+  }
+
+  #open(readsAhead: boolean): Source {
+    const { context, plan, cipher } = this.#parts;
+    const end = readsAhead ? this.#end : Math.min(this.#end, cellEndAfter(this.#position));
+    const body = openRange(context, plan.blobs, { start: this.#position, end }).then((opened) => {
+      if (opened.kind === 'open') return opened.read(cipher);
+      throw new PredastoreError('shards-unavailable', 'the object was deleted while it was read');
+    });
+    settled(body, 'the next read reports the failure');
+    return { body, end, readsAhead };
+  }
+
+  #watch(): Timer {
+    const before = this.#position;
+    const intervalMs = this.#source?.readsAhead === true ? BEHIND_INTERVAL_MS : REPLACED_INTERVAL_MS;
+    return this.#clock.after(intervalMs, () => {
+      if (!this.#isFilling) this.#review(this.#position - before);
+      if (!this.#isClosed) this.#timer = this.#watch();
+    });
+  }
+
+  #review(movedBytes: number): void {
+    const atMs = this.#clock.monotonicMs();
+    const { isReplaced } = this.#parts.plan;
+    if (atMs - this.#filledMs >= ABANDONED_MS) this.#close();
+    else if (this.#source === undefined) {
+      if (isReplaced()) this.#tryReadAhead();
+    } else if (movedBytes < BEHIND_BYTES && !isReplaced()) this.#closeSource();
+  }
+
+  async #next(): Promise<IteratorResult<Uint8Array>> {
+    if (this.#position === this.#end) return { done: true, value: undefined };
+    const chunk = Buffer.allocUnsafe(Math.min(CELL_BYTES, this.#end - this.#position));
+    return { done: false, value: chunk.subarray(0, await this.fill(chunk)) };
+  }
+
+  #return(): Promise<IteratorResult<Uint8Array>> {
+    this.#close();
+    return Promise.resolve({ done: true, value: undefined });
+  }
+
+  #closeSource(): void {
+    const { admission, reservation } = this.#parts;
+    admission.endTurn();
+    const closing = this.#source?.body.then(({ bytes }) => bytes[Symbol.asyncIterator]().return?.());
+    if (closing !== undefined) settled(closing, 'nobody reads these shards any more');
+    this.#source = undefined;
+    reservation.shrink(Math.min(SEND_WINDOWS_BYTES, ON_DEMAND_BYTES + this.lengthBytes));
+  }
+
+  #close(): void {
+    this.#isClosed = true;
+    this.#timer.cancel();
+    this.#closeSource();
+    if (!this.#isRetained) this.#parts.reservation.release();
+  }
+}
+
+function cellEndAfter(position: number): number {
+  return (Math.floor(position / CELL_BYTES) + 1) * CELL_BYTES;
+}

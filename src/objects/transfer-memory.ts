@@ -1,0 +1,36 @@
+// How much of the memory budget each kind of transfer reserves.
+
+import { CELL_BYTES } from '../core/limits.ts';
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+/** The objects of a request and the state of its connection. */
+const REQUEST_BYTES = 48 * KIB;
+/** The buffers of a transfer at full speed: stream credit, stripes, disk windows and socket buffers. */
+const FULL_SPEED_BYTES = 8 * MIB;
+/** A shorter body is in memory at most this many times: as it arrives, as stripes, and as sealed shards. */
+const COPIES = 4;
+
+/** Each write to a socket wakes two threads, so fast clients get large windows. */
+export const SEND_WINDOW_BYTES = 512 * KIB;
+/** What a download still holds after it has stopped reading ahead. */
+export const SEND_WINDOWS_BYTES = REQUEST_BYTES + 2 * SEND_WINDOW_BYTES;
+export const ON_DEMAND_BYTES = REQUEST_BYTES + CELL_BYTES;
+
+export function readAheadBytes(lengthBytes: number): number {
+  return Math.min(FULL_SPEED_BYTES, ON_DEMAND_BYTES + 2 * lengthBytes);
+}
+
+export function uploadBytes(lengthBytes: number): number {
+  return Math.min(FULL_SPEED_BYTES, REQUEST_BYTES + COPIES * lengthBytes);
+}
+
+/** A slow upload holds the one stripe that it is filling. */
+export function slowUploadBytes(lengthBytes: number, dataShards: number): number {
+  return REQUEST_BYTES + Math.min(lengthBytes, dataShards * CELL_BYTES);
+}
+
+export function copyBytes(lengthBytes: number): number {
+  return readAheadBytes(lengthBytes) + uploadBytes(lengthBytes);
+}
