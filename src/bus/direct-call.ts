@@ -43,6 +43,7 @@ const OF_OBJECTS: ReadonlySet<OperationName> = new Set<OperationName>([
   'ListObjects',
   'ListObjectsV2',
   'ListObjectVersions',
+  'ResolveWebsite',
 ]);
 
 /** Reads, writes and listings of objects directly, everything else as messages. */
