@@ -9,6 +9,7 @@ import { decodeText } from '../core/text.ts';
 import { documentLimitsOf, jsonExcessOf } from '../contracts/document-limits.ts';
 import type { OperationDescription } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
+import { nextTurn } from '../platform/clock.ts';
 import { isReplySubject } from './byte-stream.ts';
 import {
   HEADER,
@@ -79,7 +80,10 @@ export async function receiveParameters(
   if (body.lengthBytes > bytes) throw invalid(`the request exceeds ${bytes} bytes`);
   const data = await collect(body.bytes, bytes);
   requireBounded(data, operation);
-  return parsePayload(data);
+  const parameters = parsePayload(data);
+  // Parsing and validating 10,000 parts each take tens of milliseconds.
+  await nextTurn();
+  return parameters;
 }
 
 function requireBounded(json: Uint8Array, { name, takesBody }: Described): void {
