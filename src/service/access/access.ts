@@ -26,7 +26,7 @@ import { accessDenied } from './access-denied.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { requestValuesOf, type KeyUse } from './request-values.ts';
 import { encryptionOfUpload, keyWrittenUnder } from './written-encryption.ts';
-import { requiredActions } from './required-actions.ts';
+import { isAclWaived, requiredActions } from './required-actions.ts';
 
 const ACCOUNT_ID_PATTERN = /^[0-9]{12}$/;
 
@@ -358,7 +358,8 @@ async function firstRefusal(
     const verdict = authorize(first);
     if (verdict === 'allow') continue;
     const refusal = verdict === 'deny' ? first : await refusalOfObject(parts, call, asked);
-    if (refusal !== undefined) return refusal;
+    if (refusal === undefined) continue;
+    if (!creates || !isAclWaived(refusal, question.request, question.bucket.account)) return refusal;
   }
   return undefined;
 }

@@ -6,6 +6,8 @@
 // conditions
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-delete-enforce.html.
 
+import { denialOf, type AccessQuestion } from '../../auth/authorize.ts';
+
 type Request = Readonly<Record<string, unknown>>;
 
 /** The name of the permission when a version is named. */
@@ -20,17 +22,19 @@ const OF_VERSION: ReadonlyMap<string, string> = new Map([
   ['s3:GetObjectAttributes', 's3:GetObjectVersionAttributes'],
 ]);
 
+const ACL_FIELD = /^(ACL|Grant(FullControl|Read|ReadACP|Write|WriteACP))$/;
+
 /** Fields of a request for a new object that need a permission of their own. */
 const EXTRAS: readonly (readonly [RegExp, string])[] = [
   [/^Tagging$/, 's3:PutObjectTagging'],
-  [/^(ACL|Grant(FullControl|Read|ReadACP|Write|WriteACP))$/, 's3:PutObjectAcl'],
+  [ACL_FIELD, 's3:PutObjectAcl'],
   [/^ObjectLock(Mode|RetainUntilDate)$/, 's3:PutObjectRetention'],
   [/^ObjectLockLegalHoldStatus$/, 's3:PutObjectLegalHold'],
 ];
 
 /** The same for a new bucket. */
 const BUCKET_EXTRAS: readonly (readonly [RegExp, string])[] = [
-  [/^(ACL|Grant(FullControl|Read|ReadACP|Write|WriteACP))$/, 's3:PutBucketAcl'],
+  [ACL_FIELD, 's3:PutBucketAcl'],
   [/^ObjectOwnership$/, 's3:PutBucketOwnershipControls'],
   [/^ObjectLockEnabledForBucket$/, 's3:PutBucketObjectLockConfiguration'],
   [/^ObjectLockEnabledForBucket$/, 's3:PutBucketVersioning'],
@@ -46,6 +50,24 @@ export function requiredActions(action: string, request: Request): readonly stri
   if (own === 's3:GetObjectVersionAttributes') return [own, 's3:GetObjectVersion'];
   if (action === 's3:DeleteObject') return [own, ...conditionActions(request)];
   return [own];
+}
+
+/**
+ * Whether a new object may have its ACL although nothing allows `s3:PutObjectAcl`. That holds for an ACL that only
+ * gives the bucket's owner full control, unless a policy denies it: AWS's own examples of policies that demand such
+ * an ACL allow `s3:PutObject` alone.
+ *
+ * Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/example-bucket-policies-condition-keys.html
+ */
+export function isAclWaived(refusal: AccessQuestion, request: Request, bucketOwner: string): boolean {
+  if (refusal.action !== 's3:PutObjectAcl' || denialOf(refusal).endsWith('-deny')) return false;
+  const toOwner = new Map([
+    ['ACL', ['bucket-owner-full-control']],
+    ['GrantFullControl', [`id=${bucketOwner}`, `id="${bucketOwner}"`]],
+  ]);
+  return Object.entries(request)
+    .filter(([name, value]) => ACL_FIELD.test(name) && value !== '')
+    .every(([name, value]) => toOwner.get(name)?.includes(value as string) === true);
 }
 
 /** Conditions by what an object is; whether there is one (`*`) is told by the outcome of any write. */

@@ -48,7 +48,8 @@ beforeEach(async () => {
     displayName: 'bob',
     email: 'bob@example.com',
   };
-  bench = await benchWithBucket({ accounts: new ConfiguredCredentials([entry]) });
+  const owner = { accessKeyId: 'OWNKEY', secretAccessKey: 'secret', accountId: ACCOUNT };
+  bench = await benchWithBucket({ accounts: new ConfiguredCredentials([entry, owner]) });
   await bench.ask('PutObject', CAT, { body: 'meow' });
 });
 
@@ -328,6 +329,28 @@ describe('access control lists', () => {
 
   describe('where they are enabled', () => {
     beforeEach(() => bench.ask('PutBucketOwnershipControls', owned('ObjectWriter')));
+
+    test('need no s3:PutObjectAcl on a new object if they only give the bucket owner full control', async () => {
+      const writes = { Principal: { AWS: OTHER_ACCOUNT }, Action: 's3:PutObject' };
+      await bench.ask('PutBucketPolicy', { Bucket, Policy: policy(writes) });
+      const put = (acl: object) => bench.ask('PutObject', { Bucket, Key: 'gift', ...acl }, OTHER);
+      const refused = { code: 'AccessDenied' };
+      const toOwner = { GrantFullControl: `id="${ACCOUNT}"` };
+      await put({ ACL: 'bucket-owner-full-control' });
+      await put(toOwner);
+      for (const acl of [
+        { ACL: 'public-read' },
+        { GrantFullControl: `id="${ACCOUNT}", uri="${ALL_USERS}"` },
+        { ...toOwner, GrantRead: `uri="${ALL_USERS}"` },
+      ])
+        await expect(put(acl)).rejects.toMatchObject(refused);
+      expect(await bench.refusalCode('PutObjectAcl', { ...CAT, ...toOwner }, OTHER)).toBe('AccessDenied');
+
+      const denying = JSON.parse(policy(writes));
+      denying.Statement.push({ ...denying.Statement[0], Effect: 'Deny', Action: 's3:PutObjectAcl' });
+      await bench.ask('PutBucketPolicy', { Bucket, Policy: JSON.stringify(denying) });
+      await expect(put(toOwner)).rejects.toMatchObject(refused);
+    });
 
     test('go in as headers, documents and names, and come out alike', async () => {
       await bench.ask('PutBucketAcl', {
