@@ -6,7 +6,9 @@ import {
   parsePostPolicy,
   type PostPolicy,
 } from '../../auth/post-policy.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { CHECKSUM_KINDS } from '../checksum-headers.ts';
 import { readDeclared } from '../document-codec.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
 import { receivedText } from '../header-text.ts';
@@ -41,8 +43,19 @@ export async function postObject(request: GatewayRequest): Promise<GatewayReply>
   const file = await fileOf(form, source, boundary, lengthBytes);
   if (policy !== undefined) checkFileLength(policy, file.lengthBytes);
   const upload = describeFormFile(headers, file);
-  const { result } = await signed.call('PutObject', { ...said, ...bodyFields(headers, upload) }, upload);
+  const { result } = await signed.call(
+    'PutObject',
+    { ...said, ...namedAlgorithm(fields), ...bodyFields(headers, upload) },
+    upload,
+  );
   return formReply(request, fields, result.ETag, replyHeaders('PutObject', result));
+}
+
+/** A form that names an algorithm and sends no checksum gets one computed. */
+function namedAlgorithm(fields: Fields): Pick<RequestOf<'PutObject'>, 'ChecksumAlgorithm'> {
+  const named = fields.get('x-amz-checksum-algorithm')?.toUpperCase();
+  const kind = CHECKSUM_KINDS.find(({ name }) => name === named);
+  return kind === undefined ? {} : { ChecksumAlgorithm: kind.name };
 }
 
 /** The fields as text, with the bucket among them and the file's name put into the key. */

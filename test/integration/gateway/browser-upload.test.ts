@@ -160,6 +160,11 @@ describe('a form', () => {
     expect(inStore('bad')).toBeUndefined();
   });
 
+  test('that names only an algorithm asks the store for that checksum', async () => {
+    expect((await post({ fields: { 'x-amz-checksum-algorithm': 'crc32' } })).status).toBe(204);
+    expect(gateway.store.calls[0]?.parameters).toMatchObject({ ChecksumAlgorithm: 'CRC32' });
+  });
+
   test('may end without a line end, and have fields after a short file', async () => {
     const endings = [
       `\r\n--${BOUNDARY}--`,
