@@ -109,7 +109,7 @@ export const RULES: Rules = {
       'remove-self-access': ConfirmRemoveSelfBucketAccess === true,
     };
   },
-  PutBucketReplication: ({ ReplicationConfiguration: { Role = '', Rules } }) => ({
+  PutBucketReplication: ({ ReplicationConfiguration: { Role, Rules } }) => ({
     'replication-role': Role !== '',
     'replication-threshold': Rules.some(
       ({ Destination }) => Destination.Metrics?.EventThreshold !== undefined,
