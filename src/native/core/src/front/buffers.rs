@@ -8,6 +8,9 @@ use std::time::{Duration, Instant};
 const PERIOD: Duration = Duration::from_secs(1);
 /// A buffer holds what its direction carries in this fraction of a period.
 const FRACTION: usize = 8;
+/// A buffer shrinks by one byte for this many that pass. Shrinking at once would stall its writer until the
+/// excess has drained, which the timeouts of the gateway would take for a client that reads nothing.
+const SHRINK_RATIO: usize = 8;
 
 /// The buffer size for one direction of a connection.
 pub struct BufferSize {
@@ -37,7 +40,8 @@ impl BufferSize {
         }
         self.in_period += transferred;
         let wanted = self.in_period.max(self.in_last_period) / FRACTION;
-        let bytes = 1 << wanted.clamp(*self.limits.start(), *self.limits.end()).ilog2();
+        let wanted: usize = 1 << wanted.clamp(*self.limits.start(), *self.limits.end()).ilog2();
+        let bytes = wanted.max(self.bytes.saturating_sub(transferred / SHRINK_RATIO));
         (bytes != std::mem::replace(&mut self.bytes, bytes)).then_some(bytes)
     }
 }

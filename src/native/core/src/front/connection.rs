@@ -21,8 +21,8 @@ use crate::panics::{contain, Site};
 
 /// The most that is read or encrypted at once.
 const WINDOW: usize = 256 * 1024;
-/// Of replies: what is encrypted at once, and what the TCP socket queues unsent.
-const OUTBOUND_BYTES: RangeInclusive<usize> = SHORT_REPLY..=WINDOW;
+/// Of replies: what the TCP socket queues unsent, and up to `WINDOW` what is encrypted at once.
+const OUTBOUND_BYTES: RangeInclusive<usize> = SHORT_REPLY..=8 * WINDOW;
 /// Of requests: what is read at once, and the buffer of the socket to JavaScript.
 const INBOUND_BYTES: RangeInclusive<usize> = 32 * 1024..=2 * WINDOW;
 /// The longest handshake message with its records is shorter.
@@ -315,6 +315,14 @@ impl Connection {
         self.node.awaits_room = false;
     }
 
+    /// The kernel reports room only when half of the unsent queue has drained. That takes a client that was fast
+    /// and has become slow too long, so such a connection tries to write without being told. True if it should now.
+    pub fn retries_write(&mut self) -> bool {
+        let retries = !self.to_client.is_empty() && self.outbound.bytes() > WINDOW;
+        self.client.can_write |= retries;
+        retries
+    }
+
     pub fn is_late(&self, now: Instant) -> bool {
         self.deadline.is_some_and(|deadline| deadline < now)
     }
@@ -372,10 +380,14 @@ impl Connection {
         let Some(count) = self.client.read(&mut self.tcp, room)? else {
             return Ok(false);
         };
-        if count == 0 || self.node.has_ended {
+        if count == 0 {
             return Ok(true);
         }
+        // Discarded bytes count too, so that the rest of a refused body leaves the thread of JavaScript.
         self.weigh(count, false);
+        if self.node.has_ended {
+            return Ok(true);
+        }
         if !std::mem::replace(&mut self.has_begun, true) && memory.wire[0] != HANDSHAKE_RECORD {
             self.to_client.push(&line.gate.shared.refusal);
             self.node.has_ended = true;
@@ -498,8 +510,10 @@ impl Connection {
                 return Ok(false);
             }
             let rest = &body[done.saturating_sub(head.len())..];
-            let parts =
-                [head.get(*done..).unwrap_or_default(), &rest[..rest.len().min(self.outbound.bytes())]];
+            let parts = [
+                head.get(*done..).unwrap_or_default(),
+                &rest[..rest.len().min(self.outbound.bytes()).min(WINDOW)],
+            ];
             let bytes = parts[0].len() + parts[1].len();
             self.send_slice(&parts, bytes, sealed)?;
             *done += bytes;

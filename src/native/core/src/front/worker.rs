@@ -398,7 +398,7 @@ impl Worker {
         }
     }
 
-    /// Forgets connections that have run out of time, now and then.
+    /// Once a second: retries blocked writes, and forgets connections that have run out of time.
     fn sweep(&mut self, now: Instant) {
         if now.duration_since(self.swept) < SWEEP {
             return;
@@ -407,6 +407,10 @@ impl Worker {
         if self.at == FIRST_THREAD {
             // That of JavaScript has no clock of its own.
             self.gate.shared.mailboxes[HOME].ring();
+        }
+        let retrying = self.connections.iter().filter(|(_, line)| line.connection().retries_write());
+        for id in retrying.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.attend(id, now);
         }
         let late = self.connections.iter().filter(|(_, line)| line.connection().is_late(now));
         for id in late.map(|(id, _)| *id).collect::<Vec<_>>() {
