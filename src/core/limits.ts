@@ -254,8 +254,8 @@ export const EVENTS_BYTES_MAX = 256 * MIB;
 export const TRANSPORT_CREDIT_BYTES = 2 * MIB;
 /** Largest frame; a longer length on the wire is a protocol error. */
 export const TRANSPORT_FRAME_BYTES_MAX = 256 * KIB;
-/** Streams one peer may have open towards us. */
-export const TRANSPORT_STREAMS_MAX = 1000;
+/** Streams one peer may have open towards us. Every upload holds one to each of its nodes, however slow. */
+export const TRANSPORT_STREAMS_MAX = 4096;
 /** Longest explanation that travels with an aborted stream. */
 export const TRANSPORT_ABORT_BYTES_MAX = KIB;
 /**
@@ -264,7 +264,7 @@ export const TRANSPORT_ABORT_BYTES_MAX = KIB;
  */
 export const TRANSPORT_CONNECTIONS_PER_PEER_MAX = 8;
 /** TLS sockets to one peer; further streams wait in line. A socket costs about 50 KiB at either end. */
-export const TRANSPORT_SOCKETS_MAX = 256;
+export const TRANSPORT_SOCKETS_MAX = 2048;
 /**
  * Idle lanes (QUIC streams, TLS sockets) kept for reuse on one connection; what a burst needed beyond is
  * given back.

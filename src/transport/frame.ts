@@ -23,6 +23,13 @@ export const ABORT = 3;
 /** Ordinal of the stream on its lane (u32), then the length of the error code (u8), the code and the message. */
 const ABORT_FIXED_BYTES = 5;
 
+/**
+ * An ABORT with this ordinal is a notice. No stream has the ordinal, so releases without notices ignore them.
+ */
+export const NOTICE_ORDINAL = 0;
+/** The code of the notice in which an acceptor announces how many lanes it takes from one peer. */
+export const LANES_NOTICE = 'lanes';
+
 /** Largest payload of an ABORT frame. */
 export const ABORT_PAYLOAD_BYTES_MAX = ABORT_FIXED_BYTES + TRANSPORT_ABORT_BYTES_MAX;
 
@@ -48,8 +55,16 @@ export function controlFrame(type: typeof DATA | typeof WINDOW | typeof FIN, val
 
 /** A whole ABORT frame; the message is cut where it would exceed its bound. */
 export function abortFrame(ordinal: number, reason: Error): Buffer {
-  const code = Buffer.from(errorCodeOf(reason), 'latin1');
-  const message = truncateUtf8(messageOf(reason), TRANSPORT_ABORT_BYTES_MAX - code.length);
+  return encodeAbort(ordinal, errorCodeOf(reason), messageOf(reason));
+}
+
+export function lanesNotice(count: number): Buffer {
+  return encodeAbort(NOTICE_ORDINAL, LANES_NOTICE, String(count));
+}
+
+function encodeAbort(ordinal: number, name: string, text: string): Buffer {
+  const code = Buffer.from(name, 'latin1');
+  const message = truncateUtf8(text, TRANSPORT_ABORT_BYTES_MAX - code.length);
   const payloadBytes = ABORT_FIXED_BYTES + code.length + message.length;
   const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + payloadBytes);
   let offset = putHeader(frame, 0, ABORT, payloadBytes);

@@ -31,12 +31,12 @@ export class LaneAcceptor {
       pipe.destroy();
       return undefined;
     }
-    const lane = new Lane(pipe, {
+    const lane: Lane = new Lane(pipe, {
       role: 'acceptor',
       clock: this.#options.clock,
       events: {
         stream: (stream) => this.#handle(stream, peer),
-        welcomed: () => {},
+        welcomed: () => lane.allowLanes(TRANSPORT_STREAMS_MAX),
         idle: () => {},
         gone: (gone, error, ending) => {
           lanes.delete(gone);

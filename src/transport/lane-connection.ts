@@ -16,7 +16,10 @@ import type { PeerId, TransportConnection, TransportStream } from './transport.t
 export interface LaneConnectionOptions {
   readonly peer: PeerId;
   readonly clock: Clock;
+  /** Lowered to what the acceptor takes. */
   readonly lanesMax: number;
+  /** Lanes being opened at once. */
+  readonly openingMax: number;
   /** Opens one more pipe to the proven peer; settles within a bound of its own or when the peer is gone. */
   readonly openPipe: () => Promise<RawPipe>;
   /** Whether the death of one pipe means that the peer is gone: so for sockets, not for streams of one QUIC connection. */
@@ -25,8 +28,8 @@ export interface LaneConnectionOptions {
   readonly release: () => void;
 }
 
-/** Lanes being opened at once: more handshakes side by side only delay each other, and a lane may become free meanwhile. */
-const OPENING_MAX = 8;
+/** The lanes that an acceptor takes if it announces no number, as earlier releases do. */
+const UNANNOUNCED_LANES_MAX = 1000;
 
 interface Waiter {
   readonly resolve: (stream: TransportStream) => void;
@@ -42,7 +45,10 @@ export class LaneConnection implements TransportConnection {
   /** Last in, first out: the lane used last is the warmest. */
   readonly #idle: Lane[] = [];
   readonly #waiting = new Set<Waiter>();
+  #lanesAllowed = UNANNOUNCED_LANES_MAX;
   #opening = 0;
+  /** How many lanes the other end has greeted us on. */
+  #welcomes = 0;
   #failure: Error | undefined;
   #settleClosed: (error: Error) => void = () => {};
   #greeted = false;
@@ -106,10 +112,11 @@ export class LaneConnection implements TransportConnection {
         new PredastoreError('overloaded', 'too many streams wait for a lane to the peer'),
       );
     }
+    const welcomesBefore = this.#welcomes;
     return new Promise((resolve, reject) => {
       const timer = lagFree(this.#options.clock).after(PEER_OPEN_TIMEOUT_MS, () => {
         this.#waiting.delete(waiter);
-        reject(this.#waitedTooLong());
+        reject(this.#waitedTooLong(this.#welcomes > welcomesBefore));
       });
       const waiter: Waiter = { resolve, reject, timer };
       this.#waiting.add(waiter);
@@ -117,15 +124,20 @@ export class LaneConnection implements TransportConnection {
     });
   }
 
-  #waitedTooLong(): PredastoreError {
-    return this.#lanes.size >= this.#options.lanesMax
+  get #lanesMax(): number {
+    return Math.min(this.#options.lanesMax, this.#lanesAllowed);
+  }
+
+  /** A peer that accepted lanes for earlier callers during the wait is reachable. */
+  #waitedTooLong(hasProgressed: boolean): PredastoreError {
+    return hasProgressed || this.#lanes.size >= this.#lanesMax
       ? new PredastoreError('overloaded', 'no lane to the peer became free in time')
       : new PredastoreError('peer-unreachable', 'no lane to the peer could be opened in time');
   }
 
   /** Opens lanes for those who wait; each goes to whoever is first in line when it is there. */
   #openMore(): void {
-    const wanted = Math.min(this.#waiting.size, OPENING_MAX, this.#options.lanesMax - this.#lanes.size);
+    const wanted = Math.min(this.#waiting.size, this.#options.openingMax, this.#lanesMax - this.#lanes.size);
     while (this.#opening < wanted && this.#failure === undefined) {
       this.#opening += 1;
       settled(this.#openLane(), 'a failure is told to the first in line');
@@ -152,7 +164,14 @@ export class LaneConnection implements TransportConnection {
       events: {
         stream: (stream) =>
           stream.abort(new PredastoreError('peer-protocol', 'a dialler accepts no streams')),
-        welcomed: () => this.#welcomed(),
+        welcomed: () => {
+          this.#welcomes += 1;
+          this.#welcomed();
+        },
+        lanesAllowed: (count) => {
+          this.#lanesAllowed = count;
+          this.#openMore();
+        },
         idle: (free) => this.#onIdle(free),
         gone: (dead, error, ending) => this.#onGone(dead, error, ending),
       },

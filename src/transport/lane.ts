@@ -36,6 +36,8 @@ export interface LaneEvents {
   stream(stream: FramedStream): void;
   /** The other end has greeted us. */
   welcomed(): void;
+  /** The acceptor has announced how many lanes it takes (dialer only). */
+  lanesAllowed?(count: number): void;
   /** The last stream is over; `open` may be called. */
   idle(lane: Lane): void;
   /** Called once; the lane is of no use any more. */
@@ -91,6 +93,11 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
   open(): FramedStream {
     assert(this.#stream === undefined && this.#state === 'open', 'an idle lane carries the next stream');
     return this.#begin();
+  }
+
+  /** Tells the dialer how many lanes it may open (acceptor only, after the greeting). */
+  allowLanes(count: number): void {
+    this.#control(frame.lanesNotice(count));
   }
 
   /** Gives an idle lane back in good order. */
@@ -186,6 +193,10 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
   }
 
   aborted(reason: frame.AbortReason): void {
+    if (reason.ordinal === frame.NOTICE_ORDINAL) {
+      this.#noticed(reason.code, Number(reason.message));
+      return;
+    }
     if (reason.ordinal > this.#ordinal)
       throw new PredastoreError('peer-protocol', 'ABORT of a stream to come');
     const stream = this.#stream;
@@ -234,6 +245,12 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
     this.#sending = true;
     this.#receiving = true;
     return this.#stream;
+  }
+
+  /** Unknown notices are ignored, so that later releases can add some. */
+  #noticed(name: string, value: number): void {
+    if (name === frame.LANES_NOTICE && Number.isSafeInteger(value) && value > 0)
+      this.#events.lanesAllowed?.(value);
   }
 
   #announce(): void {

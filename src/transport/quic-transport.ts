@@ -48,13 +48,15 @@ const KEEPALIVE_MS = 1_000;
 const REFUSAL_PATIENCE_MS = 1_000;
 /** For the refusal to reach it before the connection is cut. */
 const REFUSAL_DELIVERY_MS = 250;
+/** A QUIC stream needs no handshake, so many may be opened in one turn of the event loop. */
+const OPENING_MAX = 128;
 
 const LIMITS: QuicLimits = {
   handshakeTimeoutMs: PEER_OPEN_TIMEOUT_MS,
   idleTimeoutMs: IDLE_TIMEOUT_MS,
   keepAliveMs: KEEPALIVE_MS,
-  // A few above ours: a slot is given back a little later at the other end.
-  streams: TRANSPORT_STREAMS_MAX + 24,
+  // Above ours, because quinn announces freed streams only when they amount to an eighth of its limit.
+  streams: Math.ceil(1.25 * TRANSPORT_STREAMS_MAX),
   streamWindowBytes: STREAM_WINDOW_BYTES,
   connectionWindowBytes: CONNECTION_WINDOW_BYTES,
   socketBufferBytes: 4 * MIB,
@@ -139,6 +141,7 @@ class QuicTransport implements Transport {
       peer: expected,
       clock: this.#options.clock,
       lanesMax: TRANSPORT_STREAMS_MAX,
+      openingMax: OPENING_MAX,
       openPipe,
       pipeDeathIsFatal: false,
       release: () => {

@@ -36,7 +36,9 @@ const ALPN = 'predastore-shard/1';
 /** AES-128 first: it is strong enough and the fastest where the CPU has AES; ChaCha20 for where it has not. */
 const CIPHERS = 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256';
 /** Sockets from all peers and strangers together. */
-const INCOMING_SOCKETS_MAX = 8192;
+const INCOMING_SOCKETS_MAX = 16_384;
+/** Towards one peer at once: more only delay each other, and a lane may become free meanwhile. */
+const HANDSHAKES_MAX = 8;
 
 type SharedTlsOptions = SecureContextOptions & CommonConnectionOptions;
 
@@ -73,6 +75,7 @@ class TlsTransport implements Transport {
       peer: expected,
       clock: this.#options.clock,
       lanesMax: TRANSPORT_SOCKETS_MAX,
+      openingMax: HANDSHAKES_MAX,
       openPipe,
       pipeDeathIsFatal: true,
       release: () => this.#open.connections.delete(connection),

@@ -3,7 +3,11 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { PredastoreError } from '../../../src/core/errors.ts';
-import { TRANSPORT_CONNECTIONS_PER_PEER_MAX, TRANSPORT_CREDIT_BYTES } from '../../../src/core/limits.ts';
+import {
+  TRANSPORT_CONNECTIONS_PER_PEER_MAX,
+  TRANSPORT_CREDIT_BYTES,
+  TRANSPORT_STREAMS_MAX,
+} from '../../../src/core/limits.ts';
 import { generateNodeKey } from '../../../src/transport/node-key.ts';
 import { PipeNetwork } from '../../../src/transport/pipe-transport.ts';
 import type { StreamHandler, TransportStream } from '../../../src/transport/transport.ts';
@@ -16,6 +20,7 @@ import {
   transportPair,
   type TransportPair,
 } from '../../support/transport-pair.ts';
+import { until } from '../../support/until.ts';
 import { underLoad } from '../../support/load.ts';
 
 const MIB = 1024 * 1024;
@@ -93,14 +98,16 @@ describe.each(TRANSPORT_KINDS)('%s', (kind) => {
       expect(await request(pair!, Buffer.from(`n${i}`))).toEqual(Buffer.from(`n${i}`));
   });
 
-  test('twelve hundred streams aborted in the middle leave no slot taken', async () => {
+  test('more streams than the limit, aborted in the middle, leave no slot taken', async () => {
     const { connection } = await open(echo);
-    for (let i = 0; i < 1200; i += 1) {
+    const abortHalfway = async (): Promise<void> => {
       const stream = await connection.openStream();
       await stream.write(Buffer.from('half'));
       await stream.read();
       stream.abort(new PredastoreError('cancelled', 'enough'));
-    }
+    };
+    for (let count = 0; count <= TRANSPORT_STREAMS_MAX; count += 16)
+      await Promise.all(Array.from({ length: 16 }, abortHalfway));
     expect(await request(pair!, Buffer.from('still here'))).toEqual(Buffer.from('still here'));
   });
 
@@ -133,6 +140,22 @@ describe.each(TRANSPORT_KINDS)('%s', (kind) => {
     blocked.abort(reason);
     expect(await stopped).toBe(reason);
     expect(performance.now() - begun).toBeLessThan(underLoad(1_000));
+  });
+
+  // Each TLS stream needs a handshake and two descriptors.
+  const slowStreams = kind === 'tls' ? 264 : 1200;
+  test(`${slowStreams} streams that are not read leave room for a fast one`, async () => {
+    let streams = 0;
+    const { connection } = await open((stream) => {
+      streams += 1;
+      if (streams > slowStreams) echo(stream);
+    });
+    const portion = Buffer.alloc(48 * 1024);
+    const stall = async (): Promise<void> => (await connection.openStream()).write(portion);
+    for (let count = 0; count < slowStreams; count += 8) await Promise.all(Array.from({ length: 8 }, stall));
+    await until(() => Promise.resolve(streams === slowStreams));
+    const body = randomBytes(MIB);
+    expect(sha256(await request(pair!, body))).toBe(sha256(body));
   });
 
   test('a slow reader gets every byte of 12 MiB and holds the writer back', async () => {

@@ -12,6 +12,7 @@ import * as frame from '../../../src/transport/frame.ts';
 import type { FramedStream } from '../../../src/transport/framed-stream.ts';
 import { Lane } from '../../../src/transport/lane.ts';
 import { readAll } from '../../support/transport-pair.ts';
+import { LaneConnection } from '../../../src/transport/lane-connection.ts';
 import { ScriptPipe } from '../../support/script-pipe.ts';
 
 const PREFACE = Buffer.from(frame.PREFACE);
@@ -64,7 +65,7 @@ function handClock(): { clock: Clock; fire: () => void; delays: number[] } {
     delays.push(delayMs);
     return { cancel: () => (action = undefined) };
   };
-  return { clock: { ...systemClock, after }, fire: () => action?.(), delays };
+  return { clock: { ...systemClock, after, withoutLag: undefined }, fire: () => action?.(), delays };
 }
 
 describe('a lane between honest ends', () => {
@@ -250,4 +251,28 @@ describe('a lane whose pipe fails', () => {
     pipe.push(Buffer.from(frame.REFUSAL));
     expect(log).toEqual(['gone violation peer-rejected']);
   });
+});
+
+test('a dialer opens 1000 lanes to an acceptor that announces no number, and more once it does', async () => {
+  const pipes = [new ScriptPipe()];
+  const connection = new LaneConnection({
+    peer: 'peer',
+    clock: systemClock,
+    lanesMax: 1002,
+    openingMax: 8,
+    openPipe: () => Promise.resolve(pipes[pipes.push(new ScriptPipe()) - 1]),
+    pipeDeathIsFatal: false,
+    release: () => {},
+  });
+  const greeted = connection.greet(pipes[0]);
+  pipes[0].push(PREFACE);
+  await greeted;
+  const streams = Promise.allSettled(Array.from({ length: 1005 }, () => connection.openStream()));
+  await tick();
+  expect(pipes).toHaveLength(1000);
+  pipes[0].push(Buffer.from('\x03\0\0\0\x0e\0\0\0\0\x05lanes4096', 'latin1'));
+  await tick();
+  expect(pipes).toHaveLength(1002);
+  await connection.close();
+  await streams;
 });
