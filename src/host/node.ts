@@ -115,7 +115,7 @@ class NodeBuilder {
     await this.#parts.start(
       'native core',
       () => Promise.resolve(reportNativeCore(this.#runtime.log, this.#runtime.metrics)),
-      (stopReporting) => Promise.resolve(stopReporting()),
+      (stopReporting) => Promise.resolve().then(stopReporting),
     );
   }
 

@@ -166,6 +166,10 @@ test('a cluster is operated from elsewhere: by its configuration and key, or by 
     ready: true,
     nodes: [1, 2, 3].map((node) => ({ node, endpoint: cluster.endpoint(node), status: { ready: true } })),
   });
+  const { native_core: core } = await cluster.ask<ReplyOf<'AdminStatus'>>(1, 'AdminStatus');
+  expect(await cluster.probe(1, '/-/metrics')).toMatch(
+    new RegExp(`^predastore_native_core_loaded\\{.*state="${core}".*\\} ${core === 'loaded' ? 1 : 0}$`, 'm'),
+  );
   const keyFile = join(cluster.directory, 'operator.nk');
   const { text } = elsewhere(['client-key', '--role', 'operator', keyFile, ...byKey]);
   const variables = Object.fromEntries(
@@ -173,7 +177,7 @@ test('a cluster is operated from elsewhere: by its configuration and key, or by 
   );
   expect(elsewhere(['status'], variables)).toEqual({
     code: 0,
-    text: expect.stringMatching(/^node 3 {2}ready/m),
+    text: expect.stringMatching(/^node 3 {2}ready[^]*native core/m),
   });
   expect(elsewhere(['repair'], variables)).toEqual({
     code: 0,
