@@ -51,11 +51,12 @@ async function measure({ endpoint, ca, identity, request, durationMs }: Order): 
   });
   const [histogram, failures] = [new Histogram(), new Tally()];
   await client.connect();
-  for (const endMs = performance.now() + durationMs; performance.now() < endMs; await sleep(PAUSE_MS)) {
+  for (const endMs = performance.now() + durationMs; performance.now() < endMs;) {
     const startMs = performance.now();
     const { isOk, outcome } = await client.send(request);
     histogram.record(1000 * (performance.now() - startMs));
     if (!isOk) failures.add(outcome);
+    await sleep(PAUSE_MS);
   }
   client.close();
   return {
