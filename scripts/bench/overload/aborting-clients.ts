@@ -350,9 +350,10 @@ function natsUpload(
   return natsCall((signal, hangUp) => {
     async function* pieces(): AsyncGenerator<Uint8Array> {
       yield UPLOAD.subarray(0, Math.ceil(fraction * UPLOAD.length));
-      await hangUp(afterMs);
+      if (fraction < 1) await hangUp(afterMs);
     }
-    return call({ Body: pieces(), ContentLength: UPLOAD.length }, signal);
+    const reply = call({ Body: pieces(), ContentLength: UPLOAD.length }, signal);
+    return fraction < 1 ? reply : Promise.race([reply, hangUp(afterMs)]);
   });
 }
 
