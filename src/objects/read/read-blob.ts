@@ -56,7 +56,7 @@ export async function openBlob(
     kind: 'open',
     bytes: reading.stream(session, range, moved),
     degradedShards: session.plan.degradedShards,
-    close: () => session.sources.forEach((source) => source.cancel()),
+    close: () => reading.close(),
   };
 }
 
@@ -72,6 +72,9 @@ class BlobReading {
   readonly #absent = new Set<number>();
   readonly #slow = new Map<NodeId, boolean>();
   #lastFailure: unknown;
+  /** The session that was opened last. */
+  #session: Session | undefined;
+  #isClosed = false;
 
   constructor(context: BlobContext, blob: BlobRecord) {
     this.#context = context;
@@ -89,11 +92,25 @@ class BlobReading {
         throw new PredastoreError(code, 'fewer than K shards can be read', this.#lastFailure);
       }
       const session = await this.#openHedged(range, plan);
+      this.#session = session;
+      this.#requireOpen();
       if (session === undefined) continue;
       // Enough others are there, so the blob was not replaced: these shards are lost.
       for (const index of this.#absent) this.#context.damage?.report(this.#blob, index);
       return session;
     }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#session?.sources.forEach((source) => source.cancel());
+  }
+
+  /** A read can be closed while it waits for a shard. That is no failure of the shard, and no other one is opened. */
+  #requireOpen(): void {
+    if (!this.#isClosed) return;
+    this.close();
+    throw new PredastoreError('cancelled', 'the read was closed');
   }
 
   #plan(range: ByteRange, without: ReadonlySet<number>): ReadPlan | undefined {
@@ -169,6 +186,7 @@ class BlobReading {
     return source.refill().then(
       () => true,
       (error: unknown) => {
+        this.#requireOpen();
         this.#exclude(source.index, error);
         return false;
       },

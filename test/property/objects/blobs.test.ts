@@ -105,6 +105,20 @@ describe('a blob', () => {
     );
   });
 
+  test('that is closed while it waits for a shard opens no other shard', async () => {
+    const shards = new MemoryShards(3);
+    const context = contextOf(shards, 2, 1);
+    const written = await write(context, bodyOf(randomBytes(500_000)));
+    for (const node of [1, 2, 3]) shards.fault(node, { stallsReadAfterBytes: 0 });
+    const opened = await openBlob(context, written.blob, { start: 0, end: 500_000 });
+    if (opened.kind === 'gone') throw new Error('gone');
+    const readsBefore = shards.reads.length;
+    const waiting = opened.bytes[Symbol.asyncIterator]().next();
+    opened.close();
+    await expect(waiting).rejects.toMatchObject({ code: 'cancelled' });
+    expect([shards.reads.length, shards.openDownloads]).toEqual([readsBefore, 0]);
+  });
+
   test('is written degraded while the floor holds, whatever way M nodes fail, and reads back', async () => {
     const faults = fc.constantFrom<object>(
       { down: true },
