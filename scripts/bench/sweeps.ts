@@ -76,9 +76,9 @@ interface Shape {
 const SHAPES: Readonly<Record<string, (scale: number) => Shape>> = {
   objects: (scale) => ({ objects: 1_000 * scale, parts: 1 }),
   versions: (scale) => ({ objects: 1_000 * scale, parts: 1, isVersioned: true }),
-  parts: (scale) => ({ objects: 6, parts: 1_000 * scale }),
-  uploads: (scale) => ({ objects: 10 * scale, parts: 300 }),
-  copies: (scale) => ({ objects: 1, parts: 10_000, copies: 3 * scale }),
+  parts: (scale) => ({ objects: 2, parts: 1_000 * scale }),
+  uploads: (scale) => ({ objects: 5 * scale, parts: 250 }),
+  copies: (scale) => ({ objects: 1, parts: 10_000, copies: 2 * scale }),
 };
 
 interface Bench {
