@@ -15,6 +15,7 @@ const OPERATOR_COMMANDS: Readonly<Record<string, CommandLoader>> = {
   top: async () => (await import('./commands/top.ts')).top,
   du: async () => (await import('./commands/usage.ts')).du,
   quota: async () => (await import('./commands/usage.ts')).quota,
+  'rate-limit': async () => (await import('./commands/rate-limit.ts')).rateLimit,
   repair: async () => (await import('./commands/maintenance.ts')).repair,
   scrub: async () => (await import('./commands/maintenance.ts')).scrub,
   orphans: async () => (await import('./commands/maintenance.ts')).orphans,

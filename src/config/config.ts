@@ -43,6 +43,8 @@ export interface Config {
   readonly quicTickets?: { readonly port: number };
   /** Absent: no websites are served. */
   readonly website?: WebsiteConfig;
+  /** Absent: `[ratelimit]` is not enabled. */
+  readonly rateLimit?: RateLimitConfig;
   /** What the operator should know of this file: accepted settings that have no effect, doubtful choices. */
   readonly notices: readonly string[];
 }
@@ -54,6 +56,17 @@ export interface WebsiteConfig {
   readonly tls: boolean;
   /** Domains whose subdomains name buckets. */
   readonly domains: readonly string[];
+}
+
+export interface RateConfig {
+  /** Requests per second; 0: any number. */
+  readonly rate: number;
+  readonly burst: number;
+}
+
+/** What each gateway allows each account for each IAM action. */
+export interface RateLimitConfig extends RateConfig {
+  readonly actions: Readonly<Record<string, RateConfig>>;
 }
 
 export interface SiteConfig {

@@ -18,8 +18,10 @@ interface SettingTable {
 
 export type Known = Value | SettingTable;
 
-const RATE: Value = ['', 'Checked, and without effect.'];
-const LIMITS = { rate: RATE, burst: RATE };
+const LIMITS: Readonly<Record<string, Value>> = {
+  rate: ['', 'Requests per second.'],
+  burst: ['', 'Requests at once.'],
+};
 const IGNORED = 'Of the Go version: checked, and without effect.';
 
 /** All of them, in the order of docs/configuration.md, which is written from this. */
@@ -364,11 +366,15 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
   },
   meta: { about: IGNORED, settings: { snapshot_threshold: ['', IGNORED], trailing_logs: ['', IGNORED] } },
   ratelimit: {
-    about: IGNORED,
+    about:
+      'A token bucket for each account and IAM action, in each gateway separately. Anonymous and NATS requests pass.',
     settings: {
-      enabled: ['', IGNORED],
+      enabled: ['false', 'Refuse the excess with 503 `SlowDown`.'],
       ...LIMITS,
-      action: { about: IGNORED, settings: { '*': { about: IGNORED, settings: LIMITS } } },
+      action: {
+        about: 'Replaces both numbers for one action: `[ratelimit.action."s3:PutObject"]`.',
+        settings: { '*': { about: 'One action.', settings: LIMITS } },
+      },
     },
   },
 };

@@ -19,6 +19,7 @@ import {
 } from './parse-access.ts';
 import { noEffectNotices } from './no-effect-notices.ts';
 import { noticesOfMaintenance, parseMaintenance } from './parse-maintenance.ts';
+import { parseRateLimit } from './parse-rate-limit.ts';
 import {
   noticesOfS3,
   parseAccessLog,
@@ -102,6 +103,7 @@ export function parseConfig(text: string, source: ConfigSource): Config {
   const iam = parseIam(root, directory);
   const quicTickets = parseQuicTickets(root);
   const keyGuard = parseKeyGuard(root, directory);
+  const { rateLimit, notices: ofRateLimit } = parseRateLimit(root);
   const nodes = parseNodes(root, { ...endpoint, bindHost: overrides.bindHost }).map((node) => ({
     ...node,
     ...(node.gateway === undefined ? {} : { gateway: moved(node.gateway, overrides) }),
@@ -130,8 +132,14 @@ export function parseConfig(text: string, source: ConfigSource): Config {
     maintenance: parseMaintenance(root),
     ...(quicTickets === undefined ? {} : { quicTickets }),
     ...(website && { website }),
+    ...(rateLimit && { rateLimit }),
   };
-  const notices = [...parseUnused(root), ...noEffectNotices(root, config), ...noticesOf(config)];
+  const notices = [
+    ...parseUnused(root),
+    ...ofRateLimit,
+    ...noEffectNotices(root, config),
+    ...noticesOf(config),
+  ];
   root.finish();
   checkTopology(config);
   return deepFreeze({ ...config, notices });
@@ -207,7 +215,7 @@ const UNUSED: Readonly<Record<string, Shape>> = {
 
 /** Consumes the sections; returns one sentence for each that is present. */
 export function parseUnused(root: Section): readonly string[] {
-  const notices = root.has('ratelimit') ? [parseRateLimit(root.section('ratelimit'))] : [];
+  const notices: string[] = [];
   for (const [name, shape] of Object.entries(UNUSED)) {
     if (!root.has(name)) continue;
     checkShape(root.section(name), shape);
@@ -215,20 +223,6 @@ export function parseUnused(root: Section): readonly string[] {
   }
   if (root.section('s3').has('enable_http2')) notices.push('[s3] enable_http2 has no effect in this version');
   return notices;
-}
-
-function parseRateLimit(section: Section): string {
-  const bounds = { min: 0, max: Number.MAX_SAFE_INTEGER };
-  const enabled = section.boolean('enabled', false);
-  const actions = section.section('action');
-  for (const limits of [section, ...actions.keys().map((key) => actions.section(key))]) {
-    limits.number('rate', bounds, 0);
-    limits.number('burst', bounds, 0);
-    limits.finish();
-  }
-  return enabled
-    ? '[ratelimit] enabled = true has no effect in this version: nothing is throttled'
-    : '[ratelimit] has no effect in this version';
 }
 
 function checkShape(section: Section, shape: Shape): void {

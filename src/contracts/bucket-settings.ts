@@ -16,6 +16,7 @@ import {
   list,
   oneOf,
   text,
+  that,
   type Check,
   type TypeOf,
 } from './stored-fields.ts';
@@ -192,10 +193,16 @@ export type LoggingSettings = TypeOf<typeof logging>;
 export const quota = fields({}, { bytes: count, objects: count });
 export type Quota = TypeOf<typeof quota>;
 
+const perSecond = that(count, (value) => value > 0);
+/** What a bucket or an account may use per second, on all nodes together; absent: any number. */
+export const rateLimit = fields({}, { requests: perSecond, bytes: perSecond });
+export type RateLimit = TypeOf<typeof rateLimit>;
+
 export const settings = fields(
   {},
   {
     quota,
+    rateLimit,
     logging,
     cors: fields({ CORSRules: list(corsRule) }, {}),
     tags: list(tag),

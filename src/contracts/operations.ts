@@ -18,6 +18,7 @@ import * as objects from '../service/objects/contract.ts';
 import * as ownership from '../service/ownership/contract.ts';
 import * as policy from '../service/policy/contract.ts';
 import * as quota from '../service/quota/contract.ts';
+import * as rateLimits from '../service/rate-limits/contract.ts';
 import * as reading from '../service/reading/contract.ts';
 import * as publicAccess from '../service/public-access/contract.ts';
 import * as replication from '../service/replication/contract.ts';
@@ -44,6 +45,7 @@ const declared = [
   ...Object.values(policy),
   ...Object.values(publicAccess),
   ...Object.values(quota),
+  ...Object.values(rateLimits),
   ...Object.values(reading),
   ...Object.values(replication),
   ...Object.values(tagging),

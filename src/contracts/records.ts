@@ -5,7 +5,7 @@
 import type { DigestAlgorithm } from '../core/body.ts';
 import type { NodeId, WriteId } from '../core/ids.ts';
 import type { AclRecord } from './acl-record.ts';
-import type { BucketSettings, Quota } from './bucket-settings.ts';
+import type { BucketSettings, Quota, RateLimit } from './bucket-settings.ts';
 
 export type { AclRecord } from './acl-record.ts';
 
@@ -295,6 +295,12 @@ export interface FloorRecord {
 export interface QuotaRecord {
   readonly v: 1;
   readonly quota: Quota;
+}
+
+/** The rate limit of an account. */
+export interface RateLimitRecord {
+  readonly v: 1;
+  readonly rateLimit: RateLimit;
 }
 
 /**

@@ -101,6 +101,8 @@ export const BUCKET_SETTINGS_BYTES_MAX = 512 * KIB;
 /** Every node has their records in memory. */
 export const ACCESS_KEYS_MAX = 100_000;
 export const USAGE_PER_PAGE_MAX = 1_000;
+/** The lowest limit on bytes per second. Below it a single transfer would run into timeouts. */
+export const RATE_LIMIT_BYTES_MIN = 64 * KIB;
 export const ACCESS_KEYS_PER_PAGE_MAX = 1000;
 /** Buckets that are told to encrypt under a key by default. */
 export const KEY_BUCKETS_MAX = 100;

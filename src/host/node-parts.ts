@@ -13,6 +13,7 @@ import type { Readiness } from '../gateway/probes.ts';
 import type { Maintenance } from '../maintenance/maintenance.ts';
 import { startReclaimer } from '../maintenance/reclaimer.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
+import { Refusals } from '../rate-limits/refusals.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import type { RunningAdmission } from './start/start-admission.ts';
 import { withStartPatience } from '../platform/start-patience.ts';
@@ -43,6 +44,7 @@ import { natsServers } from './nats/stream-replicas.ts';
 import { maintenanceAnswers, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
 import { RingChanges } from './cluster/ring-changes.ts';
 import { createObjectContext, createStores, declareBuckets } from './start/start-objects.ts';
+import { startRateLimits, withGatewayLimit } from './start/start-rate-limits.ts';
 import { startStorageConfig } from './start/start-storage-config.ts';
 import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
 import { startStore, startTransport } from './start/start-storage.ts';
@@ -92,6 +94,7 @@ export class NodeParts {
   readonly #load: RunningAdmission;
   readonly #certificate: ServedCertificate | undefined;
   readonly #lines: ShardViewLines;
+  readonly #refusals: Refusals;
   #traffic: TrafficShare | undefined;
 
   constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime, ground: Ground) {
@@ -102,6 +105,7 @@ export class NodeParts {
     this.#load = ground.load;
     this.#certificate = ground.certificate;
     this.#lines = new ShardViewLines(settings.config, runtime);
+    this.#refusals = new Refusals(runtime);
   }
 
   /** Resolves when the node answers requests: with its store, if it has opened one. */
@@ -356,7 +360,8 @@ export class NodeParts {
       (started) => started.stop(),
     );
     const made = { adminKeys, keyService, adminReplication: replication.answer };
-    const plan = { ...edges, ...tickets, ...admin, ...made };
+    const rateLimits = await this.#startRateLimits({ bus, metadata });
+    const plan = { ...edges, ...tickets, ...admin, ...made, rateLimits };
     const service = await this.#parts.start(
       'service',
       () => startService(plan, this.#runtime),
@@ -386,6 +391,19 @@ export class NodeParts {
       (events) => events.stop(),
     );
     await this.#startReclaimer({ metadata, shards });
+  }
+
+  async #startRateLimits({
+    bus,
+    metadata,
+  }: Pick<Planes, 'bus' | 'metadata'>): Promise<ServicePlan['rateLimits']> {
+    const plan = { self: this.#settings.node.id, bus, table: metadata.rateLimits, refusals: this.#refusals };
+    const { limiter } = await this.#parts.start(
+      'rate limits',
+      () => startRateLimits(plan, this.#runtime),
+      (started) => started.stop(),
+    );
+    return limiter;
   }
 
   async #startReclaimer({ metadata, shards }: Pick<Planes, 'metadata' | 'shards'>): Promise<void> {
@@ -447,7 +465,7 @@ export class NodeParts {
   }: GatewayParts): Promise<void> {
     const { config, node } = this.#settings;
     const at = present(node.gateway, 'the address of the gateway');
-    const client = await this.#parts.start(
+    await this.#parts.start(
       'client',
       () => ours,
       (started) => {
@@ -457,6 +475,7 @@ export class NodeParts {
     );
     const pressure = this.#load.admission.checkPressure;
     const readiness = (): Promise<Readiness> => this.#load.readiness(others);
+    const client = withGatewayLimit(ours, { config, refusals: this.#refusals }, this.#runtime);
     const certificate = this.#certificate;
     const access = await this.#parts.start(
       'access log',

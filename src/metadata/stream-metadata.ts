@@ -4,6 +4,7 @@ import type { StreamAdmin, StreamState } from '../bus/stream-admin.ts';
 import type { BusConnection } from '../bus/connection.ts';
 import { StreamTail } from '../bus/stream-tail.ts';
 import type { BucketRecord } from '../contracts/records.ts';
+import type { RateLimitTable } from '../contracts/rate-limits.ts';
 import type { UsageTable } from '../contracts/usage.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -34,7 +35,7 @@ import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import { bucketTable, type BucketTable } from './tables/bucket-table.ts';
 import { accessKeyTable, kmsKeyTable, type AccessKeyTable, type KmsKeyTable } from './tables/key-tables.ts';
 import { memberTable, type MemberTable } from './tables/member-table.ts';
-import { lifecycleTable, usageTable, type LifecycleTable } from './tables/note-tables.ts';
+import { lifecycleTable, rateLimitTable, usageTable, type LifecycleTable } from './tables/note-tables.ts';
 import { objectTable, type ObjectTable } from './tables/object-table.ts';
 import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
@@ -119,6 +120,7 @@ export class StreamMetadata {
   readonly kmsKeys: KmsKeyTable;
   readonly lifecycle: LifecycleTable;
   readonly usage: UsageTable;
+  readonly rateLimits: RateLimitTable;
   readonly blobs: BlobLedger;
   /** Whether there is room for more metadata: asked before a body is taken. */
   readonly room: MetadataRoom;
@@ -167,6 +169,7 @@ export class StreamMetadata {
     this.kmsKeys = kmsKeyTable(tables, admin);
     this.lifecycle = lifecycleTable(tables);
     this.usage = usageTable(tables);
+    this.rateLimits = rateLimitTable(tables);
     this.blobs = new BlobLedger({ ...parts, ...tables });
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
     const following = {

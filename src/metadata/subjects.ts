@@ -47,6 +47,7 @@ const CONDEMNED = `${ROOT}_x.`;
 const GUARDS = `${ROOT}_g.`;
 const NOTES = `${ROOT}_m.`;
 const QUOTAS = `${NOTES}quota.`;
+const RATE_LIMITS = `${NOTES}rate.`;
 
 /** Every note of the cluster about itself. */
 export const ALL_NOTES: readonly string[] = [`${WITNESSES}>`, `${NOTES}>`];
@@ -193,6 +194,20 @@ export function quotaSubject(account: string): string {
 export function quotaAccount(subject: string): string | undefined {
   return subject.startsWith(QUOTAS) ? decodeName(subject.slice(QUOTAS.length))?.toString('utf8') : undefined;
 }
+
+export function rateLimitSubject(account: string): string {
+  return `${RATE_LIMITS}${encodeName(account)}`;
+}
+
+/** Whose rate limit a subject names. */
+export function rateLimitAccount(subject: string): string | undefined {
+  if (!subject.startsWith(RATE_LIMITS)) return undefined;
+  return decodeName(subject.slice(RATE_LIMITS.length))?.toString('utf8');
+}
+
+/** Notes that an operator has set. Unlike the others, they belong in backups. */
+export const isOperatorNote = (subject: string): boolean =>
+  subject.startsWith(QUOTAS) || subject.startsWith(RATE_LIMITS);
 
 /** Where a write is condemned (blob-ledger.ts). */
 export function condemnedSubject(write: WriteId): string {

@@ -11,6 +11,7 @@ import type { CustomerKey } from '../objects/customer-key.ts';
 import type { MultipartStore } from '../objects/multipart/multipart-store.ts';
 import type { ObjectStore } from '../objects/object-store.ts';
 import type { CounterMetric } from '../platform/metrics.ts';
+import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
 
 type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
 
@@ -94,6 +95,8 @@ export interface ServiceParts {
   readonly adminMembership: (request: RequestOf<'AdminMembership'>) => Promise<ReplyOf<'AdminMembership'>>;
   /** How much there is, and may be; absent: nobody counts, and nothing is refused for it. */
   readonly usage?: UsageTable;
+  /** Absent: no account or bucket has a rate limit. */
+  readonly rateLimits?: RateLimiter;
   /** Access keys that are made while the cluster runs, for `s3.admin.createkey` and the others. */
   readonly adminKeys: AdminKeys;
   /** Copying to other sites; absent: there is none. */

@@ -19,6 +19,7 @@ import { ownershipOperations } from './ownership/operations.ts';
 import { policyOperations } from './policy/operations.ts';
 import { publicAccessOperations } from './public-access/operations.ts';
 import { quotaOperations } from './quota/operations.ts';
+import { rateLimitOperations } from './rate-limits/operations.ts';
 import { replicationOperations } from './replication/operations.ts';
 import { taggingOperations } from './tagging/operations.ts';
 import { versioningOperations } from './versioning/operations.ts';
@@ -60,6 +61,7 @@ export function createService(parts: ServiceParts): OperationTable {
     ...policyOperations(parts),
     ...publicAccessOperations(parts),
     ...quotaOperations(parts),
+    ...rateLimitOperations(parts),
     ...replicationOperations(parts),
     ...taggingOperations(parts),
     ...versioningOperations(parts),
@@ -84,5 +86,6 @@ export function createService(parts: ServiceParts): OperationTable {
     UploadPart: untyped(uploadPart(parts)),
     UploadPartCopy: untyped(uploadPartCopy(parts)),
   };
-  return guarded(parts, table);
+  const checked = guarded(parts, table);
+  return parts.rateLimits?.limiting(checked) ?? checked;
 }

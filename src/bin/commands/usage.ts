@@ -90,7 +90,7 @@ ${ACCESS_HELP}`,
   },
 };
 
-function numberIn(flag: string, text: string): number {
+export function numberIn(flag: string, text: string): number {
   const [, digits, unit = ''] = SIZE.exec(text) ?? [];
   if (digits === undefined) throw slip(`${flag} takes a number, such as 500M or 10G, not "${text}"`);
   return Number(digits) * 1024 ** POWERS.indexOf(unit.toUpperCase());

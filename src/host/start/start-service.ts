@@ -51,6 +51,7 @@ export interface ServicePlan extends ServerPlan {
   readonly keyService: KeyService;
   readonly adminReplication: NonNullable<ServiceParts['adminReplication']>;
   readonly usage: NonNullable<ServiceParts['usage']>;
+  readonly rateLimits: NonNullable<ServiceParts['rateLimits']>;
 }
 
 export function startService(plan: ServicePlan, runtime: Runtime): Promise<OperationServer> {
@@ -81,6 +82,7 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
     adminReplication: plan.adminReplication,
     replicationSites: config.sites.map(({ name }) => name),
     usage: plan.usage,
+    rateLimits: plan.rateLimits,
   };
   const table = withNoEffectWarnings(createService(parts), {
     accounts: parts.accounts,

@@ -6,7 +6,7 @@
 // An object record above RECORD_PLAIN_BYTES_MAX keeps `blobs` and `parts` in one field `packed` (blob-pack.ts); the rest stays
 // readable, and a listing reads nothing else.
 
-import { quota, settings } from '../../contracts/bucket-settings.ts';
+import { quota, rateLimit, settings } from '../../contracts/bucket-settings.ts';
 import type {
   AccessKeyRecord,
   BlobRecord,
@@ -18,6 +18,7 @@ import type {
   ObjectRecord,
   PartRecord,
   QuotaRecord,
+  RateLimitRecord,
   RingRecord,
   SuccessionRecord,
   TruncationRecord,
@@ -63,6 +64,7 @@ export function encodeRecord(
     | NodeRecord
     | PartRecord
     | QuotaRecord
+    | RateLimitRecord
     | RingRecord
     | SuccessionRecord
     | TruncationRecord
@@ -240,6 +242,8 @@ export const decodeFloor = (bytes: Uint8Array) =>
   (decode('floor', fields({ floor: count }, {}), bytes) as FloorRecord).floor;
 export const decodeQuota = (bytes: Uint8Array) =>
   (decode('quota', fields({ quota }, {}), bytes) as QuotaRecord).quota;
+export const decodeRateLimit = (bytes: Uint8Array) =>
+  (decode('rate limit', fields({ rateLimit }, {}), bytes) as RateLimitRecord).rateLimit;
 
 /** The record in these bytes: `check` takes it, and `read` makes something of it. */
 export function decode(

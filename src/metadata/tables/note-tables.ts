@@ -1,10 +1,11 @@
-// What the cluster notes of itself: who carries out lifecycle rules, what accounts may have.
+// What the cluster notes of itself: who carries out lifecycle rules, and the quotas and rate limits of accounts.
 
+import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
 import { decoded, decodeLifecycle, encodeRecord } from '../records/record-codec.ts';
-import { LIFECYCLE_SUBJECT, quotaSubject } from '../subjects.ts';
+import { LIFECYCLE_SUBJECT, quotaSubject, rateLimitSubject } from '../subjects.ts';
 import { commitSeen, type TableParts } from './table-parts.ts';
 
 export interface KeptLifecycle extends Versioned<LifecycleRecord> {
@@ -45,6 +46,20 @@ export function usageTable(parts: TableParts): UsageTable {
     setQuota: async (account, quota) => {
       const record = quota && encodeRecord({ v: 1, quota });
       await commitSeen(parts, { subject: quotaSubject(account), record, expected: 'any' });
+    },
+  };
+}
+
+export function rateLimitTable(parts: TableParts): RateLimitTable {
+  const { view } = parts;
+  return {
+    bucket: (name) => view.buckets.get(name)?.record,
+    buckets: () => [...view.buckets.records().values()],
+    ofAccount: (account) => view.rateLimits.get(account)?.record,
+    accounts: () => view.rateLimits.records(),
+    setOfAccount: async (account, rateLimit) => {
+      const record = rateLimit && encodeRecord({ v: 1, rateLimit });
+      await commitSeen(parts, { subject: rateLimitSubject(account), record, expected: 'any' });
     },
   };
 }

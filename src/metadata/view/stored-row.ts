@@ -8,11 +8,11 @@ import {
   accessKeySubject,
   bucketSubject,
   isNoteSubject,
+  isOperatorNote,
   nodeSubject,
   objectSubject,
   parseSubject,
   partSubject,
-  quotaAccount,
   RING_SUBJECT,
   uploadSubject,
   versionName,
@@ -114,10 +114,10 @@ export function* allRecordsOf(tables: ViewTables, transaction?: Transaction): Ge
   }
 }
 
-/** The same without the notes that describe one particular stream. Quotas are the only notes that remain. */
+/** The same without the notes that describe one particular stream. Quotas and rate limits remain. */
 export function* recordsOf(tables: ViewTables, transaction?: Transaction): Generator<ViewRecord> {
   for (const record of allRecordsOf(tables, transaction))
-    if (!isNoteSubject(record.subject) || quotaAccount(record.subject) !== undefined) yield record;
+    if (!isNoteSubject(record.subject) || isOperatorNote(record.subject)) yield record;
 }
 
 function currentSubject(rowKey: Buffer): string {

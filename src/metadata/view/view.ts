@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import type { Transaction } from 'lmdb';
 import type { TailMessage } from '../../bus/stream-session.ts';
 import type { TailBatch, TailPosition } from '../../bus/stream-tail.ts';
-import type { Quota } from '../../contracts/bucket-settings.ts';
+import type { Quota, RateLimit } from '../../contracts/bucket-settings.ts';
 import type {
   AccessKeyRecord,
   BucketRecord,
@@ -34,6 +34,7 @@ import {
   decodeKmsKey,
   decodeNode,
   decodeQuota,
+  decodeRateLimit,
   decodeRing,
   decodeTruncation,
 } from '../records/record-codec.ts';
@@ -41,7 +42,14 @@ import { queuedBlob } from '../blobs/blob-references.ts';
 import { ReclaimQueue } from '../blobs/reclaim-queue.ts';
 import { RecordChanges } from '../blobs/record-changes.ts';
 import type { Versioned } from '../log/commits.ts';
-import { kmsKeyOf, parseSubject, quotaAccount, TRUNCATION_SUBJECT, type RecordName } from '../subjects.ts';
+import {
+  kmsKeyOf,
+  parseSubject,
+  quotaAccount,
+  rateLimitAccount,
+  TRUNCATION_SUBJECT,
+  type RecordName,
+} from '../subjects.ts';
 import { DecodedRows } from './decoded-rows.ts';
 import { ViewImage } from './view-image.ts';
 import { LEGACY_FORMATS } from './legacy-view.ts';
@@ -104,6 +112,8 @@ export class View {
   readonly kmsKeys: DecodedRows<KmsKeyRecord>;
   /** What accounts may have. */
   readonly quotas: DecodedRows<Quota>;
+  /** Of accounts. */
+  readonly rateLimits: DecodedRows<RateLimit>;
   /** By its one row. */
   readonly #truncation: DecodedRows<number>;
   /** When uploads ended that ended lately, oldest first: enough to judge the parts that were on their way meanwhile. */
@@ -143,6 +153,7 @@ export class View {
     // Without one that is in force objects could not be read.
     this.kmsKeys = new DecodedRows({ onDamage, decode: decodeKmsKey, nameOf: aliasOf, outlivesDamage: true });
     this.quotas = new DecodedRows({ onDamage, decode: decodeQuota });
+    this.rateLimits = new DecodedRows({ onDamage, decode: decodeRateLimit });
     this.#truncation = new DecodedRows({ onDamage, decode: decodeTruncation });
     this.#load();
   }
@@ -168,9 +179,9 @@ export class View {
   }
 
   #forgetAll(): void {
-    const { buckets, accessKeys, kmsKeys, quotas } = this;
-    for (const rows of [buckets, this.#nodes, this.#rings, accessKeys, kmsKeys, quotas, this.#truncation])
-      rows.clear();
+    const { buckets, accessKeys, kmsKeys, quotas, rateLimits } = this;
+    const notes = [quotas, rateLimits, this.#truncation];
+    for (const rows of [buckets, this.#nodes, this.#rings, accessKeys, kmsKeys, ...notes]) rows.clear();
   }
 
   /** Opens the view. A file that cannot be opened is moved aside, and an empty view takes its place. */
@@ -612,6 +623,8 @@ export class View {
     if (subject === TRUNCATION_SUBJECT) this.#truncation.take(subject, row);
     const account = quotaAccount(subject);
     if (account !== undefined) this.quotas.take(account, row);
+    const limited = rateLimitAccount(subject);
+    if (limited !== undefined) this.rateLimits.take(limited, row);
   }
 }
 

@@ -110,7 +110,8 @@ async function rewrite(
   const opened = await openRange(context, source.blobs, { start: 0, end: source.size });
   if (opened.kind === 'gone')
     throw new PredastoreError('shards-unavailable', 'the object was replaced while it was opened');
-  const body = { ...opened.read(undefined), announced: [], claims: () => [] };
+  const read = opened.read(undefined);
+  const body = { ...(request.pace?.(read) ?? read), announced: [], claims: () => [] };
   // They may be too many for what is sealed beside the shards.
   const { parts: _parts, ...described } = source;
   try {

@@ -9,7 +9,7 @@ import type {
   UploadRecord,
 } from '../../contracts/records.ts';
 import type { BodyAdmission } from '../../core/body-admission.ts';
-import type { ByteRange, DigestAlgorithm, IncomingBody } from '../../core/body.ts';
+import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../../core/body.ts';
 import type { PartPage, UploadPage, UploadQuery } from '../../metadata/metadata-store.ts';
 import type { CustomerKey, KeyRefusal, ShownKeys } from '../customer-key.ts';
 import type {
@@ -82,9 +82,14 @@ export interface ChecksumDiffers {
   readonly actual?: DigestAlgorithm;
 }
 
+interface PacedRead {
+  /** Applies rate limits to the bytes that are read. */
+  readonly pace?: (source: OutgoingBody) => OutgoingBody;
+}
+
 /** Where a copy reads from. `conditions` are those of the x-amz-copy-source-if-* headers. */
 /** The keys decipher the source. */
-export interface CopySource extends VersionLocator, ShownKeys {
+export interface CopySource extends VersionLocator, ShownKeys, PacedRead {
   readonly conditions: Conditions;
   /** Absent for the node's own reads, which take no part of the memory budget. */
   readonly admission?: BodyAdmission | undefined;
@@ -216,7 +221,7 @@ export type CopyOutcome =
   /** Onto itself without changing anything. */
   | { readonly kind: 'pointless' };
 
-export interface ReencryptRequest extends VersionLocator {
+export interface ReencryptRequest extends VersionLocator, PacedRead {
   /** Absent for the node's own reads, which take no part of the memory budget. */
   readonly admission?: BodyAdmission | undefined;
   /** What the version shall be under, and the secret of that. */

@@ -57,7 +57,9 @@ export async function openSource<R extends { readonly kind: string }>(
     if (isKeyRefusal(cipher)) return { kind: 'source', refusal: cipher };
     await source.admission?.reserveUpload(copyBytes(lengthBytes), lengthBytes);
     const opened = await openRange(context, record.blobs, range);
-    if (opened.kind === 'open') return { kind: 'open', record, body: opened.read(cipher) };
+    if (opened.kind !== 'open') continue;
+    const body = opened.read(cipher);
+    return { kind: 'open', record, body: source.pace?.(body) ?? body };
   }
   throw new PredastoreError('shards-unavailable', 'the shards of the source cannot be found');
 }

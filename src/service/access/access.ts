@@ -211,6 +211,7 @@ export async function refusedKeys(
   for (const key of keys) refused.push(!(await mayOnKey(parts, call, bucket, { ...key, action })));
   const isOwn = accountOf(call.context) === bucket.account;
   if (!isOwn && refused.every(Boolean)) throw new S3Error('AccessDenied');
+  parts.rateLimits?.admitTo(call, bucket);
   return refused;
 }
 
@@ -270,6 +271,7 @@ async function admit(parts: ServiceParts, call: OperationCall, entrance: Entranc
     if (refusal !== undefined) throw accessDenied(refusal);
   }
   requireExpectedOwner(bucket, request);
+  parts.rateLimits?.admitTo(call, bucket);
   return bucket;
 }
 

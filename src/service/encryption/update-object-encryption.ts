@@ -48,6 +48,7 @@ export function updateObjectEncryption(parts: ServiceParts): TypedHandler<'Updat
       permitKms: (use: KmsUse) => permit(OF_PRESENT, use),
       requestId: call.context.requestId,
       admission: call.admission,
+      ...parts.rateLimits?.copyPacing(call),
     };
     const outcome = await parts.multipart.reencrypt(change, call.signal);
     if (outcome.kind !== 'reencrypted') throw refusalOf(outcome, request);

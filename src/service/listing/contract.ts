@@ -30,6 +30,7 @@ const listedObject = object({
 export const listObjectsV2 = operation('ListObjectsV2', {
   about: 'Lists the objects of a bucket, page by page.',
   http: 'GET bucket?list-type',
+  action: 's3:ListBucket',
   readOnly: true,
   errors: ['AccessDenied', 'InvalidArgument', 'NoSuchBucket', 'ServiceUnavailable'],
   request: {
@@ -67,6 +68,7 @@ export const listObjectsV2 = operation('ListObjectsV2', {
 export const listObjects = operation('ListObjects', {
   about: 'Lists the objects of a bucket, version 1 of the API.',
   http: 'GET bucket',
+  action: 's3:ListBucket',
   readOnly: true,
   errors: ['AccessDenied', 'InvalidArgument', 'NoSuchBucket', 'ServiceUnavailable'],
   request: {

@@ -56,6 +56,7 @@ export async function enterSource(
     admission: call.admission,
     ...sourceKeyOf(request),
     ...kmsPermit(parts, call, { bucketName, key }),
+    ...parts.rateLimits?.copyPacing(call),
   };
 }
 

@@ -150,6 +150,7 @@ export const getObject = operation('GetObject', {
   about: 'Reads an object or a range of it.',
   support: { remark: 'one range, `partNumber`, conditions, response overrides' },
   http: 'GET object',
+  action: 's3:GetObject',
   readOnly: true,
   returnsBody: true,
   replyHeaders: ['X-Spx-Degraded'],
@@ -169,6 +170,7 @@ export const getObject = operation('GetObject', {
 export const headObject = operation('HeadObject', {
   about: 'Describes an object.',
   http: 'HEAD object',
+  action: 's3:GetObject',
   readOnly: true,
   errors: [
     ...VERSION_ERRORS,

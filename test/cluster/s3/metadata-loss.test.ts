@@ -94,6 +94,9 @@ async function orphansOf(request: object) {
 
 async function expectQuota(): Promise<void> {
   expect(await run(2, 'predastore du')).toMatch(/12.?345/);
+  expect(await run(2, 'predastore rate-limit')).toMatch(
+    /account \d+: 54321 requests.*\nbucket .*: 65432 requests/,
+  );
 }
 
 /** Steps 1 to 3 of "Restore from a copy". Returns the commands of steps 4 and 5. */
@@ -113,6 +116,8 @@ test('one server grows to three by the configuration alone, also after a crash',
   const client = cluster.s3(1, 6);
   await client.send(new CreateBucketCommand({ Bucket }));
   await run(1, `predastore quota --account ${TEST_CREDENTIALS.accountId} --objects 12345`);
+  await run(1, `predastore rate-limit --account ${TEST_CREDENTIALS.accountId} --requests 54321`);
+  await run(1, `predastore rate-limit --bucket ${Bucket} --requests 65432`);
   await cp(pathOf(1, 'view'), pathOf(1, 'view.before'), { recursive: true });
   await put(client, 'from one server', 20_000);
   await cluster.powerOff(1);

@@ -218,6 +218,8 @@ const ELSEWHERE: readonly OperationName[] = [
   'AdminReplication',
   'AdminSetQuota',
   'AdminUsage',
+  'AdminSetRateLimit',
+  'AdminRateLimits',
 ];
 /** The account itself always gets at its policy, whatever the policy says. */
 const ALWAYS_OWN: ReadonlySet<string> = new Set(['GetBucketPolicy', 'PutBucketPolicy', 'DeleteBucketPolicy']);

@@ -90,6 +90,7 @@ const DECODERS: readonly ((bytes: Buffer) => unknown)[] = [
   records.decodeTruncation,
   records.decodeFloor,
   records.decodeQuota,
+  records.decodeRateLimit,
 ];
 
 /** Every decoder gets every input: what is stored under a wrong subject is read by the wrong one. */

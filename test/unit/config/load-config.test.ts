@@ -199,7 +199,19 @@ interval_seconds = 5
 
   test('says which of its settings have no effect', () => {
     const { notices } = parse(HEAD + RS + host(1) + host(2) + host(3) + unused);
-    expect(notices.map((notice) => notice.split(' ')[0])).toEqual(['[ratelimit]']);
+    expect(notices).toEqual([]);
+    const mistaken = unused.replace('false', 'true').replace('PutObject', 'Put').replace('burst = 500', '');
+    expect(parse(HEAD + RS + host(1) + host(2) + host(3) + mistaken).notices).toEqual([
+      expect.stringMatching(/^\[ratelimit\] limits nothing/),
+      expect.stringMatching(/"s3:Put"\] has no effect/),
+    ]);
+  });
+
+  test('has rate limits where they are enabled', () => {
+    const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text).rateLimit;
+    expect(parsed(unused)).toBeUndefined();
+    const actions = { 's3:PutObject': { rate: 50, burst: 200 } };
+    expect(parsed(unused.replace('false', 'true'))).toEqual({ rate: 100, burst: 500, actions });
   });
 
   test.each([
