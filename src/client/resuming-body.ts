@@ -116,8 +116,8 @@ async function expectationOf(
   const crc = result['ChecksumCRC32C'];
   if (typeof crc === 'string' && result['ChecksumType'] === 'FULL_OBJECT')
     return { digest: await createDigest('crc32c'), value: Buffer.from(crc, 'base64') };
-  // With encryption by the customer's key an entity tag is no MD5.
-  const isPlain = result['SSECustomerAlgorithm'] === undefined;
+  // The entity tag of an object under SSE-C or SSE-KMS is no MD5.
+  const isPlain = result['SSECustomerAlgorithm'] === undefined && result['SSEKMSKeyId'] === undefined;
   const md5 = isPlain ? MD5_PATTERN.exec(String(result['ETag']))?.[1] : undefined;
   return md5 === undefined
     ? undefined

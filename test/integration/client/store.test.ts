@@ -194,6 +194,17 @@ describe('a body that breaks off', () => {
     expect(calls.map(({ parameters }) => parameters['VersionId'])).toEqual([undefined, undefined, VersionId]);
   });
 
+  test('under a KMS key is not compared with its entity tag, which is no MD5', async () => {
+    interfere = async (call, handler) => {
+      const reply = await handler(call);
+      const encrypted = { ETag: `"${'0'.repeat(32)}"`, ServerSideEncryption: 'aws:kms', SSEKMSKeyId: 'key' };
+      return { ...reply, result: { ...reply.result, ...encrypted } };
+    };
+    await bench.ask('PutObject', { Bucket: 'photos', Key: 'cat' }, { body: 'meow' });
+    const { Body } = await store.getObject({ Bucket: 'photos', Key: 'cat' });
+    expect(await Body.text()).toBe('meow');
+  });
+
   test('that arrives changed is an error', async () => {
     interfere = async (call, handler) => {
       const reply = await handler(call);
