@@ -61,7 +61,10 @@ export function startAdmission(config: Config, { clock, log, metrics }: Runtime)
       if (pressure !== undefined) return { ready: false, reason: `under pressure: ${pressure}` };
       return withRefusal(await others(), admission.recentRefusal);
     },
-    stop: () => Promise.resolve(watch.stop()),
+    stop: () => {
+      watch.stop();
+      return Promise.resolve();
+    },
   };
 }
 
