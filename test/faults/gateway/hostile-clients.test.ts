@@ -448,7 +448,8 @@ describe('replies', () => {
     serveBody({ lengthBytes: 64 * 1024 * 1024, bytes: whole() });
     connection.socket.pause();
     connection.send(`${signedHead(GET).head}\r\n`);
-    await new Promise((resolve) => setTimeout(resolve, 3000));
+    // The limit is eight idle timeouts, and Node.js grants it twice to a write that had made progress.
+    await new Promise((resolve) => setTimeout(resolve, 9000));
     connection.socket.resume();
     await connection.end();
     expect(connection.unread.length).toBeLessThan(64 * 1024 * 1024);
