@@ -27,6 +27,8 @@ const CEILINGS: Readonly<Record<MemoryUse, number>> = {
 };
 /** A queued upload is not read, but the buffers of its socket fill up. This bounds the queue's length. */
 const QUEUED_UPLOAD_BYTES = 512 * 1024;
+/** With more than one transfer for so much of the budget, most are slow, and no read-ahead is speculative. */
+const CROWDED_BYTES_PER_TRANSFER = 4 * MIB;
 /** Below the 30 s after which the least patient AWS SDK gives up a blocked write. */
 const UPLOAD_WAIT_MAX_MS = 20_000;
 /** After this a resumed upload goes on for a little with the memory that it has. */
@@ -53,6 +55,7 @@ export class MemoryBudget {
   readonly #bytes: Shares;
   readonly #uploads: Shares;
   readonly #queues: Readonly<Record<'short' | 'resumed' | 'upload', FairQueue>>;
+  #transfers = 0;
 
   constructor(options: MemoryBudgetOptions) {
     const { clock, budgetBytes, refuse } = options;
@@ -107,7 +110,7 @@ export class MemoryBudget {
       bytes: 0,
       tryGrow: (wanted: number, use: MemoryUse): boolean => {
         const moreBytes = Math.max(0, wanted - reservation.bytes);
-        if (isReleased || !this.#bytes.fits(account, moreBytes, CEILINGS[use])) return false;
+        if (isReleased || !this.#mayGrow(account, moreBytes, use)) return false;
         change(moreBytes);
         return true;
       },
@@ -119,13 +122,21 @@ export class MemoryBudget {
       release: (): void => {
         if (isReleased) return;
         isReleased = true;
+        this.#transfers -= 1;
         this.#uploads.add(account, -uploads);
         change(-reservation.bytes);
       },
     };
+    this.#transfers += 1;
     this.#uploads.add(account, uploads);
     change(bytes);
     return reservation;
+  }
+
+  #mayGrow(account: string, moreBytes: number, use: MemoryUse): boolean {
+    const isCrowded = this.#transfers * CROWDED_BYTES_PER_TRANSFER > this.#bytes.capacity;
+    if (use === 'speculative' && isCrowded) return false;
+    return this.#bytes.fits(account, moreBytes, CEILINGS[use]);
   }
 
   #serve(): void {

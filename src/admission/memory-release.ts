@@ -24,7 +24,7 @@ const GROWTH_FACTOR = 1.2;
 /** Less than this is not worth a collection. */
 const WORTHWHILE_BYTES = 16 * 1024 * 1024;
 /** Below the fraction of the limit at which memory pressure begins or ends. */
-const NEAR_LIMIT = 0.8;
+const NEAR_LIMIT = 0.75;
 
 export class MemoryRelease {
   readonly #options: MemoryReleaseOptions;

@@ -9,6 +9,7 @@ const MIB = 1024 * KIB;
 const REQUEST_BYTES = 48 * KIB;
 /** The buffers of a transfer at full speed: stream credit, stripes, disk windows and socket buffers. */
 const FULL_SPEED_BYTES = 8 * MIB;
+const SOCKET_BUFFER_BYTES = 192 * KIB;
 /** A shorter body is in memory at most this many times: as it arrives, as stripes, and as sealed shards. */
 const COPIES = 4;
 
@@ -26,9 +27,9 @@ export function uploadBytes(lengthBytes: number): number {
   return Math.min(FULL_SPEED_BYTES, REQUEST_BYTES + COPIES * lengthBytes);
 }
 
-/** A slow upload holds the one stripe that it is filling. */
+/** A slow upload holds the stripe that it is filling, and its socket's buffers fill if the client speeds up. */
 export function slowUploadBytes(lengthBytes: number, dataShards: number): number {
-  return REQUEST_BYTES + Math.min(lengthBytes, dataShards * CELL_BYTES);
+  return REQUEST_BYTES + Math.min(lengthBytes, dataShards * CELL_BYTES + SOCKET_BUFFER_BYTES);
 }
 
 export function copyBytes(lengthBytes: number): number {

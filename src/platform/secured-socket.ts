@@ -20,8 +20,10 @@ interface Chunk {
 
 type Done = (error?: Error | null) => void;
 
-/** As those of a server that listens: fewer reads of large bodies. */
+/** The same as for the sockets of a server that listens. */
 const HIGH_WATER_MARK_BYTES = 256 * 1024;
+/** What Node.js still reads of a request that is paused. Thousands of uploads may be paused at once. */
+const PAUSED_BYTES_MAX = 64 * 1024;
 /** Of one write to the core. */
 const HEAD_BYTES_MAX = 64 * 1024;
 const BODY_BYTES_MAX = 512 * 1024;
@@ -43,7 +45,7 @@ export class SecuredSocket extends Socket {
       readable: true,
       writable: true,
       allowHalfOpen: true,
-      ...{ highWaterMark: HIGH_WATER_MARK_BYTES },
+      ...{ readableHighWaterMark: PAUSED_BYTES_MAX, writableHighWaterMark: HIGH_WATER_MARK_BYTES },
     });
     const [address = '', port = '', version] = peer.split(' ');
     this.tlsVersion = version === '12' ? '1.2' : '1.3';

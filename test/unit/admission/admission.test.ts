@@ -119,6 +119,30 @@ describe('the memory budget', () => {
     expect(admission.reservedBytes).toBe(0);
   });
 
+  test('among many transfers, only a client that has proven fast gets read-ahead', async () => {
+    const request = await setUp().admission.admit('a');
+    const download = () => request.reserveDownload(112 * KIB, 100 * MIB);
+    expect(download().tryGrow(8 * MIB, 'speculative')).toBe(true);
+    const last = Array.from({ length: 200 }, download).at(-1);
+    expect([last.tryGrow(8 * MIB, 'speculative'), last.tryGrow(8 * MIB, 'read-ahead')]).toEqual([
+      false,
+      true,
+    ]);
+  });
+
+  test('an upload that has become fast gets memory before new ones, or goes on without it', async () => {
+    const { clock, admission } = setUp();
+    const slow = () => admission.admit('a').then((request) => request.reserveUpload(368 * KIB, 100 * MIB));
+    const resumed = await Promise.all(Array.from({ length: 8 }, slow));
+    const { admitted } = many(100, () => upload(admission, 'a'));
+    await clock.advance(0);
+    const [before, grown] = [admitted.length, resumed.map((reservation) => reservation.grow(8 * MIB))];
+    admitted[0].end();
+    await clock.advance(10_000);
+    expect([await grown[0], await grown.at(-1)]).toEqual([true, false]);
+    expect(admitted).toHaveLength(before);
+  });
+
   test('two tenants that keep uploading converge to equal shares', async () => {
     const { clock, admission } = setUp();
     const running = [];
@@ -239,7 +263,7 @@ describe('transfers', () => {
     blocker.end();
     while (reserved.length < 20) await clock.advance(250);
     expect((await put).kind).toBe('stored');
-    expect(reserved.filter((bytes, at) => bytes !== reserved[at - 1])).toEqual([8 * MIB, 176 * KIB, 8 * MIB]);
+    expect(reserved.filter((bytes, at) => bytes !== reserved[at - 1])).toEqual([8 * MIB, 368 * KIB, 8 * MIB]);
     expect((await bench.read('a')).equals(BYTES)).toBe(true);
   });
 });
