@@ -54,8 +54,13 @@ export function scanVersions(tables: ViewTables, query: VersionQuery): VersionPa
   const { bucketId, keyMarker, versionMarker } = query;
   const archive = manifoldSource(tables.versions, bucketId, VERSION_TAIL_BYTES);
   const currentName = currentNames(tables, bucketId);
-  const isLatest = ({ source, key, rowKey }: FoundRow): boolean =>
-    source !== archive || (currentName(key) === '' && isNewest(tables, bucketId, key, rowKey));
+  let previousKey: Buffer | undefined;
+  const isLatest = ({ source, key, rowKey }: FoundRow): boolean => {
+    const isFirstOfKey = previousKey?.equals(key) !== true;
+    previousKey = key;
+    if (source !== archive) return true;
+    return isFirstOfKey && currentName(key) === '' && isNewest(tables, bucketId, key, rowKey);
+  };
   return scanPage({
     ...query,
     sources: [plainSource(tables.objects, bucketId), plainSource(tables.markers, bucketId), archive],
