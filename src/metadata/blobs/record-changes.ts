@@ -18,6 +18,8 @@ export interface BlobChange {
 
 export interface RecordWatcher {
   onChange(subject: string, change: BlobChange): void;
+  /** The transaction that changed this record has ended. */
+  onSettled?(subject: string): void;
   /** The whole view was replaced by another one. */
   onReplaced?(): void;
 }
@@ -46,6 +48,7 @@ export class RecordChanges {
 
   /** The transaction has been committed, or has failed. */
   settle(): void {
+    for (const watcher of this.#watchers) for (const [subject] of this.#pending) watcher.onSettled?.(subject);
     this.#pending = [];
   }
 

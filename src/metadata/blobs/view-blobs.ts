@@ -46,6 +46,8 @@ export class ViewBlobs {
     this.changes = view.changes;
     this.changes.watch({
       onChange: (subject) => void this.#recent.delete(subject),
+      // The old record may have been read again while its transaction was in progress.
+      onSettled: (subject) => void this.#recent.delete(subject),
       onReplaced: () => this.#recent.clear(),
     });
   }
@@ -152,7 +154,7 @@ export class ViewBlobs {
   #readAndKeep(subject: string): BlobIndex {
     const blobs = this.#records.read(subject) ?? [];
     const index = indexOf(blobs);
-    if (!isLarge(blobs) || this.changes.pendingOf(subject).length > 0) return index;
+    if (!isLarge(blobs)) return index;
     const [oldest = ''] = this.#recent.keys();
     if (this.#recent.size >= RECENT_RECORDS_MAX) this.#recent.delete(oldest);
     this.#recent.set(subject, index);

@@ -217,6 +217,20 @@ test('a shard that is placed here during a long lookup is not called unused', as
   expect([await view.blobs.usesOf(shards, 1), pause.mock.calls.length > 0]).toEqual([['used'], true]);
 });
 
+test('a record is read once for many lookups while it is being changed, and again afterwards', async () => {
+  const [parts] = uploads;
+  await apply({ a: parts });
+  const nodesOf = async ({ write }) => (await view.blobs.find(write, () => true)).nodes;
+  const reads = jest.spyOn(view.tables.objects, 'getBinary');
+  const announced = new Promise((onChange) => view.changes.watch({ onChange }));
+  const applying = apply({ a: parts.map((blob) => ({ ...blob, nodes: [4, 2, 3] })) });
+  await announced;
+  for (const blob of parts) await nodesOf(blob);
+  expect(reads.mock.calls.length).toBeLessThanOrEqual(2);
+  await applying;
+  expect(await nodesOf(parts[0])).toEqual([4, 2, 3]);
+});
+
 test('a page of versions for lifecycle rules ends by its bytes', async () => {
   await apply(Object.fromEntries(uploads.map((parts, at) => [at, parts])));
   const query = { bucketId: 'b', prefix: '', delimiter: '', keyMarker: '', versionMarker: '', limit: 500 };
