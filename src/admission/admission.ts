@@ -111,6 +111,7 @@ class RunningRequest implements AdmittedRequest {
   readonly #reads: Limiter;
   #upload: Reservation | undefined;
   #keepsTurn = false;
+  #hasEnded = false;
   #portionBytes = 0;
 
   constructor(claimant: Claimant, slot: Slot, budget: MemoryBudget, reads: Limiter) {
@@ -120,16 +121,26 @@ class RunningRequest implements AdmittedRequest {
     this.#reads = reads;
   }
 
-  reserveDownload(bytes: number, lengthBytes: number): Reservation {
+  async reserveDownload(bytes: number, lengthBytes: number): Promise<Reservation> {
+    const waiting = lengthBytes > SHORT_BODY_BYTES_MAX ? this.#slot.nextTurn() : undefined;
+    if (waiting !== undefined) {
+      this.#slot.release();
+      await waiting;
+      // The request may have ended meanwhile, if it began to read before it had its record.
+      if (this.#hasEnded) this.#slot.endTurn();
+    }
     return this.#budget.reserveDownload(this.#claimant, bytes, lengthBytes);
   }
 
   async reserveUpload(bytes: number, lengthBytes: number): Promise<Reservation> {
     // A copy that starts again must not wait for more while it holds its first reservation.
     this.#upload?.release();
+    if (lengthBytes > SHORT_BODY_BYTES_MAX) {
+      this.#slot.release();
+      await this.#slot.nextTurn();
+    }
     const reserved = this.#budget.reserveUpload(this.#claimant, bytes, lengthBytes);
     if (reserved instanceof Promise) this.yieldSlot();
-    else if (lengthBytes > SHORT_BODY_BYTES_MAX) this.#slot.release();
     this.#upload = reserved instanceof Promise ? await reserved : reserved;
     return this.#upload;
   }
@@ -159,6 +170,7 @@ class RunningRequest implements AdmittedRequest {
   }
 
   end(): void {
+    this.#hasEnded = true;
     this.#upload?.release();
     this.#slot.release();
     if (!this.#keepsTurn) this.#slot.endTurn();

@@ -5,18 +5,16 @@
 // follows the utilization of the event loop: it falls above a target and rises below it. The rest of a flood
 // waits in the fair queue, where it costs no CPU.
 //
-// What that limit counts are turns: a request gets one with its slot, and a long transfer takes another one
-// for each further portion of its body.
+// What that limit counts are turns (turns.ts). A request gets one with its slot. A long transfer takes one for
+// each portion of its body, from a pool of half the size, so that small requests never wait behind transfers.
 //
-// Invariants:
-//   1. The concurrency limit never applies to the system account, nor to a tenant that is alone on the node.
-//   2. A turn counts for two ticks at most. A request that takes longer is waiting for something else, and
-//      must not block other tenants.
+// Invariant: the limit never applies to the system account, nor to a tenant that is alone on the node.
 
 import { OPERATION_WAIT_MAX_MS, OPERATIONS_RUNNING_MAX, OPERATIONS_WAITING_MAX } from '../core/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import { FairQueue, type Claimant, type FairQueueOptions } from './fair-queue.ts';
 import { Shares, SYSTEM_ACCOUNT } from './shares.ts';
+import { Turns } from './turns.ts';
 
 export interface RequestSlotsOptions extends Required<Pick<FairQueueOptions, 'refuse'>> {
   readonly clock: Clock;
@@ -24,17 +22,12 @@ export interface RequestSlotsOptions extends Required<Pick<FairQueueOptions, 're
   readonly utilization: () => number;
 }
 
-/** What one request holds. Both methods may be called repeatedly. */
+/** What one request holds. Its methods may be called repeatedly. */
 export interface Slot {
   release(): void;
   endTurn(): void;
-  /** Ends the turn and waits for the next one. Returns nothing while the account is not limited. */
+  /** Ends the turn and waits for one of a transfer. Returns nothing while the account is not limited. */
   nextTurn(): Promise<unknown> | undefined;
-}
-
-interface Tick {
-  /** Turns that began in this tick and have not ended. */
-  turns: number;
 }
 
 interface Policy {
@@ -42,13 +35,15 @@ interface Policy {
   readonly limitMin: number;
 }
 
-const BESIDE_SYSTEM: Policy = { utilizationTarget: 0.5, limitMin: 2 };
+const BESIDE_SYSTEM: Policy = { utilizationTarget: 0.4, limitMin: 2 };
 const AMONG_TENANTS: Policy = { utilizationTarget: 0.9, limitMin: 32 };
 /** An account counts as present for this long after its last request. */
 const PRESENT_MS = 5_000;
 const TICK_MS = 50;
 /** After this a transfer moves its next portion without a turn. */
-const TURN_WAIT_MAX_MS = 5_000;
+const TURN_WAIT_MAX_MS = 10_000;
+const REQUEST_TURN_TICKS = 4;
+const TRANSFER_TURN_TICKS = 10;
 const INITIAL_LIMIT_FACTOR = 4;
 const INCREASE_FACTOR = 1.25;
 const DECREASE_FACTOR = 0.7;
@@ -58,15 +53,14 @@ export class RequestSlots {
   readonly #slots = new Shares(OPERATIONS_RUNNING_MAX);
   readonly #queue: FairQueue;
   readonly #transfers: FairQueue;
-  #transfersFirst = false;
+  readonly #requestTurns = new Turns(REQUEST_TURN_TICKS);
+  readonly #transferTurns = new Turns(TRANSFER_TURN_TICKS);
   #lastTenant: string | undefined;
   #systemSeenMs = -Infinity;
   #otherTenantSeenMs = -Infinity;
   /** The ticks run while there is a policy. */
   #policy: Policy | undefined;
   #limit = Infinity;
-  #thisTick: Tick = { turns: 0 };
-  #lastTick: Tick = { turns: 0 };
 
   constructor(options: RequestSlotsOptions) {
     this.#options = options;
@@ -77,7 +71,7 @@ export class RequestSlots {
     });
     this.#transfers = new FairQueue({
       clock: options.clock,
-      lengthMax: Number.MAX_SAFE_INTEGER,
+      lengthMax: OPERATIONS_WAITING_MAX,
       waitMaxMs: TURN_WAIT_MAX_MS,
     });
   }
@@ -106,15 +100,16 @@ export class RequestSlots {
   #tryTake(claimant: Claimant): Slot | undefined {
     const { account } = claimant;
     const isTenant = account !== SYSTEM_ACCOUNT;
-    let turn: Tick | undefined;
-    const tryTurn = (): boolean => (turn = this.#beginTurn()) !== undefined;
-    if (!this.#slots.fits(account, 1) || (isTenant && !tryTurn())) return undefined;
+    let end: (() => void) | undefined;
+    const tryTurn = (turns: Turns, limit: number): boolean => (end = turns.tryBegin(limit)) !== undefined;
+    if (!this.#slots.fits(account, 1) || (isTenant && !tryTurn(this.#requestTurns, this.#limit)))
+      return undefined;
     this.#slots.add(account, 1);
     let isHeld = true;
     const endTurn = (): void => {
-      if (turn === undefined) return;
-      turn.turns -= 1;
-      turn = undefined;
+      if (end === undefined) return;
+      end();
+      end = undefined;
       this.#serve();
     };
     return {
@@ -127,23 +122,16 @@ export class RequestSlots {
       },
       nextTurn: () => {
         if (isTenant) this.#noteArrival(account);
-        if (!isTenant || !this.isLimited) return undefined;
         endTurn();
-        return this.#transfers.takeOrGiveUp(claimant, tryTurn);
+        if (!isTenant || !this.isLimited) return undefined;
+        return this.#transfers.takeOrGiveUp(claimant, () =>
+          tryTurn(this.#transferTurns, Math.floor(this.#limit / 2)),
+        );
       },
     };
   }
 
-  #beginTurn(): Tick | undefined {
-    if (this.#thisTick.turns + this.#lastTick.turns >= this.#limit) return undefined;
-    this.#thisTick.turns += 1;
-    this.#transfersFirst = !this.#transfersFirst;
-    return this.#thisTick;
-  }
-
-  /** New requests and running transfers get the free turns alternately. */
   #serve(): void {
-    if (this.#transfersFirst) this.#transfers.serve();
     this.#queue.serve();
     this.#transfers.serve();
   }
@@ -175,8 +163,8 @@ export class RequestSlots {
 
   readonly #tick = (): void => {
     const { clock } = this.#options;
-    this.#lastTick = this.#thisTick;
-    this.#thisTick = { turns: 0 };
+    this.#requestTurns.tick();
+    this.#transferTurns.tick();
     this.#policy = this.#policyAt(clock.monotonicMs());
     this.#limit = this.#policy === undefined ? Infinity : this.#nextLimit(this.#policy);
     if (this.#policy !== undefined) clock.after(TICK_MS, this.#tick);

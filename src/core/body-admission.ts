@@ -24,8 +24,8 @@ export interface Reservation {
 
 /** Admission for the bodies of one request. Every refusal is an `overloaded` error. */
 export interface BodyAdmission {
-  /** Reserves at once or refuses. The caller releases the reservation, also after the request has ended. */
-  reserveDownload(bytes: number, lengthBytes: number): Reservation;
+  /** Refuses if there is no room now. The caller releases the reservation, also after the request has ended. */
+  reserveDownload(bytes: number, lengthBytes: number): Promise<Reservation>;
   /** Waits for a bounded time in a fair queue. The reservation ends with the request at the latest. */
   reserveUpload(bytes: number, lengthBytes: number): Promise<Reservation>;
   /**

@@ -52,7 +52,7 @@ export async function openDownload(context: BlobContext, plan: DownloadPlan): Pr
   const lengthBytes = range.end - range.start;
   // So short a body takes no more memory than its connection.
   if (admission === undefined || lengthBytes <= CELL_BYTES) return openRange(context, blobs, range);
-  const reservation = admission.reserveDownload(ON_DEMAND_BYTES, lengthBytes);
+  const reservation = await admission.reserveDownload(ON_DEMAND_BYTES, lengthBytes);
   const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'download' : 'speculative';
   const readsAhead = reservation.tryGrow(readAheadBytes(lengthBytes), use);
   const end = readsAhead ? range.end : cellEndAfter(range.start);

@@ -46,14 +46,14 @@ describe('request slots', () => {
     expect(flood.admitted.length).toBeLessThan(OPERATIONS_RUNNING_MAX);
     expect(flood.refused.length).toBeGreaterThan(700);
     const others = [many(1, () => admission.admit(SYSTEM_ACCOUNT)), many(1, () => admission.admit('b'))];
-    await clock.advance(100);
+    await clock.advance(250);
     expect(others.map(({ admitted }) => admitted.length)).toEqual([1, 1]);
     await clock.advance(OPERATION_WAIT_MAX_MS);
     expect(flood.refused).toEqual(Array(3_000 - flood.admitted.length).fill('overloaded'));
     expect(admission.recentRefusal).toContain('slot');
   });
 
-  test('beside the system account, tenants take turns and run as many as keep the loop half idle', async () => {
+  test('beside the system account, tenants take turns and run as many as keep the loop mostly idle', async () => {
     let utilization = 1;
     const { clock, admission } = setUp({ utilization: () => utilization });
     const running = [];
@@ -79,6 +79,20 @@ describe('request slots', () => {
     for (const batch of (await run(40)).slice(-10)) expect(batch.sort()).toEqual(['flood', 'modest']);
     utilization = 0.2;
     expect((await run(120)).at(-1)).toHaveLength(202);
+  });
+
+  test('beside the system account few transfers of tenants run, and small requests pass them', async () => {
+    const { clock, admission } = setUp({ utilization: () => 1 });
+    (await admission.admit(SYSTEM_ACCOUNT)).end();
+    (await admission.admit('a')).end();
+    await clock.advance(500);
+    const uploads = many(40, () => upload(admission, 'a'));
+    const small = many(1, () => admission.admit('a'));
+    await clock.advance(10);
+    expect([uploads.admitted.length, small.admitted.length]).toEqual([1, 1]);
+    const next = uploads.admitted[0].beforeMoving(2 * MIB);
+    await clock.advance(10);
+    expect([next instanceof Promise, uploads.admitted.length]).toEqual([true, 2]);
   });
 
   test('a request leaves the queue when its caller is gone, and none is taken under pressure', async () => {
@@ -111,7 +125,7 @@ describe('the memory budget', () => {
     expect(uploads.admitted.length).toBeGreaterThan(48);
     expect(admission.reservedBytes).toBeLessThan(512 * MIB);
     (await upload(admission, 'a', MIB, 200 * KIB)).end();
-    (await admission.admit('a')).reserveDownload(112 * KIB, 100 * MIB).release();
+    (await (await admission.admit('a')).reserveDownload(112 * KIB, 100 * MIB)).release();
     (await upload(admission, SYSTEM_ACCOUNT)).end();
     await clock.advance(20_000);
     expect(uploads.refused).toEqual(Array(300 - uploads.admitted.length).fill('overloaded'));
@@ -122,8 +136,8 @@ describe('the memory budget', () => {
   test('among many transfers, only a client that has proven fast gets read-ahead', async () => {
     const request = await setUp().admission.admit('a');
     const download = () => request.reserveDownload(112 * KIB, 100 * MIB);
-    expect(download().tryGrow(8 * MIB, 'speculative')).toBe(true);
-    const last = Array.from({ length: 200 }, download).at(-1);
+    expect((await download()).tryGrow(8 * MIB, 'speculative')).toBe(true);
+    const last = (await Promise.all(Array.from({ length: 200 }, download))).at(-1);
     expect([last.tryGrow(8 * MIB, 'speculative'), last.tryGrow(8 * MIB, 'read-ahead')]).toEqual([
       false,
       true,
