@@ -11,7 +11,7 @@ import { collect } from '../../../src/core/body.ts';
 import { OPERATIONS_RUNNING_MAX } from '../../../src/core/limits.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
-import type { S3Wire } from '../../support/faults/s3-wire.ts';
+import type { S3Wire, WireReply } from '../../support/faults/s3-wire.ts';
 
 /** More than there are request slots, and more downloads than the budget holds. */
 const SLOW_CLIENTS = OPERATIONS_RUNNING_MAX + 20;
@@ -80,7 +80,7 @@ test('uploads that stand still block no other request, and finish when they go o
   const body = randomBytes(BODY_BYTES);
   let letGo = (): void => undefined;
   const halfway = new Promise<void>((resolve) => (letGo = resolve));
-  const writers = [];
+  const writers: Promise<WireReply>[] = [];
   // In batches, because a busy machine cannot finish all handshakes at once in time.
   while (writers.length < SLOW_CLIENTS) {
     writers.push(clients.send({ method: 'PUT', path: `/flood/${writers.length}`, body, halfway }));

@@ -96,14 +96,14 @@ describe('request slots', () => {
   });
 
   test('a request leaves the queue when its caller is gone, and none is taken under pressure', async () => {
-    let pressure;
-    const { clock, admission } = setUp({ pressure: () => pressure });
+    const node = { pressure: undefined };
+    const { clock, admission } = setUp({ pressure: () => node.pressure });
     const { admitted } = many(OPERATIONS_RUNNING_MAX, () => admission.admit(SYSTEM_ACCOUNT));
     const caller = new AbortController();
     const gone = many(1, () => admission.admit(SYSTEM_ACCOUNT, caller.signal));
     const queued = many(1, () => admission.admit(SYSTEM_ACCOUNT));
     caller.abort();
-    pressure = 'memory';
+    node.pressure = 'memory';
     await expect(admission.admit(SYSTEM_ACCOUNT)).rejects.toMatchObject(OVERLOADED);
     await clock.advance(0);
     admitted[0].end();
