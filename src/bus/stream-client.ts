@@ -356,22 +356,27 @@ export class StreamClient {
 }
 
 function headersOf(message: OutgoingMessage): MsgHdrs | undefined {
-  const { messageId, label, expectedSequence, expectedSubject, tombstone, note } = message;
+  const { messageId, label, expectedSequence, tombstone, note } = message;
   const isPlain = (messageId ?? label) === undefined && expectedSequence === undefined && note === undefined;
   if (isPlain && tombstone !== true) return undefined;
   const lines = headers();
   if (messageId !== undefined) lines.append(MESSAGE_ID_HEADER, messageId);
   if (label !== undefined) lines.append(BATCH_ID_HEADER, label);
+  appendExpectations(lines, message);
+  if (tombstone === true) lines.append('KV-Operation', 'DEL');
+  if (note !== undefined) lines.append(NOTE_HEADER, note);
+  return lines;
+}
+
+function appendExpectations(lines: MsgHdrs, message: OutgoingMessage): void {
+  const { expectedSequence, expectedSubject, expectedStreamSequence } = message;
   if (expectedSequence !== undefined) {
     lines.append('Nats-Expected-Last-Subject-Sequence', String(expectedSequence));
     if (expectedSubject !== undefined)
       lines.append('Nats-Expected-Last-Subject-Sequence-Subject', expectedSubject);
   }
-  if (message.expectedStreamSequence !== undefined)
-    lines.append('Nats-Expected-Last-Sequence', String(message.expectedStreamSequence));
-  if (tombstone === true) lines.append('KV-Operation', 'DEL');
-  if (note !== undefined) lines.append(NOTE_HEADER, note);
-  return lines;
+  if (expectedStreamSequence !== undefined)
+    lines.append('Nats-Expected-Last-Sequence', String(expectedStreamSequence));
 }
 
 function messageIdOf(headerText: string): string {
