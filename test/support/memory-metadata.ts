@@ -58,7 +58,10 @@ export class MemoryMetadata implements MetadataStore {
       await this.before('object.get');
       return this.held.get(objectName(address));
     },
-    glimpse: (address) => this.glimpsed(objectName(address)),
+    glimpse: (address, version) =>
+      version === undefined
+        ? this.glimpsed(objectName(address))
+        : this.archive.get(versionName({ ...address, version })),
     put: async (address, record, expected) => {
       await this.before('object.put');
       return this.#put(this.held, objectName(address), record, expected);

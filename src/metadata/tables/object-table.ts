@@ -55,10 +55,13 @@ export function objectTable({ log, view, read, glimpse, catchUp }: TableParts) {
     get: async (address: ObjectAddress): Promise<Versioned<ObjectRecord> | undefined> =>
       objectOf(await read(subjectOf(address))),
 
-    /** What the local view has, perhaps of long ago: a hint of what `get` will say, never an answer. */
-    glimpse: (address: ObjectAddress): Versioned<ObjectRecord> | undefined => {
+    /**
+     * What the local view has, perhaps of long ago: a hint of what `get` will say, never an answer.
+     * `version`: its name, if it is archived.
+     */
+    glimpse: (address: ObjectAddress, version?: string): Versioned<ObjectRecord> | undefined => {
       try {
-        return objectOf(glimpse(subjectOf(address)));
+        return objectOf(glimpse(subjectOf(address, version)));
       } catch {
         return undefined; // a damaged row gives no hint; `get` reports what is wrong
       }
@@ -86,11 +89,8 @@ export function objectTable({ log, view, read, glimpse, catchUp }: TableParts) {
     watchWrite: (write: WriteId): WriteWatch => log.watchWrite(write),
 
     /** Whether the local view still has the record at this revision. `version`: its name, if it is archived. */
-    isUnchanged: (address: ObjectAddress, revision: number, version?: string): boolean => {
-      const { bucketId, key } = address;
-      const subject = version === undefined ? subjectOf(address) : versionSubject(bucketId, version, key);
-      return glimpse(subject)?.revision === revision;
-    },
+    isUnchanged: (address: ObjectAddress, revision: number, version?: string): boolean =>
+      glimpse(subjectOf(address, version))?.revision === revision,
 
     /** `committed` has the revision of the new head, or of its tombstone. */
     change: (address: ObjectAddress, change: HeadChange): Promise<CommitOutcome> =>
@@ -115,8 +115,8 @@ export function objectTable({ log, view, read, glimpse, catchUp }: TableParts) {
   };
 }
 
-function subjectOf({ bucketId, key }: ObjectAddress): string {
-  return objectSubject(bucketId, key);
+function subjectOf({ bucketId, key }: ObjectAddress, version?: string): string {
+  return version === undefined ? objectSubject(bucketId, key) : versionSubject(bucketId, version, key);
 }
 
 function conditionalOf(expected: Expectation | Conditional): Conditional {

@@ -13,6 +13,7 @@ import { openDownload } from './download.ts';
 import type { OpenRange } from './open-range.ts';
 import { rangeOfPart } from './part-range.ts';
 import { applyRange } from './range-header.ts';
+import { mayLoseShards } from './shard-references.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
@@ -77,17 +78,8 @@ async function readFound(
 
 function open(context: ObjectContext, request: GetRequest, found: FoundObject): Promise<OpenRange> {
   const { record, range = { start: 0, end: record.size } } = found;
-  const isReplaced = (): boolean => hasChanged(context, request, found.revision);
+  const isReplaced = (): boolean => mayLoseShards(context, addressOf(request), found);
   return openDownload(context, { blobs: record.blobs, range, admission: request.admission, isReplaced });
-}
-
-function hasChanged({ metadata }: ObjectContext, request: GetRequest, revision: number): boolean {
-  const names = request.versionId === undefined ? [undefined] : [undefined, request.versionId];
-  try {
-    return !names.some((name) => metadata.objects.isUnchanged(addressOf(request), revision, name));
-  } catch {
-    return true; // A view that cannot be read does not show that the shards will stay.
-  }
 }
 
 /** A key of the cluster is asked for its bytes alone. */

@@ -1,7 +1,7 @@
 // Admission control on a manual clock: fair slots, the memory budget, and real transfers within it.
 
 import { createHash } from 'node:crypto';
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import { budgetBytesFor } from '../../../src/admission/memory-budget.ts';
 import { MemoryRelease } from '../../../src/admission/memory-release.ts';
 import { SYSTEM_ACCOUNT } from '../../../src/admission/shares.ts';
@@ -246,6 +246,35 @@ describe('transfers', () => {
     await clock.advance(9_000);
     expect(bench.shards.openDownloads).toBe(2);
     expect((await collect(body.bytes, Infinity)).equals(BYTES)).toBe(true);
+  });
+
+  test.each([
+    ['its tags change', 0, (record) => ({ current: { ...record, tags: { a: 'b' } } })],
+    ['it becomes a noncurrent version', 0, (record) => ({ archived: record })],
+    [
+      'its shards move',
+      2,
+      (record) => ({
+        current: { ...record, blobs: record.blobs.map((blob) => ({ ...blob, nodes: [4, 5, 6] })) },
+      }),
+    ],
+  ])('when %s, slow readers of an object keep %i shards open each', async (_, shards, change) => {
+    const { clock, bench, get } = await downloading({});
+    const { held, archive, objects } = bench.metadata;
+    const readers = [await get(), await get(), await get()];
+    await clock.advance(1_000);
+    const [[name, { record, revision }]] = held;
+    const { current, archived } = change(record);
+    held.set(name, { record: current ?? { ...record, blobs: [] }, revision: revision + 1 });
+    if (archived) archive.set(`${name}\0null`, { record: archived, revision: revision + 2 });
+    const decoded = jest.spyOn(objects, 'glimpse');
+    await clock.advance(15_000);
+    expect(bench.shards.openDownloads).toBe(shards * readers.length);
+    expect(decoded.mock.results.filter(({ value }) => value).length).toBeLessThanOrEqual(2);
+    held.clear();
+    archive.clear();
+    await clock.advance(6_000);
+    expect(bench.shards.openDownloads).toBe(2 * readers.length);
   });
 
   test('a download that is closed or forgotten returns its memory', async () => {
