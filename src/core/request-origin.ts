@@ -20,4 +20,6 @@ export interface RequestOrigin {
   readonly contentSha256?: string;
   /** It came to the website listener. */
   readonly website?: true;
+  /** The gateway itself asks, to interpret the request's host name. No rate limit counts the call. */
+  readonly hostLookup?: true;
 }

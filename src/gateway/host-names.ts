@@ -107,8 +107,12 @@ export class HostNames {
     const nowMs = this.#options.clock.monotonicMs();
     const known = this.#lookups.get(key);
     if (known !== undefined && known.expiresMs > nowMs) return known.buckets;
-    if (this.#lookups.size >= LOOKUPS_MAX) this.#lookups.clear();
+    this.#lookups.delete(key);
+    const [oldest] = this.#lookups.keys();
+    if (oldest !== undefined && this.#lookups.size >= LOOKUPS_MAX) this.#lookups.delete(oldest);
     const buckets = this.#lookUp(name, context).catch((error: unknown) => {
+      // A failed refresh keeps the previous answer. Without one, the style of the request is unknown.
+      if (known !== undefined) return known.buckets;
       this.#lookups.delete(key);
       throw error;
     });
@@ -126,7 +130,7 @@ export class HostNames {
     if (isCertified(name) && !isCertified(labels.slice(1).join('.'))) return [];
     // As the account, not as the key, whose policy may not allow listing buckets.
     const { requestId, accountId = '', origin } = context;
-    const asAccount = { requestId, accountId, ...(origin && { origin }) };
+    const asAccount = { requestId, accountId, origin: { ...origin, hostLookup: true } } as const;
     const { result } = await client.call('ListBuckets', { Prefix: shortest }, { context: asAccount });
     // The client has checked the reply against the schema of this type.
     const { Buckets: own } = result as unknown as ReplyOf<'ListBuckets'>;

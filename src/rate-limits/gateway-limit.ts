@@ -28,7 +28,8 @@ export class GatewayLimit {
 
   /** Counts an authenticated call, or throws SlowDown. Calls of operators have no action, and pass. */
   admit(operation: string, context: CallContext): void {
-    const { accountId } = context;
+    const { accountId, origin } = context;
+    if (origin?.hostLookup === true) return;
     const action = isOperationName(operation) ? operations[operation].action : undefined;
     if (accountId === undefined || action === undefined || this.#counted.has(context)) return;
     const rate = this.#rates.actions[action] ?? this.#rates;

@@ -38,8 +38,8 @@ export class RateLimiter {
   }
 
   /** Called when `bucket` has authorized the call, and not before. Throws SlowDown. */
-  admitTo(call: OperationCall, bucket: BucketRecord): void {
-    this.#meters.get(call)?.admitTo(bucket);
+  admitTo(call: OperationCall, bucket: BucketRecord, actsAsOwner: boolean): void {
+    this.#meters.get(call)?.admitTo(bucket, actsAsOwner);
   }
 
   /** For a call that reads stored bytes in order to copy them; empty if no limit applies. */
@@ -51,7 +51,8 @@ export class RateLimiter {
     };
   }
 
-  #mayApply({ context: { accountId = '' }, parameters }: OperationCall): boolean {
+  #mayApply({ context: { accountId = '', origin }, parameters }: OperationCall): boolean {
+    if (origin?.hostLookup === true) return false;
     const { table } = this.#parts;
     const { Bucket: name, CopySource: source } = parameters;
     const bucket = typeof name === 'string' ? table.bucket(name) : undefined;

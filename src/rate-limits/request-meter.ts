@@ -1,8 +1,8 @@
 // Charges one request and its bytes to the limits that apply to it.
 //
 // An account pays for its own requests, in any bucket. A bucket pays for the requests that it has authorized.
-// Anonymous requests have a second allowance of the same size, under the limits of the bucket and of its owner, so
-// they never use up that of signed requests.
+// Only the owner uses up the owner's allowance. A bucket has two more of the same size: one for all other accounts
+// together, and one for anonymous requests. Those also have a separate allowance under the limit of the owner's account.
 //
 // Excess requests are refused. Excess bytes are delayed, in a way that no timeout takes for a stall:
 //   M1. A transfer is refused at its start if the budget is more than a second in debt. Each running transfer owes
@@ -76,7 +76,7 @@ export class RequestMeter {
   }
 
   /** Charges the request to a bucket that has authorized it, once however often this is called. Throws SlowDown. */
-  admitTo({ id, name, account: owner }: BucketRecord): void {
+  admitTo({ id, name, account: owner }: BucketRecord, actsAsOwner: boolean): void {
     const limit = (): RateLimit | undefined => {
       const current = this.#parts.table.bucket(name);
       return current?.id === id ? current.settings?.rateLimit : undefined;
@@ -85,7 +85,7 @@ export class RequestMeter {
     if (this.#request.account === undefined) {
       this.#admit(`anonymous account ${owner}`, this.#accountPayer(owner));
       this.#admit(`anonymous bucket ${id}`, payer);
-    } else this.#admit(`bucket ${id}`, payer);
+    } else this.#admit(actsAsOwner ? `bucket ${id}` : `foreign bucket ${id}`, payer);
   }
 
   /** Returns what the request was charged: to everybody, or to all but the caller's own account. */

@@ -18,6 +18,7 @@ export const OTHER_ACCOUNT = '999999999999';
 export const REGION = 'ap-southeast-2';
 
 export interface Asked {
+  readonly origin?: CallContext['origin'];
   readonly account?: string | undefined;
   readonly principalArn?: string;
   readonly body?: IncomingBody | string;
@@ -114,6 +115,7 @@ export class ServiceBench {
       requestId: 'request-1',
       ...(account === undefined ? {} : { accountId: account }),
       ...(asked.principalArn === undefined ? {} : { principalArn: asked.principalArn }),
+      ...(asked.origin === undefined ? {} : { origin: asked.origin }),
     };
     const body = typeof asked.body === 'string' ? bodyOf(Buffer.from(asked.body)) : asked.body;
     const reply = await this.table[operation]({

@@ -37,8 +37,9 @@ export const rateLimit: Command = {
   --lift         remove the limit
   --json         for programs
 A limit counts for all nodes together and replaces the previous one: what is not named is not limited.
+A bucket's owner, all other accounts together, and anonymous callers each get the whole limit of the bucket.
 A copy, and the end of an upload, go faster than the limit where their client would otherwise time out.
-New transfers are then refused until the excess is repaid.
+New transfers under the same allowance are then refused until the excess is repaid.
 Without --requests, --bytes and --lift the command lists the limits.
 
 ${ACCESS_HELP}`,

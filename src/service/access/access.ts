@@ -211,7 +211,7 @@ export async function refusedKeys(
   for (const key of keys) refused.push(!(await mayOnKey(parts, call, bucket, { ...key, action })));
   const isOwn = accountOf(call.context) === bucket.account;
   if (!isOwn && refused.every(Boolean)) throw new S3Error('AccessDenied');
-  parts.rateLimits?.admitTo(call, bucket);
+  parts.rateLimits?.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
   return refused;
 }
 
@@ -232,8 +232,9 @@ export async function concealed(
   { bucketName, key }: Hidden,
   error: S3Error,
 ): Promise<S3Error> {
-  // AWS's websites answer 404 to whoever could have read the key.
-  if (call.context.origin?.website === true) return error;
+  // AWS's websites answer 404 to whoever could have read the key. The headers would reveal a deleted key.
+  if (call.context.origin?.website === true)
+    return new S3Error(error.code, error.message, { fields: error.fields }, error);
   const bucket = await parts.buckets.resolve(bucketName);
   if (bucket === undefined) return error;
   const refusal = await refusalOnKey(parts, call, bucket, { action: 's3:ListBucket', Prefix: key });
@@ -271,8 +272,12 @@ async function admit(parts: ServiceParts, call: OperationCall, entrance: Entranc
     if (refusal !== undefined) throw accessDenied(refusal);
   }
   requireExpectedOwner(bucket, request);
-  parts.rateLimits?.admitTo(call, bucket);
+  parts.rateLimits?.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
   return bucket;
+}
+
+function actsAsOwner(parts: ServiceParts, context: CallContext, bucket: BucketRecord): boolean {
+  return context.accountId === bucket.account || isOfEveryAccount(parts, context);
 }
 
 function requireExpectedOwner(bucket: BucketRecord, { ExpectedBucketOwner: expected }: BucketRequest): void {

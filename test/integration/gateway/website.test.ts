@@ -1,7 +1,7 @@
 // A bucket as a website, over HTTP and NATS down to the policies.
 
 import { request as httpRequest } from 'node:http';
-import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
 import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
 import { createGateway } from '../../../src/gateway/gateway.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
@@ -154,6 +154,18 @@ test('routing rules redirect by prefix and by error, and redirect-all redirects 
 test('a public access block closes the site', async () => {
   await ask('PutPublicAccessBlock', { PublicAccessBlockConfiguration: { RestrictPublicBuckets: true } });
   for (const path of ['/', '/missing', '/moved', '/a%20%C3%BC']) expect((await visit(path)).status).toBe(403);
+});
+
+test('a deleted key looks like one that never existed', async () => {
+  const marker = { deleteMarker: true, versionId: 'v1' };
+  for (const method of ['GET', 'HEAD']) {
+    const read = jest.spyOn(access.bench.objects, method.toLowerCase());
+    read.mockResolvedValueOnce({ kind: 'delete-marker', marker, isNamed: false });
+    const [deleted, missing] = [await visit('/old', { method }), await visit('/new', { method })];
+    read.mockRestore();
+    expect(deleted).toMatchObject({ status: 404, 'content-length': missing['content-length'] });
+    expect(Object.keys(deleted)).toEqual(Object.keys(missing));
+  }
 });
 
 test('CORS rules apply', async () => {

@@ -5,8 +5,10 @@ import { HostNames } from '../../../src/gateway/host-names.ts';
 import { parseTarget } from '../../../src/gateway/request-target.ts';
 import { routedOperations, routeOf } from '../../../src/gateway/routes.ts';
 import type { GatewayRequest, Operation } from '../../../src/gateway/operation.ts';
-import { isS3Error } from '../../../src/contracts/s3-errors.ts';
+import { isS3Error, S3Error } from '../../../src/contracts/s3-errors.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
 import { AWS_OPERATIONS } from '../../support/aws-model.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 
 function routed(method: string, url: string): Operation {
   return routeOf(method, parseTarget(url));
@@ -193,5 +195,32 @@ describe('virtual-hosted style', () => {
   ])('%s %s', (host, url, ...parts) => {
     const { level, bucket, key } = parseTarget(url, hosts.bucketOf(host));
     expect([level, bucket, key]).toEqual(parts);
+  });
+
+  test('the lookup for an unknown name is marked, and a failed refresh keeps its previous answer', async () => {
+    const clock = new ManualClock();
+    const origins = [];
+    let Buckets = [{ Name: 'photos' }];
+    const call = async (_operation, _parameters, { context }) => {
+      origins.push(context.origin);
+      if (Buckets === undefined) throw new S3Error('SlowDown');
+      return { result: { Buckets } };
+    };
+    const names = new HostNames({ domains: [], client: { call }, clock, logger: silentLogger });
+    const request = { method: 'PUT', target: parseTarget('/logs/k'), authentication: { kind: 'signed' } };
+    const ask = (label) =>
+      names.requirePathStyle({ ...request, host: `${label}.a.example`, context: { accountId: '1' } }).then(
+        () => 'ok',
+        ({ code }) => code,
+      );
+    const answers = () => Promise.all(['gate', 'photos', 'other'].map(ask));
+    await Promise.all(['gate', 'photos'].map(ask));
+    Buckets = undefined;
+    await clock.advance(3_000);
+    expect(await answers()).toEqual(['ok', 'InvalidRequest', 'SlowDown']);
+    Buckets = [];
+    await clock.advance(3_000);
+    expect(await answers()).toEqual(['ok', 'ok', 'ok']);
+    expect(origins).toEqual(Array(8).fill({ hostLookup: true }));
   });
 });

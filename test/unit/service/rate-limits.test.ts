@@ -16,6 +16,7 @@ import { ACCOUNT, OTHER_ACCOUNT, ServiceBench } from '../../support/service-benc
 const KIB = 1024;
 const PHOTO = { Bucket: 'photos', Key: 'k' };
 const ANONYMOUS = { account: undefined };
+const OPERATOR = 'arn:aws:iam::000000000000:user/operator';
 
 class Nodes {
   clock = new ManualClock();
@@ -63,7 +64,14 @@ class Nodes {
     const budgets = new SharedBudgets({ connection, self, clock });
     const { objects, multipart } = this.#stores;
     const rateLimits = new RateLimiter({ table, budgets, refusals, clock });
-    return new ServiceBench({ objects, multipart, buckets: this.#buckets, rateLimits });
+    const everyAccountPrincipals = new Set([OPERATOR]);
+    return new ServiceBench({
+      objects,
+      multipart,
+      buckets: this.#buckets,
+      rateLimits,
+      everyAccountPrincipals,
+    });
   }
 
   /** An operation after which the views are updated. */
@@ -185,6 +193,29 @@ describe('a limit on requests', () => {
     expect(await nodes.answers(9)).toEqual({ ok: 5, SlowDown: 4 });
   });
 
+  test('of a bucket gives other accounts one allowance, apart from that of whoever acts as its owner', async () => {
+    const nodes = await Nodes.start();
+    await nodes.allow('*');
+    await nodes.limit({ bucket: 'photos', requests_per_second: 5 });
+    expect(await nodes.answers(3, { account: OTHER_ACCOUNT })).toEqual({ ok: 3 });
+    expect(await nodes.answers(3, { account: '555555555555' })).toEqual({ ok: 2, SlowDown: 1 });
+    expect(await nodes.answers(1, { account: '000000000000', principalArn: OPERATOR })).toEqual({ ok: 1 });
+    expect(await nodes.answers(9)).toEqual({ ok: 4, SlowDown: 5 });
+    expect(await nodes.answers(9, ANONYMOUS)).toEqual({ ok: 5, SlowDown: 4 });
+  });
+
+  test("does not count the gateway's lookup for a host name, nor does [ratelimit]", async () => {
+    const nodes = await Nodes.start();
+    await nodes.limit({ account: ACCOUNT, requests_per_second: 1 });
+    const origin = { hostLookup: true };
+    expect(await nodes.answers(3, { operation: 'ListBuckets', request: {}, origin })).toEqual({ ok: 3 });
+    expect(await nodes.answers(2)).toEqual({ ok: 1, SlowDown: 1 });
+    const limit = new GatewayLimit({ rate: 1, burst: 1, actions: {} }, nodes.clock, nodes.refusals);
+    for (const from of [origin, origin, {}])
+      limit.admit('ListBuckets', { requestId: 'r', accountId: ACCOUNT, origin: from });
+    expect(nodes.refused).toEqual(['account requests']);
+  });
+
   test("of a bucket does not use up the account's with the requests it refuses", async () => {
     const nodes = await Nodes.start();
     await nodes.limit({ bucket: 'photos', requests_per_second: 1 });
@@ -285,6 +316,17 @@ describe('a limit on bytes', () => {
     const { headers } = await nodes.all[1].refusal('GetObject', PHOTO);
     expect(Number(headers['Retry-After'])).toBeGreaterThanOrEqual(9);
     expect(await nodes.answers(1)).toEqual({ ok: 1 });
+  });
+
+  test("leaves the owner no debt for another account's long copy", async () => {
+    const nodes = await Nodes.start(BODY.repeat(4));
+    const foreign = { account: OTHER_ACCOUNT };
+    await nodes.allow({ AWS: OTHER_ACCOUNT }, ['s3:GetObject', 's3:PutObject']);
+    await nodes.limit({ bucket: 'photos', bytes_per_second: 64 * KIB });
+    const request = { ...copy, Bucket: 'photos', ChecksumAlgorithm: 'SHA256' };
+    await nodes.timed(nodes.all[0].ask('CopyObject', request, foreign));
+    expect(await nodes.answers(1, { operation: 'GetObject', ...foreign })).toEqual({ SlowDown: 1 });
+    expect(await nodes.answers(1, { operation: 'PutObject', body: 'x' })).toEqual({ ok: 1 });
   });
 });
 
