@@ -7,6 +7,7 @@
 //   3. A record stops calling a shard missing only after the shard was read back from this disk.
 //   4. At most one rebuild of a shard runs at a time, however many ask.
 //   5. A move is not recorded if the orphan collector condemned the copy meanwhile.
+//   6. A move is recorded only while this node is active in the ring. The removal of a node relies on that.
 
 import { PredastoreError, messageOf } from '../core/errors.ts';
 import type { WriteId } from '../core/ids.ts';
@@ -112,16 +113,23 @@ export class ShardMender {
   /** Corrects the records of these repairs, with one commit for each record. Resolves with the repairs that failed, and why. */
   async record(staged: readonly StagedRepair[]): Promise<ReadonlyMap<StagedRepair, unknown>> {
     const failures = new Map<StagedRepair, unknown>();
-    for (const repair of staged.filter(isCondemned))
-      failures.set(repair, new PredastoreError('metadata-unavailable', 'the copied shard was collected'));
-    const intact = staged.filter((repair) => repair.correct !== undefined && !failures.has(repair));
-    try {
-      const revised = await this.#revise(intact).finally(() => {
-        for (const { adoption } of staged) adoption?.watch.end();
-      });
-      if (revised > 0) await this.#checkAdopted(intact, failures);
-    } catch (error) {
-      for (const repair of intact) failures.set(repair, error);
+    const intact = (): readonly StagedRepair[] =>
+      staged.filter((repair) => repair.correct !== undefined && !failures.has(repair));
+    for (const repair of staged) {
+      const obstacle = this.#obstacleTo(repair);
+      if (obstacle !== undefined) failures.set(repair, new PredastoreError('metadata-unavailable', obstacle));
+    }
+    await this.#checkAdopted(intact(), failures);
+    const sent = intact();
+    const fail = (error: unknown): void => {
+      for (const repair of sent) if (!failures.has(repair)) failures.set(repair, error);
+    };
+    const revised = await this.#revise(sent).catch(fail);
+    for (const { adoption } of staged) adoption?.watch.end();
+    // After a failure, some of the records may have been committed.
+    if (revised !== 0 && sent.some(({ adoption }) => adoption !== undefined)) {
+      await this.#context.metadata.blobs.catchUp().catch(fail);
+      await this.#checkAdopted(sent, failures);
     }
     for (const repair of staged)
       if (!repair.isMove) this.#count(failures.has(repair) ? 'failed' : repair.outcome);
@@ -134,6 +142,14 @@ export class ShardMender {
     return staged.outcome;
   }
 
+  /** Why a move must not be recorded; undefined if it may be, or if the repair is not a move. */
+  #obstacleTo({ adoption }: StagedRepair): string | undefined {
+    if (adoption === undefined) return undefined;
+    const { ring, self } = this.#context;
+    if (ring.members.get(self)?.state !== 'active') return 'this node was drained or removed';
+    return adoption.watch.isCondemned() ? 'the copied shard was collected' : undefined;
+  }
+
   /** Resolves with the number of records that were changed. */
   async #revise(staged: readonly StagedRepair[]): Promise<number> {
     if (staged.length === 0) return 0;
@@ -142,24 +158,23 @@ export class ShardMender {
     const change = (blob: BlobRecord): BlobRecord =>
       (byWrite.get(blob.write) ?? []).reduce((result, { correct }) => correct?.(result) ?? result, blob);
     const hasMoves = staged.some(({ adoption }) => adoption !== undefined);
-    const isIntact = hasMoves ? () => !staged.some(isCondemned) : undefined;
+    const obstacle = (): string | undefined =>
+      staged.map((repair) => this.#obstacleTo(repair)).find((reason) => reason !== undefined);
+    const condition = hasMoves ? () => obstacle() === undefined : undefined;
     const { blobs } = this.#context.metadata;
-    const { revised, contended } = await blobs.revise(new Set(byWrite.keys()), change, isIntact);
+    const { revised, contended } = await blobs.revise(new Set(byWrite.keys()), change, condition);
     if (contended === 0) return revised;
-    throw new PredastoreError(
-      'metadata-unavailable',
-      `a record of the blob keeps changing${hasMoves ? ', or the copied shard was collected' : ''}`,
-    );
+    throw new PredastoreError('metadata-unavailable', obstacle() ?? 'a record of the blob keeps changing');
   }
 
-  /** A copy from an earlier attempt may have been condemned before the watch began, and deleted since. */
+  /** Copies absent shards again: a copy from an earlier attempt may have been condemned before the watch began, and deleted since. */
   async #checkAdopted(staged: readonly StagedRepair[], failures: Map<StagedRepair, unknown>): Promise<void> {
-    if (staged.every(({ adoption }) => adoption === undefined)) return;
-    await this.#context.metadata.blobs.catchUp();
     const slice = new TimeSlice();
     for (const repair of staged) {
       if (repair.adoption === undefined) continue;
       const { blob, move } = repair.adoption;
+      // An empty shard is never stored.
+      if (shardBytes(shapeOf(blob), move.index) === 0) continue;
       await this.#takeIfAbsent(blob, move).catch((error: unknown) => failures.set(repair, error));
       if (slice.isOver) await slice.pause();
     }
@@ -282,10 +297,6 @@ export class ShardMender {
     const { rebuilt, rebuiltBytes: before } = this.#totals;
     this.#totals = { ...this.#totals, rebuilt: rebuilt + 1, rebuiltBytes: before + rebuiltBytes };
   }
-}
-
-function isCondemned({ adoption }: StagedRepair): boolean {
-  return adoption?.watch.isCondemned() === true;
 }
 
 /** The blob without `index` among its missing shards; the very same blob where it is not. */

@@ -4,6 +4,7 @@
 //   1. A ring that is written has at least K + M active nodes.
 //   2. A node is removed only when no record names it, or by force when it is gone for good; then its shards are rebuilt elsewhere.
 //   3. Of two changes at once one fails, and says so.
+//   4. The count that permits a removal begins when the node can no longer record a move to itself (maintenance/shard-mender.ts).
 
 import { messageOf } from '../../core/errors.ts';
 import { nodeId, type NodeId } from '../../core/ids.ts';
@@ -41,26 +42,39 @@ export class RingChanges {
     this.#parts = parts;
   }
 
-  /** What `s3.admin.membership` is answered with. Refusals are `InvalidRequest` and change nothing. */
+  /** What `s3.admin.membership` is answered with. Refusals are `InvalidRequest` and change nothing, except that a removal may leave its node draining. */
   async answer(request: RequestOf<'AdminMembership'>): Promise<ReplyOf<'AdminMembership'>> {
     const { action, node } = request;
     if (action === undefined)
       return describeMembers(this.#parts, request.count === true ? await this.#walks.pass() : undefined);
     if (node === undefined) throw refusal('name the node');
-    if (action === 'remove' && request.force !== true) await this.#requireEmpty(nodeId(node));
+    if (action === 'remove' && request.force !== true) await this.#prepareRemoval(nodeId(node), request);
     await this.#act(action, nodeId(node), request);
     return describeMembers(this.#parts);
   }
 
-  async #requireEmpty(id: NodeId): Promise<void> {
-    const { ring } = this.#parts;
+  /** An active node may have copied shards that it has not recorded yet, so it is drained and counted again. */
+  async #prepareRemoval(id: NodeId, request: RequestOf<'AdminMembership'>): Promise<void> {
+    const { ring, metadata } = this.#parts;
     if (!ring.members.has(id)) return;
+    if (ring.members.get(id)?.state === 'active') {
+      await this.#requireEmpty(id, ring.record.epoch);
+      await this.#act('drain', id, request);
+    }
+    if (ring.members.get(id)?.state !== 'draining') throw refusal(CHANGED_MEANWHILE);
     const { epoch } = ring.record;
+    await metadata.members.enforceRing();
+    await this.#requireEmpty(id, epoch);
+  }
+
+  async #requireEmpty(id: NodeId, epoch: number): Promise<void> {
+    const { ring } = this.#parts;
     const named = (await this.#walks.pass()).get(id) ?? 0;
-    if (named > 0)
-      throw refusal(
-        `${named} shards are on node ${id}: drain it first, or force it when it is gone for good`,
-      );
+    if (named > 0) {
+      const isActive = ring.members.get(id)?.state === 'active';
+      const remedy = isActive ? 'drain it first' : 'it is draining, so wait until they have moved';
+      throw refusal(`${named} shards are on node ${id}: ${remedy}, or force it when it is gone for good`);
+    }
     if (ring.record.epoch !== epoch) throw refusal(CHANGED_MEANWHILE);
   }
 

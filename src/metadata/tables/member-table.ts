@@ -58,6 +58,9 @@ export function memberTable(parts: TableParts) {
     changeRing: (record: RingRecord, expected: Expectation): Promise<CommitOutcome> =>
       commitSeen(parts, { subject: RING_SUBJECT, record: encodeRecord(record), expected }),
 
+    /** Once this resolves, a conditional commit that was checked against an older ring is in the stream already, or is never stored. */
+    enforceRing: (): Promise<void> => log.revokeGuards(view.ring?.revision ?? 0),
+
     /** Calls `listener` after every change; the returned function ends it. */
     onChange: (listener: () => void): (() => void) => {
       listeners.add(listener);

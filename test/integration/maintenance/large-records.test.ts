@@ -10,6 +10,7 @@ const inflateRawSync = (...parameters) => ((decoded += 1), zlib.inflateRawSync(.
 jest.unstable_mockModule('node:zlib', () => ({ ...zlib, inflateRawSync }));
 
 const { composeWriteId } = await import('../../../src/core/ids.ts');
+const { shardKeyText } = await import('../../../src/core/shard-key.ts');
 const { Orphans } = await import('../../../src/maintenance/orphans.ts');
 const { RepairQueue } = await import('../../../src/maintenance/repair-queue.ts');
 const { RepairSweep } = await import('../../../src/maintenance/repair-sweep.ts');
@@ -25,6 +26,7 @@ const { silentLogger } = await import('../../../src/platform/log.ts');
 const { maintenanceContext, storeShard } = await import('../../support/maintenance-bench.ts');
 const { MetadataPlanes, someBlob, someObject } = await import('../../support/metadata-planes.ts');
 const { startNats } = await import('../../support/nats-server.ts');
+const { ObjectBench } = await import('../../support/object-bench.ts');
 const { openStore, temporaryDirectory } = await import('../../support/segment-stores.ts');
 
 /** More than any cache of records holds, each with enough parts to be packed. */
@@ -153,6 +155,65 @@ test('the orphan collector takes the moved shards of large records, except those
   const kept = new Set((await store.keys(undefined, 1_000)).map(({ writeId }) => writeId));
   const gone = uploads.flatMap((parts) => parts.slice(0, 150)).filter(({ write }) => !kept.has(write));
   expect(gone).toEqual(uploads[0].slice(0, 150).filter((_blob, at) => at % 10 === 0));
+});
+
+/** Node 4 has copied a shard, and has not recorded the move. `held` are its shards. */
+async function stageMove() {
+  const bench = new ObjectBench();
+  await bench.put('moved', 'some bytes');
+  const record = bench.record('moved');
+  const address = { bucketId: 'b', key: 'moved' };
+  await plane.objects.put(address, record, 'any');
+  await plane.blobs.catchUp();
+  const held = new Map();
+  bench.shards.stored.set(4, held);
+  const context = {
+    ...(await contextOf(4, [1, 2, 3, 4])),
+    objects: bench.context,
+    store: { stat: async (key) => held.get(shardKeyText(key)) },
+  };
+  const mender = new ShardMender(context, stopping);
+  const [{ write, nodes }] = record.blobs;
+  const staged = await mender.stage({ write, index: 0, move: { index: 0, from: nodes[0], to: 4 } });
+  const finish = async () => ({
+    failures: (await mender.record([staged])).size,
+    isRecorded: (await plane.objects.get(address)).record.blobs[0].nodes.includes(4),
+  });
+  return { held, members: context.ring.members, faults: bench.shards.faults, finish };
+}
+
+test('a staged move is not recorded after the node was removed', async () => {
+  const { members, finish } = await stageMove();
+  members.delete(4);
+  expect(await finish()).toEqual({ failures: 1, isRecorded: false });
+});
+
+test('a move is not recorded if the node is drained just before the commit', async () => {
+  const { members, finish } = await stageMove();
+  const revise = plane.blobs.revise.bind(plane.blobs);
+  jest.spyOn(plane.blobs, 'revise').mockImplementation((...parameters) => {
+    members.set(4, { state: 'draining' });
+    return revise(...parameters);
+  });
+  expect(await finish()).toEqual({ failures: 1, isRecorded: false });
+});
+
+test('a staged move is not recorded if its copy is gone and cannot be made again', async () => {
+  const { held, faults, finish } = await stageMove();
+  held.clear();
+  faults.set(4, { full: true });
+  expect(await finish()).toEqual({ failures: 1, isRecorded: false });
+});
+
+test('a collected copy is made again if recording fails after some commits', async () => {
+  const { held, finish } = await stageMove();
+  const revise = plane.blobs.revise.bind(plane.blobs);
+  jest.spyOn(plane.blobs, 'revise').mockImplementation(async (...parameters) => {
+    await revise(...parameters);
+    held.clear();
+    throw new Error('the next record cannot be committed');
+  });
+  expect([await finish(), held.size]).toEqual([{ failures: 1, isRecorded: true }, 1]);
 });
 
 /** Applies records by key; `undefined` deletes one. */

@@ -30,7 +30,11 @@ const GRACE_MS = 10_000;
 const INTERVAL_MS = 5_000;
 const STORY_LIMIT_MS = 3_600_000;
 /** Node 1 writes and is paused. It holds no shards, so the other two can collect all of them. */
-const RING = { epoch: 1, members: new Map(), order: () => [nodeId(2), nodeId(3)] };
+const RING = {
+  epoch: 1,
+  members: new Map([1, 2, 3].map((id) => [id, { state: 'active' }])),
+  order: () => [nodeId(2), nodeId(3)],
+};
 
 export const SECRET = { bytes: Buffer.alloc(32, 7) };
 

@@ -10,25 +10,32 @@ let clock;
 let ring;
 let changes;
 let pagesRead;
+/** The nodes that records name, and those that they name once delayed moves are committed or refused. */
+let named;
+let namedAfterRevocation;
 
 const ask = (request) => changes.answer(request).catch((error) => error);
 
 beforeEach(() => {
   clock = new ManualClock();
   pagesRead = 0;
+  named = [1];
+  namedAfterRevocation = [1];
   const nodes = [1, 2, 3].map((id) => ({ id, state: id === 3 ? 'draining' : 'active' }));
   ring = { record: { epoch: 1, nodes }, members: new Map(nodes.map((node) => [node.id, node])) };
   const blobs = {
     catchUp: async () => undefined,
     *pages() {
-      for (let page = 0; page < PAGES; page += 1, pagesRead += 1) yield [{ blobs: [{ nodes: [1] }] }];
+      for (let page = 0; page < PAGES; page += 1, pagesRead += 1) yield [{ blobs: [{ nodes: named }] }];
     },
   };
   const changeRing = async (record) => {
     ring.record = record;
+    ring.members = new Map(record.nodes.map((node) => [node.id, node]));
     return { kind: 'committed' };
   };
-  const members = { list: () => [], forget: async () => true, changeRing };
+  const enforceRing = async () => void (named = namedAfterRevocation);
+  const members = { list: () => [], forget: async () => true, changeRing, enforceRing };
   changes = new RingChanges({ metadata: { blobs, members }, ring, width: 1, clock, logger: silentLogger });
 });
 
@@ -46,4 +53,23 @@ test('those who ask during a count share the next one', async () => {
   await clock.advance(3 * PAGES);
   for (const { nodes } of await Promise.all(asked)) expect(nodes[0].shards).toBe(PAGES);
   expect(pagesRead).toBe(2 * PAGES);
+});
+
+async function remove(node) {
+  const removal = ask({ action: 'remove', node });
+  await clock.advance(3 * PAGES);
+  return removal;
+}
+
+test.each([2, 3])('node %i is left draining if a delayed move has put shards on it', async (node) => {
+  namedAfterRevocation = [1, node];
+  expect((await remove(node)).message).toContain(`shards are on node ${node}`);
+  expect(ring.members.get(node).state).toBe('draining');
+});
+
+test('an active node is removed if it is empty, and left active if it is not', async () => {
+  expect((await remove(1)).message).toContain('drain it first');
+  expect(ring.record.epoch).toBe(1);
+  await remove(2);
+  expect([...ring.members.keys()]).toEqual([1, 3]);
 });

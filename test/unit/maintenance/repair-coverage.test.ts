@@ -147,6 +147,17 @@ test(
   }),
 );
 
+test(
+  'a move that commits on a removed node causes a sweep, and other changes of the record no second one',
+  afterSweep(async (node, put) => {
+    const blob = someBlob({ epoch: 1 });
+    await put('key', blob);
+    await put('key', { ...blob, nodes: [4, 2, 3] });
+    await put('key', { ...blob, nodes: [4, 1, 3] });
+    expect([coverage.gap, node.requests]).toEqual([expect.stringMatching(/on a removed node/), 2]);
+  }),
+);
+
 test('with repair disabled the shards are never called checked', () => {
   startCoverage({ isRepairEnabled: false });
   expect(coverage.gap).toMatch(/repair is disabled/);
