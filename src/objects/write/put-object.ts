@@ -42,12 +42,7 @@ export async function putObject(
       { record: withoutDefaultRetention(request, record), pending },
       before,
     );
-    if (outcome.kind !== 'committed') {
-      // Where the bucket went the record was there for a moment, and a copy may have taken the blobs over: they are left to
-      // the reclaim queue, which knows.
-      if (outcome.kind !== 'no-such-bucket') dropBlobs(context, record.blobs);
-      return outcome;
-    }
+    if (outcome.kind !== 'committed') return outcome;
     journalMissing(context, request, record.blobs);
     return { kind: 'stored', record: outcome.record, missingShards: missingShardsOf(record.blobs), nearFull };
   });
@@ -104,6 +99,7 @@ function withoutDefaultRetention({ properties }: PutRequest, record: ObjectRecor
 
 type Committed = CommitEnding & { readonly kind: 'committed' };
 
+/** Removes the shards if the commit is refused and no record can have named them. */
 async function commit(
   context: ObjectContext,
   request: PutRequest,
@@ -113,21 +109,30 @@ async function commit(
   const isReplica = record.replication === 'REPLICA';
   const target = { condition: pending.isIntact, ...request, ...(isReplica && { isReplica }) };
   let isFirstTry = true;
-  return inTurn(context, request, () =>
+  // A versioned commit is a batch. A single NATS server that loses power can keep a part of it, including the new record,
+  // and that is reported as a lost race. The orphan collector then decides about the shards.
+  let mayBeStored = false;
+  const dropUnlessStored = (): void => {
+    if (!mayBeStored) dropBlobs(context, record.blobs);
+  };
+  const outcome = await inTurn(context, request, () =>
     retryCommit(context, request.conditions, async () => {
       const decision = await decide(context, request, isFirstTry ? first : undefined).catch(
         (error: unknown) => {
-          // No earlier try can be stored any more.
-          dropBlobs(context, record.blobs);
+          dropUnlessStored();
           throw error;
         },
       );
       isFirstTry = false;
       if (decision.kind === 'refused') return { kind: decision.verdict };
       pending.requireIntact();
+      mayBeStored ||= versioningOf(context, request.bucket) !== undefined;
       return commitOnce(context, target, record, decision);
     }),
   );
+  // If the bucket was deleted, the record existed for a moment and a copy may name its blobs. The reclaim queue handles them.
+  if (outcome.kind !== 'committed' && outcome.kind !== 'no-such-bucket') dropUnlessStored();
+  return outcome;
 }
 
 /** `first` is the decision from before the body was stored. Only the first try has it. */

@@ -1,6 +1,7 @@
-// What changes between the judgement of a deletion and its commit is judged anew.
+// What changes between the judgement of a deletion or write and its commit is judged anew.
 
 import { expect, test } from '@jest/globals';
+import { bodyOf } from '../../../src/core/body.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import type { Step } from '../../support/memory-metadata.ts';
 
@@ -38,4 +39,46 @@ test('a legal hold that comes in the meantime keeps an archived version', async 
   );
   expect(await bench.objects.remove({ ...named, conditions: {} })).toEqual({ kind: 'locked' });
   expect((await bench.read('key', { versionId })).toString()).toBe('old');
+});
+
+function putIfMatch(bench: ObjectBench, confirm?: () => Promise<undefined>) {
+  const conditions = { ifMatch: bench.record('key')!.etag };
+  const request = { ...bench.at('key'), conditions, headers: {}, meta: {}, requestId: bench.requestId() };
+  return bench.objects.put({ ...request, confirm }, bodyOf(Buffer.from('new')), bench.signal);
+}
+
+test.each(['precondition-failed', 'denied'])(
+  'a PUT whose batch was partly stored keeps its shards when its retry ends as %s',
+  async (ending) => {
+    const bench = new ObjectBench();
+    const { metadata } = bench;
+    const record = { ...bench.bucket, versioning: 'Enabled' as const };
+    metadata.heldBuckets.set(bench.bucket.name, { record, revision: (metadata.revision += 1) });
+    await bench.put('key', 'old');
+    const { change } = metadata.objects;
+    let isStored = false;
+    metadata.objects.change = async (address, batch) => {
+      await change(address, batch);
+      isStored = true;
+      return { kind: 'conflict' };
+    };
+    const confirm = async () => {
+      if (isStored && ending === 'denied') throw new Error(ending);
+      return undefined;
+    };
+    const outcome = await putIfMatch(bench, confirm).catch((error) => ({ kind: error.message }));
+    expect(outcome).toEqual({ kind: ending });
+    expect((await bench.read('key')).toString()).toBe('new');
+  },
+);
+
+test('a PUT that loses a race in an unversioned bucket removes its shards', async () => {
+  const bench = new ObjectBench();
+  await bench.put('key', 'old');
+  const writes = new Set([bench.record('key')!.blobs[0]!.write]);
+  meanwhile(bench, 'object.put', () => bench.put('key', 'other'));
+  expect(await putIfMatch(bench)).toEqual({ kind: 'precondition-failed' });
+  writes.add(bench.record('key')!.blobs[0]!.write);
+  const names = [...bench.shards.stored.values()].flatMap((shards) => [...shards.keys()]);
+  expect(new Set(names.map((name) => name.slice(0, 32)))).toEqual(writes);
 });
