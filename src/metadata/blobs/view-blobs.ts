@@ -171,7 +171,8 @@ export class ViewBlobs {
       if (writes.has(write)) changed.add(write);
     };
     let endWatch: (() => void) | undefined;
-    // No transaction begins or ends before the first pause, and a watch also hears of the one in progress.
+    // LMDB may commit on another thread before the first pause. Changes are announced and settled on this thread,
+    // though, so a watch that begins at the pause still hears of that transaction.
     const onPause = (): void => {
       endWatch ??= this.changes.watch({
         onChange: (_subject, { before, after }) => [before, after].forEach((blobs) => blobs.forEach(note)),

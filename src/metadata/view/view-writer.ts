@@ -7,6 +7,7 @@
 //   1. Batches reach the view in the order they came; a failed one is tried again and none overtakes it.
 //   2. What `gathered` does not have is in the view as it was delivered.
 //   3. At most GATHERED_MESSAGES_MAX messages are held; past that `add` makes the tail wait.
+//   4. No write moves the position of the view back, and none begins during a reset.
 
 import type { TailBatch, TailPosition } from '../../bus/stream-tail.ts';
 import type { TailMessage } from '../../bus/stream-session.ts';
@@ -52,6 +53,7 @@ export class ViewWriter {
   #company: Timer | undefined;
   #writing: Promise<void> | undefined;
   #isReleased = false;
+  #resets = 0;
 
   constructor(options: ViewWriterOptions) {
     this.#options = options;
@@ -128,6 +130,17 @@ export class ViewWriter {
 
   /** Forgets what is gathered and has the view be another one: `replace` empties or exchanges it. */
   async reset(replace: () => Promise<void>): Promise<void> {
+    this.#resets += 1;
+    try {
+      await this.#forgetGathered();
+      await replace();
+    } finally {
+      this.#position = this.#options.view.position;
+      this.#resets -= 1;
+    }
+  }
+
+  async #forgetGathered(): Promise<void> {
     this.#messages = [];
     this.#position = this.#options.view.position;
     while (this.#writing !== undefined) await this.#writing;
@@ -139,9 +152,6 @@ export class ViewWriter {
     this.#incomplete.clear();
     this.#lastMessage = undefined;
     this.#failures = 0;
-    await replace().finally(() => {
-      this.#position = this.#options.view.position;
-    });
   }
 
   /** Writes what is gathered and ends. */
@@ -178,8 +188,10 @@ export class ViewWriter {
     }
   }
 
+  /** Whether the view lacks something that may be written now. */
   #isBehind(): boolean {
     const { applied, safe } = this.#options.view.position;
-    return this.#position.applied !== applied || this.#position.safe !== safe;
+    if (this.#resets > 0 || this.#position.applied < applied) return false;
+    return this.#position.applied > applied || this.#position.safe > safe;
   }
 }

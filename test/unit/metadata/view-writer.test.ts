@@ -129,3 +129,30 @@ test('beside a copy of the view transactions are few, because each makes the fil
   };
   expect([await transactionsInAMinute(false), await transactionsInAMinute(true)]).toEqual([240, 12]);
 });
+
+test('a reset that fails during a write does not move the position of the view back', async () => {
+  const positions: number[] = [];
+  const view = {
+    position: { applied: 0, safe: 0 },
+    apply: async ({ applied, safe }: { applied: number; safe: number }) => {
+      await new Promise(setImmediate);
+      positions.push(applied);
+      view.position = { applied, safe };
+    },
+  };
+  const clock = new ManualClock();
+  const writer = new ViewWriter({ view, clock, logger: silentLogger, awaited: () => true, written() {} });
+  await writer.add({ messages: [], applied: 5, safe: 5 });
+  await expect(writer.reset(() => Promise.reject(new Error('disk full')))).rejects.toThrow('disk full');
+  expect([positions, writer.delivered.applied]).toEqual([[5], 5]);
+
+  // The old position must not reach the new view either.
+  await writer.reset(async () => {
+    view.position = { applied: 0, safe: 0 };
+    writer.flush();
+  });
+  await writer.add({ messages: [], applied: 2, safe: 2 });
+  await writer.add({ messages: [], applied: 1, safe: 1 });
+  await writer.close();
+  expect(positions).toEqual([5, 2]);
+});
