@@ -1,11 +1,11 @@
 // The bulk connection of one role (client or node) and the streams on it.
 //
-// Owns: one wildcard subscription from which messages are handed to their streams by id; the places for
+// Owns: one wildcard subscription from which messages are handed to their streams by id; the windows of the
 // streams.
-//   K1. At most STREAMS_PER_CONNECTION_MAX streams are received at once, and as many sent: all windows
-//       together stay far below what makes a NATS server cut a slow consumer off. Others wait in a bounded
-//       line. Receiving and sending have separate places, and client and node separate links, so that no two
-//       streams wait for each other's place.
+//   K1. The windows of all received streams together stay well below what makes a NATS server cut a slow
+//       consumer off. A node bounds the windows of the bodies that it sends in the same way, because it holds
+//       their chunks in memory. What a client sends is bounded by the grants of the nodes. No stream waits
+//       for another.
 //   K2. A message for a stream that we do not know is answered with an abort: replays and late chunks stop by
 //       themselves.
 //   K3. A lost connection fails every stream on it.
@@ -13,15 +13,14 @@
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 
 import { PredastoreError } from '../core/errors.ts';
-import { STREAMS_PER_CONNECTION_MAX, STREAMS_WAITING_MAX } from '../core/limits.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { lagFree, type TimeoutClock } from '../platform/clock.ts';
-import { Limiter } from '../platform/limiter.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
 import { ChunkWire } from './chunk-wire.ts';
 import type { BusConnection, Bus } from './connection.ts';
 import { isReplySubject, shapeFor, type LinkedStream, type StreamShape } from './byte-stream.ts';
 import { HEADER, errorPayload, singleHeader } from './envelope.ts';
+import { StreamWindows } from './stream-windows.ts';
 import { Sweep } from './sweep.ts';
 
 const TICK_MS = 500;
@@ -31,12 +30,9 @@ const UNKNOWN_STREAM = new S3Error('InvalidRequest', 'There is no such stream he
 /** An opened bulk connection. */
 export class BulkLink {
   readonly clock: TimeoutClock;
-  readonly receiving = new Limiter(STREAMS_PER_CONNECTION_MAX, STREAMS_WAITING_MAX);
-  readonly sending = new Limiter(STREAMS_PER_CONNECTION_MAX, STREAMS_WAITING_MAX);
-  /**
-   * Bodies that were offered and not fetched yet: each holds what it is read from. The next one is refused.
-   */
-  readonly offers = new Limiter(STREAMS_WAITING_MAX, 0);
+  readonly receiving = new StreamWindows();
+  /** Of the bodies of replies, from their offer on: an offered body holds what it is read from. */
+  readonly offering = new StreamWindows();
   readonly #connection: BusConnection;
   readonly #wire: ChunkWire;
   readonly #base: string;

@@ -254,7 +254,7 @@ export class ByteReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     }
   }
 
-  /** A sender that pings before its first chunk waits for a place: that is no standstill, for a while. */
+  /** Earlier versions queue their streams and ping meanwhile. Before the first chunk that is not a stall. */
   #hearOfLine(): void {
     const nowMs = this.#link.clock.monotonicMs();
     if (this.#receivedBytes === 0 && nowMs - this.#openedMs < STREAM_PROGRESS_TIMEOUT_MS)

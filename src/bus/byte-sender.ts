@@ -84,12 +84,13 @@ export class ByteSender implements LinkedStream {
 
   /**
    * `starter` says whose word begins the stream: the receiver's, for which we wait a while, or our owner's.
+   * The receiver may lower `shape`.
    */
-  constructor(link: BulkLink, body: OutgoingStream, starter: 'receiver' | 'owner') {
+  constructor(link: BulkLink, body: OutgoingStream, starter: 'receiver' | 'owner', shape = link.shape) {
     this.#link = link;
     this.#body = body;
     this.#starter = starter;
-    this.#shape = link.shape;
+    this.#shape = shape;
     this.#lastSignMs = link.clock.monotonicMs();
     this.#progressMs = this.#lastSignMs;
     this.ack = link.add(this);
@@ -118,23 +119,13 @@ export class ByteSender implements LinkedStream {
     return true;
   }
 
-  /**
-   * Sends the body (after the receiver's start); resolves with the receiver's last word. `begun` is called
-   * when it has its place on the connection, if it gets that far.
-   */
-  async run(begun: () => void = () => undefined): Promise<Msg> {
+  /** Sends the body (after the receiver's start); resolves with the receiver's last word. */
+  async run(): Promise<Msg> {
     const iterator = this.#body.bytes[Symbol.asyncIterator]();
     try {
       await this.#until(() => this.#to !== undefined);
-      const release = await this.#link.sending.acquire();
-      begun();
-      try {
-        this.#noteLife();
-        await this.#sendAll(iterator);
-        return await this.#end();
-      } finally {
-        release();
-      }
+      await this.#sendAll(iterator);
+      return await this.#end();
     } catch (error) {
       settled(
         Promise.resolve(iterator.return?.()),

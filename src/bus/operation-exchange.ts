@@ -14,7 +14,6 @@ import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { withoutNulls } from '../contracts/validators.ts';
 import { supervise } from '../platform/supervise.ts';
-import type { BulkLink } from './bulk-link.ts';
 import { ByteReceiver } from './byte-receiver.ts';
 import { ByteSender } from './byte-sender.ts';
 import { isReplySubject } from './byte-stream.ts';
@@ -42,6 +41,7 @@ import {
   requireBoundedParameters,
   type RequestBody,
 } from './operation-request.ts';
+import type { StreamWindow } from './stream-windows.ts';
 import type { GrantedTicket, TicketHolder } from './ticket-registry.ts';
 import {
   isAdminOperation,
@@ -178,7 +178,7 @@ export class OperationExchange {
   /** Opens the way for the caller's body and says where it leads. */
   async #grant(body: RequestBody & { kind: 'stream' }): Promise<ByteReceiver> {
     const link = await this.#parts.bulk.get();
-    const release = await link.receiving.acquire();
+    const { shape, release } = link.receiving.take(this.#context.accountId, link.shape);
     let receiver: ByteReceiver;
     const ticket = this.#ticketFor({
       node: 'receives',
@@ -189,7 +189,7 @@ export class OperationExchange {
         link,
         ack: body.ack,
         lengthBytes: body.lengthBytes,
-        shape: link.shape,
+        shape,
         ownerFinishes: true,
         onClose: (failure) => {
           release();
@@ -205,8 +205,8 @@ export class OperationExchange {
     const grant: GrantHeader = {
       v: PROTOCOL_VERSION,
       to: receiver.subject,
-      chunk: link.shape.chunkBytes,
-      window: link.shape.windowChunks,
+      chunk: shape.chunkBytes,
+      window: shape.windowChunks,
       ...(ticket === undefined ? {} : { quic: ticket.header }),
     };
     this.#receiver = receiver;
@@ -289,30 +289,30 @@ export class OperationExchange {
 
   async #offerStream(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
     let sender: ByteSender;
-    let begun: () => void;
+    let window: StreamWindow | undefined;
     let ticket: GrantedTicket | undefined;
     try {
       const link = await this.#parts.bulk.get();
-      begun = await link.offers.acquire();
-      sender = this.#senderOn(link, body, begun);
+      window = link.offering.take(this.#context.accountId, link.shape);
+      sender = new ByteSender(link, body, 'receiver', window.shape);
       const taker = sender;
       ticket = this.#ticketFor({ node: 'sends', take: (pipe, _reader, to) => taker.takePipe(pipe, to) });
-      const { chunkBytes: chunk, windowChunks: window } = link.shape;
       const header: BodyHeader = {
         v: PROTOCOL_VERSION,
         kind: 'stream',
         length: body.lengthBytes,
         ack: sender.ack,
-        chunk,
-        window,
+        chunk: window.shape.chunkBytes,
+        window: window.shape.windowChunks,
         ...(ticket === undefined ? {} : { quic: ticket.header }),
       };
       headers.append(HEADER.body, headerJson(header));
     } catch (error) {
+      window?.release();
       await letGo(body);
       throw error;
     }
-    const sending = this.#sendBody(sender, begun).finally(() => ticket?.withdraw());
+    const sending = this.#sendBody(sender, window).finally(() => ticket?.withdraw());
     supervise(sending, this.#parts.log, 'sending a body');
     this.#respond(result, headers);
   }
@@ -323,24 +323,14 @@ export class OperationExchange {
     return client === undefined ? undefined : this.#parts.tickets?.grant(client, holder);
   }
 
-  #senderOn(link: BulkLink, body: OutgoingBody, withdraw: () => void): ByteSender {
+  async #sendBody(sender: ByteSender, window: StreamWindow): Promise<void> {
     try {
-      return new ByteSender(link, body, 'receiver');
-    } catch (error) {
-      withdraw();
-      throw error;
-    }
-  }
-
-  /** `begun` gives back the place among the offers. */
-  async #sendBody(sender: ByteSender, begun: () => void): Promise<void> {
-    try {
-      await sender.run(begun);
+      await sender.run();
     } catch (error) {
       this.#parts.log.debug('a body was not sent to its end', { requestId: this.#context.requestId, error });
       this.#abort(errorOf(error));
     } finally {
-      begun();
+      window.release();
     }
   }
 

@@ -126,7 +126,7 @@ export class Client {
     const exchange = new PendingExchange(this.#parts.inbox, subject, headers, { signal, sign });
     try {
       const answer = await sendRequest(this.#parts, exchange, parameters, body);
-      return await readReply(this.#parts, answer);
+      return await readReply(this.#parts, answer, context.accountId);
     } finally {
       exchange.end();
     }

@@ -11,8 +11,9 @@ import { PipeReader, TICKET_BYTES, readAdmission, ticketFrame, type BytePipe } f
 import { isObject, type TicketHeader } from '../bus/envelope.ts';
 import { isClientKey } from '../bus/ticket-registry.ts';
 import { errorOf, PredastoreError } from '../core/errors.ts';
-import { TICKET_DETOUR_MS, TICKET_DIAL_MS } from '../core/limits.ts';
+import { TICKET_DETOUR_MS, TICKET_DIAL_MS, TICKETS_PRESENTED_PER_CLIENT_MAX } from '../core/limits.ts';
 import { within, type Clock } from '../platform/clock.ts';
+import { Limiter } from '../platform/limiter.ts';
 import type { Logger } from '../platform/log.ts';
 import { settled } from '../platform/supervise.ts';
 import type { Transport, TransportConnection } from '../transport/transport.ts';
@@ -33,6 +34,8 @@ export class QuicWay {
   readonly #log: Logger;
   readonly #connections = new Map<string, Promise<TransportConnection>>();
   readonly #avoidUntilMs = new Map<string, number>();
+  /** A node aborts further streams that present a ticket. The nodes' limit on tickets bounds the queue. */
+  readonly #presenting = new Limiter(TICKETS_PRESENTED_PER_CLIENT_MAX, Infinity);
 
   private constructor(transport: Transport, clock: Clock, log: Logger) {
     this.#transport = transport;
@@ -64,7 +67,10 @@ export class QuicWay {
    */
   async pipeFor(header: unknown, to: string): Promise<AdmittedPipe | undefined> {
     const ticket = readTicket(header);
-    if (ticket === undefined) return undefined;
+    return ticket === undefined ? undefined : this.#presenting.run(() => this.#tryTicket(ticket, to));
+  }
+
+  async #tryTicket(ticket: TicketHeader, to: string): Promise<AdmittedPipe | undefined> {
     const node = `${ticket.peer}@${ticket.address}`;
     if (this.#isAvoided(node) || !this.#hasRoomFor(node)) return undefined;
     try {

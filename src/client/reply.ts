@@ -2,30 +2,33 @@
 
 import { bodyOf, collect, type OutgoingBody } from '../core/body.ts';
 import { RESULT_BYTES_MAX } from '../core/limits.ts';
-import type { BulkLink } from '../bus/bulk-link.ts';
 import { ByteReceiver } from '../bus/byte-receiver.ts';
 import { agreeShape } from '../bus/byte-stream.ts';
 import { NAME, errorPayload, headerMap, parseObject, readError, textOf } from '../bus/envelope.ts';
 import { LazyBytes } from '../bus/lazy-bytes.ts';
 import type { BusMessage } from '../bus/reply-inbox.ts';
-import { Sweep } from '../bus/sweep.ts';
+import type { StreamWindow } from '../bus/stream-windows.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { CallReply, ClientParts } from './call.ts';
 
-/** A third of what the node waits for a start. */
-const LINE_REMINDER_MS = 10_000;
+/** A body that is not read within this time gives its window back, because it may never be read. */
+const UNREAD_WINDOW_MS = 1_000;
 const PROTOCOL_HEADERS: ReadonlySet<string> = new Set(Object.values(NAME));
 
 /** Reads an answer; throws the error in it. */
-export async function readReply(parts: ClientParts, msg: BusMessage): Promise<CallReply> {
+export async function readReply(
+  parts: ClientParts,
+  msg: BusMessage,
+  accountId: string | undefined,
+): Promise<CallReply> {
   const all = headerMap(msg);
   if (all.has(NAME.errorCode)) throw readError(textOf(msg.data), all.get(NAME.errorDetail));
   const bodyHeader = all.get(NAME.body);
   const headers = ownHeaders(all);
   if (bodyHeader === undefined) return { result: parseResult(textOf(msg.data)), headers };
-  const body = openBody(parts, msg, bodyHeader);
+  const body = await openBody(parts, msg, bodyHeader, accountId);
   const resultHeader = all.get(NAME.result);
   if (resultHeader !== undefined) return { result: parseResult(resultHeader), body, headers };
   if (msg.data.length > 0) return { result: parseResult(textOf(msg.data)), body, headers };
@@ -48,7 +51,12 @@ function parseResult(text: string): Readonly<Record<string, unknown>> {
   return result;
 }
 
-function openBody(parts: ClientParts, msg: BusMessage, header: string): OutgoingBody {
+async function openBody(
+  parts: ClientParts,
+  msg: BusMessage,
+  header: string,
+  accountId: string | undefined,
+): Promise<OutgoingBody> {
   const { kind, length, token, ack, chunk, window, quic } = parseObject(header) ?? {};
   if (typeof length !== 'number') throw unreadable(header);
   switch (kind) {
@@ -64,7 +72,7 @@ function openBody(parts: ClientParts, msg: BusMessage, header: string): Outgoing
       if (typeof ack !== 'string') throw unreadable(header);
       return {
         lengthBytes: length,
-        bytes: streamBytes(parts, { ack, lengthBytes: length, chunk, window, quic }),
+        bytes: await streamBytes(parts, { accountId, ack, lengthBytes: length, chunk, window, quic }),
       };
     default:
       throw unreadable(header);
@@ -76,6 +84,7 @@ function unreadable(header: string): S3Error {
 }
 
 interface OfferedStream {
+  readonly accountId: string | undefined;
   readonly ack: string;
   readonly lengthBytes: number;
   readonly chunk: unknown;
@@ -84,21 +93,46 @@ interface OfferedStream {
   readonly quic: unknown;
 }
 
-/** Asks the node to begin when the first byte is wanted; tells it when none is. */
-function streamBytes(parts: ClientParts, stream: OfferedStream): LazyBytes {
+/**
+ * Asks the node to begin when the first byte is wanted; tells it when none is. The window is taken at once,
+ * so that a gateway can still answer SlowDown instead of cutting a body off.
+ */
+async function streamBytes(parts: ClientParts, stream: OfferedStream): Promise<LazyBytes> {
+  let early: StreamWindow | undefined;
+  const releaseEarly = (): void => {
+    early?.release();
+    early = undefined;
+  };
   const decline = (): void => {
+    releaseEarly();
     const cancelled = s3ErrorOf(new PredastoreError('cancelled', 'the reader stopped'));
     parts.bus.control.publish(`${stream.ack}.x`, errorPayload(cancelled));
   };
-  return new LazyBytes(() => receive(parts, stream), decline);
+  const takeWindow = async (): Promise<StreamWindow> => {
+    try {
+      const link = await parts.bulk.get();
+      return link.receiving.take(stream.accountId, agreeShape(link.shape, stream.chunk, stream.window));
+    } catch (error) {
+      decline();
+      throw error;
+    }
+  };
+  early = await takeWindow();
+  const unread = parts.bus.clock.after(UNREAD_WINDOW_MS, releaseEarly);
+  return new LazyBytes(async () => {
+    unread.cancel();
+    return receive(parts, stream, early ?? (await takeWindow()));
+  }, decline);
 }
 
-async function receive(parts: ClientParts, stream: OfferedStream): Promise<ByteReceiver> {
-  const link = await parts.bulk.get();
-  const shape = agreeShape(link.shape, stream.chunk, stream.window);
+async function receive(
+  parts: ClientParts,
+  stream: OfferedStream,
+  { shape, release }: StreamWindow,
+): Promise<ByteReceiver> {
   const { ack, lengthBytes } = stream;
-  const release = await placeToReceive(link, ack);
   try {
+    const link = await parts.bulk.get();
     const receiver = new ByteReceiver({
       link,
       ack,
@@ -119,19 +153,5 @@ async function receive(parts: ClientParts, stream: OfferedStream): Promise<ByteR
   } catch (error) {
     release();
     throw error;
-  }
-}
-
-/** Waits in line, if there is one; the node hears meanwhile that its body is still wanted. */
-async function placeToReceive(link: BulkLink, ack: string): Promise<() => void> {
-  const reminder = new Sweep(link.clock, LINE_REMINDER_MS, () => {
-    link.publish(`${ack}.q`, '');
-    return true;
-  });
-  reminder.start();
-  try {
-    return await link.receiving.acquire();
-  } finally {
-    reminder.stop();
   }
 }

@@ -167,31 +167,25 @@ export const INLINE_BODY_BYTES_MAX = 512 * KIB;
  * messages up for less.
  */
 export const STREAM_CHUNK_BYTES_MAX = 128 * KIB;
-/**
- * Chunks in flight on one body stream: 4 MiB, far below the server's 64 MiB of pending bytes per connection.
- */
+/** Chunks in flight on a body stream with the widest window: 4 MiB. */
 export const STREAM_WINDOW_CHUNKS = 32;
-/**
- * Body streams on one connection: 8 × 4 MiB = 32 MiB, half of what makes the server cut a slow consumer off.
- */
-export const STREAMS_PER_CONNECTION_MAX = 8;
+/** Body streams on one connection, per direction (bus/stream-windows.ts). The next one gets SlowDown. */
+export const STREAMS_PER_CONNECTION_MAX = 384;
 
 /**
  * Tickets for bodies past NATS that are good at once; each keeps an offered body. Without one a body goes
  * over NATS.
  */
 export const TICKETS_MAX = 256;
-/** The same of one client: the streams that it may have each way, twice. */
-export const TICKETS_PER_CLIENT_MAX = 4 * STREAMS_PER_CONNECTION_MAX;
+/** The same of one client. */
+export const TICKETS_PER_CLIENT_MAX = 32;
 /** Streams of clients that have not presented their ticket yet; the next one is aborted. */
 export const TICKETS_PRESENTED_MAX = 64;
-/** The same of one client: it presents one for each place it may have, and cannot take the others'. */
-export const TICKETS_PRESENTED_PER_CLIENT_MAX = 2 * STREAMS_PER_CONNECTION_MAX;
+/** The same of one client, so that it cannot lock the others out. */
+export const TICKETS_PRESENTED_PER_CLIENT_MAX = 16;
 /** QUIC connections of clients; the oldest one goes for the next one. */
 export const TICKET_CONNECTIONS_MAX = 128;
 
-/** Streams waiting for one of those places, per direction; the next one is answered SlowDown. */
-export const STREAMS_WAITING_MAX = 256;
 /** Request slots of one node. Long transfers give theirs back and reserve memory instead (src/admission/). */
 export const OPERATIONS_RUNNING_MAX = 256;
 /** Operations of one node waiting for a place; the next one is answered SlowDown. */
@@ -432,10 +426,6 @@ export const SEAL_WORKERS_MAX = 16;
 export const LIST_SHARDS_MAX = 10_000;
 
 assert(CELL_BYTES % FRAGMENT_BODY_BYTES === 0, 'a cell is a whole number of fragments');
-assert(
-  STREAMS_PER_CONNECTION_MAX * STREAM_WINDOW_CHUNKS * STREAM_CHUNK_BYTES_MAX <= 32 * MIB,
-  'all windows of a connection together stay at half of the max_pending of a NATS server',
-);
 assert(
   BUCKET_SETTINGS_BYTES_MAX + 64 * KIB < METADATA_RECORD_BYTES_MAX,
   'a bucket with the largest settings is one record',

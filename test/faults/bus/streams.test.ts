@@ -1,15 +1,28 @@
 // Streams whose other end lies, hangs or dies.
 
 import { spawn, type ChildProcess } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { connect as connectTcp } from 'node:net';
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { createInbox, type Msg, type NatsConnection } from '@nats-io/transport-node';
 
+import { SYSTEM_ACCOUNT } from '../../../src/admission/shares.ts';
+import type { Client } from '../../../src/client/client.ts';
+import { collect } from '../../../src/core/body.ts';
+import { nodeId } from '../../../src/core/ids.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
-import { BusFixture, CONTEXT, eventually, inPieces, md5, patternBytes } from '../../support/bus-fixture.ts';
+import {
+  BusFixture,
+  CONTEXT,
+  eventually,
+  inPieces,
+  md5,
+  patternBytes,
+  serve,
+} from '../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
-import { PlainUpload, asReply, call, getStream, request } from '../../support/plain-s3.ts';
+import { PlainUpload, asReply, call, request } from '../../support/plain-s3.ts';
 import { underLoad } from '../../support/load.ts';
 
 const KIB = 1024;
@@ -341,17 +354,117 @@ describe('ends that die', () => {
   }, 60_000);
 });
 
-describe('places', () => {
-  test('eight slow downloads do not hold up small calls, and a ninth gets its turn', async () => {
-    fixture.store.objects.set('big', patternBytes(8 * MIB));
-    let goOn = (): void => undefined;
-    const hold = new Promise<void>((resolve) => (goOn = resolve));
-    const slow = Array.from({ length: 9 }, () => getStream(nc, 'big', () => hold));
-    await eventually(() => fixture.store.openReads >= 8);
-    await call(nc, 's3.headbucket', { Bucket: 'b' });
-    goOn();
-    for (const bytes of await Promise.all(slow)) expect(bytes.length).toBe(8 * MIB);
+describe('beside hundreds of slow streams', () => {
+  const SLOW = 300;
+  const fast = patternBytes(4 * MIB);
+  const slow = patternBytes(513 * KIB);
+  const OTHER = { ...CONTEXT, accountId: '210987654321' };
+  const SYSTEM = { ...CONTEXT, accountId: SYSTEM_ACCOUNT };
+  let client: Client;
+  let hold: Promise<void>;
+  let goOn: () => void;
+  let held: number;
+
+  beforeEach(async () => {
+    client = await fixture.client();
+    hold = new Promise((resolve) => (goOn = resolve));
+    held = 0;
+    fixture.store.objects.set('fast', fast);
   });
+  afterEach(() => goOn());
+
+  async function* heldAfterFirst(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    let isFirst = true;
+    for await (const piece of bytes) {
+      yield piece;
+      if (isFirst) held += 1;
+      isFirst = false;
+      await hold;
+    }
+  }
+
+  /** Gives `slow` for every key. Like a real node, it gives its request slot back for an upload. */
+  async function slowNode(id: number): Promise<void> {
+    const get = serve('GetObject', async () => ({
+      result: {},
+      body: { lengthBytes: slow.length, bytes: inPieces(slow, 64 * KIB) },
+    }));
+    const put = serve('PutObject', async ({ admission, body }) => {
+      admission!.yieldSlot();
+      const digest = createHash('sha1');
+      for await (const piece of body!.bytes) digest.update(piece);
+      return { result: { ETag: digest.digest('hex') } };
+    });
+    await fixture.node(id, { operations: [get, put] });
+  }
+
+  async function get(Key: string, context = CONTEXT, node = 1): Promise<AsyncIterable<Uint8Array>> {
+    const { body } = await client.call('GetObject', { Bucket: 'b', Key }, { context, node: nodeId(node) });
+    return body!.bytes;
+  }
+
+  async function put(Key: string, bytes: Buffer, context = CONTEXT): Promise<unknown> {
+    const pieces = inPieces(bytes, 64 * KIB);
+    const source = bytes === slow ? heldAfterFirst(pieces) : pieces;
+    const body = { lengthBytes: bytes.length, bytes: source, announced: [], claims: () => [] };
+    return (await client.call('PutObject', { Bucket: 'b', Key }, { context, body, node: nodeId(2) })).result[
+      'ETag'
+    ];
+  }
+
+  const readSlowly = async (bytes: AsyncIterable<Uint8Array>): Promise<boolean> =>
+    (await collect(heldAfterFirst(bytes), slow.length)).equals(slow);
+  const sha1 = (bytes: Buffer): string => createHash('sha1').update(bytes).digest('hex');
+  const codeOf = (error: unknown): unknown => (error as { code: string }).code;
+
+  test('that are read slowly, a download finishes, and so do they', async () => {
+    await slowNode(2);
+    const readers = Array.from({ length: SLOW }, async () => readSlowly(await get('slow', CONTEXT, 2)));
+    await eventually(() => held === SLOW, underLoad(15_000));
+    expect((await collect(await get('new', CONTEXT, 2), slow.length)).equals(slow)).toBe(true);
+    goOn();
+    expect(new Set(await Promise.all(readers))).toEqual(new Set([true]));
+  }, 60_000);
+
+  test('that are written slowly, only the excess of their account gets SlowDown', async () => {
+    await slowNode(2);
+    let refused = 0;
+    const writers = Array.from({ length: 400 }, () =>
+      put('slow', slow).catch((error: unknown) => {
+        refused += 1;
+        return codeOf(error);
+      }),
+    );
+    await eventually(() => held + refused === writers.length, underLoad(15_000));
+    expect(held).toBeGreaterThan(SLOW);
+    for (const context of [OTHER, SYSTEM]) expect(await put('new', fast, context)).toBe(sha1(fast));
+    goOn();
+    expect(new Set(await Promise.all(writers))).toEqual(new Set([sha1(slow), 'SlowDown']));
+    expect(await put('new', fast)).toBe(sha1(fast));
+  }, 60_000);
+
+  test('from several nodes, a client refuses the call, and bodies that nobody reads make room', async () => {
+    await Promise.all([slowNode(2), slowNode(3)]);
+    const calls = Array.from({ length: 400 }, (_, at) =>
+      get('slow', CONTEXT, 2 + (at % 2)).then(async (bytes) => {
+        const iterator = bytes[Symbol.asyncIterator]();
+        await iterator.next().catch(() => Promise.reject(new Error('the body broke off')));
+        return iterator;
+      }),
+    );
+    const outcomes = await Promise.allSettled(calls);
+    const refusals = outcomes.flatMap((each) => (each.status === 'rejected' ? [codeOf(each.reason)] : []));
+    expect(new Set(refusals)).toEqual(new Set(['SlowDown']));
+    expect((await collect(await get('fast', SYSTEM), fast.length)).equals(fast)).toBe(true);
+    for (const each of outcomes) if (each.status === 'fulfilled') await each.value.return?.();
+
+    const unread = await Promise.all(
+      Array.from({ length: SLOW }, (_, at) => get('slow', CONTEXT, 2 + (at % 2))),
+    );
+    await systemClock.sleep(1_100);
+    await Promise.all(Array.from({ length: 100 }, () => get('slow', CONTEXT, 3)));
+    expect((await collect(unread[0]!, slow.length)).equals(slow)).toBe(true);
+  }, 60_000);
 });
 
 const READER = `

@@ -97,7 +97,7 @@ describe('a client with QUIC and a node that grants tickets', () => {
     expect(fixture.store.openReads).toBe(0);
   });
 
-  test('more bodies at once than there are places: all arrive, by one way or the other', async () => {
+  test('more bodies at once than there are tickets: all arrive, by one way or the other', async () => {
     const bytes = patternBytes(3 * MIB);
     const keys = Array.from({ length: TICKETS_PER_CLIENT_MAX + 8 }, (_, at) => `k${at}`);
     await Promise.all(keys.map((key) => put(key, bytes)));

@@ -92,7 +92,6 @@ describe('a stream', () => {
         // In flight: the window, one chunk being filled, and the piece that the source has in hand.
         expect(ahead).toBeLessThanOrEqual(plan.chunk * (plan.window + 1) + 5_000);
         await eventually(() => near.streams + far.streams === 0);
-        expect(near.sending.busy).toBe(0);
       }),
       { numRuns: 150 },
     );

@@ -8,9 +8,9 @@ import { PipeReader } from '../../../src/bus/byte-pipe.ts';
 import { ByteReceiver } from '../../../src/bus/byte-receiver.ts';
 import { ByteSender } from '../../../src/bus/byte-sender.ts';
 import { HEADER } from '../../../src/bus/envelope.ts';
+import { StreamWindows } from '../../../src/bus/stream-windows.ts';
 import { once } from '../../../src/core/body.ts';
 import type { PredastoreError } from '../../../src/core/errors.ts';
-import { Limiter } from '../../../src/platform/limiter.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const SHAPE = { chunkBytes: 1024, windowChunks: 4 };
@@ -26,7 +26,6 @@ beforeEach(() => {
   link = {
     clock,
     shape: SHAPE,
-    sending: new Limiter(1, 1),
     add: () => '_INBOX.stream',
     remove() {},
     publish: (subject: string) => sentTo.push(subject),
@@ -50,6 +49,41 @@ async function state(promise: Promise<unknown>): Promise<string> {
   await clock.advance(0);
   return Promise.race([outcome, Promise.resolve('open')]);
 }
+
+describe('the windows of a connection', () => {
+  const WIDEST = { chunkBytes: 128 * 1024, windowChunks: 32 };
+  const MIB = 1024 * 1024;
+
+  /** The sizes of all windows that the account can still get. */
+  function takeAll(windows: StreamWindows, account: string): number[] {
+    const sizes: number[] = [];
+    expect(() => {
+      for (;;) {
+        const { shape } = windows.take(account, WIDEST);
+        sizes.push(shape.chunkBytes * shape.windowChunks);
+      }
+    }).toThrow('too many body streams');
+    return sizes;
+  }
+
+  test('hold at most 48 MiB, and tenants leave wide ones to the system account', () => {
+    const windows = new StreamWindows();
+    const tenants = ['1', '2', '3', '4'].flatMap((account) => takeAll(windows, account));
+    const system = takeAll(windows, '000000000000');
+    expect([tenants[0], tenants.at(-1), system[0]]).toEqual([4 * MIB, MIB / 16, MIB / 2]);
+    expect([...tenants, ...system].reduce((sum, bytes) => sum + bytes)).toBeLessThanOrEqual(48 * MIB);
+  });
+
+  test('are given back once, and a narrow stream takes no wide one', () => {
+    const windows = new StreamWindows();
+    const { release } = windows.take('1', WIDEST);
+    release();
+    release();
+    const narrow = { chunkBytes: 1024, windowChunks: 2 };
+    expect(windows.take('1', narrow).shape).toEqual(narrow);
+    expect(takeAll(windows, '1').slice(0, 3)).toEqual([4 * MIB, 4 * MIB, MIB]);
+  });
+});
 
 describe('a sender', () => {
   const body = { lengthBytes: 3, bytes: once(Buffer.from('abc')) };
