@@ -307,8 +307,11 @@ describe('load', () => {
     expect((await call(nc, 's3.admin.1.maintenance', {})).document).toEqual({ at: 'work' });
     release();
     const statuses = (await Promise.all(replies)).map((reply) => reply.status);
-    expect(statuses.filter((status) => status === '503')).toHaveLength(50);
-    expect(statuses.filter((status) => status === '')).toHaveLength(256 + 2048);
+    // One account gets most of the slots and of the queue. The rest is kept for others.
+    const served = statuses.filter((status) => status === '').length;
+    expect(served).toBeGreaterThan(2048);
+    expect(served).toBeLessThan(256 + 2048);
+    expect(statuses.filter((status) => status === '503')).toHaveLength(statuses.length - served);
   });
 
   test('stopping a node loses no request', async () => {
