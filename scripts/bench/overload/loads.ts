@@ -69,24 +69,29 @@ export async function slowClients({ cluster, clients, ms }: Bench): Promise<Figu
   const target = cluster.target('tenant');
   const idle = await cluster.latency('tenant', SMALL_GET, ms(10));
   const [readers, writers, slowPhase] = [new Tally(), new Tally(), new AbortController()];
-  const start = (
+  const transfers: Promise<void>[] = [];
+  const start = async (
     count: number,
     tally: Tally,
     bytesPerSecond: number,
     request: (at: number) => S3Request,
-  ): Promise<void>[] =>
-    Array.from({ length: count }, async (_, at) => {
-      await sleep((ms(15) * at) / count);
-      tally.add(
-        (await sendOnce(target, request(at), { slow: { bytesPerSecond, until: slowPhase.signal } })).outcome,
-      );
-    });
-  const running = Promise.all([
-    ...start(clients(2000), readers, 16_000, (at) => get(`8m-${at % OBJECTS}`)),
-    ...start(clients(1000), writers, 5000, (at) => put(`slow-${at}`, 2 * MIB)),
+  ): Promise<void> => {
+    // One handshake at a time: a backlog of them would stall this process beyond the node's handshake timeout.
+    for (let at = 0; at < count; at += 1) {
+      const client = new PacedClient(target);
+      await client.connect();
+      const sending = client.send(request(at), { slow: { bytesPerSecond, until: slowPhase.signal } });
+      transfers.push(sending.then(({ outcome }) => tally.add(outcome)).finally(() => client.close()));
+    }
+  };
+  const started = Promise.all([
+    start(clients(2000), readers, 16_000, (at) => get(`8m-${at % OBJECTS}`)),
+    start(clients(1000), writers, 5000, (at) => put(`slow-${at}`, 2 * MIB)),
   ]);
+  const running = started.then(() => Promise.all(transfers));
   const memory = peakMemory(cluster, running);
-  await sleep(ms(20));
+  await started;
+  await sleep(ms(5));
   const loaded = await cluster.latency('tenant', SMALL_GET, ms(45));
   slowPhase.abort();
   await running;
