@@ -93,7 +93,7 @@ async function serveNode(
       metrics: noMetrics,
       budgetBytes: budgetBytesFor(memoryLimitBytes()),
       uploadsMax: Infinity,
-      utilization: loopUtilizationMeter(),
+      utilizationMeter: loopUtilizationMeter,
       pressure: () => undefined,
     }),
     ...(localBodies === undefined ? {} : { localBodies }),

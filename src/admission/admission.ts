@@ -7,12 +7,12 @@
 import { SHORT_BODY_BYTES_MAX, type BodyAdmission, type Reservation } from '../core/body-admission.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';
-import { Limiter } from '../platform/limiter.ts';
 import type { Metrics } from '../platform/metrics.ts';
 import type { PressureGauge } from '../platform/pressure.ts';
 import { AdmissionMetrics, type Refusal } from './admission-metrics.ts';
 import type { Claimant } from './fair-queue.ts';
 import { MemoryBudget } from './memory-budget.ts';
+import { OnDemandReads } from './on-demand-reads.ts';
 import { RequestSlots, type Slot } from './request-slots.ts';
 import { SYSTEM_ACCOUNT } from './shares.ts';
 
@@ -21,8 +21,8 @@ export interface AdmissionOptions {
   readonly metrics: Metrics;
   readonly budgetBytes: number;
   readonly uploadsMax: number;
-  /** The fraction of the time since its last call in which the event loop was busy. */
-  readonly utilization: () => number;
+  /** Each function that it returns gives the fraction of the time since its last call in which the event loop was busy. */
+  readonly utilizationMeter: () => () => number;
   /** While it gives a reason, every new request is refused. Queued requests are still admitted. */
   readonly pressure: PressureGauge;
 }
@@ -32,8 +32,6 @@ export interface AdmittedRequest extends BodyAdmission {
   end(): void;
 }
 
-/** For the system account, and as many for all tenants together. */
-const ON_DEMAND_READS_MAX = 8;
 /** How much of a body a transfer may move in one turn. */
 const PORTION_BYTES = 1024 * 1024;
 /** `/-/readyz` mentions a refusal for this long. */
@@ -43,7 +41,7 @@ const REFUSALS: Readonly<Record<Refusal, string>> = {
   pressure: 'the node is under pressure',
   'queue-full': 'too many requests are waiting',
   timeout: 'no request slot became free in time',
-  budget: 'the memory budget for transfers is used up',
+  budget: 'too many transfers are running',
 };
 
 export class Admission {
@@ -51,18 +49,25 @@ export class Admission {
   readonly #slots: RequestSlots;
   readonly #budget: MemoryBudget;
   readonly #metrics: AdmissionMetrics;
-  readonly #systemReads = new Limiter(ON_DEMAND_READS_MAX, Infinity);
-  readonly #tenantReads = new Limiter(ON_DEMAND_READS_MAX, Infinity);
+  readonly #systemReads: OnDemandReads;
+  readonly #tenantReads: OnDemandReads;
   #lastRefusal: { readonly reason: Refusal; readonly atMs: number } | undefined;
 
   constructor(options: AdmissionOptions) {
-    const { clock, metrics, budgetBytes, uploadsMax, utilization } = options;
+    const { clock, metrics, budgetBytes, uploadsMax, utilizationMeter } = options;
     this.#options = options;
-    this.#slots = new RequestSlots({ clock, utilization, refuse: (reason) => this.#refuse(reason) });
+    this.#systemReads = new OnDemandReads(clock);
+    this.#tenantReads = new OnDemandReads(clock);
+    this.#slots = new RequestSlots({
+      clock,
+      utilization: utilizationMeter(),
+      refuse: (reason) => this.#refuse(reason),
+    });
     this.#budget = new MemoryBudget({
       clock,
       budgetBytes,
       uploadsMax,
+      utilization: utilizationMeter(),
       refuse: () => this.#refuse('budget'),
       onChange: () => this.#metrics.changed(),
     });
@@ -108,13 +113,13 @@ class RunningRequest implements AdmittedRequest {
   readonly #claimant: Claimant;
   readonly #slot: Slot;
   readonly #budget: MemoryBudget;
-  readonly #reads: Limiter;
+  readonly #reads: OnDemandReads;
   #upload: Reservation | undefined;
   #keepsTurn = false;
   #hasEnded = false;
   #portionBytes = 0;
 
-  constructor(claimant: Claimant, slot: Slot, budget: MemoryBudget, reads: Limiter) {
+  constructor(claimant: Claimant, slot: Slot, budget: MemoryBudget, reads: OnDemandReads) {
     this.#claimant = claimant;
     this.#slot = slot;
     this.#budget = budget;

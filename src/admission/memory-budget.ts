@@ -8,10 +8,13 @@ import { OPERATIONS_WAITING_MAX } from '../core/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import { FairQueue, type Claimant } from './fair-queue.ts';
 import { Shares } from './shares.ts';
+import { UploadConcurrency } from './upload-concurrency.ts';
 
 const MIB = 1024 * 1024;
 /** What an idle node and its NATS server need. */
 const IDLE_NODE_BYTES = 256 * MIB;
+/** Of the rest. Garbage and socket buffers need almost as much when all slow clients speed up at once. */
+const BUDGET_SHARE = 0.55;
 const BUDGET_BYTES_MIN = 64 * MIB;
 /** Enough for 256 transfers at full speed. More of them only lengthen the turns of the event loop. */
 const DERIVED_BUDGET_BYTES_MAX = 2048 * MIB;
@@ -36,7 +39,11 @@ const RESUMED_WAIT_MAX_MS = 10_000;
 
 /** The default budget of a node whose control group or machine has `limitBytes`. */
 export function budgetBytesFor(limitBytes: number): number {
-  const bytes = Math.min(limitBytes / 2, ((limitBytes - IDLE_NODE_BYTES) * 2) / 3, DERIVED_BUDGET_BYTES_MAX);
+  const bytes = Math.min(
+    limitBytes / 2,
+    (limitBytes - IDLE_NODE_BYTES) * BUDGET_SHARE,
+    DERIVED_BUDGET_BYTES_MAX,
+  );
   return Math.max(BUDGET_BYTES_MIN, Math.floor(bytes));
 }
 
@@ -45,6 +52,7 @@ export interface MemoryBudgetOptions {
   readonly budgetBytes: number;
   /** Every upload keeps a stream to each of its shards' nodes open, and those are limited. */
   readonly uploadsMax: number;
+  readonly utilization: () => number;
   /** Counts a refusal and returns its error. */
   readonly refuse: () => Error;
   readonly onChange: () => void;
@@ -54,14 +62,16 @@ export class MemoryBudget {
   readonly #options: MemoryBudgetOptions;
   readonly #bytes: Shares;
   readonly #uploads: Shares;
+  readonly #concurrency: UploadConcurrency;
   readonly #queues: Readonly<Record<'short' | 'resumed' | 'upload', FairQueue>>;
   #transfers = 0;
 
   constructor(options: MemoryBudgetOptions) {
-    const { clock, budgetBytes, refuse } = options;
+    const { clock, budgetBytes, refuse, utilization } = options;
     this.#options = options;
     this.#bytes = new Shares(budgetBytes);
     this.#uploads = new Shares(options.uploadsMax);
+    this.#concurrency = new UploadConcurrency({ clock, utilization, onRoom: () => this.#serve() });
     const lengthMax = Math.min(OPERATIONS_WAITING_MAX, Math.floor(budgetBytes / QUEUED_UPLOAD_BYTES));
     const queue = { clock, lengthMax, waitMaxMs: UPLOAD_WAIT_MAX_MS, refuse };
     const resumed = new FairQueue({
@@ -90,21 +100,29 @@ export class MemoryBudget {
   reserveUpload(claimant: Claimant, bytes: number, lengthBytes: number): Reservation | Promise<Reservation> {
     const { account } = claimant;
     const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'short' : 'upload';
-    return this.#queues[use].take(claimant, () =>
-      this.#bytes.fits(account, bytes, CEILINGS[use]) && this.#uploads.fits(account, 1, CEILINGS[use])
-        ? this.#reserve(claimant, bytes, 1)
-        : undefined,
-    );
+    return this.#queues[use].take(claimant, () => {
+      const ceiling = CEILINGS[use];
+      if (!this.#bytes.fits(account, bytes, ceiling) || !this.#uploads.fits(account, 1, ceiling))
+        return undefined;
+      if (use === 'short') return this.#reserve(claimant, bytes, 1);
+      const stopCounting = this.#concurrency.tryBegin(account);
+      return stopCounting && this.#reserve(claimant, bytes, 1, stopCounting);
+    });
   }
 
-  #reserve(claimant: Claimant, bytes: number, uploads: number): Reservation {
+  /** `onFirstReturn` is called when the reservation first shrinks or is released. */
+  #reserve(claimant: Claimant, bytes: number, uploads: number, onFirstReturn?: () => void): Reservation {
     const { account } = claimant;
     let isReleased = false;
+    let onReturn = onFirstReturn;
     const change = (by: number): void => {
       reservation.bytes += by;
       this.#bytes.add(account, by);
       this.#options.onChange();
-      if (by < 0) this.#serve();
+      if (by >= 0) return;
+      onReturn?.();
+      onReturn = undefined;
+      this.#serve();
     };
     const reservation = {
       bytes: 0,

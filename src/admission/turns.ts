@@ -1,7 +1,7 @@
-// Counts the work of tenants that runs at once, for the concurrency limit in request-slots.ts.
+// Counts work that runs at once, for the limits in request-slots.ts and upload-concurrency.ts.
 //
 // A turn stops counting after some ticks. Work that takes longer is waiting for something else, and must not
-// block other tenants.
+// block other work.
 
 export class Turns {
   /** How many turns that began in each of the recent ticks are still running. The current tick is the last. */

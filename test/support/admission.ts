@@ -10,7 +10,7 @@ export function testAdmission(options: Partial<AdmissionOptions> = {}): Admissio
     metrics: noMetrics,
     budgetBytes: 512 * 2 ** 20,
     uploadsMax: 2_000,
-    utilization: () => 0,
+    utilizationMeter: () => () => 0,
     pressure: () => undefined,
     ...options,
   });

@@ -50,7 +50,7 @@ export function startAdmission(config: Config, { clock, log, metrics }: Runtime)
     metrics,
     budgetBytes: config.s3.transferMemoryBytes ?? budgetBytesFor(memoryLimitBytes()),
     uploadsMax: Math.min(SHARD_OPERATIONS_PER_NODE_MAX, socketsMax) * UPLOAD_STREAM_SHARE,
-    utilization: loopUtilizationMeter(),
+    utilizationMeter: loopUtilizationMeter,
     pressure: watch.reason,
   });
   watch.start();

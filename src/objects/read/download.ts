@@ -32,7 +32,7 @@ export interface DownloadPlan {
   readonly range: ByteRange;
   /** Absent for the node's own reads, whose number is limited where they are made. */
   readonly admission: BodyAdmission | undefined;
-  /** Whether the record has changed since it was read. Never throws. */
+  /** Whether the shards may be deleted. Never throws. */
   readonly isReplaced: () => boolean;
 }
 

@@ -55,7 +55,7 @@ describe('request slots', () => {
 
   test('beside the system account, tenants take turns and run as many as keep the loop mostly idle', async () => {
     let utilization = 1;
-    const { clock, admission } = setUp({ utilization: () => utilization });
+    const { clock, admission } = setUp({ utilizationMeter: () => () => utilization });
     const running = [];
     const client = (account) =>
       admission.admit(account).then((request) => running.push({ account, request }));
@@ -82,7 +82,7 @@ describe('request slots', () => {
   });
 
   test('beside the system account few transfers of tenants run, and small requests pass them', async () => {
-    const { clock, admission } = setUp({ utilization: () => 1 });
+    const { clock, admission } = setUp({ utilizationMeter: () => () => 1 });
     (await admission.admit(SYSTEM_ACCOUNT)).end();
     (await admission.admit('a')).end();
     await clock.advance(500);
@@ -114,14 +114,14 @@ describe('request slots', () => {
 
 describe('the memory budget', () => {
   test('follows the memory limit', () => {
-    const budgets = [128, 640, 1024, 2048, 65_536].map((limit) => budgetBytesFor(limit * MIB) / MIB);
-    expect(budgets).toEqual([64, 256, 512, 1024, 2048]);
+    const budgets = [128, 640, 1024, 2048, 65_536].map((limit) => budgetBytesFor(limit * MIB) >>> 20);
+    expect(budgets).toEqual([64, 211, 422, 985, 2048]);
   });
 
   test('long uploads that fill it block neither other requests nor short uploads nor downloads', async () => {
     const { clock, admission } = setUp();
     const uploads = many(300, () => upload(admission, 'a'));
-    await clock.advance(0);
+    await clock.advance(2_000);
     expect(uploads.admitted.length).toBeGreaterThan(48);
     expect(admission.reservedBytes).toBeLessThan(512 * MIB);
     (await upload(admission, 'a', MIB, 200 * KIB)).end();
@@ -131,6 +131,32 @@ describe('the memory budget', () => {
     expect(uploads.refused).toEqual(Array(300 - uploads.admitted.length).fill('overloaded'));
     for (const request of uploads.admitted) request.end();
     expect(admission.reservedBytes).toBe(0);
+  });
+
+  test('a busy node starts few uploads at full speed, and neither slow nor endless ones keep others out', async () => {
+    const { clock, admission } = setUp({ utilizationMeter: () => () => 1 });
+    const reserve = async (account) => (await admission.admit(account)).reserveUpload(8 * MIB, 1024 * MIB);
+    const { admitted } = many(100, () => reserve('a'));
+    await clock.advance(2_000);
+    expect(admitted).toHaveLength(20);
+    const system = many(1, () => reserve(SYSTEM_ACCOUNT));
+    admitted[0].shrink(368 * KIB);
+    admitted[1].release();
+    await clock.advance(0);
+    expect([admitted.length, system.admitted.length]).toEqual([22, 1]);
+    await clock.advance(14_000);
+    expect(admitted).toHaveLength(40);
+  });
+
+  test('slow downloads start two reads at a time, and more while those wait for their shards', async () => {
+    const { clock, admission } = setUp();
+    const request = await admission.admit('a');
+    let started = 0;
+    for (let n = 0; n < 20; n += 1) void request.readOnDemand(() => new Promise(() => (started += 1)));
+    await clock.advance(0);
+    expect(started).toBe(2);
+    await clock.advance(1_000);
+    expect(started).toBe(8);
   });
 
   test('among many transfers, only a client that has proven fast gets read-ahead', async () => {
@@ -149,7 +175,7 @@ describe('the memory budget', () => {
     const slow = () => admission.admit('a').then((request) => request.reserveUpload(368 * KIB, 100 * MIB));
     const resumed = await Promise.all(Array.from({ length: 8 }, slow));
     const { admitted } = many(100, () => upload(admission, 'a'));
-    await clock.advance(0);
+    await clock.advance(2_000);
     const [before, grown] = [admitted.length, resumed.map((reservation) => reservation.grow(8 * MIB))];
     admitted[0].end();
     await clock.advance(10_000);
@@ -243,7 +269,7 @@ describe('transfers', () => {
     await clock.advance(1_000);
     expect(bench.shards.openDownloads).toBe(0);
     await bench.put('a', 'replaced');
-    await clock.advance(9_000);
+    await clock.advance(14_000);
     expect(bench.shards.openDownloads).toBe(2);
     expect((await collect(body.bytes, Infinity)).equals(BYTES)).toBe(true);
   });
