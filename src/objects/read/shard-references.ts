@@ -32,10 +32,10 @@ export function mayLoseShards(
   const { record, revision } = opened;
   try {
     if (context.metadata.objects.isUnchanged(address, revision)) return false;
-    return ![versionName(record), undefined].some((version) => {
-      const stored = check(context, address, version);
-      return stored !== undefined && stored.digest === digestOf(record.blobs);
-    });
+    const digest = digestOf(record.blobs);
+    return [versionName(record), undefined].every(
+      (version) => check(context, address, version)?.digest !== digest,
+    );
   } catch {
     return true; // A view that cannot be read does not show that the shards will stay.
   }

@@ -100,8 +100,7 @@ export class StreamCopy {
   /** Why messages cannot be stored now; `underway`: others that are not committed yet. */
   refusalOf(messages: readonly Published[], underway: readonly Published[]): Refusal | undefined {
     for (const { subject, headers } of messages) {
-      const end = headers?.get('Nats-Expected-Last-Sequence') ?? '';
-      if (end !== '' && Number(end) !== this.lastSequence + underway.length)
+      if (!this.#endsAsExpected(headers, underway))
         return refusal(10_071, `wrong last sequence: ${this.lastSequence}`);
       const expected = headers?.get('Nats-Expected-Last-Subject-Sequence') ?? '';
       if (expected === '') continue;
@@ -113,6 +112,11 @@ export class StreamCopy {
       if (last !== Number(expected)) return refusal(10_071, `wrong last sequence: ${last}`);
     }
     return undefined;
+  }
+
+  #endsAsExpected(headers: Published['headers'], underway: readonly Published[]): boolean {
+    const end = headers?.get('Nats-Expected-Last-Sequence') ?? '';
+    return end === '' || Number(end) === this.lastSequence + underway.length;
   }
 
   #store(message: Published, atMs: number): void {
