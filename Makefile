@@ -3,9 +3,12 @@
 NODE_MODULES := node_modules/.package-lock.json
 CLUSTER ?= 3node
 SECONDS ?= 300
+# The long scenarios. `make test` leaves them to `make test-long`, and CI runs both.
+LONG_TESTS := 'test/cluster/(console/|host/rolling-restart|s3/(kms|membership|metadata-loss|repair|replication))' \
+	'test/faults/cluster/' 'test/simulation/([a-z]+/canaries|segments/faults)'
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test test-without-core test-faults test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
+.PHONY: help build dev test-tools test test-long test-without-core test-faults test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
 	docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -23,11 +26,16 @@ build: $(NODE_MODULES) ## compile to dist/ and make bin/s3d and bin/predastore
 dev: build ## run a cluster (CLUSTER=3node) until Ctrl-C
 	@exec ./bin/predastore dev $(CLUSTER)
 
-test: build ## every test, against real servers
+test-tools: build
 	@node dist/scripts/fetch-nats-server.js
 	@./scripts/fetch-test-clients.sh
 	@node dist/scripts/build-native.js
-	npm test
+
+test: test-tools ## every test but the long scenarios, against real servers
+	npm test -- --testPathIgnorePatterns $(LONG_TESTS)
+
+test-long: test-tools ## the long scenarios: recovery, faults of whole clusters, the console, planted bugs
+	npm test -- $(LONG_TESTS)
 
 test-without-core: build ## the tests that depend on the native core, with its TypeScript fallbacks
 	@node dist/scripts/fetch-nats-server.js
@@ -55,7 +63,7 @@ check: $(NODE_MODULES) ## format, contracts, types, lint, layers, dead code
 audit: $(NODE_MODULES) ## known vulnerabilities of the dependencies
 	./scripts/audit.sh
 
-preflight: check test audit ## what a commit should pass
+preflight: check test test-long audit ## what a commit should pass
 
 certs: build ## make certificates for a cluster on this machine
 	@./bin/predastore certs $(CLUSTER)

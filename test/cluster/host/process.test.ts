@@ -152,7 +152,7 @@ function elsewhere(args: readonly string[], variables = {}): { code: number | nu
   return { code: status, text: `${stdout.toString()}${stderr.toString()}` };
 }
 
-test('a cluster is operated from elsewhere: by its configuration and key, or by an address and an operator key', () => {
+test('a cluster is operated from elsewhere: by its configuration and key, or by an address and an operator key', async () => {
   const config = join(cluster.directory, 'cluster.toml');
   const missing = elsewhere(['status', config]);
   expect(missing).toEqual({

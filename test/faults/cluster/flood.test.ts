@@ -103,7 +103,7 @@ test('downloads beyond the memory budget get SlowDown, and the admitted ones hol
   for (const { statusCode, headers } of readers)
     expect(headers['retry-after']).toBe(statusCode === 503 ? '1' : undefined);
   const ready = await operator.send({ method: 'GET', path: '/-/readyz' });
-  expect([ready.status, ready.body.toString()]).toEqual([200, expect.stringContaining('memory budget')]);
+  expect([ready.status, ready.body.toString()]).toEqual([200, expect.stringContaining('too many transfers')]);
   await expectSmallRequestsServed();
   expect((await cluster.residentBytes(1)) - before).toBeLessThan(MEMORY_GROWTH_MAX);
 

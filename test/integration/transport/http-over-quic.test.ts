@@ -139,7 +139,9 @@ withCore('a writer that does not read learns that the other end has aborted', as
   let closed;
   const flood = (socket) => {
     closed = new Promise((resolve) => socket.once('close', resolve));
-    socket.write(Buffer.alloc(20 * MIB));
+    // As over TCP, the write that is under way may still succeed, and the next one fails.
+    const writeMore = (error) => error ?? socket.write(Buffer.alloc(MIB), writeMore);
+    writeMore();
   };
   const { visitor } = await visit(await rawHost(flood));
   const socket = await visitor.openSocket();
