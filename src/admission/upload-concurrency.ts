@@ -4,7 +4,7 @@
 // fresh allocation, and sixty such uploads store half as many bytes per CPU second as twenty. Uploads that wait for
 // their clients hold little, so the limit rises while the event loop has time to spare.
 //
-// An upload stops counting when it ends, turns out slow, or has run for fifteen seconds, so that very long ones do not
+// An upload stops counting when it ends, turns out slow, or has run for thirty seconds, so that very long ones do not
 // keep others out. The system account is counted separately and never waits for tenants.
 
 import type { Clock } from '../platform/clock.ts';
@@ -13,7 +13,7 @@ import { Turns } from './turns.ts';
 
 const LIMIT_MIN = 20;
 const TICK_MS = 250;
-const COUNTED_TICKS = 60;
+const COUNTED_TICKS = 120;
 const BUSY_UTILIZATION = 0.85;
 const CALM_UTILIZATION = 0.6;
 /** New uploads need some time before they load the event loop. */

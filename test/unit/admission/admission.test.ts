@@ -144,8 +144,10 @@ describe('the memory budget', () => {
     admitted[1].release();
     await clock.advance(0);
     expect([admitted.length, system.admitted.length]).toEqual([22, 1]);
-    await clock.advance(14_000);
-    expect(admitted).toHaveLength(40);
+    await clock.advance(20_000);
+    const later = many(30, () => reserve('a'));
+    await clock.advance(9_000);
+    expect(later.admitted).toHaveLength(18);
   });
 
   test('slow downloads start two reads at a time, and more while those wait for their shards', async () => {
