@@ -133,7 +133,7 @@ const read = {
     .optional(),
   PartNumber: integer(
     [-INT32_MAX - 1, INT32_MAX],
-    'Reads one part of an object that was uploaded in parts, from 1 to PartsCount; 1 is all of any other. Not together with Range.',
+    'Reads one part of an object that was uploaded in parts; 1 is all of any other. Not together with Range.',
   )
     .query('partNumber')
     .optional(),

@@ -65,20 +65,20 @@ function factOf(record: ObjectRecord, attribute: Attribute, paging: PartPaging):
   }
 }
 
-/** Parts have the numbers that GetObject reads them by: 1 to their count. */
 function partsOf(record: ObjectRecord, { after, limit }: PartPaging): Facts {
   if (record.parts === undefined) return {};
-  const rest = record.parts.slice(after);
+  const rest = record.parts.filter((part) => part.number > after);
   const page = rest.slice(0, limit);
+  const last = page.at(-1);
   return {
     ObjectParts: {
       TotalPartsCount: record.parts.length,
       PartNumberMarker: String(after),
-      ...(page.length === 0 ? {} : { NextPartNumberMarker: String(after + page.length) }),
+      ...(last === undefined ? {} : { NextPartNumberMarker: String(last.number) }),
       MaxParts: limit,
       IsTruncated: page.length < rest.length,
-      Parts: page.map(({ size, checksum }, index) => ({
-        PartNumber: after + index + 1,
+      Parts: page.map(({ number, size, checksum }) => ({
+        PartNumber: number,
         Size: size,
         ...partChecksumFieldsOf(record, checksum),
       })),

@@ -1,6 +1,7 @@
 // What GetObject and HeadObject share: the question to the object store, the description of what it found,
 // its refusals.
 
+import { partOf } from '../../objects/read/part-range.ts';
 import type { OperationCall } from '../../bus/operation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -82,7 +83,7 @@ export function describeFound(
  * object with it.
  */
 function checksumsOf({ record, range }: FoundObject, request: ReadRequest): Partial<ReplyOf<'HeadObject'>> {
-  const part = request.PartNumber === undefined ? undefined : record.parts?.[request.PartNumber - 1];
+  const part = request.PartNumber === undefined ? undefined : partOf(record, request.PartNumber);
   if (part !== undefined)
     return readPartChecksumsOf(record, { ...part, isWhole: record.parts?.length === 1 });
   const whole = range === undefined || range.end - range.start === record.size;

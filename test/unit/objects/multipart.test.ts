@@ -126,7 +126,7 @@ describe('a completed upload', () => {
     const last = await upload(bench, locator, 10_000, Buffer.from('end'));
     const outcome = await complete(bench, locator, listed(first, last));
     expect(outcome).toMatchObject({ kind: 'completed', record: { size: PART_BYTES + 3 } });
-    expect((await bench.read('film', { partNumber: 2 })).toString()).toBe('end');
+    expect((await bench.read('film', { partNumber: 10_000 })).toString()).toBe('end');
   });
 
   test('takes the last writer of a part number', async () => {

@@ -79,27 +79,25 @@ describe('an upload in parts', () => {
     expect(across.result).not.toHaveProperty('PartsCount');
   });
 
-  test('is read from part 1 to its number of parts, whatever numbers the upload had', async () => {
-    const at = await begin({ ChecksumAlgorithm: 'SHA256' });
-    await upload(at, 2, Buffer.alloc(MIB_5), 'SHA256');
-    await upload(at, 5, 'the end', 'SHA256');
-    await bench.ask('CompleteMultipartUpload', at);
-    const head = async (PartNumber) =>
-      (await bench.ask('HeadObject', { ...WHERE, PartNumber, ChecksumMode: 'ENABLED' })).result;
-    const ChecksumSHA256 = createHash('sha256').update('the end').digest('base64');
-    expect(await head(1)).toMatchObject({ PartsCount: 2, ContentLength: MIB_5 });
-    expect(await head(2)).toMatchObject({ ContentLength: 7, ChecksumSHA256 });
-    await expect(head(5)).rejects.toMatchObject({ code: 'InvalidPartNumber' });
-    const { result } = await bench.ask('GetObjectAttributes', {
-      ...WHERE,
-      ObjectAttributes: ['ObjectParts'],
-      PartNumberMarker: '1',
-    });
-    expect(result.ObjectParts).toMatchObject({
-      NextPartNumberMarker: '2',
-      Parts: [{ PartNumber: 2, Size: 7, ChecksumSHA256 }],
-    });
-  });
+  test.each([
+    { numbers: [1, 5], lengths: { 1: MIB_5, 2: 3, 3: 'InvalidPartNumber', 5: 3 } },
+    { numbers: [2, 3], lengths: { 1: 'InvalidPartNumber', 2: MIB_5, 3: 3 } },
+  ])(
+    'with parts $numbers keeps its numbers, and fills a gap only where no part is read twice',
+    async (each) => {
+      const at = await begin();
+      await upload(at, each.numbers[0], Buffer.alloc(MIB_5));
+      await upload(at, each.numbers[1], 'end');
+      await bench.ask('CompleteMultipartUpload', at);
+      for (const [number, expected] of Object.entries(each.lengths)) {
+        const found = await bench.ask('HeadObject', { ...WHERE, PartNumber: Number(number) }).then(
+          ({ result }) => result.ContentLength,
+          ({ code }) => code,
+        );
+        expect([number, found]).toEqual([number, expected]);
+      }
+    },
+  );
 
   test('can be aborted once', async () => {
     const at = await begin();
@@ -372,7 +370,7 @@ describe('GetObjectAttributes', () => {
     await upload(at, 1, randomBytes(MIB_5));
     await upload(at, 4, 'meow');
     const { result: completed } = await bench.ask('CompleteMultipartUpload', at);
-    const part = await bench.ask('HeadObject', { ...WHERE, ChecksumMode: 'ENABLED', PartNumber: 2 });
+    const part = await bench.ask('HeadObject', { ...WHERE, ChecksumMode: 'ENABLED', PartNumber: 4 });
     expect(part.result).not.toHaveProperty('ChecksumCRC32');
     const all = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize'];
     const asked = { ...WHERE, ObjectAttributes: all, MaxParts: 1, PartNumberMarker: '1' };
@@ -383,10 +381,10 @@ describe('GetObjectAttributes', () => {
       ObjectParts: {
         TotalPartsCount: 2,
         PartNumberMarker: '1',
-        NextPartNumberMarker: '2',
+        NextPartNumberMarker: '4',
         MaxParts: 1,
         IsTruncated: false,
-        Parts: [{ PartNumber: 2, Size: 4, ChecksumCRC32: 'ihBq/g==' }],
+        Parts: [{ PartNumber: 4, Size: 4, ChecksumCRC32: 'ihBq/g==' }],
       },
       StorageClass: 'STANDARD',
       ObjectSize: MIB_5 + 4,
