@@ -99,9 +99,13 @@ export class StreamCopy {
 
   /** Why messages cannot be stored now; `underway`: others that are not committed yet. */
   refusalOf(messages: readonly Published[], underway: readonly Published[]): Refusal | undefined {
+    if (messages.every(({ headers }) => this.#endsAsExpected(headers, underway)))
+      return this.#refusalBySubject(messages, underway);
+    return refusal(10_071, `wrong last sequence: ${this.lastSequence}`);
+  }
+
+  #refusalBySubject(messages: readonly Published[], underway: readonly Published[]): Refusal | undefined {
     for (const { subject, headers } of messages) {
-      if (!this.#endsAsExpected(headers, underway))
-        return refusal(10_071, `wrong last sequence: ${this.lastSequence}`);
       const expected = headers?.get('Nats-Expected-Last-Subject-Sequence') ?? '';
       if (expected === '') continue;
       const about = headers?.get('Nats-Expected-Last-Subject-Sequence-Subject') ?? '';
