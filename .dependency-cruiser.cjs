@@ -25,6 +25,13 @@ const MAY_IMPORT = {
   health: [...GROUND, 'bus', 'client', 'metadata'],
   gateway: [...GROUND, 'client', 'auth'],
   website: [...GROUND, 'gateway'],
+  'access-log': [...GROUND, 'gateway'],
+  kms: [...GROUND, 'config', 'auth', 'metadata', 'objects', 'service'],
+  replication: [
+    ...GROUND,
+    ...['config', 'auth', 'bus', 'metadata', 'objects', 'transport', 'native'],
+    ...['events', 'gateway', 'maintenance'],
+  ],
   // Runs in browsers: of everything else it knows types.
   console: ['contracts'],
 };

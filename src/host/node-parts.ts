@@ -49,10 +49,10 @@ import { startStorageConfig } from './start/start-storage-config.ts';
 import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
 import { startStore, startTransport } from './start/start-storage.ts';
 import { startTickets } from './start/start-tickets.ts';
-import { startAccessLog, type AccessLogPlan } from './access-log/start-access-log.ts';
+import { startAccessLog, type AccessLogPlan } from './start/start-access-log.ts';
 import { TrafficShare } from './traffic/share-traffic.ts';
 import { tracedShards } from './tracing/traced-parts.ts';
-import { startReplication } from './replication/start-replication.ts';
+import { startReplication } from './start/start-replication.ts';
 import { startStoreGauges } from './store-gauges.ts';
 import { startUsageGauges } from './usage-gauges.ts';
 

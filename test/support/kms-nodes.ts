@@ -1,7 +1,7 @@
 // Key services of several nodes over the same metadata, without a cluster.
 
 import { SecretCipher } from '../../src/auth/secret-cipher.ts';
-import { KmsKeys } from '../../src/host/cluster/kms-keys.ts';
+import { KmsKeys } from '../../src/kms/kms-keys.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { systemRandom } from '../../src/platform/random.ts';
 import { ManualClock } from './manual-clock.ts';

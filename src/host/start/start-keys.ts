@@ -3,8 +3,8 @@
 import type { Config } from '../../config/config.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { AccessKeyChanges } from '../cluster/access-key-changes.ts';
-import { KmsKeys } from '../cluster/kms-keys.ts';
-import { VaultTransit } from '../cluster/vault-transit.ts';
+import { KmsKeys } from '../../kms/kms-keys.ts';
+import { VaultTransit } from '../../kms/vault-transit.ts';
 import type { Runtime } from '../node-settings.ts';
 import { accessKeyCipher, kmsKeyCipher } from './start-identities.ts';
 

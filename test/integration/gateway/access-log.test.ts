@@ -10,8 +10,8 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { startAccessLog } from '../../../src/host/access-log/start-access-log.ts';
-import { BucketLogs } from '../../../src/host/access-log/bucket-logs.ts';
+import { startAccessLog } from '../../../src/host/start/start-access-log.ts';
+import { BucketLogs } from '../../../src/access-log/bucket-logs.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { KEY_GUARD_WAITING_MAX } from '../../../src/core/limits.ts';
-import { VaultTransit } from '../../../src/host/cluster/vault-transit.ts';
+import { VaultTransit } from '../../../src/kms/vault-transit.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { eventually } from '../../support/bus-fixture.ts';
 import { kmsNodes } from '../../support/kms-nodes.ts';

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { VaultTransit } from '../../../src/host/cluster/vault-transit.ts';
+import { VaultTransit } from '../../../src/kms/vault-transit.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { eventually } from '../../support/bus-fixture.ts';
 import { kmsNodes } from '../../support/kms-nodes.ts';

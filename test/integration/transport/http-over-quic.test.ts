@@ -10,7 +10,7 @@ import { pipeline } from 'node:stream/promises';
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
 import { ensureCertificates } from '../../../src/host/certificates/certificates.ts';
 import { openS3Authority, s3AuthorityPem } from '../../../src/host/certificates/s3-authority.ts';
-import { RemoteSite } from '../../../src/host/replication/remote-site.ts';
+import { RemoteSite } from '../../../src/replication/remote-site.ts';
 import { nativeCore } from '../../../src/native/addon.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';

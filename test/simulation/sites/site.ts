@@ -2,10 +2,10 @@
 
 import { bodyOf, collect } from '../../../src/core/body.ts';
 import { PredastoreError } from '../../../src/core/errors.ts';
-import { OpenUploads } from '../../../src/host/replication/open-uploads.ts';
-import { SiteLine } from '../../../src/host/replication/site-line.ts';
-import { SitePace } from '../../../src/host/replication/site-pace.ts';
-import { TransferGate } from '../../../src/host/replication/transfer-gate.ts';
+import { OpenUploads } from '../../../src/replication/open-uploads.ts';
+import { SiteLine } from '../../../src/replication/site-line.ts';
+import { SitePace } from '../../../src/replication/site-pace.ts';
+import { TransferGate } from '../../../src/replication/transfer-gate.ts';
 import { versionName } from '../../../src/metadata/subjects.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { ObjectBench } from '../../support/object-bench.ts';

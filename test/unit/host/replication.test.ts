@@ -2,11 +2,11 @@
 
 import { Readable } from 'node:stream';
 import { describe, expect, test } from '@jest/globals';
-import { Backlog } from '../../../src/host/replication/backlog.ts';
-import { OpenUploads } from '../../../src/host/replication/open-uploads.ts';
-import { planParts } from '../../../src/host/replication/part-plan.ts';
-import { SitePace } from '../../../src/host/replication/site-pace.ts';
-import { TransferGate } from '../../../src/host/replication/transfer-gate.ts';
+import { Backlog } from '../../../src/replication/backlog.ts';
+import { OpenUploads } from '../../../src/replication/open-uploads.ts';
+import { planParts } from '../../../src/replication/part-plan.ts';
+import { SitePace } from '../../../src/replication/site-pace.ts';
+import { TransferGate } from '../../../src/replication/transfer-gate.ts';
 import { owedTo, withCopy } from '../../../src/objects/copy-state.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 

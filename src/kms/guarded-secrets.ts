@@ -1,11 +1,11 @@
 // Secrets of keys that an outside service seals, and its failures in the words of S3.
 
-import { S3Error } from '../../contracts/s3-errors.ts';
-import { errorCodeOf, messageOf } from '../../core/errors.ts';
-import type { CustomerKey } from '../../objects/customer-key.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import { LentSecrets } from './lent-secrets.ts';
+import { S3Error } from '../contracts/s3-errors.ts';
+import { errorCodeOf, messageOf } from '../core/errors.ts';
+import type { CustomerKey } from '../objects/customer-key.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import { LentSecrets } from './unwrapped-key-cache.ts';
 import type { KeyGuard } from './vault-transit.ts';
 
 export interface SealedSecret {

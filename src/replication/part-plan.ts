@@ -1,9 +1,9 @@
 // In which parts a version travels: those that it was uploaded in, so that its entity tag is the same everywhere; else in pieces that a
 // thin line carries within minutes.
 
-import type { ObjectRecord } from '../../contracts/records.ts';
-import type { DigestAlgorithm } from '../../core/body.ts';
-import { MULTIPART_PARTS_MAX } from '../../core/limits.ts';
+import type { ObjectRecord } from '../contracts/records.ts';
+import type { DigestAlgorithm } from '../core/body.ts';
+import { MULTIPART_PARTS_MAX } from '../core/limits.ts';
 
 const MIB = 1024 * 1024;
 const PIECE_BYTES = 8 * MIB;

@@ -3,13 +3,13 @@
 // What is sent twice is at most the parts that were under way.
 
 import { createHash } from 'node:crypto';
-import type { ObjectRecord } from '../../contracts/records.ts';
-import { once, type OutgoingBody } from '../../core/body.ts';
-import { errorOf, PredastoreError } from '../../core/errors.ts';
-import { parseXml } from '../../gateway/xml-parser.ts';
-import { element, leaf, type XmlElement } from '../../gateway/xml.ts';
-import type { ObjectStore, VersionLocator } from '../../objects/object-store.ts';
-import { createDigest } from '../../platform/digests.ts';
+import type { ObjectRecord } from '../contracts/records.ts';
+import { once, type OutgoingBody } from '../core/body.ts';
+import { errorOf, PredastoreError } from '../core/errors.ts';
+import { parseXml } from '../gateway/xml-parser.ts';
+import { element, leaf, type XmlElement } from '../gateway/xml.ts';
+import type { ObjectStore, VersionLocator } from '../objects/object-store.ts';
+import { createDigest } from '../platform/digests.ts';
 import type { OpenUpload, OpenUploads, Transfer } from './open-uploads.ts';
 import { planParts, type PartPlan, type PlannedPart } from './part-plan.ts';
 import type { RemoteBucket, SiteAnswer, SiteDone, SiteRefusal } from './remote-site.ts';

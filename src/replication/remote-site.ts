@@ -3,13 +3,13 @@
 import type { IncomingMessage } from 'node:http';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { NO_PAYLOAD, pathOf, signedHttpHeaders, UNSIGNED_PAYLOAD } from '../../auth/sign-http.ts';
-import type { SiteConfig } from '../../config/config.ts';
-import { answerText, type OutgoingBody } from '../../core/body.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import { percentEncoded } from '../../core/text.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
+import { NO_PAYLOAD, pathOf, signedHttpHeaders, UNSIGNED_PAYLOAD } from '../auth/sign-http.ts';
+import type { SiteConfig } from '../config/config.ts';
+import { answerText, type OutgoingBody } from '../core/body.ts';
+import { messageOf, PredastoreError } from '../core/errors.ts';
+import { percentEncoded } from '../core/text.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
 import { SiteWays, type Way } from './site-ways.ts';
 
 /** Without a byte for so long a connection is taken for dead. */

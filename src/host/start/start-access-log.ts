@@ -6,8 +6,8 @@ import type { AccessRecord } from '../../gateway/access-record.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
 import type { Runtime } from '../node-settings.ts';
-import { BucketLogs } from './bucket-logs.ts';
-import { JsonLines } from './json-lines.ts';
+import { BucketLogs } from '../../access-log/bucket-logs.ts';
+import { JsonLines } from '../../access-log/json-lines.ts';
 
 export interface AccessLogPlan {
   /** A path, or `-` for standard output; absent: none. */

@@ -3,10 +3,10 @@
 //
 // Wire: https://developer.hashicorp.com/vault/api-docs/secret/transit (encrypt, decrypt).
 
-import type { KeyGuardConfig } from '../../config/config.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
+import type { KeyGuardConfig } from '../config/config.ts';
+import { PredastoreError } from '../core/errors.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
 import { VaultLogin } from './vault-login.ts';
 import { VaultServer } from './vault-server.ts';
 

@@ -3,9 +3,9 @@
 //
 // Access control lists follow (send-changes.ts).
 
-import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
-import type { ObjectRecord } from '../../contracts/records.ts';
-import { sendableMetadata, sendableText } from '../../gateway/header-text.ts';
+import type { ReplicationRule } from '../contracts/bucket-settings.ts';
+import type { ObjectRecord } from '../contracts/records.ts';
+import { sendableMetadata, sendableText } from '../gateway/header-text.ts';
 
 type Version = Omit<ObjectRecord, 'blobs' | 'parts'>;
 type Headers = Readonly<Record<string, string>>;

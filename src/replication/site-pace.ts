@@ -1,9 +1,9 @@
 // How fast bodies go to a site: all of them together at the rate of its configuration, or at full speed in its hours.
 
-import type { DailyHours, SiteConfig } from '../../config/config.ts';
-import type { OutgoingBody } from '../../core/body.ts';
-import { Pace } from '../../maintenance/pace.ts';
-import type { Clock } from '../../platform/clock.ts';
+import type { DailyHours, SiteConfig } from '../config/config.ts';
+import type { OutgoingBody } from '../core/body.ts';
+import { Pace } from '../maintenance/pace.ts';
+import type { Clock } from '../platform/clock.ts';
 
 /** Clocks are set, and zones change them: the hour is looked at again. */
 const LOOK_AGAIN_MS = 30_000;

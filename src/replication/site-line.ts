@@ -1,16 +1,16 @@
 // What waits for one other site, and who sends it there. A site that does not answer is left alone for longer and longer, up to a minute,
 // and holds up no other one. Once it answers anybody, all go on.
 
-import type { BucketRecord } from '../../contracts/records.ts';
-import { destinationOf } from '../../contracts/replica.ts';
-import { messageOf } from '../../core/errors.ts';
-import type { ListedVersion, MetadataStore, VersionQuery } from '../../metadata/metadata-store.ts';
-import { versionName } from '../../metadata/subjects.ts';
-import { owedTo } from '../../objects/copy-state.ts';
-import { replicationRules } from '../../objects/replication-rules.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import { backoffMs, type Random } from '../../platform/random.ts';
+import type { BucketRecord } from '../contracts/records.ts';
+import { destinationOf } from '../contracts/replica.ts';
+import { messageOf } from '../core/errors.ts';
+import type { ListedVersion, MetadataStore, VersionQuery } from '../metadata/metadata-store.ts';
+import { versionName } from '../metadata/subjects.ts';
+import { owedTo } from '../objects/copy-state.ts';
+import { replicationRules } from '../objects/replication-rules.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import { backoffMs, type Random } from '../platform/random.ts';
 import { Backlog, type FoundKey, type Line, type WaitingKey } from './backlog.ts';
 import { copyVersion, type CopyParts, type VersionToCopy } from './copy-version.ts';
 import { travelsInParts } from './part-plan.ts';

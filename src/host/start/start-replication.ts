@@ -13,15 +13,15 @@ import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Runtime } from '../node-settings.ts';
-import { leaseBucket } from '../start/start-events.ts';
-import { OpenUploads } from './open-uploads.ts';
-import { RemoteSite } from './remote-site.ts';
-import { ReplicationReport } from './replication-report.ts';
-import { Replicator } from './replicator.ts';
-import { abortUpload } from './send-parts.ts';
-import { OPEN_UPLOADS, SiteLine, type SiteLineParts } from './site-line.ts';
-import { SitePace } from './site-pace.ts';
-import { TransferGate } from './transfer-gate.ts';
+import { leaseBucket } from './start-events.ts';
+import { OpenUploads } from '../../replication/open-uploads.ts';
+import { RemoteSite } from '../../replication/remote-site.ts';
+import { ReplicationReport } from '../../replication/replication-report.ts';
+import { Replicator } from '../../replication/replicator.ts';
+import { abortUpload } from '../../replication/send-parts.ts';
+import { OPEN_UPLOADS, SiteLine, type SiteLineParts } from '../../replication/site-line.ts';
+import { SitePace } from '../../replication/site-pace.ts';
+import { TransferGate } from '../../replication/transfer-gate.ts';
 
 const LEASE_KEY = 'replicator';
 /** Holds a value while the copying is paused. */

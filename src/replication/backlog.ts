@@ -3,7 +3,7 @@
 //
 // Invariant: nobody is given a key that somebody else has: its versions leave in their order.
 
-import type { Clock } from '../../platform/clock.ts';
+import type { Clock } from '../platform/clock.ts';
 
 /** Some 500 bytes each. What does not fit is found again by a look at the buckets. */
 const KEYS_MAX = 100_000;

@@ -3,7 +3,7 @@
 //   1. An upload is remembered before its first part goes. Which parts have arrived only the other site knows.
 //   2. There are as many places as copies under way. One that nobody goes on with is ended at its site when its place is needed.
 
-import type { KvBucket } from '../../bus/kv-bucket.ts';
+import type { KvBucket } from '../bus/kv-bucket.ts';
 
 export interface OpenUpload {
   readonly bucketId: string;

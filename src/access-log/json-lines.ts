@@ -6,11 +6,11 @@
 
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import type { AccessRecord } from '../../gateway/access-record.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
-import { settled } from '../../platform/supervise.ts';
+import type { AccessRecord } from '../gateway/access-record.ts';
+import type { Clock, Timer } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import type { CounterMetric, Metrics } from '../platform/metrics.ts';
+import { settled } from '../platform/supervise.ts';
 
 export const STANDARD_OUTPUT = '-';
 const FILE_MODE = 0o640;

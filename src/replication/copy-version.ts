@@ -1,12 +1,12 @@
 // One version on its way to one destination, and what its record says afterwards.
 
-import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
-import type { BucketRecord, CopyRecord, ObjectRecord, RevisedProperty } from '../../contracts/records.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { versionName } from '../../metadata/subjects.ts';
-import { withCopy, type Owed } from '../../objects/copy-state.ts';
-import type { ObjectStore } from '../../objects/object-store.ts';
-import { replicationRules } from '../../objects/replication-rules.ts';
+import type { ReplicationRule } from '../contracts/bucket-settings.ts';
+import type { BucketRecord, CopyRecord, ObjectRecord, RevisedProperty } from '../contracts/records.ts';
+import { PredastoreError } from '../core/errors.ts';
+import { versionName } from '../metadata/subjects.ts';
+import { withCopy, type Owed } from '../objects/copy-state.ts';
+import type { ObjectStore } from '../objects/object-store.ts';
+import { replicationRules } from '../objects/replication-rules.ts';
 import { digestsOf, headersOf, ownerHeadersOf, replicaHeadersOf } from './copy-headers.ts';
 import type { OpenUploads } from './open-uploads.ts';
 import { travelsInParts } from './part-plan.ts';

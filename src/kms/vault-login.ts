@@ -3,11 +3,11 @@
 // A token from a file is renewed for as long as Vault lets it, so that one with a period lasts as long as a node runs. One by AppRole is
 // replaced before it ends.
 
-import type { KeyGuardConfig } from '../../config/config.ts';
-import { errorCodeOf, messageOf, PredastoreError } from '../../core/errors.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import { readSecretFile } from '../../platform/text-file.ts';
+import type { KeyGuardConfig } from '../config/config.ts';
+import { errorCodeOf, messageOf, PredastoreError } from '../core/errors.ts';
+import type { Clock, Timer } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import { readSecretFile } from '../platform/text-file.ts';
 import type { VaultServer } from './vault-server.ts';
 
 const RENEW_SOON_MS = 60_000;

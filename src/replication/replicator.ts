@@ -6,20 +6,20 @@
 //   3. Each site has its own line (site-line.ts): one that does not answer costs neither writes nor the others anything.
 
 import { setMaxListeners } from 'node:events';
-import type { BusConnection } from '../../bus/connection.ts';
-import type { StreamAdmin } from '../../bus/stream-admin.ts';
-import type { TailMessage } from '../../bus/stream-session.ts';
-import { StreamTail } from '../../bus/stream-tail.ts';
-import type { BucketRecord } from '../../contracts/records.ts';
-import { messageOf } from '../../core/errors.ts';
-import { LEASE_RENEW_MS, type PublisherLease } from '../../events/publisher-lease.ts';
-import type { MetadataStore } from '../../metadata/metadata-store.ts';
-import { decodeSummary } from '../../metadata/records/record-codec.ts';
-import { METADATA_STREAM, METADATA_SUBJECTS, parseSubject } from '../../metadata/subjects.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { Random } from '../../platform/random.ts';
-import { supervise } from '../../platform/supervise.ts';
+import type { BusConnection } from '../bus/connection.ts';
+import type { StreamAdmin } from '../bus/stream-admin.ts';
+import type { TailMessage } from '../bus/stream-session.ts';
+import { StreamTail } from '../bus/stream-tail.ts';
+import type { BucketRecord } from '../contracts/records.ts';
+import { messageOf } from '../core/errors.ts';
+import { LEASE_RENEW_MS, type PublisherLease } from '../events/publisher-lease.ts';
+import type { MetadataStore } from '../metadata/metadata-store.ts';
+import { decodeSummary } from '../metadata/records/record-codec.ts';
+import { METADATA_STREAM, METADATA_SUBJECTS, parseSubject } from '../metadata/subjects.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import type { Random } from '../platform/random.ts';
+import { supervise } from '../platform/supervise.ts';
 import type { ReplicationReport } from './replication-report.ts';
 import { foundKey, versionsOf, type SiteLine } from './site-line.ts';
 

@@ -5,13 +5,13 @@
 // Best effort, as at AWS: lines are gathered for minutes, and those of a process that dies are lost. A target that does not take them is told to
 // the operator's log. Accesses to the logs themselves are logged only where their bucket asks for it.
 
-import type { LoggingSettings } from '../../contracts/bucket-settings.ts';
-import type { BucketRecord } from '../../contracts/records.ts';
-import { messageOf } from '../../core/errors.ts';
-import type { AccessRecord } from '../../gateway/access-record.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { Random } from '../../platform/random.ts';
+import type { LoggingSettings } from '../contracts/bucket-settings.ts';
+import type { BucketRecord } from '../contracts/records.ts';
+import { messageOf } from '../core/errors.ts';
+import type { AccessRecord } from '../gateway/access-record.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import type { Random } from '../platform/random.ts';
 
 const DELIVERY_MS = 5 * 60 * 1000;
 /** What is gathered for one target before it is delivered early. */

@@ -1,7 +1,7 @@
 // How many large bodies go to a site at once: as many as its line finishes soon. Eight at a time over a thin line would each take eight
 // times as long, and a line that drops now and then would finish none of them.
 
-import type { Clock } from '../../platform/clock.ts';
+import type { Clock } from '../platform/clock.ts';
 
 const AT_ONCE_MAX = 8;
 const SOON_MS = 5_000;

@@ -6,10 +6,10 @@
 //   3. Of a secret in use it is asked again before the old answer is over, so that nobody waits for that, and a short absence costs
 //      nothing.
 
-import { errorCodeOf, PredastoreError } from '../../core/errors.ts';
-import { KEY_GUARD_WAITING_MAX } from '../../core/limits.ts';
-import type { CustomerKey } from '../../objects/customer-key.ts';
-import { within, type Clock } from '../../platform/clock.ts';
+import { errorCodeOf, PredastoreError } from '../core/errors.ts';
+import { KEY_GUARD_WAITING_MAX } from '../core/limits.ts';
+import type { CustomerKey } from '../objects/customer-key.ts';
+import { within, type Clock } from '../platform/clock.ts';
 
 const LENT_MS = 300_000;
 const ASK_AGAIN_MS = 150_000;

@@ -8,14 +8,14 @@ import { readFile } from 'node:fs/promises';
 import { Agent as PlainAgent, request as plainRequest } from 'node:http';
 import { Agent, request } from 'node:https';
 import type { Duplex } from 'node:stream';
-import type { SiteConfig } from '../../config/config.ts';
-import { errorOf, messageOf } from '../../core/errors.ts';
-import { nativeCore, type NativeCore } from '../../native/addon.ts';
-import { settledWithin, type Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import { supervise } from '../../platform/supervise.ts';
-import { trustedAuthorities } from '../../platform/trusted-authorities.ts';
-import { QuicVisitor } from '../../transport/http-over-quic.ts';
+import type { SiteConfig } from '../config/config.ts';
+import { errorOf, messageOf } from '../core/errors.ts';
+import { nativeCore, type NativeCore } from '../native/addon.ts';
+import { settledWithin, type Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import { supervise } from '../platform/supervise.ts';
+import { trustedAuthorities } from '../platform/trusted-authorities.ts';
+import { QuicVisitor } from '../transport/http-over-quic.ts';
 
 const SOCKETS = { keepAlive: true, maxSockets: 16 };
 /** A satellite needs a second to greet back. */

@@ -5,20 +5,20 @@
 //   2. A key that is disabled or about to go neither encrypts nor decrypts, on any node.
 
 import { createHash } from 'node:crypto';
-import type { SecretCipher } from '../../auth/secret-cipher.ts';
-import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import type { BucketRecord, KmsKeyRecord, KmsUse } from '../../contracts/records.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, KEY_BUCKETS_MAX } from '../../core/limits.ts';
-import type { KmsKeyTable } from '../../metadata/metadata-store.ts';
-import type { CustomerKey, KmsSecrets } from '../../objects/customer-key.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { Random } from '../../platform/random.ts';
-import { supervise } from '../../platform/supervise.ts';
-import { askedKey } from '../../service/encryption/asked-key.ts';
-import type { ChosenKey, KeyService } from '../../service/handler.ts';
+import type { SecretCipher } from '../auth/secret-cipher.ts';
+import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
+import type { BucketRecord, KmsKeyRecord, KmsUse } from '../contracts/records.ts';
+import { S3Error } from '../contracts/s3-errors.ts';
+import { PredastoreError } from '../core/errors.ts';
+import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, KEY_BUCKETS_MAX } from '../core/limits.ts';
+import type { KmsKeyTable } from '../metadata/metadata-store.ts';
+import type { CustomerKey, KmsSecrets } from '../objects/customer-key.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import type { Random } from '../platform/random.ts';
+import { supervise } from '../platform/supervise.ts';
+import { askedKey } from '../service/encryption/asked-key.ts';
+import type { ChosenKey, KeyService } from '../service/handler.ts';
 import { GuardedSecrets } from './guarded-secrets.ts';
 import type { KeyGuard } from './vault-transit.ts';
 

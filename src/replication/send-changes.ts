@@ -2,11 +2,11 @@
 // hold, each as S3 has it.
 
 import { createHash } from 'node:crypto';
-import { cannedAcl, GROUP_URIS, OBJECT_CANNED_ACLS } from '../../auth/acl.ts';
-import type { AclRecord } from '../../contracts/acl-record.ts';
-import type { ObjectRecord, RevisedProperty } from '../../contracts/records.ts';
-import { once } from '../../core/body.ts';
-import { document, element, leaf } from '../../gateway/xml.ts';
+import { cannedAcl, GROUP_URIS, OBJECT_CANNED_ACLS } from '../auth/acl.ts';
+import type { AclRecord } from '../contracts/acl-record.ts';
+import type { ObjectRecord, RevisedProperty } from '../contracts/records.ts';
+import { once } from '../core/body.ts';
+import { document, element, leaf } from '../gateway/xml.ts';
 import type { RemoteBucket, SiteAnswer, SiteRefusal } from './remote-site.ts';
 
 export interface ChangedVersion {

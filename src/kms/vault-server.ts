@@ -5,10 +5,10 @@
 import { readFile } from 'node:fs/promises';
 import { request as plainRequest, type IncomingMessage } from 'node:http';
 import { request } from 'node:https';
-import type { KeyGuardConfig } from '../../config/config.ts';
-import { answerText } from '../../core/body.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import { trustedAuthorities } from '../../platform/trusted-authorities.ts';
+import type { KeyGuardConfig } from '../config/config.ts';
+import { answerText } from '../core/body.ts';
+import { messageOf, PredastoreError } from '../core/errors.ts';
+import { trustedAuthorities } from '../platform/trusted-authorities.ts';
 
 const ANSWER_BYTES_MAX = 64 * 1024;
 const REFUSALS: ReadonlySet<number> = new Set([400, 403, 404]);

@@ -1,8 +1,8 @@
 // What the copying to other sites says of itself: to `s3.admin.replication`, and to Prometheus.
 
-import type { ReplyOf } from '../../contracts/operations.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { CounterMetric, GaugeMetric, Metrics } from '../../platform/metrics.ts';
+import type { ReplyOf } from '../contracts/operations.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { CounterMetric, GaugeMetric, Metrics } from '../platform/metrics.ts';
 import type { Backlog } from './backlog.ts';
 import type { CopyEnding } from './copy-version.ts';
 import type { RemoteSite } from './remote-site.ts';
