@@ -13,6 +13,16 @@ afterEach(async () => {
   nodes = undefined;
 });
 
+/** A node frees the place of an aborted transfer only after its disk has answered. */
+async function onceAdmitted(transfer) {
+  let result;
+  await until(async () => {
+    result = await transfer();
+    return true;
+  });
+  return result;
+}
+
 /** The engine with some of its methods replaced. */
 function sick(overrides: (store: ShardStore) => Partial<ShardStore>): (store: ShardStore) => ShardStore {
   return (store) => {
@@ -146,8 +156,8 @@ describe('a storage node at its limits', () => {
         const upload = await client.put(place, { key, objectHash: hashOf(key), lengthBytes: 200_000 });
         await upload.write(Buffer.alloc(100_000));
         upload.abort(new Error('gone'));
-        await putShard(client, place, key, 600_000);
-        const outcome = await client.get(place, key, { start: 0, end: 600_000 });
+        await onceAdmitted(() => putShard(client, place, key, 600_000));
+        const outcome = await onceAdmitted(() => client.get(place, key, { start: 0, end: 600_000 }));
         if (outcome.kind === 'absent') throw new Error('absent');
         if (turn % 2 === 0) for await (const _chunk of outcome.download.bytes) break;
         outcome.download.cancel();
