@@ -106,6 +106,8 @@ class Download implements OutgoingBody {
   #isFilling = false;
   #isClosed = false;
   #isRetained = false;
+  /** The timer fired during a read, so the next read checks whether the object was replaced. */
+  #isCheckDue = false;
   /** Since the last verdict on the client: the bytes that it has taken on demand, and the time it needed. */
   #measured = { bytes: 0, ms: 0 };
   #filledMs: number;
@@ -139,6 +141,7 @@ class Download implements OutgoingBody {
     try {
       const { admission } = this.#parts;
       if (this.#source === undefined) this.#adaptToClient(target.length);
+      if (this.#isCheckDue) this.#keepShardsIfReplaced();
       await admission.beforeMoving(target.length);
       if (this.#source?.readsAhead === true) return await this.#fillFromSource(target);
       const filled = await admission.readOnDemand(() => this.#fillFromSource(target));
@@ -196,20 +199,29 @@ class Download implements OutgoingBody {
 
   #watch(): Timer {
     const before = this.#position;
-    const intervalMs = this.#source?.readsAhead === true ? BEHIND_INTERVAL_MS : REPLACED_INTERVAL_MS;
-    return this.#clock.after(intervalMs, () => {
-      if (!this.#isFilling) this.#review(this.#position - before);
+    const review = (): void => {
+      if (this.#isFilling) this.#isCheckDue = true;
+      else this.#review(this.#position - before);
       if (!this.#isClosed) this.#timer = this.#watch();
-    });
+    };
+    // The reclaim grace passes in real time, also while this node lags.
+    return this.#source?.readsAhead === true
+      ? this.#clock.after(BEHIND_INTERVAL_MS, review)
+      : this.#parts.context.clock.after(REPLACED_INTERVAL_MS, review);
   }
 
   #review(movedBytes: number): void {
-    const atMs = this.#clock.monotonicMs();
-    const { isReplaced } = this.#parts.plan;
-    if (atMs - this.#filledMs >= ABANDONED_MS) this.#close();
-    else if (this.#source === undefined) {
-      if (isReplaced()) this.#tryReadAhead();
-    } else if (movedBytes < BEHIND_BYTES && !isReplaced()) this.#closeSource();
+    if (this.#clock.monotonicMs() - this.#filledMs >= ABANDONED_MS) this.#close();
+    else if (this.#source?.readsAhead !== true) this.#keepShardsIfReplaced();
+    else if (movedBytes < BEHIND_BYTES && !this.#parts.plan.isReplaced()) this.#closeSource();
+  }
+
+  /** Must not run while the source is being read. */
+  #keepShardsIfReplaced(): void {
+    this.#isCheckDue = false;
+    if (this.#source?.readsAhead === true) return;
+    if (this.#source !== undefined) this.#closeSource();
+    if (this.#parts.plan.isReplaced()) this.#tryReadAhead();
   }
 
   async #next(): Promise<IteratorResult<Uint8Array>> {

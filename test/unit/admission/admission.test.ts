@@ -207,8 +207,9 @@ describe('transfers', () => {
     .update('seed')
     .digest();
 
-  async function downloading(options, question = {}) {
+  async function downloading(options, question = {}, withoutLag = undefined) {
     const { clock, admission } = setUp(options);
+    clock.withoutLag = withoutLag;
     const bench = new ObjectBench(clock);
     const { customerKey } = question;
     const put = { ...bench.at('a'), conditions: {}, headers: {}, meta: {}, requestId: 'r', customerKey };
@@ -265,16 +266,24 @@ describe('transfers', () => {
     expect(admission.reservedBytes).toBe(0);
   });
 
-  test('a slow reader opens its shards again when the object is replaced, before they are reclaimed', async () => {
-    const { clock, bench, get } = await downloading({});
-    const body = await get();
-    await clock.advance(1_000);
-    expect(bench.shards.openDownloads).toBe(0);
-    await bench.put('a', 'replaced');
-    await clock.advance(14_000);
-    expect(bench.shards.openDownloads).toBe(2);
-    expect((await collect(body.bytes, Infinity)).equals(BYTES)).toBe(true);
-  });
+  test.each([
+    ['is idle', () => undefined],
+    ['stops in the middle of a cell', ({ body }) => body.fill(Buffer.alloc(KIB))],
+  ])(
+    'a slow reader that %s opens the shards of a replaced object within the grace, even if the node lags',
+    async (_, disturb) => {
+      const lagFree = new ManualClock();
+      const { clock, bench, get } = await downloading({}, {}, lagFree);
+      const body = await get();
+      await lagFree.advance(1_000);
+      expect(bench.shards.openDownloads).toBe(0);
+      await bench.put('a', 'replaced');
+      const skipped = (await disturb({ body })) ?? 0;
+      await clock.advance(9_000);
+      expect(bench.shards.openDownloads).toBe(2);
+      expect((await collect(body.bytes, Infinity)).equals(BYTES.subarray(skipped))).toBe(true);
+    },
+  );
 
   test.each([
     ['its tags change', 0, (record) => ({ current: { ...record, tags: { a: 'b' } } })],
