@@ -195,6 +195,15 @@ const LINGER_MS = 5_000;
 const overloadDrains = new Limiter(4, Infinity);
 /** How long a client that reads its answer only after sending may wait for its turn. */
 const DRAIN_WAIT_MS = 20_000;
+/** A sender that needs longer than this for the start of its body is slow. */
+const FAST_START_MS = 250;
+
+interface DrainLimits {
+  readonly bytesMax: number;
+  readonly limitMs: number;
+}
+
+const WHOLE_BODY: DrainLimits = { bytesMax: UNREAD_BODY_LINGER_BYTES_MAX, limitMs: LINGER_MS };
 
 export type UnreadBody = 'none' | 'short' | 'long' | 'awaiting-continue';
 
@@ -218,34 +227,46 @@ export async function endAfterDraining(
   clock: Clock,
   isOverloaded: boolean,
 ): Promise<void> {
-  await (isOverloaded ? drainInTurn(request, clock) : drain(request, clock));
+  await (isOverloaded ? drainInTurn(request, clock) : drain(request, clock, WHOLE_BODY));
   response.end();
   if (!request.complete) request.socket.destroySoon();
 }
 
+/** Drains the start of every body at once, so that slow senders, which cost little, do not occupy the turns. */
 async function drainInTurn(request: IncomingMessage, clock: Clock): Promise<void> {
   const deadlineMs = clock.monotonicMs() + DRAIN_WAIT_MS;
+  const start = { bytesMax: UNREAD_BODY_KEEP_ALIVE_BYTES_MAX, limitMs: FAST_START_MS };
+  if ((await drain(request, clock, start)) !== 'more') {
+    await drain(request, clock, WHOLE_BODY);
+    return;
+  }
+  request.pause();
   await overloadDrains.run(async () => {
-    if (clock.monotonicMs() < deadlineMs) await drain(request, clock);
+    if (clock.monotonicMs() < deadlineMs) await drain(request, clock, WHOLE_BODY);
   });
 }
 
-function drain(request: IncomingMessage, clock: Clock): Promise<void> {
-  if (request.complete || request.destroyed) return Promise.resolve();
+/** Resolves with `more` if it stopped at `bytesMax`. */
+function drain(
+  request: IncomingMessage,
+  clock: Clock,
+  { bytesMax, limitMs }: DrainLimits,
+): Promise<'more' | 'done'> {
+  if (request.complete || request.destroyed) return Promise.resolve('done');
   return new Promise((resolve) => {
     let drained = 0;
     const onData = (chunk: Uint8Array): void => {
       drained += chunk.length;
-      if (drained > UNREAD_BODY_LINGER_BYTES_MAX) finish();
+      if (drained > bytesMax) finish();
     };
     const finish = (): void => {
       timer.cancel();
       request.off('data', onData);
       request.off('end', finish);
       request.off('close', finish);
-      resolve();
+      resolve(drained > bytesMax ? 'more' : 'done');
     };
-    const timer = clock.after(LINGER_MS, finish);
+    const timer = lagFree(clock).after(limitMs, finish);
     request.on('data', onData);
     request.on('end', finish);
     request.on('close', finish);

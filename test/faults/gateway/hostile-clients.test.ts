@@ -259,6 +259,18 @@ describe('requests', () => {
     expect(gateway.store.calls).toEqual([]);
   });
 
+  test('slow uploads that were refused do not keep a fast one from reading its SlowDown', async () => {
+    gateway.store.overrides.set('PutObject', () => Promise.reject(new S3Error('SlowDown')));
+    const head = `${signedHead(PUT).head}Content-Length: 12000000\r\n\r\n`;
+    const slow = await Promise.all(Array.from({ length: 24 }, () => RawConnection.open(gateway.port)));
+    for (const sender of slow) sender.send(`${head}a few bytes`);
+    await Promise.all(slow.map((sender) => sender.reply()));
+    connection.send(head);
+    const error = await new Promise((resolve) => connection.socket.write(Buffer.alloc(12_000_000), resolve));
+    expect([error ?? 'sent', codeIn((await connection.reply()).body)]).toEqual(['sent', 'SlowDown']);
+    for (const sender of slow) sender.close();
+  });
+
   test('a bad signature on a short body leaves the connection usable', async () => {
     connection.send(`${signedHead({ ...PUT, secret: 'wrong' }).head}Content-Length: 5\r\n\r\nhel`);
     expect((await connection.reply()).status).toBe(403);
