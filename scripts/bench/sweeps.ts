@@ -264,7 +264,7 @@ async function tasks(bench: Bench, shape: Shape): Promise<Results> {
   const orphans = (): Promise<void> => new Orphans(first, { graceMs: HOUR_MS, stopping }).pass();
   await measured(results, 'view: new records', () => commit(bench, messages));
   await measured(results, 'view: tags change', () => commit(bench, tagged));
-  await measured(results, 'repair, every shard owed', () => sweep(first));
+  await measured(results, 'repair, every shard lost', () => sweep(first));
   await measured(results, 'repair, nothing lost', () => sweep(first));
   await measured(results, 'orphans, none', orphans);
   await measured(results, 'view: verification', () => bench.metadata.scrubView());

@@ -1,7 +1,7 @@
 // Takes the chunks of body streams out of what a NATS server sends, before the client library sees it.
 //
 // The library gathers a message that spans reads by growing a buffer, and a chunk always does; that costs
-// three times what handing its pieces over costs (docs/decisions/chunk-wire.md). One kind of message is
+// three times what handing its pieces over costs (docs/decisions/0010-chunk-wire.md). One kind of message is
 // taken: `MSG <base><id> <sid> <reply> <size>`, without headers, of a size that a chunk may have. Everything
 // else is passed on as it came.
 //

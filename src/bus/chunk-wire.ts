@@ -2,7 +2,7 @@
 //
 // Dialling, authentication, TLS, reconnecting, subscriptions and every other message stay with the client
 // library. On a bulk connection this file reads and writes `MSG` and `PUB` of chunks itself
-// (docs/decisions/chunk-wire.md):
+// (docs/decisions/0010-chunk-wire.md):
 //   W1. Both kinds of message are whole on the socket; a chunk leaves in the order of `send` calls, and
 //       before messages that are published after it.
 //   W2. Where the short way is not there (another part of the process dialled with a transport of its own)

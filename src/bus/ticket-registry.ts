@@ -1,5 +1,5 @@
 // Tickets for bodies that go past the NATS servers, on the side of the node that grants them
-// (docs/decisions/quic-tickets.md).
+// (docs/decisions/0022-quic-tickets.md).
 //
 // Owns: which tickets are good, for which client, how long. Not here: the transport (its owner hands streams
 // in and asks which clients to admit).

@@ -39,7 +39,7 @@ export function given<T extends Record<string, unknown>>(
 // User metadata in headers: what is not ASCII travels in the encoded words of RFC 2047, as at AWS.
 //
 // Both directions. What is no encoded word stays as it stands. Why so, and where AWS differs:
-// docs/decisions/user-metadata.md.
+// docs/decisions/0027-user-metadata.md.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingMetadata.html,
 // https://www.rfc-editor.org/rfc/rfc2047.

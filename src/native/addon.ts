@@ -1,4 +1,4 @@
-// The native core, where there is one for this machine: a Node-API addon made from `core/` (docs/decisions/native-core.md).
+// The native core, where there is one for this machine: a Node-API addon made from `core/` (docs/decisions/0018-native-core.md).
 //
 // Owns: finding it, its types. Each entry point has a twin in TypeScript that gives the same bytes; whoever calls one has the other.
 

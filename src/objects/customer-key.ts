@@ -2,7 +2,7 @@
 // key service (SSE-KMS), which takes the place of the client's.
 //
 // A body is enciphered with AES-256-CTR before it becomes shards, so that sizes, ranges and parts stay what they are. Where the bytes rest
-// they are sealed again, with integrity, as every fragment is. docs/decisions/customer-keys.md says why.
+// they are sealed again, with integrity, as every fragment is. docs/decisions/0011-customer-keys.md says why.
 //
 // Invariants:
 //   1. The client's key enciphers nothing itself: every blob has a key of its own, derived from it, the salt of the object and the

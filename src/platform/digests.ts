@@ -1,7 +1,7 @@
 // Streaming digests of bodies under one interface.
 //
 // Node's own MD5 and SHA are OpenSSL's; CRC32 and CRC32C come from @node-rs/crc32 (10–60 times faster than
-// the AWS JavaScript versions, see docs/decisions/dependencies.md), CRC64NVME from the native core, and the
+// the AWS JavaScript versions, see docs/decisions/0012-dependencies.md), CRC64NVME from the native core, and the
 // xxHashes, as its twin, from hash-wasm.
 
 import { createHash } from 'node:crypto';

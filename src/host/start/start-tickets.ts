@@ -1,4 +1,4 @@
-// The door for bodies that go past NATS: a QUIC listener of its own for clients with a ticket (docs/decisions/quic-tickets.md).
+// The door for bodies that go past NATS: a QUIC listener of its own for clients with a ticket (docs/decisions/0022-quic-tickets.md).
 //
 // Its identity is made at every start and named in every ticket: what members prove to each other is never shown to clients.
 

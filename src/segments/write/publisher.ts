@@ -1,4 +1,4 @@
-// The last step of a commit: shards become visible, move or vanish in the index (docs/decisions/late-index.md).
+// The last step of a commit: shards become visible, move or vanish in the index (docs/decisions/0015-late-index.md).
 //
 // Owns: when the index is written, and the marks of the sidecars. Refuses: making fragments and rows durable (committer.ts).
 // Invariants:

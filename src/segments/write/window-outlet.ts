@@ -1,4 +1,4 @@
-// How the sealed windows of one shard get into its extent: through the page cache, or past it (docs/decisions/direct-writes.md).
+// How the sealed windows of one shard get into its extent: through the page cache, or past it (docs/decisions/0013-direct-io.md).
 //
 // Invariants of the way past the cache:
 //   O1. Only whole pages are written, each once, and none that another extent has a part of.

@@ -1,5 +1,5 @@
 // What AWS accepts as transitions of a lifecycle rule. They are kept and given back, and move nothing: this
-// store has one storage class (docs/decisions/lifecycle.md). Refusing them would break tools that set whole
+// store has one storage class (docs/decisions/0016-lifecycle.md). Refusing them would break tools that set whole
 // configurations at once.
 
 import type { LifecycleRule } from '../../contracts/bucket-settings.ts';
