@@ -98,11 +98,19 @@ test('uploads that stand still block no other request, and finish when they go o
 
 test('downloads beyond the memory budget get SlowDown, and the admitted ones hold little', async () => {
   const before = await cluster.residentBytes(1);
-  const readers = await Promise.all(Array.from({ length: SLOW_CLIENTS }, pausedDownload));
+  // The probe mentions a refusal for a few seconds only, and the admitted downloads may begin later than that.
+  let probe: Promise<WireReply> | undefined;
+  const readers = await Promise.all(
+    Array.from({ length: SLOW_CLIENTS }, async () => {
+      const reader = await pausedDownload();
+      if (reader.statusCode === 503) probe ??= operator.send({ method: 'GET', path: '/-/readyz' });
+      return reader;
+    }),
+  );
   expect(Object.keys(countOf(readers.map(({ statusCode }) => String(statusCode))))).toEqual(['200', '503']);
   for (const { statusCode, headers } of readers)
     expect(headers['retry-after']).toBe(statusCode === 503 ? '1' : undefined);
-  const ready = await operator.send({ method: 'GET', path: '/-/readyz' });
+  const ready = await probe!;
   expect([ready.status, ready.body.toString()]).toEqual([200, expect.stringContaining('too many transfers')]);
   await expectSmallRequestsServed();
   expect((await cluster.residentBytes(1)) - before).toBeLessThan(MEMORY_GROWTH_MAX);
