@@ -1,6 +1,6 @@
 // The Keys tab: access keys made while the cluster runs.
 
-import type { ReplyOf } from '../contracts/operations.ts';
+import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { App } from './app.ts';
 import { ask, attempt, copyable, later, note, openDialog } from './dialog.ts';
 import { button, fill, h, type Child } from './dom.ts';
@@ -8,9 +8,9 @@ import { dayText } from './format.ts';
 import type { Session } from './session.ts';
 
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
+type Rights = Pick<RequestOf<'AdminLimitKey'>, 'policy' | 'buckets' | 'read_only'>;
 
 const OPERATOR_ACCOUNT = '000000000000';
-const READING = ['s3:Get*', 's3:List*'];
 
 export function keysView({ session }: App): HTMLElement {
   const place = h('div');
@@ -96,18 +96,18 @@ async function openForm(session: Session, key: Key | undefined, reload: () => vo
     'Without limits a key of this account operates the whole cluster.',
   );
   const warn = (): void => {
-    warning.hidden = (key?.account ?? account.value) !== OPERATOR_ACCOUNT || limits.policy !== '';
+    warning.hidden = (key?.account ?? account.value) !== OPERATOR_ACCOUNT || limits.rights.policy !== '';
   };
   const submit = (event: Event): void => {
     event.preventDefault();
-    const { policy, expires } = limits;
+    const { rights, expires } = limits;
     attempt(async () => {
       if (key !== undefined) {
-        await session.admin('AdminLimitKey', { access_key_id: key.access_key_id, policy, expires });
+        await session.admin('AdminLimitKey', { access_key_id: key.access_key_id, ...rights, expires });
         dialog.close();
         note('The key is changed, on every node.');
       } else {
-        const request = { account: account.value, name: name.value, policy, expires };
+        const request = { account: account.value, name: name.value, ...rights, expires };
         fill(form, secretOf(await session.admin('AdminCreateKey', request), dialog.close));
       }
       reload();
@@ -132,22 +132,20 @@ async function currentOf(session: Session, { access_key_id }: Key): Promise<Key 
 /** What a key may do and until when; a policy that says more than buckets and reading is shown as it is. */
 class LimitFields {
   readonly content: Child;
-  readonly #policy: () => string;
+  readonly #rights: () => Rights;
   readonly #end: HTMLInputElement;
   readonly #endBefore: string;
 
-  constructor({ policy = '', expires = '' }: Partial<Key> = {}) {
-    const known = limitsIn(policy);
+  constructor({ policy = '', expires = '', scope }: Partial<Key> = {}) {
+    const known = policy === '' ? { buckets: [], read_only: false } : scope;
     const names = { autocomplete: 'off', autofocus: true, spellcheck: 'false', placeholder: 'all' };
     const buckets = h('input', { ...names, value: known?.buckets.join(' ') });
-    const readOnly = h('input', { type: 'checkbox', checked: known?.readOnly });
+    const readOnly = h('input', { type: 'checkbox', checked: known?.read_only });
     const text = h('textarea', { rows: '12', spellcheck: 'false' }, prettyJson(policy));
     this.#endBefore = expires;
     this.#end = h('input', { type: 'date', value: expires.slice(0, 10) });
-    this.#policy = () =>
-      known === undefined
-        ? text.value.trim()
-        : policyFor(buckets.value.split(/[\s,]+/).filter(Boolean), readOnly.checked);
+    this.#rights = () =>
+      known === undefined ? { policy: text.value.trim() } : rightsOf(buckets.value, readOnly.checked);
     const simple = [
       h('label', {}, 'Only these buckets', buckets, h('small', {}, 'their names, with spaces between')),
       h('label', { class: 'check' }, readOnly, 'May only read'),
@@ -156,8 +154,8 @@ class LimitFields {
     this.content = [known === undefined ? h('label', {}, 'Policy', text) : simple, end];
   }
 
-  get policy(): string {
-    return this.#policy();
+  get rights(): Rights {
+    return this.#rights();
   }
 
   get expires(): string {
@@ -167,17 +165,10 @@ class LimitFields {
   }
 }
 
-interface Limits {
-  readonly buckets: readonly string[];
-  readonly readOnly: boolean;
-}
-
-/** The limits that a policy of `policyFor` stands for; undefined: it is another one. */
-function limitsIn(policy: string): Limits | undefined {
-  const buckets = [...policy.matchAll(/"arn:aws:s3:::([^/"]+)"/g)].flatMap(([, name]) => name ?? []);
-  return [true, false]
-    .map((readOnly) => ({ buckets, readOnly }))
-    .find((limits) => policyFor(limits.buckets, limits.readOnly) === policy);
+/** The server builds the policy from this choice. With nothing chosen, the key has no policy. */
+function rightsOf(names: string, readOnly: boolean): Rights {
+  const buckets = names.split(/[\s,]+/).filter(Boolean);
+  return buckets.length === 0 && !readOnly ? { policy: '' } : { buckets, read_only: readOnly };
 }
 
 function prettyJson(text: string): string {
@@ -191,18 +182,4 @@ function secretOf(made: ReplyOf<'AdminCreateKey'>, close: () => void): Child {
     copyable('Secret', made.secret_access_key),
     h('footer', {}, button('I have it', close, { class: 'primary' })),
   ];
-}
-
-/** As `predastore key --bucket … --read-only` writes it; empty: no limits. */
-function policyFor(buckets: readonly string[], readOnly: boolean): string {
-  if (buckets.length === 0 && !readOnly) return '';
-  const resources = buckets.flatMap((bucket) => [`arn:aws:s3:::${bucket}`, `arn:aws:s3:::${bucket}/*`]);
-  return JSON.stringify({
-    Version: '2012-10-17',
-    Statement: {
-      Effect: 'Allow',
-      Action: readOnly ? READING : 's3:*',
-      Resource: resources.length === 0 ? '*' : resources,
-    },
-  });
 }

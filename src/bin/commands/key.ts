@@ -1,13 +1,14 @@
 // predastore key create|list|show|limit|revoke: access keys for S3, made while the cluster runs.
 
+import { policyWithScope, type KeyScope } from '../../auth/policy/key-scope.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { isS3Error } from '../../contracts/s3-errors.ts';
+import { isPredastoreError, messageOf, PredastoreError } from '../../core/errors.ts';
 import { BUCKET_POLICY_BYTES_MAX } from '../../core/limits.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { openTextFile, readPrivateText, textIn } from '../../platform/text-file.ts';
 import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
 import { parseLine, say, type Command } from './command.ts';
-import { keyPolicy } from './key-policy.ts';
 import { NodeCalls } from './node-calls.ts';
 import { exportLine } from './shell-lines.ts';
 
@@ -17,6 +18,9 @@ const OPTIONS = {
   name: { type: 'string' },
   bucket: { type: 'string', multiple: true },
   'read-only': { type: 'boolean' },
+  'read-write': { type: 'boolean' },
+  replication: { type: 'boolean' },
+  'no-replication': { type: 'boolean' },
   policy: { type: 'string' },
   expires: { type: 'string' },
   id: { type: 'string' },
@@ -26,17 +30,21 @@ const OPTIONS = {
 
 type Values = ReturnType<typeof parseLine<typeof OPTIONS>>['values'];
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
+type Limits = Partial<KeyScope> & { readonly policy?: string; readonly expires?: string };
 
 const HELP = `key create prints the lines to export; the secret is told this once.
   --account DIGITS    whose it is; default: the account of the first key in the configuration
   --name TEXT         what people call it
-  --bucket NAME       only this bucket; may be repeated
+  --bucket NAME       only this bucket; may be repeated; '*' means all
   --read-only         nothing that changes anything
-  --policy FILE       instead of these two: a policy as IAM writes it; "none" lifts the one there is
+  --read-write        the default; with key limit, lets a read-only key write
+  --replication       the key may write replicas for another site; --no-replication undoes it
+  --policy FILE       instead of these four: a policy as IAM writes it; "none" lifts the one there is
   --expires WHEN      30d, 12h, 2027-01-31, or "never"
   --id ID --secret-file FILE   a key that programs have already
   --json              for programs
-key limit ID takes --bucket, --read-only, --policy, --expires for a key that there is; what is not named stays.
+key limit ID takes --bucket, --read-only, --read-write, --replication, --policy and --expires; what is not named stays.
+To replace a policy from a file, give --bucket together with --read-only or --read-write.
 A change counts at once on every node. Keys in the configuration are not touched by any of this.
 
 ${ACCESS_HELP}`;
@@ -89,13 +97,17 @@ const ACTIONS: Readonly<Record<string, Action>> = {
 async function create(calls: NodeCalls, { values, account }: Asked): Promise<void> {
   if (account === undefined) throw slip('whose key? --account DIGITS');
   const { name, id, 'secret-file': secretFile } = values;
-  const made = await calls.askAny('AdminCreateKey', {
+  const request = {
     account,
     ...(name !== undefined && { name }),
     ...(id !== undefined && { access_key_id: id }),
     ...(secretFile !== undefined && { secret_access_key: readPrivateText(secretFile) }),
-    ...limitsIn(values),
-  });
+  };
+  const made = await sendLimits(
+    limitsIn(values),
+    (limits) => calls.askAny('AdminCreateKey', { ...request, ...limits }),
+    () => Promise.resolve(''),
+  );
   if (values.json === true) {
     print(made);
     return;
@@ -139,13 +151,44 @@ async function show(calls: NodeCalls, { values, id }: Asked): Promise<void> {
 async function limit(calls: NodeCalls, { values, id }: Asked): Promise<void> {
   const limits = limitsIn(values);
   if (Object.keys(limits).length === 0)
-    throw slip('limit it to what? --bucket, --read-only, --policy, --expires');
-  if (values['read-only'] === true && values.bucket === undefined && (await find(calls, id)).limited)
-    throw slip(
-      "the key has a policy, which this replaces: name its buckets too (--bucket NAME, or --bucket '*')",
-    );
-  const changed = await calls.askAny('AdminLimitKey', { access_key_id: id, ...limits });
+    throw slip('limit it to what? --bucket, --read-only, --read-write, --replication, --policy, --expires');
+  const changed = await sendLimits(
+    limits,
+    (sent) => calls.askAny('AdminLimitKey', { access_key_id: id, ...sent }),
+    async () => (await find(calls, id)).policy ?? '',
+  );
   say(`${id}  ${describe(changed)}`);
+}
+
+/** A node of an earlier version refuses a scope as an unknown field. It gets the equivalent policy instead. */
+async function sendLimits<Reply>(
+  limits: Limits,
+  send: (limits: Limits) => Promise<Reply>,
+  currentPolicy: () => Promise<string>,
+): Promise<Reply> {
+  try {
+    return await send(limits);
+  } catch (error) {
+    if (!refusesScope(error)) throw error;
+  }
+  const { expires } = limits;
+  return send({
+    policy: policyFor(await currentPolicy(), limits),
+    ...(expires !== undefined && { expires }),
+  });
+}
+
+function refusesScope(error: unknown): boolean {
+  const cause = isPredastoreError(error) ? error.cause : undefined;
+  return isS3Error(cause) && cause.code === 'ValidationError' && cause.message.includes('unknown field');
+}
+
+function policyFor(before: string, change: Partial<KeyScope>): string {
+  try {
+    return policyWithScope(before, change);
+  } catch (error) {
+    throw isS3Error(error) ? slip(messageOf(error)) : error;
+  }
 }
 
 async function revoke(calls: NodeCalls, { id }: Asked): Promise<void> {
@@ -153,16 +196,33 @@ async function revoke(calls: NodeCalls, { id }: Asked): Promise<void> {
   say(`${id}  is revoked (${describe(ended)})`);
 }
 
-function limitsIn(values: Values): { policy?: string; expires?: string } {
-  const { bucket: buckets, 'read-only': readOnly = false, policy: file, expires } = values;
-  const isNarrowed = buckets !== undefined || readOnly;
-  if (file !== undefined && isNarrowed)
-    throw slip('--policy says it all: leave out --bucket and --read-only');
-  const policy = isNarrowed ? keyPolicy(buckets ?? [], readOnly) : file && policyIn(file);
+function limitsIn(values: Values): Limits {
+  const { policy: file, expires } = values;
+  const scope = scopeIn(values);
+  if (file !== undefined && Object.keys(scope).length > 0)
+    throw slip('--policy says it all: leave out --bucket, --read-only, --read-write and --replication');
   return {
-    ...(policy !== undefined && { policy }),
+    ...scope,
+    ...(file !== undefined && { policy: policyIn(file) }),
     ...(expires !== undefined && { expires: endOf(expires) }),
   };
+}
+
+function scopeIn(values: Values): Partial<KeyScope> {
+  const readOnly = eitherOf(values, 'read-only', 'read-write');
+  const replication = eitherOf(values, 'replication', 'no-replication');
+  return {
+    ...(values.bucket !== undefined && { buckets: values.bucket }),
+    ...(readOnly !== undefined && { read_only: readOnly }),
+    ...(replication !== undefined && { replication }),
+  };
+}
+
+/** True for the first of two opposite flags, false for the second, undefined for neither. */
+function eitherOf(values: Values, on: keyof Values, off: keyof Values): boolean | undefined {
+  if (values[off] !== true) return values[on] === true ? true : undefined;
+  if (values[on] === true) throw slip(`give either --${on} or --${off}`);
+  return false;
 }
 
 function policyIn(file: string): string {
@@ -183,13 +243,18 @@ function endOf(text: string): string {
   return new Date(endMs).toISOString();
 }
 
-function describe({ account, name, expires, limited }: Omit<Key, 'policy'>): string {
+function describe({ account, name, expires, limited, scope }: Omit<Key, 'policy'>): string {
   return [
     `account ${account}`,
     ...(name === '' ? [] : [JSON.stringify(name)]),
     limited ? 'limited by a policy' : 'may do what its account may',
+    ...(scope === undefined ? [] : [describeScope(scope)]),
     expires === '' ? 'does not end' : `ends ${expires}`,
   ].join(', ');
+}
+
+function describeScope({ buckets, read_only: readOnly, replication }: KeyScope): string {
+  return `${readOnly ? 'read-only' : 'read-write'}${replication ? ' with replication' : ''} in ${buckets.join(' ') || 'all buckets'}`;
 }
 
 function print(value: unknown): void {

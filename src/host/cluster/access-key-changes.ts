@@ -3,12 +3,13 @@
 // Invariant: a secret leaves this file sealed, or once to whoever asked for the key.
 
 import { parseIdentityPolicy, PolicyProblem } from '../../auth/policy/document.ts';
+import { policyWithScope, scopeOf } from '../../auth/policy/key-scope.ts';
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX } from '../../core/limits.ts';
+import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX } from '../../core/limits.ts';
 import type { AccessKeyTable } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
@@ -21,6 +22,8 @@ const ID_ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 const ID_CHARACTERS = 16;
 /** 40 characters, as programs expect of a secret. */
 const SECRET_BYTES = 30;
+/** A list omits the scope of a longer policy, so that a page of keys fits into one message. */
+const LISTED_POLICY_CHARACTERS_MAX = 1000;
 
 export interface AccessKeyChangesParts {
   readonly keys: AccessKeyTable;
@@ -33,6 +36,7 @@ export interface AccessKeyChangesParts {
 }
 
 type Description = ReplyOf<'AdminRevokeKey'>;
+type Limits = Omit<RequestOf<'AdminLimitKey'>, 'access_key_id'>;
 
 export class AccessKeyChanges implements AdminKeys {
   readonly #parts: AccessKeyChangesParts;
@@ -44,7 +48,7 @@ export class AccessKeyChanges implements AdminKeys {
   readonly create = async (request: RequestOf<'AdminCreateKey'>): Promise<ReplyOf<'AdminCreateKey'>> => {
     const { keys, cipher, isConfigured, clock, random, log } = this.#parts;
     if (keys.list().length >= ACCESS_KEYS_MAX) throw refusal(`there are ${ACCESS_KEYS_MAX} keys already`);
-    const { access_key_id: id = newId(random), name = '', account, policy, expires } = request;
+    const { access_key_id: id = newId(random), name = '', account } = request;
     if ((request.access_key_id === undefined) !== (request.secret_access_key === undefined))
       throw refusal('a key that programs have already needs its id and its secret');
     if (isConfigured(id)) throw refusal(`${id} is a key of the configuration`);
@@ -56,7 +60,7 @@ export class AccessKeyChanges implements AdminKeys {
       name,
       secret: cipher.encrypt(id, secret, random),
       created: new Date(clock.nowMs()).toISOString(),
-      ...this.#limits({ policy, expires }),
+      ...this.#limits(request, {}),
     };
     if (!(await keys.add(record))) throw refusal(`there is a key ${id} already`);
     log.warn('an access key was made', { id, account, name });
@@ -76,21 +80,15 @@ export class AccessKeyChanges implements AdminKeys {
     const rest = all.filter((record) => record.id > after);
     const page = rest.slice(0, ACCESS_KEYS_PER_PAGE_MAX);
     const next = rest.length > page.length ? (page.at(-1)?.id ?? '') : '';
-    return Promise.resolve({ keys: page.map(describe), next });
+    return Promise.resolve({ keys: page.map(describeInList), next });
   };
 
   readonly limit = async (request: RequestOf<'AdminLimitKey'>): Promise<Description> => {
-    const { access_key_id: id, policy, expires } = request;
-    const limits = this.#limits({ policy, expires });
-    const changed = await this.#parts.keys.change(
-      id,
-      ({ policy: policyBefore, expires: endBefore, ...rest }) => ({
-        ...rest,
-        ...(policy === undefined && policyBefore !== undefined && { policy: policyBefore }),
-        ...(expires === undefined && endBefore !== undefined && { expires: endBefore }),
-        ...limits,
-      }),
-    );
+    const { access_key_id: id } = request;
+    const changed = await this.#parts.keys.change(id, (before) => {
+      const { policy: _policy, expires: _expires, ...rest } = before;
+      return { ...rest, ...this.#limits(request, before) };
+    });
     if (changed === undefined) throw noSuchKey(id);
     this.#parts.log.warn('an access key was limited', { id, expires: changed.expires });
     return describe(changed);
@@ -103,21 +101,35 @@ export class AccessKeyChanges implements AdminKeys {
     return describe(removed);
   };
 
-  /** The fields of a record for what was asked; empty texts lift a limit. */
-  #limits(asked: {
-    readonly policy: string | undefined;
-    readonly expires: string | undefined;
-  }): Pick<AccessKeyRecord, 'policy' | 'expires'> {
-    const { policy = '', expires = '' } = asked;
-    if (policy !== '') requirePolicy(policy);
-    const endMs = Date.parse(expires);
-    if (expires !== '' && !(endMs > this.#parts.clock.nowMs()))
-      throw refusal(`${expires} is no time to come; write it like 2027-01-31T00:00:00Z`);
-    return {
-      ...(policy !== '' && { policy }),
-      ...(expires !== '' && { expires: new Date(endMs).toISOString() }),
-    };
+  /** The limits of a record after a request. An absent field keeps its limit, and an empty text lifts it. */
+  #limits(
+    asked: Limits,
+    before: Pick<AccessKeyRecord, 'policy' | 'expires'>,
+  ): Pick<AccessKeyRecord, 'policy' | 'expires'> {
+    const policy = policyAfter(asked, before.policy ?? '');
+    const expires = asked.expires === undefined ? (before.expires ?? '') : this.#expiry(asked.expires);
+    return { ...(policy !== '' && { policy }), ...(expires !== '' && { expires }) };
   }
+
+  #expiry(text: string): string {
+    if (text === '') return '';
+    const endMs = Date.parse(text);
+    if (!(endMs > this.#parts.clock.nowMs()))
+      throw refusal(`${text} is no time to come; write it like 2027-01-31T00:00:00Z`);
+    return new Date(endMs).toISOString();
+  }
+}
+
+function policyAfter(asked: Limits, before: string): string {
+  const hasScope = (asked.buckets ?? asked.read_only ?? asked.replication) !== undefined;
+  if (hasScope && asked.policy !== undefined)
+    throw refusal('Send either a policy, or buckets, read_only and replication, but not both.');
+  const policy = hasScope ? policyWithScope(before, asked) : asked.policy;
+  if (policy === undefined) return before;
+  if (hasScope && policy.length > BUCKET_POLICY_BYTES_MAX)
+    throw refusal('The buckets do not fit into one policy. Name fewer, or use a pattern such as logs-*.');
+  if (policy !== '') requirePolicy(policy);
+  return policy;
 }
 
 function requirePolicy(text: string): void {
@@ -130,7 +142,16 @@ function requirePolicy(text: string): void {
   }
 }
 
-function describe({ id, account, name, created, expires = '', policy }: AccessKeyRecord): Description {
+function describe(record: AccessKeyRecord): Description {
+  const scope = scopeOf(record.policy ?? '');
+  return { ...summarize(record), ...(scope !== undefined && { scope }) };
+}
+
+function describeInList(record: AccessKeyRecord): Description {
+  return (record.policy ?? '').length > LISTED_POLICY_CHARACTERS_MAX ? summarize(record) : describe(record);
+}
+
+function summarize({ id, account, name, created, expires = '', policy }: AccessKeyRecord): Description {
   return { access_key_id: id, account, name, created, expires, limited: policy !== undefined };
 }
 

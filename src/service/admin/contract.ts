@@ -327,6 +327,18 @@ const keyPolicy = text(
   'What the key may do, as IAM writes policies of users: JSON. Empty: whatever its account may do.',
 );
 const keyEnd = text(64, 'When the key ends, ISO 8601. Empty: never.');
+const keyBuckets = list(
+  1000,
+  text([1, 255]),
+  'The key may use only these buckets. Empty: all buckets of its account.',
+);
+const keyReadOnly = flag('The key may only read.');
+const keyReplication = flag('The key may write replicas for another site.');
+const keyScope = {
+  buckets: keyBuckets.optional(),
+  read_only: keyReadOnly.optional(),
+  replication: keyReplication.optional(),
+};
 const accessKey = {
   access_key_id: accessKeyId,
   account: text([12, 12], 'Twelve digits.'),
@@ -334,6 +346,10 @@ const accessKey = {
   created: text(64, 'ISO 8601.'),
   expires: keyEnd,
   limited: flag('It has a policy.'),
+  scope: object(
+    { buckets: keyBuckets, read_only: keyReadOnly, replication: keyReplication },
+    'What its policy was built from. Absent for a custom policy or none. In a list of all keys, also absent if the policy names many buckets.',
+  ).optional(),
 };
 
 export const adminCreateKey = operation('AdminCreateKey', {
@@ -344,6 +360,7 @@ export const adminCreateKey = operation('AdminCreateKey', {
     account: text([12, 12], 'Whose it is: twelve digits.', '^[0-9]{12}$'),
     name: text(128, 'What people call it.').optional(),
     policy: keyPolicy.optional(),
+    ...keyScope,
     expires: keyEnd.optional(),
     access_key_id: accessKeyId.optional(),
     secret_access_key: text([8, 128], 'Of a key that programs have already. Absent: a new one.').optional(),
@@ -474,7 +491,12 @@ export const adminLimitKey = operation('AdminLimitKey', {
   about: 'Changes what an access key may do, and until when. What is absent stays as it is.',
   subject: 's3.admin.limitkey',
   errors: ['InvalidRequest', 'ServiceUnavailable'],
-  request: { access_key_id: accessKeyId, policy: keyPolicy.optional(), expires: keyEnd.optional() },
+  request: {
+    access_key_id: accessKeyId,
+    policy: keyPolicy.optional(),
+    ...keyScope,
+    expires: keyEnd.optional(),
+  },
   reply: accessKey,
 });
 

@@ -217,8 +217,8 @@ test('a key that an operator makes works on every node at once, does what it may
     /not authorized/,
   );
   expect((await cluster.predastore('key', 'list')).text).toContain(`${accessKeyId}  account`);
-  const widened = await cluster.predastore('key', 'limit', accessKeyId, '--read-only');
-  expect(widened).toMatchObject({ code: 2, text: expect.stringMatching(/name its buckets too/) });
+  const limited = await cluster.predastore('key', 'limit', accessKeyId, '--bucket', 'objects');
+  expect(limited).toMatchObject({ code: 0, text: expect.stringContaining('read-only in objects') });
   expect(await cluster.predastore('key', 'revoke', accessKeyId)).toMatchObject({ code: 0 });
   for (const node of [1, 2, 3]) await expect(ask(node)).rejects.toThrow(/does not exist in our records/);
 }, 60_000);

@@ -91,6 +91,62 @@ test('a policy narrows it, an end ends it, and both can be lifted', async () => 
   expect([await keys.find(id), await keys.identityOf(ACCOUNT, arn)]).toEqual([undefined, undefined]);
 });
 
+/** The exact texts that earlier versions stored for "buckets a and b, read-only". */
+const READ_A_B =
+  '{"Effect":"Allow","Action":["s3:Get*","s3:List*"],"Resource":["arn:aws:s3:::a","arn:aws:s3:::a/*","arn:aws:s3:::b","arn:aws:s3:::b/*"]}';
+const OF_EARLIER_CLI = `{"Version":"2012-10-17","Statement":[${READ_A_B},{"Effect":"Allow","Action":"kms:Decrypt","Resource":"*"}]}`;
+const OF_EARLIER_CONSOLE = `{"Version":"2012-10-17","Statement":${READ_A_B}}`;
+
+test.each([
+  ['a scope', { buckets: ['a', 'b'], read_only: true }],
+  ['the policy of an earlier CLI', { policy: OF_EARLIER_CLI }],
+  ['the policy of an earlier console', { policy: OF_EARLIER_CONSOLE }],
+])('a key created with %s keeps the part of its scope that a change omits', async (_what, asked) => {
+  const { access_key_id } = await changes.create({ account: ACCOUNT, ...asked });
+  const scopeAfter = async (change) => (await changes.limit({ access_key_id, ...change })).scope;
+  expect(await scopeAfter({ buckets: ['a', 'b'] })).toMatchObject({ buckets: ['a', 'b'], read_only: true });
+  expect(table.get(access_key_id).policy).toBe(OF_EARLIER_CLI);
+  expect(await scopeAfter({ buckets: ['a'] })).toMatchObject({ buckets: ['a'], read_only: true });
+  expect(await scopeAfter({ read_only: false })).toMatchObject({ buckets: ['a'], read_only: false });
+  expect(await scopeAfter({ expires: '' })).toMatchObject({ buckets: ['a'], read_only: false });
+  expect(await scopeAfter({ read_only: true })).toMatchObject({ buckets: ['a'], read_only: true });
+});
+
+test('the permission to write replicas follows the buckets, and ends when the key becomes read-only', async () => {
+  const { access_key_id } = await changes.create({ account: ACCOUNT, replication: true });
+  await changes.limit({ access_key_id, buckets: ['a'] });
+  expect(JSON.parse(table.get(access_key_id).policy).Statement[2]).toEqual({
+    Effect: 'Allow',
+    Action: ['s3:ReplicateObject', 's3:ReplicateDelete'],
+    Resource: ['arn:aws:s3:::a', 'arn:aws:s3:::a/*'],
+  });
+  expect((await changes.list({})).keys).toMatchObject([{ scope: { buckets: ['a'], replication: true } }]);
+  await changes.limit({ access_key_id, read_only: true });
+  expect(table.get(access_key_id).policy).not.toContain('Replicate');
+  await expect(changes.limit({ access_key_id, replication: true })).rejects.toThrow(/read-only key/);
+});
+
+test('a read-only key of all buckets keeps a policy when it may write again', async () => {
+  const { access_key_id } = await changes.create({ account: ACCOUNT, read_only: true });
+  expect(await changes.limit({ access_key_id, read_only: false })).toMatchObject({
+    limited: true,
+    scope: { buckets: ['*'], read_only: false },
+  });
+});
+
+test.each([READ_PHOTOS, OF_EARLIER_CLI.replace('"Allow","Action":"kms', '"Deny","Action":"kms')])(
+  'only a complete scope replaces the custom policy %s',
+  async (policy) => {
+    const { access_key_id, scope } = await changes.create({ account: ACCOUNT, policy });
+    expect(scope).toBeUndefined();
+    for (const change of [{ buckets: ['a'] }, { read_only: true }])
+      await expect(changes.limit({ access_key_id, ...change })).rejects.toThrow(/custom policy/);
+    expect(table.get(access_key_id).policy).toBe(policy);
+    await changes.limit({ access_key_id, buckets: ['a', 'b'], read_only: true });
+    expect(table.get(access_key_id).policy).toBe(OF_EARLIER_CLI);
+  },
+);
+
 test('a key that was made at another node a moment ago is found there', async () => {
   const { access_key_id: id, secret_access_key: secret } = await changes.create({ account: ACCOUNT });
   table.behind = table.records;
@@ -135,6 +191,8 @@ test.each([
   ],
   ['an id without its secret', { access_key_id: 'MINE' }, /id and its secret/],
   ['a policy that is none', { policy: '[]' }, /JSON/],
+  ['a policy beside a scope', { policy: '', read_only: true }, /not both/],
+  ['more buckets than fit into a policy', { buckets: Array(500).fill('some-bucket') }, /Name fewer/],
   ['an end in the past', { expires: '1970-01-01' }, /no time to come/],
   ['an end that is no time', { expires: 'tomorrow' }, /no time to come/],
 ])('refuses %s', async (_what, asked, words) => {

@@ -1,0 +1,78 @@
+// The scope of an access key: which buckets it may use, and what it may do there. This file turns a
+// scope into a policy and back. Only the policy is stored.
+
+import { S3Error } from '../../contracts/s3-errors.ts';
+
+/** Named as in the admin operations. */
+export interface KeyScope {
+  /** Empty: all buckets of the account. */
+  readonly buckets: string[];
+  readonly read_only: boolean;
+  /** The policy names the actions that write replicas for another site. */
+  readonly replication: boolean;
+}
+
+const UNLIMITED: KeyScope = { buckets: [], read_only: false, replication: false };
+const READ_ACTIONS = ['s3:Get*', 's3:List*'];
+const REPLICA_ACTIONS = ['s3:ReplicateObject', 's3:ReplicateDelete'];
+const KMS_ACTIONS = ['kms:Decrypt', 'kms:Encrypt', 'kms:GenerateDataKey', 'kms:ReEncrypt*'];
+const OBJECTS_OF_BUCKET = /"arn:aws:s3:::([^"]+)\/\*"/g;
+
+/**
+ * The policy of a key after a change of its scope; what `change` omits is kept. `before` is empty for a key
+ * without a policy. A custom policy is replaced only by a complete scope, because a default could grant more.
+ */
+export function policyWithScope(before: string, change: Partial<KeyScope>): string {
+  const kept = before === '' ? UNLIMITED : scopeOf(before);
+  const buckets = change.buckets ?? kept?.buckets;
+  const readOnly = change.read_only ?? kept?.read_only;
+  if (buckets === undefined || readOnly === undefined) {
+    throw new S3Error(
+      'InvalidRequest',
+      'The key has a custom policy, and replacing it may grant more. Send a new policy, or name both the buckets and whether the key is read-only or read-write.',
+    );
+  }
+  const replication = replicationAfter(kept, change, readOnly);
+  // The policy also withholds the admin operations, so a key of all buckets keeps one and shows it as "*".
+  const isEverything = buckets.length === 0 && !readOnly;
+  return policyOf({ buckets: isEverything ? ['*'] : buckets, read_only: readOnly, replication });
+}
+
+function replicationAfter(kept: KeyScope | undefined, change: Partial<KeyScope>, readOnly: boolean): boolean {
+  if (readOnly && change.replication === true)
+    throw new S3Error('InvalidRequest', 'A read-only key cannot write replicas. Make it read-write.');
+  return !readOnly && (change.replication ?? kept?.replication ?? false);
+}
+
+/** The scope that a policy was built from; undefined for a custom policy. */
+export function scopeOf(policy: string): KeyScope | undefined {
+  const [firstStatement = ''] = policy.split('}', 1);
+  const buckets = [...firstStatement.matchAll(OBJECTS_OF_BUCKET)].flatMap(([, name]) => name ?? []);
+  return [
+    { buckets, read_only: true, replication: false },
+    { buckets, read_only: false, replication: false },
+    { buckets, read_only: false, replication: true },
+  ].find((scope) => policy === policyOf(scope) || policy === earlierPolicyOf(scope));
+}
+
+// Stored policies are recognized by their exact text. If this text changes, scopeOf must still accept the old one.
+function policyOf(scope: KeyScope): string {
+  const kms = { Effect: 'Allow', Action: scope.read_only ? 'kms:Decrypt' : KMS_ACTIONS, Resource: '*' };
+  const access = bucketStatement(scope);
+  const replicas = scope.replication ? [{ ...access, Action: REPLICA_ACTIONS }] : [];
+  return JSON.stringify({ Version: '2012-10-17', Statement: [access, kms, ...replicas] });
+}
+
+/** What the console of earlier versions stored: it lacks the statement for SSE-KMS. */
+function earlierPolicyOf(scope: KeyScope): string {
+  return JSON.stringify({ Version: '2012-10-17', Statement: bucketStatement(scope) });
+}
+
+function bucketStatement({ buckets, read_only: readOnly }: KeyScope): object {
+  const resources = buckets.flatMap((bucket) => [`arn:aws:s3:::${bucket}`, `arn:aws:s3:::${bucket}/*`]);
+  return {
+    Effect: 'Allow',
+    Action: readOnly ? READ_ACTIONS : 's3:*',
+    Resource: resources.length === 0 ? '*' : resources,
+  };
+}
