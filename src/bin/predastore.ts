@@ -24,6 +24,7 @@ const OPERATOR_COMMANDS: Readonly<Record<string, CommandLoader>> = {
   node: async () => (await import('./commands/node.ts')).node,
   key: async () => (await import('./commands/key.ts')).key,
   kms: async () => (await import('./commands/kms.ts')).kms,
+  site: async () => (await import('./commands/site.ts')).site,
   replication: async () => (await import('./commands/replication.ts')).replication,
   'rebuild-metadata': async () => (await import('./commands/rebuild-metadata.ts')).rebuildMetadata,
   env: async () => (await import('./commands/env.ts')).env,

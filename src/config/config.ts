@@ -77,6 +77,12 @@ export interface SiteConfig {
   readonly secretAccessKey: string;
   /** Authorities of its certificate; absent: those of the system. */
   readonly caFile?: string;
+  /** The same as PEM text, for a site that was added at run time. */
+  readonly ca?: string;
+  /** The accounts that may use it, or `*`; absent: the metadata says (replication/sites/site-access.ts). */
+  readonly accounts?: readonly string[];
+  /** Patterns for the source buckets that may use it; absent: the metadata says, by default all. */
+  readonly buckets?: readonly string[];
   /** UDP port for copies over QUIC; absent: that of the endpoint. 0: none. */
   readonly quicPort?: number;
   /** Absent: as fast as the line is. 0: nothing goes there outside of `fullSpeed`. */
@@ -285,6 +291,8 @@ export interface S3Config {
    * 2026.
    */
   readonly blockCustomerKeys: boolean;
+  /** Replica headers need a policy that names the action; `s3:*` is not enough. */
+  readonly explicitReplicaPermission: boolean;
   /**
    * Who owns what is written to new buckets that say nothing of it; AWS's default is `BucketOwnerEnforced`,
    * where buckets take no ACLs.

@@ -127,6 +127,10 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
         'false',
         'New buckets refuse SSE-C until PutBucketEncryption allows it, as at AWS since 2026.',
       ],
+      explicit_replica_permission: [
+        'false',
+        'Only a policy that names s3:ReplicateObject or s3:ReplicateDelete allows replicas; s3:* does not.',
+      ],
       object_ownership: [
         '"BucketOwnerEnforced"',
         'Of new buckets; "ObjectWriter" takes ACLs, for software from before 2023.',
@@ -265,6 +269,8 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
       access_key_id: ['-', 'A key there, which may write and s3:ReplicateObject, s3:ReplicateDelete.'],
       secret_access_key: ['', 'Its secret; either this, or the next one.'],
       secret_access_key_file: ['', 'A file with it, mode 0600.'],
+      accounts: ['', 'Accounts that may use it, or ["*"]. Without it: one account (docs/replication.md).'],
+      buckets: ['["*"]', 'Source buckets that may use it; patterns with * and ? are allowed.'],
       ca_file: ['', 'Authority of its certificate. Without it: those that the system trusts.'],
       quic_port: ['that of the endpoint', 'Its UDP port for copies over QUIC. 0: they take HTTPS.'],
       rate_mib: [

@@ -1,5 +1,6 @@
 // Credentials, identities and buckets: `[[auth]]`, `[iam]` and `[[bucket]]`.
 
+import { SITE_USERS_MAX } from '../contracts/sites.ts';
 import { bucketNameProblem } from '../core/bucket-name.ts';
 import type {
   DailyHours,
@@ -13,7 +14,7 @@ import type {
   SiteConfig,
 } from './config.ts';
 import { NATS_URL, pathIn } from './parse-services.ts';
-import { ACCOUNT_ID, OPTIONAL_PORT_BOUNDS, type Section } from './section.ts';
+import { ACCOUNT_ID, OPTIONAL_PORT_BOUNDS, Section, type Table } from './section.ts';
 
 /** Reads the file that a setting names; the path may be relative to the configuration. */
 export type SecretReader = (path: string) => string;
@@ -21,6 +22,7 @@ export type SecretReader = (path: string) => string;
 const ACCESS_KEY_ID = /^[A-Za-z0-9._@+-]{3,128}$/;
 const SITE_NAME = /^[A-Za-z0-9-]{1,64}$/;
 const SITE_ENDPOINT = /^https?:\/\/[^\s/@?#]+\/?$/;
+const SITE_ACCOUNT = /^([0-9]{12}|\*)$/;
 const MIB = 1024 ** 2;
 const SITE_RATE_BOUNDS = { min: 0, max: 100_000 };
 const HOURS = /^([01]\d|2[0-3]):([0-5]\d)-([01]\d|2[0-3]):([0-5]\d)$/;
@@ -157,30 +159,63 @@ function parseKeyGuardLogin(section: Section, directory: string): KeyGuardLogin 
 }
 
 /** Other stores that buckets may be copied to. */
-export function parseSites(
-  root: Section,
-  { directory, region, readSecret }: SiteSources,
-): readonly SiteConfig[] {
+export function parseSites(root: Section, sources: SiteSources): readonly SiteConfig[] {
   const known = new Set<string>();
   return root.sections('site').map((section) => {
-    const name = section.matching('name', SITE_NAME, 'letters, digits and hyphens');
-    if (known.has(name)) section.refuse('name', `"${name}" is used twice`, 'Remove one [[site]] entry.');
-    known.add(name);
-    const caFile = pathIn(directory, section.optionalString('ca_file'));
-    const quicPort = section.optionalInteger('quic_port', OPTIONAL_PORT_BOUNDS);
-    const site = {
-      name,
-      endpoint: section.matching('endpoint', SITE_ENDPOINT, 'an address like "https://10.9.0.1:8443"'),
-      region: section.optionalString('region') ?? region,
-      accessKeyId: section.matching('access_key_id', ACCESS_KEY_ID, '3 to 128 letters, digits or "._@+-"'),
-      secretAccessKey: parseSecret(section, readSecret),
-      ...(caFile === undefined ? {} : { caFile }),
-      ...(quicPort === undefined ? {} : { quicPort }),
-      ...parseRate(section),
-    };
-    section.finish();
+    const site = parseSite(section, sources);
+    if (known.has(site.name))
+      section.refuse('name', `"${site.name}" is used twice`, 'Remove one [[site]] entry.');
+    known.add(site.name);
     return site;
   });
+}
+
+/** Parses the settings of a site that is added at run time. They have the names of `[[site]]`, and name no files. */
+export function parseSiteSettings(settings: Table, region: string): SiteConfig {
+  const given = Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
+  const section = new Section(`site ${String(settings['name'])}`, '', given);
+  const readSecret = (): string =>
+    section.refuse('secret_access_key_file', 'cannot be used at run time', 'Pass the secret itself.');
+  return parseSite(section, { directory: '', region, readSecret });
+}
+
+function parseSite(section: Section, { directory, region, readSecret }: SiteSources): SiteConfig {
+  const caFile = pathIn(directory, section.optionalString('ca_file'));
+  const quicPort = section.optionalInteger('quic_port', OPTIONAL_PORT_BOUNDS);
+  const accounts = parseSiteUsers(section, 'accounts', SITE_ACCOUNT, 'twelve digits or "*"');
+  const buckets = parseSiteUsers(section, 'buckets', POLICY_BUCKET, 'a bucket name or pattern');
+  const site = {
+    name: section.matching('name', SITE_NAME, 'letters, digits and hyphens'),
+    endpoint: section.matching('endpoint', SITE_ENDPOINT, 'an address like "https://10.9.0.1:8443"'),
+    region: section.optionalString('region') ?? region,
+    accessKeyId: section.matching('access_key_id', ACCESS_KEY_ID, '3 to 128 letters, digits or "._@+-"'),
+    secretAccessKey: parseSecret(section, readSecret),
+    ...(caFile === undefined ? {} : { caFile }),
+    ...(quicPort === undefined ? {} : { quicPort }),
+    ...(accounts && { accounts }),
+    ...(buckets && { buckets }),
+    ...parseRate(section),
+  };
+  if (!URL.canParse(site.endpoint))
+    section.refuse('endpoint', `is not a valid URL, got "${site.endpoint}"`, 'Correct its host or port.');
+  section.finish();
+  return site;
+}
+
+/** An empty list allows nobody, so it differs from a missing one. */
+function parseSiteUsers(
+  section: Section,
+  key: string,
+  pattern: RegExp,
+  meaning: string,
+): readonly string[] | undefined {
+  if (!section.has(key)) return undefined;
+  const names = section.strings(key);
+  const wrong = names.find((name) => !pattern.test(name));
+  if (wrong !== undefined) section.refuse(key, `has "${wrong}", which is not ${meaning}`, 'Correct it.');
+  if (names.length > SITE_USERS_MAX)
+    section.refuse(key, `has more than ${SITE_USERS_MAX} entries`, 'Use a wildcard, or add a second site.');
+  return names;
 }
 
 function parseRate(section: Section): Pick<SiteConfig, 'bytesPerSecondMax' | 'fullSpeed'> {

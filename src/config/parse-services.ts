@@ -78,6 +78,7 @@ export function parseS3(root: Section): { s3: S3Config; endpoint: EndpointDefaul
     signatureV2: section.oneOf('signature_v2', ['none', 'presigned', 'all'], 'all'),
     blockPublicAccess: section.boolean('block_public_access', false),
     blockCustomerKeys: section.boolean('block_customer_keys', false),
+    explicitReplicaPermission: section.boolean('explicit_replica_permission', false),
     objectOwnership: section.oneOf('object_ownership', OBJECT_OWNERSHIPS, 'BucketOwnerEnforced'),
     metrics: section.boolean('metrics', true),
     console: section.boolean('console', true),

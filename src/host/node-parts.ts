@@ -53,6 +53,8 @@ import { startAccessLog, type AccessLogPlan } from './start/start-access-log.ts'
 import { TrafficShare } from './traffic/share-traffic.ts';
 import { tracedShards } from './tracing/traced-parts.ts';
 import { startReplication } from './start/start-replication.ts';
+import { startSites } from './start/start-sites.ts';
+import type { Sites } from '../replication/sites/open-sites.ts';
 import { startStoreGauges } from './store-gauges.ts';
 import { startUsageGauges } from './usage-gauges.ts';
 
@@ -148,7 +150,8 @@ export class NodeParts {
         startKeys(metadata, { config: this.#settings.config, clusterKey: keys.clusterKey }, this.#runtime),
       (started) => started.stop(),
     );
-    await this.#startEdges(planes, identities, made);
+    const sites = startSites(this.#settings.config, metadata.sites, keys.clusterKey, this.#runtime);
+    await this.#startEdges(planes, identities, made, sites);
     return planes.store;
   }
 
@@ -326,6 +329,7 @@ export class NodeParts {
     { bus, metadata, membership, shards, store }: Planes,
     identities: Identities,
     { adminKeys, keyService }: ClusterKeys,
+    sites: Sites,
   ): Promise<void> {
     const { config, node } = this.#settings;
     const { clock, random, log } = this.#runtime;
@@ -356,10 +360,10 @@ export class NodeParts {
     const edges = { config, self, bus, localBodies, stores, identities, admission, metadata };
     const replication = await this.#parts.start(
       'replication',
-      () => startReplication({ config, self, bus, metadata, objects: stores.objects }, this.#runtime),
+      () => startReplication({ ...edges, objects: stores.objects, sites: sites.connections }, this.#runtime),
       (started) => started.stop(),
     );
-    const made = { adminKeys, keyService, adminReplication: replication.answer };
+    const made = { adminKeys, keyService, sites, adminReplication: replication.answer };
     const rateLimits = await this.#startRateLimits({ bus, metadata });
     const plan = { ...edges, ...tickets, ...admin, ...made, rateLimits };
     const service = await this.#parts.start(

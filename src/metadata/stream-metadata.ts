@@ -5,6 +5,7 @@ import type { BusConnection } from '../bus/connection.ts';
 import { StreamTail } from '../bus/stream-tail.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { RateLimitTable } from '../contracts/rate-limits.ts';
+import type { SiteTable } from '../contracts/sites.ts';
 import type { UsageTable } from '../contracts/usage.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -37,6 +38,7 @@ import { accessKeyTable, kmsKeyTable, type AccessKeyTable, type KmsKeyTable } fr
 import { memberTable, type MemberTable } from './tables/member-table.ts';
 import { lifecycleTable, rateLimitTable, usageTable, type LifecycleTable } from './tables/note-tables.ts';
 import { objectTable, type ObjectTable } from './tables/object-table.ts';
+import { siteTable } from './tables/site-table.ts';
 import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
 import { versionTable, type VersionTable } from './tables/version-table.ts';
@@ -121,6 +123,7 @@ export class StreamMetadata {
   readonly lifecycle: LifecycleTable;
   readonly usage: UsageTable;
   readonly rateLimits: RateLimitTable;
+  readonly sites: SiteTable;
   readonly blobs: BlobLedger;
   /** Whether there is room for more metadata: asked before a body is taken. */
   readonly room: MetadataRoom;
@@ -170,6 +173,7 @@ export class StreamMetadata {
     this.lifecycle = lifecycleTable(tables);
     this.usage = usageTable(tables);
     this.rateLimits = rateLimitTable(tables);
+    this.sites = siteTable(tables);
     this.blobs = new BlobLedger({ ...parts, ...tables });
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
     const following = {

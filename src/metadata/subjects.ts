@@ -48,6 +48,7 @@ const GUARDS = `${ROOT}_g.`;
 const NOTES = `${ROOT}_m.`;
 const QUOTAS = `${NOTES}quota.`;
 const RATE_LIMITS = `${NOTES}rate.`;
+const SITES = `${NOTES}site.`;
 
 /** Every note of the cluster about itself. */
 export const ALL_NOTES: readonly string[] = [`${WITNESSES}>`, `${NOTES}>`];
@@ -205,9 +206,18 @@ export function rateLimitAccount(subject: string): string | undefined {
   return decodeName(subject.slice(RATE_LIMITS.length))?.toString('utf8');
 }
 
+export function siteSubject(name: string): string {
+  return `${SITES}${encodeName(name)}`;
+}
+
+/** Which replication site a subject names. */
+export function siteNameOf(subject: string): string | undefined {
+  return subject.startsWith(SITES) ? decodeName(subject.slice(SITES.length))?.toString('utf8') : undefined;
+}
+
 /** Notes that an operator has set. Unlike the others, they belong in backups. */
 export const isOperatorNote = (subject: string): boolean =>
-  subject.startsWith(QUOTAS) || subject.startsWith(RATE_LIMITS);
+  subject.startsWith(QUOTAS) || subject.startsWith(RATE_LIMITS) || subject.startsWith(SITES);
 
 /** Where a write is condemned (blob-ledger.ts). */
 export function condemnedSubject(write: WriteId): string {

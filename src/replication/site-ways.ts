@@ -126,7 +126,8 @@ export class SiteWays {
   }
 
   #authorities(): Promise<string> {
-    const { caFile } = this.#site;
+    const { ca, caFile } = this.#site;
+    if (ca !== undefined) return Promise.resolve(ca);
     return caFile === undefined ? trustedAuthorities() : readFile(caFile, 'utf8');
   }
 }

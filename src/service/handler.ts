@@ -2,7 +2,8 @@
 // messages.
 
 import type { OperationCall, OperationHandler, OperationReply } from '../bus/operation.ts';
-import type { ObjectOwnership } from '../contracts/bucket-settings.ts';
+import type { ObjectOwnership, ReplicationRule } from '../contracts/bucket-settings.ts';
+import type { BucketRecord } from '../contracts/records.ts';
 import type { UsageTable } from '../contracts/usage.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { AccountDirectory, IdentitySource } from '../auth/identity.ts';
@@ -47,6 +48,24 @@ export interface KeyService {
   readonly use: AdminAnswer<'AdminKmsUse'>;
 }
 
+/** The sites that buckets replicate to (src/replication/sites/). */
+export interface SiteService {
+  readonly access: {
+    /** Throws unless the bucket and the installer's account may use every destination. Returns the rules to store. */
+    admit(
+      bucket: BucketRecord,
+      installer: string,
+      rules: readonly ReplicationRule[],
+    ): Promise<readonly ReplicationRule[]>;
+  };
+  readonly admin: {
+    readonly add: AdminAnswer<'AdminAddSite'>;
+    readonly set: AdminAnswer<'AdminSetSite'>;
+    readonly list: () => Promise<ReplyOf<'AdminListSites'>>;
+    readonly remove: AdminAnswer<'AdminRemoveSite'>;
+  };
+}
+
 /** This node's copy of the metadata, which `buckets.resolve` and `identities` answer from. */
 export interface LocalView {
   /** See `RequestBarrier` in metadata/log/commits.ts. */
@@ -79,8 +98,10 @@ export interface ServiceParts {
   readonly everyAccountPrincipals?: ReadonlySet<string>;
   /** Counts those pages that held more than AWS would give: whether they are still needed. */
   readonly unlimitedPages?: CounterMetric;
-  /** Names of the sites that buckets may be copied to. */
-  readonly replicationSites?: readonly string[];
+  /** Absent: no bucket can be replicated. */
+  readonly sites?: SiteService;
+  /** Replica headers need a policy that names the action, even in the bucket's own account. */
+  readonly explicitReplicaPermission?: boolean;
   /** New buckets begin with all four switches of a public-access block on. */
   readonly blockPublicAccess?: boolean;
   /** New buckets take nothing under keys of clients until they are told to. */

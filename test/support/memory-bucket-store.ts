@@ -28,6 +28,10 @@ export class MemoryBucketStore implements BucketStore {
     return this.#records.get(name);
   }
 
+  all(): readonly BucketRecord[] {
+    return [...this.#records.values()];
+  }
+
   async create(request: CreateBucketRequest): Promise<CreateBucketOutcome> {
     if (this.#records.size >= this.bucketsMax) return { kind: 'too-many' };
     const existing = this.#records.get(request.name);

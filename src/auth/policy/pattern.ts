@@ -88,6 +88,11 @@ export class Pattern {
     return true;
   }
 
+  /** Whether it matches every text that begins with `beginning`. */
+  matchesAllBeginning(beginning: string, values: RequestValues): boolean {
+    return this.units(values)?.at(-1) === ANY_RUN && this.matches(beginning, values);
+  }
+
   /** Whether the request has a value for each of its variables. */
   isKnown(values: RequestValues): boolean {
     return this.units(values) !== undefined;

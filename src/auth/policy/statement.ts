@@ -22,6 +22,10 @@ export interface TextMatcher {
   matches(text: string, values: RequestValues): boolean;
   /** Whether the request has a value for each of its variables. */
   isKnown(values: RequestValues): boolean;
+  /** Whether it could match a text that begins with `beginning`. */
+  couldBegin(beginning: string): boolean;
+  /** Whether it matches every text that begins with `beginning`. */
+  matchesAllBeginning(beginning: string, values: RequestValues): boolean;
 }
 
 /** A list that must, or with `inverted` must not, have the subject in it. */

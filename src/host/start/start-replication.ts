@@ -21,6 +21,7 @@ import { Replicator } from '../../replication/replicator.ts';
 import { abortUpload } from '../../replication/send-parts.ts';
 import { OPEN_UPLOADS, SiteLine, type SiteLineParts } from '../../replication/site-line.ts';
 import { SitePace } from '../../replication/site-pace.ts';
+import type { ReplicationSites } from '../../replication/sites/replication-sites.ts';
 import { TransferGate } from '../../replication/transfer-gate.ts';
 
 const LEASE_KEY = 'replicator';
@@ -37,6 +38,7 @@ export interface ReplicationPlan {
   readonly bus: Bus;
   readonly metadata: Pick<MetadataStore, 'buckets' | 'versions'>;
   readonly objects: Pick<ObjectStore, 'get' | 'head' | 'revise'>;
+  readonly sites: ReplicationSites;
 }
 
 export interface Replication {

@@ -50,6 +50,7 @@ export interface ServicePlan extends ServerPlan {
   readonly adminKeys: ServiceParts['adminKeys'];
   readonly keyService: KeyService;
   readonly adminReplication: NonNullable<ServiceParts['adminReplication']>;
+  readonly sites: NonNullable<ServiceParts['sites']>;
   readonly usage: NonNullable<ServiceParts['usage']>;
   readonly rateLimits: NonNullable<ServiceParts['rateLimits']>;
 }
@@ -80,7 +81,8 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
     adminKeys: plan.adminKeys,
     keyService: plan.keyService,
     adminReplication: plan.adminReplication,
-    replicationSites: config.sites.map(({ name }) => name),
+    sites: plan.sites,
+    explicitReplicaPermission: config.s3.explicitReplicaPermission,
     usage: plan.usage,
     rateLimits: plan.rateLimits,
   };

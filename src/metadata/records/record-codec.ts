@@ -24,6 +24,7 @@ import type {
   TruncationRecord,
   UploadRecord,
 } from '../../contracts/records.ts';
+import { siteFields, type SiteRecord } from '../../contracts/sites.ts';
 import {
   anyFields,
   checked,
@@ -66,6 +67,7 @@ export function encodeRecord(
     | QuotaRecord
     | RateLimitRecord
     | RingRecord
+    | SiteRecord
     | SuccessionRecord
     | TruncationRecord
     | UploadRecord,
@@ -244,6 +246,7 @@ export const decodeQuota = (bytes: Uint8Array) =>
   (decode('quota', fields({ quota }, {}), bytes) as QuotaRecord).quota;
 export const decodeRateLimit = (bytes: Uint8Array) =>
   (decode('rate limit', fields({ rateLimit }, {}), bytes) as RateLimitRecord).rateLimit;
+export const decodeSite = (bytes: Uint8Array) => decode('site', siteFields, bytes) as SiteRecord;
 
 /** The record in these bytes: `check` takes it, and `read` makes something of it. */
 export function decode(

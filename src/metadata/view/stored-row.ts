@@ -114,7 +114,7 @@ export function* allRecordsOf(tables: ViewTables, transaction?: Transaction): Ge
   }
 }
 
-/** The same without the notes that describe one particular stream. Quotas and rate limits remain. */
+/** The same without the notes that describe one particular stream. Quotas, rate limits and sites remain. */
 export function* recordsOf(tables: ViewTables, transaction?: Transaction): Generator<ViewRecord> {
   for (const record of allRecordsOf(tables, transaction))
     if (!isNoteSubject(record.subject) || isOperatorNote(record.subject)) yield record;

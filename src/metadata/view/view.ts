@@ -20,6 +20,7 @@ import type {
   NodeRecord,
   RingRecord,
 } from '../../contracts/records.ts';
+import type { SiteRecord } from '../../contracts/sites.ts';
 import type { Usage } from '../../contracts/usage.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { WriteId } from '../../core/ids.ts';
@@ -36,6 +37,7 @@ import {
   decodeQuota,
   decodeRateLimit,
   decodeRing,
+  decodeSite,
   decodeTruncation,
 } from '../records/record-codec.ts';
 import { queuedBlob } from '../blobs/blob-references.ts';
@@ -47,6 +49,7 @@ import {
   parseSubject,
   quotaAccount,
   rateLimitAccount,
+  siteNameOf,
   TRUNCATION_SUBJECT,
   type RecordName,
 } from '../subjects.ts';
@@ -114,6 +117,7 @@ export class View {
   readonly quotas: DecodedRows<Quota>;
   /** Of accounts. */
   readonly rateLimits: DecodedRows<RateLimit>;
+  readonly sites: DecodedRows<SiteRecord>;
   /** By its one row. */
   readonly #truncation: DecodedRows<number>;
   /** When uploads ended that ended lately, oldest first: enough to judge the parts that were on their way meanwhile. */
@@ -154,6 +158,7 @@ export class View {
     this.kmsKeys = new DecodedRows({ onDamage, decode: decodeKmsKey, nameOf: aliasOf, outlivesDamage: true });
     this.quotas = new DecodedRows({ onDamage, decode: decodeQuota });
     this.rateLimits = new DecodedRows({ onDamage, decode: decodeRateLimit });
+    this.sites = new DecodedRows({ onDamage, decode: decodeSite, outlivesDamage: true });
     this.#truncation = new DecodedRows({ onDamage, decode: decodeTruncation });
     this.#load();
   }
@@ -180,7 +185,7 @@ export class View {
 
   #forgetAll(): void {
     const { buckets, accessKeys, kmsKeys, quotas, rateLimits } = this;
-    const notes = [quotas, rateLimits, this.#truncation];
+    const notes = [quotas, rateLimits, this.sites, this.#truncation];
     for (const rows of [buckets, this.#nodes, this.#rings, accessKeys, kmsKeys, ...notes]) rows.clear();
   }
 
@@ -625,6 +630,8 @@ export class View {
     if (account !== undefined) this.quotas.take(account, row);
     const limited = rateLimitAccount(subject);
     if (limited !== undefined) this.rateLimits.take(limited, row);
+    const site = siteNameOf(subject);
+    if (site !== undefined) this.sites.take(site, row);
   }
 }
 

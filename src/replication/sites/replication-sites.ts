@@ -10,6 +10,8 @@ export type Route =
   /** `siteName` may name a site that does not exist, or be empty. `reason` gives the cause and the remedy. */
   | { readonly kind: 'refused'; readonly siteName: string; readonly reason: string };
 
+export type RoutedVersion = Pick<ObjectRecord, 'acl' | 'kms' | 'deleteMarker'>;
+
 export interface ReplicationSites {
   /**
    * The current sites. The result is the same array until a site is added, removed or reconfigured. An unchanged site
@@ -20,7 +22,7 @@ export interface ReplicationSites {
    * Where a rule sends to, as of this node's view of the metadata. With `version`, it also checks that the owner of the
    * bucket may read and decrypt that version.
    */
-  route(bucket: BucketRecord, rule: ReplicationRule, version?: Pick<ObjectRecord, 'acl' | 'kms'>): Route;
+  route(bucket: BucketRecord, rule: ReplicationRule, version?: RoutedVersion): Route;
   /** Closes the connections to all sites. */
   close(): Promise<void>;
 }

@@ -306,7 +306,7 @@ export function isOfEveryAccount(
 }
 
 /** The caller's identity in a bucket. What narrows a credential narrows it everywhere. */
-function standingIn(
+export function standingIn(
   parts: ServiceParts,
   context: CallContext,
   identity: Identity | undefined,

@@ -22,7 +22,8 @@ export const NO_EFFECT = {
   'policy-condition':
     'A statement has a condition that the store cannot evaluate. As Allow it grants nothing; as Deny it takes that condition to be true.',
   'remove-self-access': 'The account that owns a bucket can always change its policy.',
-  'replication-role': 'Role limits nothing. Replication uses the access key of the [[site]] entry.',
+  'replication-role':
+    "Role grants nothing. The caller's own permissions are checked, and replication uses the site's access key.",
   'replication-threshold': 'No event is published when replication takes longer than EventThreshold.',
   'requester-billing': 'Other accounts must send x-amz-request-payer, but nobody is billed.',
   'storage-class': 'The storage class is stored and returned. All classes are kept the same way.',

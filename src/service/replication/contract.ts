@@ -1,8 +1,9 @@
-// Which objects of a bucket are copied to another site: what the operations say and hear.
+// Declares the operations on the replication rules of a bucket, and those by which operators manage sites.
 
 import { operation } from '../../contracts/declaration.ts';
 import { ofBucket } from '../../contracts/members.ts';
 import { INT32_MAX, integer, list, object, oneOf, text } from '../../contracts/shape.ts';
+import { SITE_CA_BYTES_MAX, SITE_USERS_MAX } from '../../contracts/sites.ts';
 
 const tag = object({ Key: text(1024, 'Name.'), Value: text(1024, 'Value.') }, 'A tag.');
 const status = object({ Status: oneOf(['Enabled', 'Disabled'], 'Whether they are copied.') });
@@ -33,7 +34,7 @@ const rule = object(
       {
         Bucket: text(
           1024,
-          '`arn:aws:s3:::BUCKET`, or `arn:aws:s3:SITE::BUCKET` where the configuration has several sites.',
+          '`arn:aws:s3:::BUCKET`, or `arn:aws:s3:SITE::BUCKET` where the bucket may use several sites.',
         ),
         StorageClass: text(64, 'Of the copies.').optional(),
         Account: text(64, 'With AccessControlTranslation: must own the bucket there.').optional(),
@@ -71,7 +72,7 @@ const rule = object(
 
 const configuration = object(
   {
-    Role: text(2048, 'Kept; the copies are made by the store.'),
+    Role: text(2048, "Grants nothing. A role of another account than the bucket's is refused."),
     Rules: list([1, 1000], rule, 'The rules.').element('Rule'),
   },
   'The configuration.',
@@ -88,7 +89,8 @@ export const getBucketReplication = operation('GetBucketReplication', {
 });
 
 export const putBucketReplication = operation('PutBucketReplication', {
-  about: 'Has objects copied to another site, which the configuration of the cluster names.',
+  about:
+    'Replicates objects to a site that serves the bucket. The caller must be allowed to read and decrypt them.',
   support: { partly: 'no time that is promised (`ReplicationTime`)' },
   http: 'PUT bucket?replication',
   action: 's3:PutReplicationConfiguration',
@@ -114,5 +116,102 @@ export const deleteBucketReplication = operation('DeleteBucketReplication', {
   action: 's3:PutReplicationConfiguration',
   errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
   request: ofBucket,
+  reply: {},
+});
+
+const siteName = text([1, 64], 'The name in the ARN of a destination.', '^[A-Za-z0-9-]+$');
+const siteEndpoint = text([1, 2048], 'The S3 endpoint, such as `https://10.9.0.1:8443`.');
+const siteKey = text([1, 128], 'An access key at that site.');
+const siteSecret = text([1, 1024], 'Its secret. It is stored encrypted and never returned.');
+const siteAccounts = list(
+  SITE_USERS_MAX,
+  text(12, 'Twelve digits, or `*` for all accounts.', '^([0-9]{12}|\\*)$'),
+  'The accounts that may use the site.',
+);
+const siteBuckets = list(
+  SITE_USERS_MAX,
+  text([1, 63], 'A name, or a pattern with `*` and `?`.', '^[a-z0-9.*?-]+$'),
+  'The source buckets that may use the site; by default all.',
+);
+const siteLimits = {
+  quic_port: integer(65_535, 'The UDP port; by default that of the endpoint. 0: HTTPS only.').optional(),
+  rate_mib: integer(100_000, 'The most MiB per second to send.').optional(),
+  full_speed: text(11, 'Hours in which `rate_mib` does not apply, such as `22:00-06:00`.').optional(),
+};
+const siteOptions = {
+  buckets: siteBuckets.optional(),
+  region: text([1, 64], 'By default the region of this cluster.').optional(),
+  ca: text(
+    [1, SITE_CA_BYTES_MAX],
+    'CA certificates in PEM format; by default those of the system.',
+  ).optional(),
+  ...siteLimits,
+};
+const site = {
+  name: siteName,
+  source: oneOf(['file', 'metadata'], 'Whether it is a `[[site]]` or was added at run time.'),
+  endpoint: siteEndpoint,
+  region: text(255, 'Its region.'),
+  access_key_id: siteKey,
+  ...siteLimits,
+  accounts: siteAccounts,
+  accounts_from: oneOf(
+    ['operator', 'first-use', 'contested', 'unassigned'],
+    'Who chose `accounts`. `contested`: several accounts had rules for a `[[site]]` that names none, so it serves nobody.',
+  ),
+  buckets: siteBuckets,
+  warning: text(4096, 'What the operator should correct.').optional(),
+};
+
+export const adminAddSite = operation('AdminAddSite', {
+  about: 'Adds a site that buckets may replicate to.',
+  subject: 's3.admin.addsite',
+  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  request: {
+    name: siteName,
+    endpoint: siteEndpoint,
+    access_key_id: siteKey,
+    secret_access_key: siteSecret,
+    accounts: siteAccounts,
+    ...siteOptions,
+  },
+  reply: site,
+});
+
+export const adminSetSite = operation('AdminSetSite', {
+  about:
+    'Changes the named settings of a site. Of a `[[site]]`, only `accounts` and `buckets` that the file omits.',
+  subject: 's3.admin.setsite',
+  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  request: {
+    name: siteName,
+    endpoint: siteEndpoint.optional(),
+    access_key_id: siteKey.optional(),
+    secret_access_key: siteSecret.optional(),
+    accounts: siteAccounts.optional(),
+    ...siteOptions,
+    unset: list(
+      5,
+      oneOf(['region', 'ca', 'quic_port', 'rate_mib', 'full_speed']),
+      'Settings that return to their default.',
+    ).optional(),
+  },
+  reply: site,
+});
+
+export const adminListSites = operation('AdminListSites', {
+  about: 'Lists the sites and who may use them.',
+  subject: 's3.admin.listsites',
+  readOnly: true,
+  errors: ['ServiceUnavailable'],
+  request: {},
+  reply: { sites: list(10_000, object(site), 'Those of the configuration file come first.') },
+});
+
+export const adminRemoveSite = operation('AdminRemoveSite', {
+  about: 'Removes a site that was added at run time. Rules that name it stop, and its replicas are kept.',
+  subject: 's3.admin.removesite',
+  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  request: { name: siteName },
   reply: {},
 });

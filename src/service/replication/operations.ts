@@ -1,13 +1,13 @@
-// Which objects of a bucket are copied to another site. Who copies them is one node at a time (replication/).
+// Handles the replication rules of a bucket and the site operations. src/replication/ does the copying.
 
-import type { BucketSettings } from '../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { enterCurrentBucket } from '../access/access.ts';
 import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
-import type { ServiceParts } from '../handler.ts';
+import { untyped, type ServiceParts, type SiteService } from '../handler.ts';
+import { requireInstaller } from './installer.ts';
 
-type Replication = NonNullable<BucketSettings['replication']>;
 type Given = RequestOf<'PutBucketReplication'>['ReplicationConfiguration'];
 
 export const replicationOperations = (parts: ServiceParts) => ({
@@ -16,32 +16,51 @@ export const replicationOperations = (parts: ServiceParts) => ({
     if (replication === undefined) throw notConfigured('ReplicationConfigurationNotFoundError', bucket);
     return { ReplicationConfiguration: replication };
   }),
-  PutBucketReplication: onBucket(parts, 'PutBucketReplication', (bucket, request) => {
+  PutBucketReplication: untyped<'PutBucketReplication'>(async (request, call) => {
+    const bucket = await enterCurrentBucket(parts, call, request, 's3:PutReplicationConfiguration');
     if (bucket.versioning !== 'Enabled')
       throw new S3Error(
         'InvalidRequest',
         "Versioning must be 'Enabled' on the bucket to apply a replication configuration",
       );
-    const checked = checkedRules(request.ReplicationConfiguration, parts.replicationSites ?? []);
-    return storeSetting(parts, bucket, 'replication', checked);
+    const given = request.ReplicationConfiguration;
+    checkRules(given);
+    const installer = await requireInstaller(parts, call, bucket, given);
+    const Rules = await sitesOf(parts).access.admit(bucket, installer, given.Rules);
+    return { result: await storeSetting(parts, bucket, 'replication', { ...given, Rules }) };
   }),
   DeleteBucketReplication: onBucket(parts, 'DeleteBucketReplication', (bucket) =>
     storeSetting(parts, bucket, 'replication', undefined),
   ),
+  AdminAddSite: untyped<'AdminAddSite'>(async (request) => ({
+    result: await sitesOf(parts).admin.add(request),
+  })),
+  AdminSetSite: untyped<'AdminSetSite'>(async (request) => ({
+    result: await sitesOf(parts).admin.set(request),
+  })),
+  AdminListSites: untyped<'AdminListSites'>(async () => ({ result: await sitesOf(parts).admin.list() })),
+  AdminRemoveSite: untyped<'AdminRemoveSite'>(async (request) => ({
+    result: await sitesOf(parts).admin.remove(request),
+  })),
 });
 
-function checkedRules(given: Given, sites: readonly string[]): Replication {
+function sitesOf({ sites }: ServiceParts): SiteService {
+  if (sites === undefined) throw new S3Error('InvalidRequest', 'This service has no replication sites.');
+  return sites;
+}
+
+function checkRules(given: Given): void {
   const ids = new Set<string>();
   for (const rule of given.Rules) {
     const { ID: id, Destination, Prefix, Filter } = rule;
     if (id !== undefined && ids.has(id)) throw invalidArgument('Rule Id must be unique', 'ID', id);
     if (id !== undefined) ids.add(id);
     if (Prefix !== undefined && Filter !== undefined) throw new S3Error('MalformedXML');
-    requireSite(Destination.Bucket, sites);
+    if (destinationOf(Destination.Bucket) === undefined)
+      throw invalidArgument('Invalid bucket ARN.', 'Destination.Bucket', Destination.Bucket);
     const contradiction = contradictionIn(rule);
     if (contradiction !== undefined) throw new S3Error('InvalidRequest', contradiction);
   }
-  return given;
 }
 
 /** What AWS says of elements that need each other. */
@@ -70,17 +89,4 @@ function markerContradictionIn(rule: Given['Rules'][number]): string | undefined
   return hasTags && rule.DeleteMarkerReplication?.Status === 'Enabled'
     ? 'Delete marker replication is not supported if any Tag filter is specified.'
     : undefined;
-}
-
-/** A rule whose copies nobody could make would be a promise without anybody to keep it. */
-function requireSite(arn: string, sites: readonly string[]): void {
-  const destination = destinationOf(arn);
-  if (destination === undefined) throw invalidArgument('Invalid bucket ARN.', 'Destination.Bucket', arn);
-  const { site } = destination;
-  if (site === '' ? sites.length === 1 : sites.includes(site)) return;
-  const known = sites.length === 0 ? 'it names none' : `it names ${sites.join(', ')}`;
-  throw new S3Error(
-    'InvalidRequest',
-    `Destination bucket must be at a [[site]] of the configuration: ${known}; write arn:aws:s3:SITE::BUCKET`,
-  );
 }

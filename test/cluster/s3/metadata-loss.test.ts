@@ -92,11 +92,15 @@ async function orphansOf(request: object) {
   return (await cluster.ask<ReplyOf<'AdminMaintenance'>>(1, 'AdminMaintenance', request)).orphans;
 }
 
-async function expectQuota(): Promise<void> {
+async function expectOperatorSettings(): Promise<void> {
   expect(await run(2, 'predastore du')).toMatch(/12.?345/);
   expect(await run(2, 'predastore rate-limit')).toMatch(
     /account \d+: 54321 requests.*\nbucket .*: 65432 requests/,
   );
+  const { sites } = JSON.parse(await run(2, 'predastore site list --json'));
+  expect(sites).toMatchObject([{ name: 'far', accounts: [TEST_CREDENTIALS.accountId] }]);
+  // A secret that no longer decrypts would be a warning.
+  expect(sites[0].warning).toBeUndefined();
 }
 
 /** Steps 1 to 3 of "Restore from a copy". Returns the commands of steps 4 and 5. */
@@ -118,6 +122,8 @@ test('one server grows to three by the configuration alone, also after a crash',
   await run(1, `predastore quota --account ${TEST_CREDENTIALS.accountId} --objects 12345`);
   await run(1, `predastore rate-limit --account ${TEST_CREDENTIALS.accountId} --requests 54321`);
   await run(1, `predastore rate-limit --bucket ${Bucket} --requests 65432`);
+  const site = `far --endpoint https://127.0.0.1:1 --access-key-id AKIAFAR --account ${TEST_CREDENTIALS.accountId}`;
+  await run(1, `echo secret | predastore site add ${site} --secret-file -`);
   await cp(pathOf(1, 'view'), pathOf(1, 'view.before'), { recursive: true });
   await put(client, 'from one server', 20_000);
   await cluster.powerOff(1);
@@ -190,7 +196,7 @@ test('"Restore lost metadata" brings back everything: plain, in parts, copied, o
   await run(NODES[changes.indexOf(Math.max(...changes))]!, apply);
   await startAll();
 
-  await expectQuota();
+  await expectOperatorSettings();
   for (const node of NODES) {
     await expectObjectsAt(node);
     const reader = cluster.s3(node, 6);
@@ -333,7 +339,7 @@ test('"Restore from a copy": all is back, what was deleted since is told, a dama
   await run(1, apply);
   await startAll();
 
-  await expectQuota();
+  await expectOperatorSettings();
   for (const node of NODES) {
     await expectObjectsAt(node);
     const reader = cluster.s3(node, 6);

@@ -274,7 +274,7 @@ interval_seconds = 5
     expect(() => parsed('[compaction]\nrate_mib_per_second = 0\n')).toThrow(/rate_mib_per_second/);
   });
 
-  test('another site has its rate, and hours without it', () => {
+  test('another site has its rate, hours without it, and its users', () => {
     const site = (more: string): string => `[[site]]
 name = "centre"
 endpoint = "https://10.9.0.1:8443"
@@ -288,6 +288,11 @@ ${more}
     ]);
     for (const wrong of ['full_speed = "22:00-06:00"', 'rate_mib = 0', 'rate_mib = 1\nfull_speed = "24-6"'])
       expect(() => parse(HEAD + RS + NODES + site(wrong))).toThrow(/rate_mib|full_speed/);
+    expect(sites[0]).not.toHaveProperty('accounts');
+    const limited = parse(HEAD + RS + NODES + site('accounts = []\nbuckets = ["photos-*"]'));
+    expect(limited.sites).toMatchObject([{ accounts: [], buckets: ['photos-*'] }]);
+    for (const wrong of ['accounts = ["1111"]', 'accounts = "*"', 'buckets = ["a/b"]'])
+      expect(() => parse(HEAD + RS + NODES + site(wrong))).toThrow(/accounts|buckets/);
   });
 
   test('is not mixed with the other one', () => {

@@ -5,6 +5,7 @@ import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { withNoEffectWarnings } from '../../../src/service/no-effect/warnings.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
+import { memorySites } from '../../support/memory-sites.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { benchOn } from '../../support/service-bench.ts';
 
@@ -12,7 +13,7 @@ const NATS = 'arn:predastore:nats:::events';
 let bench, clock, lines;
 
 async function start(runsLifecycle, servesWebsites = false) {
-  bench = await benchOn(new ObjectBench(), { replicationSites: ['far'] });
+  bench = await benchOn(new ObjectBench(), { sites: memorySites([{ name: 'far' }]) });
   clock = new ManualClock();
   lines = [];
   const log = { ...silentLogger, warn: (_message, fields) => lines.push(fields) };

@@ -1,0 +1,41 @@
+// The real site management over a table in memory. Records pass through their stored form.
+
+import { SecretCipher } from '../../src/auth/secret-cipher.ts';
+import { parseSiteSettings } from '../../src/config/parse-access.ts';
+import { decodeSite, encodeRecord } from '../../src/metadata/records/record-codec.ts';
+import { systemClock } from '../../src/platform/clock.ts';
+import { silentLogger } from '../../src/platform/log.ts';
+import { systemRandom } from '../../src/platform/random.ts';
+import { openSites } from '../../src/replication/sites/open-sites.ts';
+import { REGION } from './service-bench.ts';
+
+/** Nothing connects to it. */
+export const SITE_CONNECTION = {
+  endpoint: 'https://127.0.0.1:1',
+  access_key_id: 'AKIAFAR',
+  secret_access_key: 'the secret of the far site',
+};
+
+/** `configured`: the settings of `[[site]]` entries, beyond the connection. `stored`: the bytes of records by name. */
+export function memorySites(configured, { buckets = () => [], stored = new Map(), log = silentLogger } = {}) {
+  const get = (name) => (stored.has(name) ? decodeSite(stored.get(name)) : undefined);
+  const table = {
+    get,
+    list: () => [...stored.keys()].sort().map(get),
+    buckets,
+    catchUp: () => Promise.resolve(),
+    change: async (name, changed) => {
+      await Promise.resolve();
+      const record = changed(get(name));
+      if (record === undefined) stored.delete(name);
+      else stored.set(name, encodeRecord(record));
+    },
+  };
+  const parts = {
+    configured: configured.map((site) => parseSiteSettings({ ...SITE_CONNECTION, ...site }, REGION)),
+    table,
+    cipher: new SecretCipher(Buffer.alloc(32, 7)),
+    region: REGION,
+  };
+  return openSites(parts, { clock: systemClock, random: systemRandom, log: { ...log, child: () => log } });
+}
