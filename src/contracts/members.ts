@@ -151,16 +151,27 @@ export const replica = {
   ReplicaModified: text(64, 'When that version was made: ISO 8601 with milliseconds.')
     .header('x-predastore-replica-modified')
     .optional(),
+  ReplicaSources: text(520, 'Ids of the buckets that the version came through, with commas between them.')
+    .header('x-predastore-replica-sources')
+    .optional(),
 } as const;
 
 /** A change that was made there. */
 export const replicatedChange = { ReplicaModified: replica.ReplicaModified } as const;
 
-/** The same of an upload in parts, whose parts may be cut otherwise than those of the version. */
-export const replicaInParts = {
+/** A replica with a body. Its ETag and checksum may not follow from the body as it is sent or encrypted. */
+export const replicaWithBody = {
   ...replica,
   ReplicaETag: text(64, 'Entity tag of that version, without quotes.')
     .header('x-predastore-replica-etag')
+    .optional(),
+} as const;
+
+/** A replica that is sent as a multipart upload. */
+export const replicaInParts = {
+  ...replicaWithBody,
+  ReplicaChecksum: text(128, 'Checksum of that version as `algorithm:base64`, if the parts do not give it.')
+    .header('x-predastore-replica-checksum')
     .optional(),
 } as const;
 

@@ -64,13 +64,18 @@ export interface KmsUse {
 /** What can be changed without writing the bytes anew, and travels. */
 export type RevisedProperty = 'tags' | 'acl' | 'retention' | 'legalHold';
 
-/** How far the copy of a version is at one destination. */
+/** The state of the copy of a version at one destination. */
 export interface CopyRecord {
-  /** `CHANGED`: the bytes are there, and what is beside them is not what it is here any more. */
-  readonly state: 'COMPLETED' | 'FAILED' | 'CHANGED';
-  /** What a store calls the copy that gives versions names of its own. */
+  /**
+   * `CHANGED`: the destination has the bytes, but not the latest tags, ACL or lock. `SKIPPED`: the version was not sent,
+   * because it could have replaced newer data.
+   */
+  readonly state: 'COMPLETED' | 'FAILED' | 'CHANGED' | 'SKIPPED';
+  /** Why it is `FAILED` (an error code) or `SKIPPED` (`Superseded`, `UnknownOrigin`). */
+  readonly reason?: string;
+  /** The id of the copy at a store that assigns its own ids. Empty: it has none. */
   readonly version?: string;
-  /** Its entity tag, where that is another one there. */
+  /** The ETag of the copy, if it differs. */
   readonly etag?: string;
 }
 
@@ -102,7 +107,7 @@ export interface ObjectProperties {
   readonly retention?: RetentionRecord;
   /** Absent: the version goes nowhere. `REPLICA`: it came from elsewhere. */
   readonly replication?: 'PENDING' | 'COMPLETED' | 'FAILED' | 'REPLICA';
-  /** By ARN of the destination, where `replication` alone does not say it. */
+  /** By ARN of the destination. */
   readonly copies?: Readonly<Record<string, CopyRecord>>;
   /** When something was changed after the version was made, of versions that travel: ISO 8601 with milliseconds. */
   readonly revised?: Readonly<Partial<Record<RevisedProperty, string>>>;
@@ -132,8 +137,10 @@ export interface ObjectRecord extends ObjectProperties {
    * older than all.
    */
   readonly versionId?: string;
-  /** Clients know this version as `null`: it was written while versioning was suspended. */
+  /** Clients know this version as `null`: it was written while versioning was suspended, or before it was enabled. */
   readonly nullVersion?: true;
+  /** Of a replica: the ids of the buckets that it came through, first its origin. Absent: unknown. */
+  readonly sources?: readonly string[];
   /** The object was deleted here; the record has no bytes. */
   readonly deleteMarker?: true;
   readonly size: number;

@@ -1,5 +1,11 @@
 // Where copies of objects go, as the rules of a bucket name it.
 
+/** Headers of the reply to GetBucketVersioning. Another site recognizes the origin of a replica by them. */
+export const BUCKET_ID_HEADER = 'x-predastore-bucket-id';
+export const BUCKET_CREATED_HEADER = 'x-predastore-bucket-created';
+/** The longest list of buckets that a replica carries. */
+export const REPLICA_SOURCES_MAX = 8;
+
 const DESTINATION = /^arn:aws[a-z-]*:s3:([^:]*)::([^/:]+)$/;
 
 export interface Destination {

@@ -94,6 +94,20 @@ export function composeVersionId(timeMs: number, chance: Uint8Array, after: stri
   return bytes.toString('base64url');
 }
 
+/** Composes the id of a version from `timeMs` that comes before the version `before`, whatever the clocks said. */
+export function composeEarlierVersionId(
+  timeMs: number,
+  unique: Uint8Array,
+  before: string | undefined,
+): string {
+  const id = composeVersionId(timeMs, unique, undefined);
+  if (before === undefined || isLaterVersion(before, id)) return id;
+  const bytes = versionIdBytes(id);
+  const next = versionIdBytes(before).readBigUInt64BE();
+  bytes.writeBigUInt64BE(next === 0n ? next : next - 1n);
+  return bytes.toString('base64url');
+}
+
 /** Bytes whose order is the order of versions; those of a version without an id are below all others. */
 export function versionIdBytes(id: string | undefined): Buffer {
   return id === undefined ? Buffer.alloc(VERSION_ID_BYTES) : Buffer.from(id, 'base64url');

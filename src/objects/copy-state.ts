@@ -1,17 +1,17 @@
-// How far the copies of a version are: what its record says, and what it says after one more has arrived.
+// The replication state of a version: what each destination is owed, and how the record changes after an attempt.
 //
-// With one destination `replication` says it all. `copies` has the destinations where that is not so: there are several, the version came
-// from elsewhere, or the copy has another name there.
+// `copies` has one entry for each destination that was attempted, and `replication` summarizes them for clients. Earlier
+// releases left `copies` out if there was only one destination.
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { CopyRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
 
 type States = Pick<ObjectRecord, 'replication' | 'copies'>;
 
-/** `bytes`: the whole version. */
+/** `bytes`: the whole version. `changes`: its tags, ACL or lock. */
 export type Owed = 'bytes' | 'changes';
 
-/** What a destination is to get of a version; undefined: nothing. `rules`: those that have it copied, one for each destination. */
+/** What a destination is owed of a version, if anything. `rules`: those that replicate it, one for each destination. */
 export function owedTo(
   { replication, copies }: States,
   rule: ReplicationRule,
@@ -20,27 +20,33 @@ export function owedTo(
   const copy = copies?.[rule.Destination.Bucket];
   if (copy !== undefined) return copy.state === 'CHANGED' ? 'changes' : undefined;
   if (replication === 'PENDING') return 'bytes';
-  // A destination that came later: nobody wrote down which one was meant.
+  // A record of an earlier release does not name its only destination.
   const isSettled = replication === 'COMPLETED' || replication === 'FAILED';
-  if (isSettled && rules.length === 1) return undefined;
+  if (isSettled && copies === undefined && rules.length === 1) return undefined;
   return rule.ExistingObjectReplication?.Status === 'Enabled' ? 'bytes' : undefined;
 }
 
-/** The properties of a version once `copy` is what one of its destinations has. */
+/** The properties of a version after an attempt at the destination of `rule` ended with `copy`. */
 export function withCopy(
   properties: ObjectProperties,
   { Destination: { Bucket: to } }: ReplicationRule,
   copy: CopyRecord,
   rules: readonly ReplicationRule[],
 ): ObjectProperties {
-  const { copies: known, ...rest } = properties;
-  const copies: Readonly<Record<string, CopyRecord>> = { ...known, [to]: copy };
-  const { replication } = properties;
-  const isOwed = rules.some((rule) => owedTo({ ...(replication && { replication }), copies }, rule, rules));
-  if (isOwed || replication === 'REPLICA') return { ...rest, copies };
-  const states = rules.map(({ Destination }) => copies[Destination.Bucket]);
-  const hasFailed = states.some((state) => state?.state === 'FAILED');
-  const settled = { ...rest, replication: hasFailed ? 'FAILED' : 'COMPLETED' } as const;
-  const isPlain = rules.length === 1 && Object.keys(copies).length === 1 && copy.version === undefined;
-  return isPlain ? settled : { ...settled, copies };
+  const next = { ...properties, copies: { ...properties.copies, [to]: copy } };
+  if (next.replication === 'REPLICA' || rules.some((rule) => owedTo(next, rule, rules))) return next;
+  const states = rules.map(({ Destination }) => next.copies[Destination.Bucket]?.state);
+  const isMissing = states.includes('FAILED') || states.includes('SKIPPED');
+  return { ...next, replication: isMissing ? 'FAILED' : 'COMPLETED' };
+}
+
+export const NO_COPIES: ReadonlySet<string> = new Set();
+
+/**
+ * Adds the ARNs of the destinations that gave `version` an id of their own, and so order versions by arrival. Called for
+ * each version of a key, newest first, it yields the destinations to which the next older version must not be sent.
+ */
+export function withDeliveredCopies(arns: ReadonlySet<string>, { copies = {} }: States): ReadonlySet<string> {
+  const added = Object.keys(copies).filter((arn) => copies[arn]?.version !== undefined && !arns.has(arn));
+  return added.length === 0 ? arns : new Set([...arns, ...added]);
 }

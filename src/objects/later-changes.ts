@@ -52,7 +52,10 @@ function owedChange(
   const copies: Record<string, CopyRecord> = { ...record.copies };
   for (const { Destination } of rules) {
     const copy = copies[Destination.Bucket];
-    const hasIt = copy === undefined ? record.replication !== 'PENDING' : copy.state !== 'FAILED';
+    const hasIt =
+      copy === undefined
+        ? record.replication !== 'PENDING'
+        : copy.state === 'COMPLETED' || copy.state === 'CHANGED';
     if (hasIt) copies[Destination.Bucket] = { ...copy, state: 'CHANGED' };
   }
   const isOwed = Object.values(copies).some(({ state }) => state === 'CHANGED');

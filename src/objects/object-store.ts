@@ -55,8 +55,11 @@ export interface Replica {
   readonly versionId: string;
   /** ISO 8601 with milliseconds. */
   readonly modified: string;
-  /** Where the body came in other parts than those of the version: its entity tag. */
+  /** The ETag at the source. It differs from the computed one after encryption, or if the parts differ. */
   readonly etag?: string;
+  /** The checksum at the source, if it cannot be computed from the parts that were sent. */
+  readonly checksums?: NonNullable<ObjectRecord['checksums']>;
+  readonly sources?: NonNullable<ObjectRecord['sources']>;
 }
 
 export interface PutRequest extends ObjectLocator {
@@ -174,8 +177,10 @@ export interface ReviseRequest extends VersionLocator {
   readonly change: (properties: ObjectProperties) => ObjectProperties | undefined;
   /** When it was made at another site: ISO 8601 with milliseconds. */
   readonly changedAt?: string;
-  /** Also of a delete marker: what clients cannot change. */
+  /** For replication: `versionId` may also name a delete marker, or a null version by its internal id. */
   readonly markersToo?: true;
+  /** Also gives an object from before versioning its internal id (commit/null-version-id.ts). */
+  readonly assignsId?: true;
   readonly requestId: string;
 }
 

@@ -1,7 +1,7 @@
-// Which versions of a bucket are to be copied to other sites.
+// Selects the replication rules that apply to a version.
 //
-// Of several rules that take an object to the same destination, the one with the highest priority counts. What came from elsewhere goes
-// nowhere by itself: two sites that copy to each other would never end.
+// If several rules name the same destination, the one with the highest priority applies. A replica is never marked
+// `PENDING`: only a rule with ExistingObjectReplication forwards it (copy-state.ts).
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';
@@ -9,7 +9,7 @@ import { isAbout } from './expiry.ts';
 
 type Version = Pick<ObjectRecord, 'size' | 'tags' | 'kms' | 'deleteMarker'>;
 
-/** The rules that have a version copied: one for each destination. */
+/** The rules that replicate a version, one for each destination. */
 export function replicationRules(
   { settings }: BucketRecord,
   key: string,
@@ -17,7 +17,7 @@ export function replicationRules(
 ): readonly ReplicationRule[] {
   const chosen = new Map<string, ReplicationRule>();
   for (const rule of settings?.replication?.Rules ?? []) {
-    if (!takes(rule, key, version)) continue;
+    if (!appliesTo(rule, key, version)) continue;
     const { Bucket: to } = rule.Destination;
     const other = chosen.get(to);
     if (other === undefined || priorityOf(rule) > priorityOf(other)) chosen.set(to, rule);
@@ -29,22 +29,22 @@ function priorityOf({ Priority: priority = 0 }: ReplicationRule): number {
   return priority;
 }
 
-function takes(rule: ReplicationRule, key: string, version: Version): boolean {
+function appliesTo(rule: ReplicationRule, key: string, version: Version): boolean {
   const { size, tags, kms, deleteMarker } = version;
   if (rule.Status !== 'Enabled') return false;
-  // As at AWS: what is under a key leaves only where somebody says so.
-  const takesKeys = rule.SourceSelectionCriteria?.SseKmsEncryptedObjects?.Status === 'Enabled';
-  if (kms !== undefined && !takesKeys) return false;
-  if (deleteMarker === true) return takesMarkers(rule) && isAbout(rule, { key });
+  // As at AWS, SSE-KMS objects are replicated only if the rule says so.
+  const includesKms = rule.SourceSelectionCriteria?.SseKmsEncryptedObjects?.Status === 'Enabled';
+  if (kms !== undefined && !includesKms) return false;
+  if (deleteMarker === true) return includesMarkers(rule) && isAbout(rule, { key });
   return isAbout(rule, { key, size, ...(tags && { tags }) });
 }
 
-/** Rules of the older form always do. */
-function takesMarkers({ DeleteMarkerReplication: markers, Filter: filter }: ReplicationRule): boolean {
+/** A rule without `Filter` (the first version of the schema) always includes them. */
+function includesMarkers({ DeleteMarkerReplication: markers, Filter: filter }: ReplicationRule): boolean {
   return markers === undefined ? filter === undefined : markers.Status === 'Enabled';
 }
 
-/** A new version, marked where it is to be copied. */
+/** Marks a new version as `PENDING` if a rule applies to it. */
 export function withReplication(bucket: BucketRecord, key: string, record: ObjectRecord): ObjectRecord {
   if (bucket.settings?.replication === undefined || record.replication === 'REPLICA') return record;
   return replicationRules(bucket, key, record).length === 0 ? record : { ...record, replication: 'PENDING' };

@@ -1,13 +1,13 @@
-// What travels beside the bytes of a version: content headers, user metadata, tags, storage class, locks and the wish for a key of the
-// cluster.
-//
-// Access control lists follow (send-changes.ts).
+// The request headers of a copy: content headers, user metadata, tags, storage class, lock and encryption.
+// The ACL is sent afterwards (send-changes.ts).
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
-import type { ObjectRecord } from '../contracts/records.ts';
+import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';
+import { REPLICA_SOURCES_MAX } from '../contracts/replica.ts';
 import { sendableMetadata, sendableText } from '../gateway/header-text.ts';
 
 type Version = Omit<ObjectRecord, 'blobs' | 'parts'>;
+type IdentifiedVersion = Version & { readonly versionId: string };
 type Headers = Readonly<Record<string, string>>;
 
 const MD5_TEXT = /^[0-9a-f]{32}$/;
@@ -33,7 +33,7 @@ export function headersOf(record: Version, { Destination }: ReplicationRule): He
   return sent;
 }
 
-/** So the other site proves that it got what lies here. */
+/** The digests against which the destination checks the body. */
 export function digestsOf({ etag, checksums = {}, customerKey }: Version): Headers {
   const isPlain = customerKey === undefined && MD5_TEXT.test(etag);
   const [first] = Object.entries(checksums);
@@ -43,13 +43,28 @@ export function digestsOf({ etag, checksums = {}, customerKey }: Version): Heade
   };
 }
 
-/** Makes it the same version at another Predastore; other stores do not look at it. */
-export function replicaHeadersOf({ versionId, modified }: Version): Headers {
-  if (versionId === undefined) return {};
-  return { 'x-predastore-replica-version': versionId, 'x-predastore-replica-modified': modified };
+/** Another Predastore stores the version under the same id and time. Other stores ignore these headers. */
+export function versionHeadersOf(record: IdentifiedVersion, bucket: BucketRecord): Headers {
+  const sources = sourcesOf(record, bucket);
+  return {
+    'x-predastore-replica-version': record.versionId,
+    'x-predastore-replica-modified': record.modified,
+    ...(sources && { 'x-predastore-replica-sources': sources.join() }),
+  };
 }
 
-/** With an owner of its own the bucket there has to be that owner's. */
+/** The same for a version with a body. */
+export function replicaHeadersOf(record: IdentifiedVersion, bucket: BucketRecord): Headers {
+  return { ...versionHeadersOf(record, bucket), 'x-predastore-replica-etag': record.etag };
+}
+
+/** A list without the origin would claim that the origin is known, so an unknown origin gives none. */
+function sourcesOf({ replication, sources }: Version, { id }: BucketRecord): readonly string[] | undefined {
+  if (replication !== 'REPLICA') return [id];
+  return sources && [...sources.slice(0, REPLICA_SOURCES_MAX - 1), id];
+}
+
+/** With `AccessControlTranslation` the destination bucket must belong to the account that the rule names. */
 export function ownerHeadersOf({ Destination }: ReplicationRule): Headers {
   const { Account, AccessControlTranslation } = Destination;
   return AccessControlTranslation === undefined || Account === undefined

@@ -1,248 +1,229 @@
-// One version on its way to one destination, and what its record says afterwards.
+// Replicates one version to one destination, and records the result in the version's record.
+//
+// Invariants:
+//   1. Every version is sent with its id, a null version with its internal one. Predastore orders versions by id.
+//   2. A store that orders versions by arrival gets no version after a newer one of the same key.
+//   3. A replica is not sent to a bucket that it came from, unless an operator asks for a refill.
+//   4. Nothing is sent to a Predastore bucket without versioning, where it would replace a client's object.
 
-import type { ReplicationRule } from '../contracts/bucket-settings.ts';
-import type { BucketRecord, CopyRecord, ObjectRecord, RevisedProperty } from '../contracts/records.ts';
+import type { CopyRecord, RevisedProperty } from '../contracts/records.ts';
 import { PredastoreError } from '../core/errors.ts';
-import { versionName } from '../metadata/subjects.ts';
-import { withCopy, type Owed } from '../objects/copy-state.ts';
-import type { ObjectStore } from '../objects/object-store.ts';
+import { NULL_VERSION } from '../core/ids.ts';
+import { withCopy } from '../objects/copy-state.ts';
+import type { ReviseOutcome, ReviseRequest } from '../objects/object-store.ts';
 import { replicationRules } from '../objects/replication-rules.ts';
-import { digestsOf, headersOf, ownerHeadersOf, replicaHeadersOf } from './copy-headers.ts';
-import type { OpenUploads } from './open-uploads.ts';
-import { travelsInParts } from './part-plan.ts';
-import type { RemoteBucket, RemoteSite, SiteAnswer, SiteDone, SiteRefusal } from './remote-site.ts';
+import { ownerHeadersOf } from './copy-headers.ts';
+import { cameFrom, NOT_VERSIONED } from './destination.ts';
+import { hasCopy, wouldHideNullVersion } from './find-copy.ts';
+import type { SiteAnswer, SiteDone, SiteRefusal } from './remote-site.ts';
 import { sendChanges } from './send-changes.ts';
-import { sendParts } from './send-parts.ts';
-import type { SitePace } from './site-pace.ts';
-import type { TransferGate } from './transfer-gate.ts';
+import { sendVersion } from './send-version.ts';
+import { copyAt, type AddressedVersion, type CopyParts, type VersionToCopy } from './version-to-copy.ts';
 
-const WORTH_ASKING_BYTES = 1024 * 1024;
+const REASON_LENGTH_MAX = 64;
+const SKIPPED = { kind: 'skipped' } as const;
+const NEEDS_UPGRADE: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationNeedsUpgrade' };
+/** The empty name keeps nodes of earlier releases from sending the version when they verify copies. */
+const SUPERSEDED: CopyRecord = { state: 'SKIPPED', reason: 'Superseded', version: '' };
+const UNKNOWN_ORIGIN: CopyRecord = { state: 'SKIPPED', reason: 'UnknownOrigin' };
 
-export interface CopyParts {
-  readonly objects: Pick<ObjectStore, 'get' | 'head' | 'revise'>;
-  readonly newRequestId: () => string;
-  readonly site: RemoteSite;
-  readonly uploads: OpenUploads;
-  readonly gate: TransferGate;
-  readonly pace: SitePace;
-}
-
-export interface VersionToCopy {
-  readonly bucket: BucketRecord;
-  readonly key: string;
-  readonly record: Omit<ObjectRecord, 'blobs' | 'parts'>;
-  readonly isCurrent: boolean;
-  /** Undefined: it counts as copied, and somebody wants to know. */
-  readonly owed: Owed | undefined;
-  /** The rule that takes it to this destination. */
-  readonly rule: ReplicationRule;
-  /** Of the other site. */
-  readonly to: string;
-}
-
-/** `skipped`: it is there, or gone here. */
+/** `skipped`: nothing had to be sent, or nothing may be. */
 export type CopyEnding =
   | { readonly kind: 'copied'; readonly bytes: number }
   | { readonly kind: 'failed'; readonly reason: string }
   | { readonly kind: 'skipped' };
 
-/** Throws where the site cannot be reached: then nothing is decided. */
+type CopyName = Pick<CopyRecord, 'version' | 'etag'>;
+
+/** Throws if the site cannot be reached. The version then keeps its state. */
 export async function copyVersion(
   parts: CopyParts,
-  version: VersionToCopy,
+  given: VersionToCopy,
   signal: AbortSignal,
 ): Promise<CopyEnding> {
-  const { record, rule, isCurrent } = version;
-  const copy = record.copies?.[rule.Destination.Bucket];
-  const place = parts.site.bucket(version.to, ownerHeadersOf(rule));
-  if (await isThere(place, version, copy)) return refresh(parts, { ...version, place }, copy);
-  // A store with names of its own puts whatever comes on top: an old version would hide the newer ones.
-  if (copy?.version !== undefined && !isCurrent) return SKIPPED;
-  const answer = await send(parts, { ...version, place }, signal);
-  if (answer === undefined) return SKIPPED;
-  if (answer.kind === 'refused') return settle(parts, version, { copy, bytes: 0, refusal: answer });
-  const made = nameOf(record, answer);
-  // It may have been there, with its answer lost: then what was changed meanwhile did not come with the bytes.
-  const names = new Set([...revisedOf(record), ...(record.acl === undefined ? [] : (['acl'] as const))]);
-  const refusal = await sendLater(place, version, made, [...names]);
-  return settle(parts, version, { copy: made, bytes: record.size, refusal });
+  const version = await addressed(parts, given);
+  if (version === undefined) return SKIPPED;
+  const { record, destination, arns, newerCopies } = version;
+  const isForwarded = record.replication === 'REPLICA' && version.isRefill !== true;
+  const isOrigin = isForwarded ? cameFrom(record, destination) : 'no';
+  if (isOrigin === 'yes' || (await hasCopy(parts, version))) return updateCopy(parts, version);
+  if (destination.refusal !== undefined) return fail(parts, version, destination.refusal);
+  if (isOrigin === 'unknown') return skip(parts, version, UNKNOWN_ORIGIN);
+  if (destination.store === 'other' && arns.some((arn) => newerCopies.has(arn)))
+    return skip(parts, version, SUPERSEDED);
+  if (await wouldHideNullVersion(version)) return fail(parts, version, NEEDS_UPGRADE);
+  return createCopy(parts, version, signal);
 }
 
-/** The bytes are there. */
-async function refresh(
+/** Resolves with undefined if the version no longer exists. */
+async function addressed(parts: CopyParts, version: VersionToCopy): Promise<AddressedVersion | undefined> {
+  const { bucket, rule, to } = version;
+  const { Bucket: arn } = rule.Destination;
+  const remote = parts.site.bucket(to, ownerHeadersOf(rule));
+  const isReplica = version.record.replication === 'REPLICA';
+  const destination = await parts.destinations.describe(`${bucket.id} ${arn}`, remote, isReplica);
+  const versionId = version.record.versionId ?? (await assignId(parts, version));
+  if (versionId === undefined) return undefined;
+  // An operator who adds a second site has to add the site's name to the ARNs of existing rules.
+  const aliases = parts.isDefault
+    ? [`arn:aws:s3:::${to}`, `arn:aws:s3:${parts.site.config.name}::${to}`]
+    : [];
+  const arns = [arn, ...aliases];
+  const stored = copyAt(version.record, arns);
+  const copy = stored?.state === 'SKIPPED' ? undefined : stored;
+  return { ...version, record: { ...version.record, versionId }, remote, destination, arns, copy };
+}
+
+/** Gives an object from before versioning its internal id. */
+async function assignId(parts: CopyParts, version: VersionToCopy): Promise<string | undefined> {
+  const outcome = await revise(parts, version, {
+    versionId: NULL_VERSION,
+    assignsId: true,
+    change: (same) => same,
+  });
+  const isSame = outcome.kind === 'revised' && outcome.record.modified === version.record.modified;
+  return isSame ? outcome.record.versionId : undefined;
+}
+
+async function createCopy(
   parts: CopyParts,
-  version: PlacedVersion,
-  copy: CopyRecord | undefined,
+  version: AddressedVersion,
+  signal: AbortSignal,
 ): Promise<CopyEnding> {
-  const { record, owed, isCurrent, place } = version;
-  if (owed === undefined && (copy?.state ?? record.replication) === 'COMPLETED') return SKIPPED;
-  // In a store without versions an older one is gone.
-  const isReplaced = copy?.version === '' && !isCurrent;
-  const names = owed === 'changes' && !isReplaced ? revisedOf(record) : [];
-  return settle(parts, version, { copy, bytes: 0, refusal: await sendLater(place, version, copy, names) });
+  const { record, destination } = version;
+  const answer = await withoutRefusedRetention(parts, version, (sent) => sendVersion(parts, sent, signal));
+  if (answer === undefined) return SKIPPED;
+  if (answer.kind === 'refused') return fail(parts, version, answer);
+  const name = nameIn(answer, record);
+  if (destination.store !== 'other' && name.version === '') return fail(parts, version, NOT_VERSIONED);
+  // The copy may be from an earlier attempt whose reply was lost, and so lack the changes since then.
+  const changes = unsentProperties(record).filter((it) => it !== 'retention' || !hasExpired(parts, record));
+  const refusal = await sendProperties(parts, version, name, changes);
+  if (refusal !== undefined) return fail(parts, version, refusal, name);
+  await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
+  return { kind: 'copied', bytes: record.size };
 }
 
-const SKIPPED = { kind: 'skipped' } as const;
+/** The destination has the bytes, or had them and is not to get them again. */
+async function updateCopy(parts: CopyParts, version: AddressedVersion): Promise<CopyEnding> {
+  const { record, owed, copy } = version;
+  if (owed === undefined && (copy?.state ?? record.replication) === 'COMPLETED') return SKIPPED;
+  const name = nameOf(copy);
+  const refusal = await sendProperties(parts, version, name, outdatedProperties(version));
+  const isDeletedThere = record.replication === 'REPLICA' && refusal?.status === 404;
+  if (refusal !== undefined && !isDeletedThere) return fail(parts, version, refusal);
+  await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
+  return owed === 'changes' ? { kind: 'copied', bytes: 0 } : SKIPPED;
+}
 
-type Name = Pick<CopyRecord, 'version' | 'etag'>;
+function outdatedProperties({ record, owed, copy, isCurrent }: AddressedVersion): readonly RevisedProperty[] {
+  // A store without versions no longer has a noncurrent version.
+  if (copy?.version === '' && !isCurrent) return [];
+  if (owed === 'changes') return revisedProperties(record);
+  if (record.replication !== 'REPLICA') return unsentProperties(record);
+  return copy?.state === 'FAILED' ? revisedProperties(record) : [];
+}
 
-/** What a store calls its copy that keeps no names of others; one without versions gives none. */
-function nameOf({ versionId, etag }: VersionToCopy['record'], { headers, text }: SiteDone): Name {
+function revisedProperties({ revised = {} }: VersionToCopy['record']): readonly RevisedProperty[] {
+  return Object.keys(revised) as RevisedProperty[];
+}
+
+/** An ACL is never sent with the bytes. */
+function unsentProperties(record: VersionToCopy['record']): readonly RevisedProperty[] {
+  const revised = revisedProperties(record);
+  return record.acl === undefined || revised.includes('acl') ? revised : [...revised, 'acl'];
+}
+
+function sendProperties(
+  parts: CopyParts,
+  version: AddressedVersion,
+  name: CopyName,
+  properties: readonly RevisedProperty[],
+): Promise<SiteRefusal | undefined> {
+  const { remote: to, bucket, key, rule } = version;
+  const keepsAcl = rule.Destination.AccessControlTranslation === undefined;
+  const names = properties.filter((property) => property !== 'acl' || keepsAcl);
+  const versionId = name.version === '' ? undefined : (name.version ?? version.record.versionId);
+  return withoutRefusedRetention(parts, version, ({ record }) =>
+    sendChanges({ to, key, versionId, record, bucketOwner: bucket.account }, names),
+  );
+}
+
+/** S3 refuses a retention date in the past. Predastore accepts one for a replica; other stores get the version without it. */
+async function withoutRefusedRetention<Answer extends SiteAnswer | undefined>(
+  parts: CopyParts,
+  version: AddressedVersion,
+  send: (version: AddressedVersion) => Promise<Answer>,
+): Promise<Answer> {
+  const { retention: _expired, ...record } = version.record;
+  if (version.destination.store === 'predastore' || !hasExpired(parts, version.record)) {
+    const answer = await send(version);
+    if (answer?.kind !== 'refused' || answer.status !== 400 || !hasExpired(parts, version.record))
+      return answer;
+  }
+  return send({ ...version, record });
+}
+
+function hasExpired({ clock }: CopyParts, { retention }: VersionToCopy['record']): boolean {
+  return retention !== undefined && Date.parse(retention.until) <= clock.nowMs();
+}
+
+/** The id and ETag of the copy, if they differ from ours. A store without versions gives no id. */
+function nameIn({ headers, text }: SiteDone, { versionId, etag }: VersionToCopy['record']): CopyName {
   const given = headers['x-amz-version-id'];
-  const version = typeof given === 'string' ? given : '';
+  const version = typeof given === 'string' && given !== NULL_VERSION ? given : '';
   if (version === versionId) return {};
-  // That of an upload in parts stands in the document.
+  // CompleteMultipartUpload returns the ETag in its body.
   const tag = (headers.etag ?? /<ETag>([^<]*)</.exec(text)?.[1] ?? '').replace(/"|&quot;|&#34;/g, '');
   return tag === '' || tag === etag ? { version } : { version, etag: tag };
 }
 
-function revisedOf({ revised = {} }: VersionToCopy['record']): readonly RevisedProperty[] {
-  return Object.keys(revised) as RevisedProperty[];
+function nameOf(copy: CopyRecord | undefined): CopyName {
+  const { version, etag } = copy ?? {};
+  return { ...(version !== undefined && { version }), ...(etag !== undefined && { etag }) };
 }
 
-/** What does not travel with the bytes. */
-async function sendLater(
-  to: RemoteBucket,
-  { bucket, key, record, rule }: VersionToCopy,
-  copy: Name | undefined,
-  names: readonly RevisedProperty[],
-): Promise<SiteRefusal | undefined> {
-  const staysHere = rule.Destination.AccessControlTranslation !== undefined;
-  const versionId = copy?.version ?? record.versionId;
-  const changed = {
-    to,
-    key,
-    versionId: versionId === '' ? undefined : versionId,
-    record,
-    bucketOwner: bucket.account,
-  };
-  return sendChanges(
-    changed,
-    names.filter((name) => name !== 'acl' || !staysHere),
-  );
-}
-
-interface Settlement {
-  readonly copy: Name | undefined;
-  /** That were sent. */
-  readonly bytes: number;
-  readonly refusal: SiteRefusal | undefined;
-}
-
-async function settle(
-  { objects, newRequestId }: CopyParts,
-  { bucket, key, record, rule, owed }: VersionToCopy,
-  { copy, bytes, refusal }: Settlement,
+async function fail(
+  parts: CopyParts,
+  version: AddressedVersion,
+  { reason }: SiteRefusal,
+  name = nameOf(version.copy),
 ): Promise<CopyEnding> {
+  await recordCopy(parts, version, { ...name, state: 'FAILED', reason: reason.slice(0, REASON_LENGTH_MAX) });
+  return { kind: 'failed', reason };
+}
+
+async function skip(parts: CopyParts, version: AddressedVersion, copy: CopyRecord): Promise<CopyEnding> {
+  const stored = version.record.copies?.[version.rule.Destination.Bucket];
+  if (stored?.state !== copy.state || stored.reason !== copy.reason) await recordCopy(parts, version, copy);
+  return SKIPPED;
+}
+
+async function recordCopy(parts: CopyParts, version: AddressedVersion, copy: CopyRecord): Promise<void> {
+  const { bucket, key, record, rule } = version;
   const rules = replicationRules(bucket, key, record);
   const sent = JSON.stringify(record.revised);
+  await revise(parts, version, {
+    versionId: record.versionId,
+    change: (properties) => {
+      const isOutdated = copy.state === 'COMPLETED' && JSON.stringify(properties.revised) !== sent;
+      return withCopy(properties, rule, isOutdated ? { ...copy, state: 'CHANGED' } : copy, rules);
+    },
+  });
+}
+
+async function revise(
+  { objects, newRequestId }: CopyParts,
+  { bucket, key }: VersionToCopy,
+  revision: Pick<ReviseRequest, 'versionId' | 'assignsId' | 'change'>,
+): Promise<ReviseOutcome> {
   const outcome = await objects.revise({
     bucket,
     key,
-    versionId: versionName(record),
-    change: (properties) => {
-      const isStale = JSON.stringify(properties.revised) !== sent;
-      const state = refusal !== undefined ? 'FAILED' : isStale ? 'CHANGED' : 'COMPLETED';
-      return withCopy(properties, rule, { ...copy, state }, rules);
-    },
+    ...revision,
     markersToo: true,
     requestId: newRequestId(),
   });
-  // It is there, but nobody wrote that down.
-  if (outcome.kind === 'conflict')
-    throw new PredastoreError('metadata-unavailable', 'others keep changing the version');
-  if (refusal !== undefined) return { kind: 'failed', reason: refusal.reason };
-  return bytes === 0 && owed !== 'changes' && record.size > 0 ? SKIPPED : { kind: 'copied', bytes };
-}
-
-/**
- * Asked where the bytes are worth the question: a copy may have arrived without our hearing of it, and what once came from there is most
- * likely still there.
- */
-async function isThere(to: RemoteBucket, version: VersionToCopy, copy?: CopyRecord): Promise<boolean> {
-  const { record, isCurrent } = version;
-  const isNew = copy === undefined && record.replication === 'PENDING';
-  const versionId = copy?.version ?? record.versionId;
-  if (versionId === undefined || (isNew && record.size < WORTH_ASKING_BYTES)) return false;
-  if (versionId === '') return !isCurrent || isNewest(to, version, copy);
-  return hasVersion(to, version, { ...copy, version: versionId });
-}
-
-async function hasVersion(to: RemoteBucket, version: VersionToCopy, copy: Name): Promise<boolean> {
-  const { key, record, isCurrent } = version;
-  const answer = await to.send({ method: 'HEAD', key, query: { versionId: copy.version ?? '' } });
-  if (answer.kind === 'refused') {
-    if (record.deleteMarker !== true) return false;
-    // A store that gives markers names of its own may not find them by these: then nothing is there to be seen.
-    return answer.status === 405 || (copy.version !== record.versionId && isNewest(to, version, copy));
-  }
-  const named = answer.headers['x-amz-version-id'];
-  // Garage has names for versions, and the newest one only.
-  if (named === undefined && record.versionId !== copy.version)
-    return !isCurrent || isNewest(to, version, copy);
-  return named === copy.version;
-}
-
-/** In a store without versions, which has the newest one only. */
-async function isNewest(
-  to: RemoteBucket,
-  { key, record }: VersionToCopy,
-  copy: Name | undefined,
-): Promise<boolean> {
-  const answer = await to.send({ method: 'HEAD', key });
-  if (record.deleteMarker === true) return answer.kind === 'refused';
-  return answer.kind === 'done' && answer.headers.etag === `"${copy?.etag ?? record.etag}"`;
-}
-
-interface PlacedVersion extends VersionToCopy {
-  readonly place: RemoteBucket;
-}
-
-async function send(
-  parts: CopyParts,
-  version: PlacedVersion,
-  signal: AbortSignal,
-): Promise<SiteAnswer | undefined> {
-  const { record, key, place: to, rule } = version;
-  const replica = replicaHeadersOf(record);
-  if (record.deleteMarker === true) return to.send({ method: 'DELETE', key, headers: replica });
-  const headers = headersOf(record, rule);
-  if (!travelsInParts(record))
-    return isLocked(record)
-      ? KEY_NEEDED
-      : sendWhole(parts, version, { ...headers, ...digestsOf(record), ...replica });
-  const source = { bucket: version.bucket, key, versionId: versionName(record) };
-  const found = await parts.objects.head({ ...source, conditions: {}, recordOnly: true });
-  if (found.kind !== 'found') return undefined;
-  if (isLocked(found.record)) return KEY_NEEDED;
-  const { id: bucketId } = version.bucket;
-  const transfer = { bucketId, key, version: source.versionId, to: rule.Destination.Bucket };
-  return sendParts(parts, { to, source, record: found.record, transfer, headers, replica }, signal);
-}
-
-const KEY_NEEDED: SiteRefusal = { kind: 'refused', status: 400, reason: 'CustomerKeyNeeded' };
-
-/** Under a key that only clients have. */
-function isLocked({ customerKey, kms }: Pick<ObjectRecord, 'customerKey' | 'kms'>): boolean {
-  return customerKey !== undefined && kms === undefined;
-}
-
-async function sendWhole(
-  { objects, gate, pace }: CopyParts,
-  { bucket, key, record, place }: PlacedVersion,
-  headers: Readonly<Record<string, string>>,
-): Promise<SiteAnswer | undefined> {
-  const put = async (): Promise<SiteAnswer | undefined> => {
-    const found = await objects.get({
-      bucket,
-      key,
-      versionId: versionName(record),
-      conditions: {},
-      // The rule of the owner says that it leaves.
-      permitKms: () => Promise.resolve(),
-    });
-    if (found.kind !== 'found') return undefined;
-    return place.send({ method: 'PUT', key, headers, body: pace.paced(found.body) });
-  };
-  return record.size < WORTH_ASKING_BYTES ? put() : gate.pass(put);
+  if (outcome.kind !== 'conflict') return outcome;
+  throw new PredastoreError('metadata-unavailable', 'other requests keep changing the version');
 }

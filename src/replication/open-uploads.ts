@@ -1,7 +1,7 @@
-// Uploads in parts that are open at other sites, remembered in the cluster: whoever copies after a crash goes on with them.
+// Records the multipart uploads that are open at another site, so that the node that takes over after a crash resumes them.
 //
-//   1. An upload is remembered before its first part goes. Which parts have arrived only the other site knows.
-//   2. There are as many places as copies under way. One that nobody goes on with is ended at its site when its place is needed.
+//   1. An upload is recorded before its first part is sent. Only the destination knows which parts have arrived.
+//   2. There is one slot for each concurrent transfer. An upload that nobody resumes is aborted when its slot is needed.
 
 import type { KvBucket } from '../bus/kv-bucket.ts';
 
@@ -9,10 +9,10 @@ export interface OpenUpload {
   readonly bucketId: string;
   readonly key: string;
   readonly version: string;
-  /** ARN of the bucket that it goes to. */
+  /** ARN of the destination bucket. */
   readonly to: string;
   readonly uploadId: string;
-  /** Entity tag that the other site will give; absent: its completion has not begun. */
+  /** The ETag that the destination will assign. Absent until the completion begins. */
   readonly completes?: string;
 }
 
@@ -20,14 +20,15 @@ export type Transfer = Omit<OpenUpload, 'uploadId' | 'completes'>;
 
 export interface OpenUploadsParts {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
-  /** Begins the names of the places. */
+  /** The prefix of the slots' keys. */
   readonly prefix: string;
+  /** The number of slots. */
   readonly places: number;
-  /** Ends an upload that nobody goes on with. */
+  /** Aborts an upload that nobody has resumed. */
   readonly abort: (upload: OpenUpload) => Promise<void>;
 }
 
-interface Place {
+interface Slot {
   readonly name: string;
   sequence: number;
   upload: OpenUpload | undefined;
@@ -36,89 +37,89 @@ interface Place {
 
 export class OpenUploads {
   readonly #parts: OpenUploadsParts;
-  #places: readonly Place[] = [];
+  #slots: readonly Slot[] = [];
 
   constructor(parts: OpenUploadsParts) {
     this.#parts = parts;
   }
 
-  /** What the node before left open. */
+  /** Reads the uploads that the previous node left open. */
   async load(): Promise<readonly OpenUpload[]> {
     const names = Array.from({ length: this.#parts.places }, (_, index) => `${this.#parts.prefix}.${index}`);
-    this.#places = await Promise.all(
+    this.#slots = await Promise.all(
       names.map(async (name) => {
         const kept = await this.#parts.values.read(name);
         return { name, sequence: kept?.sequence ?? 0, upload: uploadIn(kept?.payload), isBusy: false };
       }),
     );
-    return this.#places.flatMap(({ upload }) => upload ?? []);
+    return this.#slots.flatMap(({ upload }) => upload ?? []);
   }
 
-  /** The upload of a transfer that begins, or goes on. */
+  /** The open upload of a transfer, if any. Its slot is busy until `leave` or `forget`. */
   find(transfer: Transfer): OpenUpload | undefined {
-    const place = this.#placeOf(transfer);
-    if (place !== undefined) place.isBusy = true;
-    return place?.upload;
+    const slot = this.#slotOf(transfer);
+    if (slot !== undefined) slot.isBusy = true;
+    return slot?.upload;
   }
 
   async keep(upload: OpenUpload): Promise<void> {
-    const place = this.#placeOf(upload) ?? (await this.#freePlace());
-    // Without a place a crash costs what has arrived, and no more.
-    if (place === undefined) return;
-    place.isBusy = true;
-    await this.#write(place, upload);
+    const slot = this.#slotOf(upload) ?? (await this.#freeSlot());
+    // Without a slot the upload continues, but starts again after a crash.
+    if (slot === undefined) return;
+    slot.isBusy = true;
+    await this.#write(slot, upload);
   }
 
-  /** A break: somebody may go on. */
+  /** The transfer was interrupted, and can be resumed. */
   leave(transfer: Transfer): void {
-    const place = this.#placeOf(transfer);
-    if (place !== undefined) place.isBusy = false;
+    const slot = this.#slotOf(transfer);
+    if (slot !== undefined) slot.isBusy = false;
   }
 
-  /** It is completed, or ended. */
+  /** The upload was completed or aborted. */
   async forget(transfer: Transfer): Promise<void> {
-    const place = this.#placeOf(transfer);
-    if (place === undefined) return;
-    place.isBusy = false;
-    await this.#write(place, undefined);
+    const slot = this.#slotOf(transfer);
+    if (slot === undefined) return;
+    slot.isBusy = false;
+    await this.#write(slot, undefined);
   }
 
-  #placeOf({ bucketId, key, version, to }: Transfer): Place | undefined {
-    return this.#places.find(
+  #slotOf({ bucketId, key, version, to }: Transfer): Slot | undefined {
+    return this.#slots.find(
       ({ upload }) =>
         upload?.key === key && upload.version === version && upload.bucketId === bucketId && upload.to === to,
     );
   }
 
-  async #freePlace(): Promise<Place | undefined> {
-    const place =
-      this.#places.find(({ upload, isBusy }) => upload === undefined && !isBusy) ??
-      this.#places.find(({ isBusy }) => !isBusy);
-    if (place === undefined) return undefined;
-    if (place.upload === undefined) return place;
-    place.isBusy = true;
+  async #freeSlot(): Promise<Slot | undefined> {
+    const slot =
+      this.#slots.find(({ upload, isBusy }) => upload === undefined && !isBusy) ??
+      this.#slots.find(({ isBusy }) => !isBusy);
+    if (slot === undefined) return undefined;
+    if (slot.upload === undefined) return slot;
+    slot.isBusy = true;
     try {
-      await this.#parts.abort(place.upload);
+      await this.#parts.abort(slot.upload);
     } finally {
-      place.isBusy = false;
+      slot.isBusy = false;
     }
-    return place;
+    return slot;
   }
 
-  async #write(place: Place, upload: OpenUpload | undefined): Promise<void> {
-    place.upload = upload;
+  async #write(slot: Slot, upload: OpenUpload | undefined): Promise<void> {
+    slot.upload = upload;
     const value = upload === undefined ? Buffer.from('{}') : textOf(upload);
     const outcome = await this.#parts.values.write({
-      key: place.name,
+      key: slot.name,
       value,
-      expectedSequence: place.sequence,
+      expectedSequence: slot.sequence,
     });
-    // Another node copies by now: what is open is its business.
-    if (outcome.kind === 'written') place.sequence = outcome.sequence;
+    // A conflict means that another node has taken over, and owns the slot.
+    if (outcome.kind === 'written') slot.sequence = outcome.sequence;
   }
 }
 
-/** Keys may have characters that JSON makes six of, and a value has 4 KiB. */
+/** The key is in base64: JSON escapes can make it six times as long, and a value is limited to 4 KiB. */
 function textOf({ key, ...upload }: OpenUpload): Buffer {
   return Buffer.from(JSON.stringify({ v: 1, ...upload, key: Buffer.from(key).toString('base64') }));
 }

@@ -1,5 +1,5 @@
-// In which parts a version travels: those that it was uploaded in, so that its entity tag is the same everywhere; else in pieces that a
-// thin line carries within minutes.
+// Chooses the parts in which a version is sent. The original parts give the same ETag at every store. Without them, or if
+// they are too large for a slow link, the version is split into parts of equal size.
 
 import type { ObjectRecord } from '../contracts/records.ts';
 import type { DigestAlgorithm } from '../core/body.ts';
@@ -7,27 +7,27 @@ import { MULTIPART_PARTS_MAX } from '../core/limits.ts';
 
 const MIB = 1024 * 1024;
 const PIECE_BYTES = 8 * MIB;
-/** A larger part would have to begin anew too often. */
+/** An interrupted part is sent again from its start, which would happen too often with larger ones. */
 const KEPT_PART_BYTES_MAX = 64 * MIB;
-/** Whose checksum of the whole can be made of those of the parts. */
+/** Algorithms whose full-object checksum can be computed from those of the parts. */
 const COMBINED: ReadonlySet<string> = new Set(['crc32', 'crc32c', 'crc64nvme']);
 
 export interface PlannedPart {
   readonly number: number;
-  /** Of the object: `[start, end)`. */
+  /** Offsets in the object: `[start, end)`. */
   readonly start: number;
   readonly end: number;
-  /** Base64, where it is on record. */
+  /** Base64, if the record has it. */
   readonly checksum?: string;
 }
 
 export interface PartPlan {
   readonly parts: readonly PlannedPart[];
-  /** Which the other site is to keep, and can prove. */
+  /** The checksum of the object, if the destination can compute it from these parts. */
   readonly checksum?: {
     readonly algorithm: DigestAlgorithm;
     readonly type: 'COMPOSITE' | 'FULL_OBJECT';
-    /** Of the whole, base64. */
+    /** Base64. */
     readonly digest: string;
   };
 }
@@ -43,8 +43,9 @@ export function planParts({ size, parts, checksums = {} }: ObjectRecord): PartPl
   if (first === undefined) return { parts: planned };
   const [algorithm, digest] = first as [DigestAlgorithm, string];
   const type = digest.includes('-') ? 'COMPOSITE' : 'FULL_OBJECT';
-  const isProvable = type === 'COMPOSITE' ? isKept : COMBINED.has(algorithm);
-  return isProvable ? { parts: planned, checksum: { algorithm, type, digest } } : { parts: planned };
+  const isComputable =
+    type === 'COMPOSITE' ? planned.every((part) => part.checksum !== undefined) : COMBINED.has(algorithm);
+  return isComputable ? { parts: planned, checksum: { algorithm, type, digest } } : { parts: planned };
 }
 
 function keptParts(parts: NonNullable<ObjectRecord['parts']>): readonly PlannedPart[] {

@@ -35,6 +35,11 @@ const PASSING_REASONS: ReadonlySet<string> = new Set([
   'XAmzContentSHA256Mismatch',
 ]);
 
+/** During a rolling upgrade of the destination, its earlier nodes refuse the replica fields that they do not know. */
+function isTemporary(reason: string, text: string): boolean {
+  return PASSING_REASONS.has(reason) || text.includes('<Message>unknown field Replica');
+}
+
 interface SiteRequest {
   readonly method: 'PUT' | 'DELETE' | 'HEAD' | 'GET' | 'POST';
   readonly bucket: string;
@@ -56,6 +61,8 @@ export interface SiteRefusal {
   readonly kind: 'refused';
   readonly status: number;
   readonly reason: string;
+  /** Absent if this site decided not to send the request. */
+  readonly headers?: IncomingMessage['headers'];
 }
 
 export type SiteAnswer = SiteDone | SiteRefusal;
@@ -130,7 +137,7 @@ export class RemoteSite {
     const reason = code ?? String(status);
     const isFinal =
       status === NOT_IMPLEMENTED || (status >= 400 && status < 500 && !PASSING_STATUSES.has(status));
-    if (isFinal && !PASSING_REASONS.has(reason)) return { kind: 'refused', status, reason };
+    if (isFinal && !isTemporary(reason, text)) return { kind: 'refused', status, reason, headers };
     throw new PredastoreError('peer-unreachable', `${this.#endpoint.host} answers ${status} ${reason}`);
   }
 

@@ -1,5 +1,4 @@
-// What was changed of a version after it was made, on its way to a site that has the bytes: tags, access control list, retention, legal
-// hold, each as S3 has it.
+// Sends changes of a version's tags, ACL, retention and legal hold to a destination that already has its bytes.
 
 import { createHash } from 'node:crypto';
 import { cannedAcl, GROUP_URIS, OBJECT_CANNED_ACLS } from '../auth/acl.ts';
@@ -12,17 +11,17 @@ import type { RemoteBucket, SiteAnswer, SiteRefusal } from './remote-site.ts';
 export interface ChangedVersion {
   readonly to: RemoteBucket;
   readonly key: string;
-  /** What it is called there; undefined: it is the only one. */
+  /** The id of the copy. Undefined at a store without versions. */
   readonly versionId: string | undefined;
   readonly record: Omit<ObjectRecord, 'blobs' | 'parts'>;
-  /** Account of the bucket here. */
+  /** The account that owns the source bucket. */
   readonly bucketOwner: string;
 }
 
 type Request = Parameters<RemoteBucket['send']>[0];
 type Change = Pick<Request, 'method' | 'query' | 'headers'> & { readonly text?: string };
 
-/** Resolves with the first refusal; undefined: all of them are there. */
+/** Resolves with the first refusal, or with undefined if all changes were accepted. */
 export async function sendChanges(
   version: ChangedVersion,
   names: readonly RevisedProperty[],
@@ -30,9 +29,9 @@ export async function sendChanges(
   for (const name of names) {
     const change = changeOf(version, name);
     const answer = await send(version, change, version.record.revised?.[name]);
-    // Where the owner of a bucket owns all in it, lists say nothing: AWS leaves them out too.
-    const isMeaningless = answer.kind === 'refused' && answer.reason === 'AccessControlListNotSupported';
-    if (answer.kind === 'refused' && !isMeaningless) return answer;
+    // A bucket with BucketOwnerEnforced has no ACLs. AWS also replicates to it without them.
+    const hasNoAcls = answer.kind === 'refused' && answer.reason === 'AccessControlListNotSupported';
+    if (answer.kind === 'refused' && !hasNoAcls) return answer;
   }
   return undefined;
 }
@@ -91,7 +90,7 @@ const HEADERS = {
   WRITE_ACP: 'x-amz-grant-write-acp',
 } as const;
 
-/** By name where it has one, because owners differ from site to site; else grant by grant, to accounts that both sites must know. */
+/** Prefers a canned ACL, because owners differ between sites. Other grants name accounts that both sites must know. */
 function aclHeadersOf(acl: AclRecord | undefined, bucketOwner: string): Record<string, string> {
   if (acl === undefined) return { 'x-amz-acl': 'private' };
   const { owner, grants } = acl;

@@ -1,6 +1,5 @@
-// A large version on its way to another site, in parts: after a break it goes on with those that have not arrived, whichever node goes on.
-//
-// What is sent twice is at most the parts that were under way.
+// Sends a large version as a multipart upload. After an interruption any node resumes the upload, and sends again only the
+// parts that were in progress.
 
 import { createHash } from 'node:crypto';
 import type { ObjectRecord } from '../contracts/records.ts';
@@ -8,7 +7,7 @@ import { once, type OutgoingBody } from '../core/body.ts';
 import { errorOf, PredastoreError } from '../core/errors.ts';
 import { parseXml } from '../gateway/xml-parser.ts';
 import { element, leaf, type XmlElement } from '../gateway/xml.ts';
-import type { ObjectStore, VersionLocator } from '../objects/object-store.ts';
+import type { GetRequest, ObjectStore } from '../objects/object-store.ts';
 import { createDigest } from '../platform/digests.ts';
 import type { OpenUpload, OpenUploads, Transfer } from './open-uploads.ts';
 import { planParts, type PartPlan, type PlannedPart } from './part-plan.ts';
@@ -27,12 +26,12 @@ export interface PartSender {
 
 export interface PartedVersion {
   readonly to: RemoteBucket;
-  readonly source: VersionLocator;
+  readonly source: GetRequest;
   readonly record: ObjectRecord;
   readonly transfer: Transfer;
-  /** Of the new object. */
+  /** The headers of the new object. */
   readonly headers: Readonly<Record<string, string>>;
-  /** What makes it the same version there. */
+  /** See `replicaHeadersOf`. */
   readonly replica: Readonly<Record<string, string>>;
 }
 
@@ -42,10 +41,10 @@ interface ArrivedPart {
   readonly checksum?: string | undefined;
 }
 
-/** By number. */
+/** By part number. */
 type Arrived = Map<number, ArrivedPart>;
 
-/** Undefined: the version is gone here. Throws where the site cannot be reached: what has arrived stays there. */
+/** Resolves with undefined if the version no longer exists here. Throws if the site cannot be reached; the upload then stays open. */
 export async function sendParts(
   sender: PartSender,
   version: PartedVersion,
@@ -74,7 +73,7 @@ interface Work {
   readonly arrived: Arrived;
 }
 
-/** The upload that was begun before, if it is still there; else a new one. */
+/** Resumes the upload of an earlier attempt, or creates one. */
 async function openUpload(
   { uploads }: PartSender,
   version: PartedVersion,
@@ -82,12 +81,13 @@ async function openUpload(
 ): Promise<
   { readonly kind: 'open'; readonly upload: OpenUpload; readonly arrived: Arrived } | SiteDone | SiteRefusal
 > {
-  const { to, transfer, headers } = version;
+  const { to, transfer, headers, record } = version;
   const { key } = transfer;
   const known = uploads.find(transfer);
   const arrived = known && (await listParts(version, known, { parts, ...(checksum && { checksum }) }));
   if (known !== undefined && arrived !== undefined) return { kind: 'open', upload: known, arrived };
-  const completed = known?.completes === undefined ? undefined : await madeOf(version, known.completes);
+  const completed =
+    known?.completes === undefined ? undefined : await findCompleted(version, known.completes);
   if (completed !== undefined) return completed;
   const checked = checksum && {
     'x-amz-checksum-algorithm': checksum.algorithm.toUpperCase(),
@@ -97,7 +97,8 @@ async function openUpload(
     method: 'POST',
     key,
     query: { uploads: '' },
-    headers: { ...headers, ...checked },
+    // Predastore accepts an expired retention only for a replica.
+    headers: { ...headers, ...checked, 'x-predastore-replica-modified': record.modified },
   });
   if (answer.kind === 'refused') return answer;
   const uploadId = textIn(parseXml(answer.text, 'InitiateMultipartUploadResult'), 'UploadId');
@@ -106,13 +107,13 @@ async function openUpload(
   return { kind: 'open', upload, arrived: new Map() };
 }
 
-/** The answer to a completion may have been lost: then the object is there, and the upload is not. */
-async function madeOf({ to, transfer }: PartedVersion, etag: string): Promise<SiteDone | undefined> {
+/** If the reply to the completion was lost, the destination has the object and no longer has the upload. */
+async function findCompleted({ to, transfer }: PartedVersion, etag: string): Promise<SiteDone | undefined> {
   const answer = await to.send({ method: 'HEAD', key: transfer.key });
   return answer.kind === 'done' && bare(answer.headers.etag) === etag ? answer : undefined;
 }
 
-/** Undefined: the other site knows no such upload. */
+/** Resolves with undefined if the destination has no such upload. */
 async function listParts(
   { to }: PartedVersion,
   { key, uploadId }: OpenUpload,
@@ -141,7 +142,7 @@ function textIn(element: XmlElement, name: string): string {
   return element.child(name)?.text ?? '';
 }
 
-/** What ends an upload for good; undefined: every part is there. */
+/** Resolves with the reason to give the upload up, or with undefined once all parts have arrived. */
 async function sendMissing(
   sender: PartSender,
   version: PartedVersion,
@@ -155,7 +156,7 @@ async function sendMissing(
     for (const part of missing) {
       await sender.pace.begin(signal);
       const answer = await sender.gate.pass(async () => {
-        if (signal.aborted) throw new PredastoreError('cancelled', 'the node ends');
+        if (signal.aborted) throw new PredastoreError('cancelled', 'the node is stopping');
         return ending === undefined && failure === undefined
           ? sendPart(sender, version, { part, plan, upload })
           : undefined;
@@ -165,7 +166,7 @@ async function sendMissing(
       else ending = answer;
     }
   };
-  // The others end with what they are at: a part that has nearly arrived is not worth less for the one that has not.
+  // When one part fails, the others in progress are finished, so that they need not be sent again.
   const workers = Array.from({ length: PARTS_AT_ONCE }, () =>
     sendSome().catch((error: unknown) => {
       failure ??= errorOf(error);
@@ -173,10 +174,10 @@ async function sendMissing(
   );
   await Promise.all(workers);
   if (failure !== undefined) throw failure;
-  // Whoever ended the upload there did not mean the object: it begins anew.
+  // The upload was aborted at the destination, for example by a lifecycle rule. The next attempt creates a new one.
   if (ending?.kind === 'refused' && ending.reason === 'NoSuchUpload') {
     await sender.uploads.forget(version.transfer);
-    throw new PredastoreError('peer-unreachable', `${version.to.siteName} gave an upload up`);
+    throw new PredastoreError('peer-unreachable', `${version.to.siteName} aborted a multipart upload`);
   }
   return ending;
 }
@@ -205,23 +206,22 @@ async function sendPart(
 
 async function readPart(
   objects: PartSender['objects'],
-  source: VersionLocator,
+  source: GetRequest,
   { start, end }: PlannedPart,
 ): Promise<OutgoingBody | undefined> {
   if (start === end) return { lengthBytes: 0, bytes: once(new Uint8Array(0)) };
   const found = await objects.get({
     ...source,
     range: `bytes=${start}-${end - 1}`,
-    conditions: {},
-    // The rule of the owner says that it leaves.
+    // The replication rule authorizes the decryption.
     permitKms: () => Promise.resolve(),
   });
   return found.kind === 'found' ? found.body : undefined;
 }
 
 /**
- * Every part proves itself. One without a digest on record is read twice: that costs less than a damaged one on a thin line, and stores
- * differ in what their entity tags say.
+ * Every part is sent with a digest, because ETags are not MD5s at every store. A part without a stored digest is read
+ * twice.
  */
 async function digestOf(
   part: PlannedPart,
@@ -243,18 +243,18 @@ async function complete(
 ): Promise<SiteAnswer> {
   const { key, uploadId } = upload;
   const sent = parts.map(({ number }) => arrived.get(number) ?? { etag: '' });
-  await uploads.keep({ ...upload, completes: tagOfParts(sent.map(({ etag }) => etag)) });
+  await uploads.keep({ ...upload, completes: multipartEtag(sent.map(({ etag }) => etag)) });
   const listed = parts.map((part, index) =>
     element(
       'Part',
       leaf('PartNumber', part.number),
       leaf('ETag', `"${sent[index]?.etag ?? ''}"`),
-      // MinIO wants it always, AWS where the whole has a checksum of checksums.
+      // MinIO always requires it, AWS only for a composite checksum.
       checksum === undefined ? '' : leaf(elementOf(checksum), part.checksum ?? sent[index]?.checksum),
     ),
   );
   const bytes = Buffer.from(element('CompleteMultipartUpload', ...listed));
-  // A checksum of checksums is written differently from store to store, and made of what is listed.
+  // A composite checksum is left out: stores format it differently, and compute it from the listed parts.
   const whole = checksum?.type === 'FULL_OBJECT' && {
     [`x-amz-checksum-${checksum.algorithm}`]: checksum.digest,
     'x-amz-checksum-type': checksum.type,
@@ -263,17 +263,23 @@ async function complete(
     method: 'POST',
     key,
     query: { uploadId },
-    headers: { ...whole, ...replica, 'x-predastore-replica-etag': record.etag },
+    headers: { ...whole, ...replica, ...(checksum === undefined && checksumHeaderOf(record)) },
     body: { lengthBytes: bytes.length, bytes: once(bytes) },
   });
+}
+
+/** Another Predastore stores the checksum that it cannot compute from the parts. It has checked the MD5 of each part. */
+function checksumHeaderOf({ checksums = {} }: ObjectRecord): Readonly<Record<string, string>> {
+  const [first] = Object.entries(checksums);
+  return first === undefined ? {} : { 'x-predastore-replica-checksum': first.join(':') };
 }
 
 function elementOf({ algorithm }: NonNullable<PartPlan['checksum']>): string {
   return `Checksum${algorithm.toUpperCase()}`;
 }
 
-/** As S3 makes that of an object from those of its parts. */
-function tagOfParts(etags: readonly string[]): string {
+/** The ETag that S3 gives a multipart object. */
+function multipartEtag(etags: readonly string[]): string {
   const digest = createHash('md5');
   for (const etag of etags) digest.update(etag, 'hex');
   return `${digest.digest('hex')}-${etags.length}`;
@@ -284,7 +290,7 @@ async function giveUp({ uploads }: PartSender, version: PartedVersion, upload: O
   await uploads.forget(version.transfer);
 }
 
-/** What is gone there already is ended as well. */
+/** Also succeeds if the destination no longer has the upload. */
 export async function abortUpload(to: RemoteBucket, { key, uploadId }: OpenUpload): Promise<void> {
   await to.send({ method: 'DELETE', key, query: { uploadId } });
 }

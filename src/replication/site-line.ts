@@ -6,15 +6,15 @@ import { destinationOf } from '../contracts/replica.ts';
 import { messageOf } from '../core/errors.ts';
 import type { ListedVersion, MetadataStore, VersionQuery } from '../metadata/metadata-store.ts';
 import { versionName } from '../metadata/subjects.ts';
-import { owedTo } from '../objects/copy-state.ts';
+import { NO_COPIES, owedTo, withDeliveredCopies } from '../objects/copy-state.ts';
 import { replicationRules } from '../objects/replication-rules.ts';
-import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
 import { Backlog, type FoundKey, type Line, type WaitingKey } from './backlog.ts';
-import { copyVersion, type CopyParts, type VersionToCopy } from './copy-version.ts';
+import { copyVersion } from './copy-version.ts';
 import { travelsInParts } from './part-plan.ts';
 import type { ReplicationReport } from './replication-report.ts';
+import type { CopyParts, VersionToCopy } from './version-to-copy.ts';
 
 const WORKERS: Readonly<Record<Line, number>> = { small: 8, large: 4 };
 /** As many large versions as are under way at once. */
@@ -25,13 +25,9 @@ const RETRY_BASE_MS = 1_000;
 const RETRY_MAX_MS = 60_000;
 
 export interface SiteLineParts extends CopyParts {
-  /** Whether ARNs without a site mean this one. */
-  readonly isDefault: boolean;
-  readonly metadata: Pick<MetadataStore, 'versions'>;
   /** One that is replicated; undefined: it is not any more. */
   readonly bucketOf: (id: string) => Promise<BucketRecord | undefined>;
   readonly report: ReplicationReport;
-  readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
 }
@@ -151,11 +147,13 @@ export class SiteLine {
     const bucket = await bucketOf(bucketId);
     if (bucket === undefined) return owed;
     const query = { bucketId, prefix: key, limit: VERSIONS_AT_ONCE };
+    let newerCopies = NO_COPIES;
     for await (const version of versionsOf(metadata, query, signal)) {
       if (version.key !== key) break;
       const { record, isLatest: isCurrent } = version;
       for (const place of this.wanted(bucket, version, isDoubted))
-        owed.unshift({ bucket, key, record, isCurrent, ...place });
+        owed.unshift({ bucket, key, record, isCurrent, newerCopies, ...place });
+      newerCopies = withDeliveredCopies(newerCopies, record);
     }
     return owed;
   }

@@ -133,9 +133,13 @@ export class MemoryMetadata implements MetadataStore {
         if (one.key !== other.key) return one.key < other.key ? -1 : 1;
         return age(other.record.versionId, one.record.versionId);
       });
+      const nullVersion = listed.find(
+        ({ key, record }) => key === keyMarker && nameOfVersion(record) === 'null',
+      );
+      const markerId = versionMarker === 'null' ? nullVersion?.record.versionId : versionMarker;
       const left = listed.filter(({ key, record }) => {
         if ((keyMarker ?? '') === '' || key > keyMarker) return true;
-        return key === keyMarker && versionMarker !== '' && age(record.versionId, versionMarker) < 0;
+        return key === keyMarker && versionMarker !== '' && age(record.versionId, markerId) < 0;
       });
       const entries = left.slice(0, limit).map((version) => ({ kind: 'version' as const, version }));
       return { entries, truncated: left.length > limit };

@@ -14,6 +14,7 @@ import type { ObjectStore } from '../../objects/object-store.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Runtime } from '../node-settings.ts';
 import { leaseBucket } from './start-events.ts';
+import { Destinations } from '../../replication/destination.ts';
 import { OpenUploads } from '../../replication/open-uploads.ts';
 import { RemoteSite } from '../../replication/remote-site.ts';
 import { ReplicationReport } from '../../replication/replication-report.ts';
@@ -111,6 +112,7 @@ function lineTo({ values, ...plan }: LinePlan): SiteLine {
   return new SiteLine({
     ...plan,
     uploads,
+    destinations: new Destinations(clock),
     gate: new TransferGate(clock),
     pace: new SitePace(site.config, clock),
     newRequestId: () => random.bytes(8).toString('hex').toUpperCase(),

@@ -128,6 +128,7 @@ const summary = fields(
     upload: text,
     versionId: is(isVersionId),
     nullVersion: yes,
+    sources: list(text),
     deleteMarker: yes,
   },
 );

@@ -11,13 +11,13 @@ import { bucketStillThere } from './bucket-check.ts';
 import { bucketUnchanged, enforceVersioning } from './bucket-condition.ts';
 import { judgeWrite, unconditional, type WriteVerdict } from '../read/conditions.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
-import { isLive, nextVersion, versioningOf, type NextVersion } from './next-version.ts';
-import { placeOfReplica } from './place-replica.ts';
+import { isLive, nextVersion, versioningOf } from './next-version.ts';
+import { placeReplica } from './place-replica.ts';
 import { repairPartialBatch } from './repair-partial-batch.ts';
 import { retryCommit } from './retry-commit.ts';
 import { withdrawVersion } from './withdraw-version.ts';
 import { versionName } from '../../metadata/subjects.ts';
-import { REVISED, type EventNote } from '../../metadata/log/event-note.ts';
+import type { EventNote } from '../../metadata/log/event-note.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { Expectation, ObjectAddress, Versioned, ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -113,36 +113,21 @@ async function commitVersion(
   const address = addressOf(target);
   await enforceVersioning(metadata, target.bucket);
   const current = basis.expected === 'any' ? await metadata.objects.get(address) : basis.current;
-  const placed = target.isReplica === true ? placeOfReplica(record, current) : undefined;
+  const placed =
+    target.isReplica === true ? await placeReplica(context, address, record, current) : undefined;
   if (placed?.kind === 'known') return { kind: 'committed', record: placed.record };
-  if (placed?.kind === 'older') return commitBehind(context, target, { record, condition }, placed.newer);
-  const change: NextVersion =
-    placed ?? (await nextVersion(context, { object: target, versioning, record, current }));
+  if (placed?.kind === 'raced') return placed;
+  const change =
+    placed?.change ?? (await nextVersion(context, { object: target, versioning, record, current }));
   const outcome = await metadata.objects.change(address, {
     condition,
-    ...change,
     ...(target.note && { note: target.note }),
+    ...change,
   });
-  if (outcome.kind === 'committed') return keepVersion(context, target, change.head, outcome.revision);
+  if (outcome.kind === 'committed')
+    return keepVersion(context, target, placed === undefined ? change.head : record, outcome.revision);
   if (current !== undefined) await repairPartialBatch(context, address, current);
   return { kind: 'raced' };
-}
-
-/** Archives a replica that is older than the current version. That is written again, so that it must still be current. */
-async function commitBehind(
-  context: ObjectContext,
-  target: CommitTarget,
-  { record, condition }: Pick<NewVersion, 'record' | 'condition'>,
-  { record: head, revision }: Versioned<ObjectRecord>,
-): Promise<CommitEnding> {
-  const { objects, versions } = context.metadata;
-  const address = addressOf(target);
-  const known = await versions.get({ ...address, version: versionName(record) });
-  if (known !== undefined) return { kind: 'committed', record: known.record };
-  const change = { head, expected: { revision }, archived: record, note: REVISED, condition };
-  const outcome = await objects.change(address, change);
-  if (outcome.kind === 'conflict') return { kind: 'raced' };
-  return keepVersion(context, target, record, outcome.revision);
 }
 
 /** A version that was committed stands, unless its bucket was deleted before. */

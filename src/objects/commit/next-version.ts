@@ -67,7 +67,7 @@ export function replicaOf(
   context: ObjectContext,
   { bucket, replica }: { readonly bucket: BucketRecord; readonly replica?: Replica },
 ): (Replica & { readonly replication: 'REPLICA' }) | undefined {
-  if (replica === undefined || versioningOf(context, bucket) !== 'Enabled') return undefined;
+  if (replica === undefined || versioningOf(context, bucket) === undefined) return undefined;
   return { ...replica, replication: 'REPLICA' };
 }
 

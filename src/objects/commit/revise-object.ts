@@ -5,24 +5,39 @@ import { enforceVersioning } from './bucket-condition.ts';
 import { addressOf, findRecord, findVersion, type FoundRecord } from '../read/find-record.ts';
 import { propertiesOf } from '../object-properties.ts';
 import { afterChange } from '../later-changes.ts';
+import { withVersionId } from './null-version-id.ts';
 import { retryCommit } from './retry-commit.ts';
+import { NULL_VERSION } from '../../core/ids.ts';
 import { REVISED } from '../../metadata/log/event-note.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { CommitOutcome, ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
-import type { ObjectLocator, ReviseOutcome, ReviseRequest } from '../object-store.ts';
+import type { NotFound, ObjectLocator, ReviseOutcome, ReviseRequest } from '../object-store.ts';
 
 export async function reviseObject(context: ObjectContext, request: ReviseRequest): Promise<ReviseOutcome> {
   await enforceVersioning(context.metadata, request.bucket);
   return retryCommit<ReviseOutcome>(context, {}, async () => {
-    const found = await (request.markersToo === true ? findVersion : findRecord)(context, request);
+    const found = await findTarget(context, request);
     if ('kind' in found) return found;
-    const record = changed(found.record, request, context.clock.nowMs());
+    const base =
+      request.assignsId === true ? await withVersionId(context, addressOf(request), found) : found.record;
+    const record = changed(base, request, context.clock.nowMs());
     if (record === undefined) return { kind: 'refused' };
     const outcome = await replaceRecord(context, request, found, { record });
     return outcome.kind === 'conflict' ? { kind: 'raced' } : { kind: 'revised', record };
   });
+}
+
+/** Replication names a null version by its internal id, here and at other sites. */
+async function findTarget(context: ObjectContext, request: ReviseRequest): Promise<FoundRecord | NotFound> {
+  const { markersToo, changedAt, versionId } = request;
+  const find = markersToo === true ? findVersion : findRecord;
+  const found = await find(context, request);
+  const isReplication = markersToo === true || changedAt !== undefined;
+  if (!isReplication || !('kind' in found) || found.kind !== 'no-such-version') return found;
+  const nullVersion = await find(context, { ...request, versionId: NULL_VERSION });
+  return 'kind' in nullVersion || nullVersion.record.versionId !== versionId ? found : nullVersion;
 }
 
 /** Puts a record in the place of the one that was found, wherever that lies, as long as nobody else has. */

@@ -25,6 +25,7 @@ import {
   ofBucket,
   ofObject,
   replicaInParts,
+  replicatedChange,
   requestCharged,
   sentBody,
   storedChecksums,
@@ -84,6 +85,7 @@ export const createMultipartUpload = operation('CreateMultipartUpload', {
   request: {
     ...ofObject,
     ...newObject,
+    ...replicatedChange,
     ChecksumAlgorithm: oneOf(
       CHECKSUM_ALGORITHMS,
       'The checksum of the parts and of the object. Without it the object has the one that its completion claims, if any.',

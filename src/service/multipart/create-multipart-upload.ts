@@ -20,6 +20,7 @@ import {
   requireKey,
   userMetadataOf,
 } from '../objects/object-headers.ts';
+import { changeOfReplica, earliestRetentionMs } from '../replication/replica.ts';
 import { taggingOf } from '../tagging/object-tags.ts';
 
 export function createMultipartUpload(parts: ServiceParts): TypedHandler<'CreateMultipartUpload'> {
@@ -29,9 +30,10 @@ export function createMultipartUpload(parts: ServiceParts): TypedHandler<'Create
     const content = { headers: contentHeadersOf(request), meta: userMetadataOf(request.Metadata) };
     const tagging = taggingOf(request.Tagging);
     const requested = requestedProperties(request);
-    const lock = requestedLock(request, parts.nowMs());
+    const lock = requestedLock(request, earliestRetentionMs(parts, request.ReplicaModified));
     const checksum = checksumOf(request);
     const bucket = await enterBucket(parts, call, request, 's3:PutObject');
+    await changeOfReplica(parts, call, request);
     const key = await writeEncryptionOf(parts, call, bucket, request);
     await requireLockable(parts, call, bucket, lock);
     const { accountId: account = bucket.account, requestId } = call.context;

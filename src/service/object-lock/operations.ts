@@ -9,6 +9,7 @@ import { type ServiceParts, untyped } from '../handler.ts';
 import { askedLock, bypassesGovernance, enterLockingBucket } from './lock-access.ts';
 import { noObjectLock, requestedRetention } from './object-lock.ts';
 import { reviseVersion } from '../objects/object-revision.ts';
+import { earliestRetentionMs } from '../replication/replica.ts';
 
 const UNVERSIONED = "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration";
 
@@ -35,7 +36,10 @@ export const objectLockOperations = (parts: ServiceParts) => ({
   PutObjectRetention: untyped<'PutObjectRetention'>(async (request, call) => {
     const action = 's3:PutObjectRetention';
     const bucket = await enterLockingBucket(parts, call, request, action);
-    const retention = requestedRetention(request.Retention, parts.nowMs());
+    const retention = requestedRetention(
+      request.Retention,
+      earliestRetentionMs(parts, request.ReplicaModified),
+    );
     const bypass = await bypassesGovernance(parts, call, bucket, request);
     await reviseVersion(parts, call, { request, action, bucket }, (now) => {
       if (!mayRetain(now, retention, { nowMs: parts.nowMs(), bypass })) return undefined;

@@ -97,6 +97,12 @@ export function claimedChecksum(fields: Readonly<ChecksumFields>): ClaimedChecks
   return { algorithm: name, digest: text };
 }
 
+/** Parses `algorithm:base64`, with the number of parts if the checksum is composite. */
+export function parseChecksum(text: string): ClaimedChecksum | undefined {
+  const checksum = Object.values(CHECKSUMS).find(({ digest }) => text.startsWith(`${digest}:`));
+  return checksum && claimedChecksum({ [checksum.field]: text.slice(checksum.digest.length + 1) });
+}
+
 function givenAlgorithm(fields: Readonly<ChecksumFields>): ChecksumAlgorithm | undefined {
   const given = ALGORITHMS.filter((algorithm) => fields[CHECKSUMS[algorithm].field] !== undefined);
   if (given.length > 1) {

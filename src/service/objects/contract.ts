@@ -4,6 +4,7 @@ import { operation } from '../../contracts/declaration.ts';
 import {
   KMS_ERRORS,
   replica,
+  replicaWithBody,
   usedContext,
   bypassGovernance,
   CHECKSUM_ALGORITHMS,
@@ -74,7 +75,7 @@ export const putObject = operation('PutObject', {
     ...newObject,
     IfMatch: ifMatch,
     IfNoneMatch: ifNoneMatch,
-    ...replica,
+    ...replicaWithBody,
   },
   reply: {
     RequestCharged: requestCharged,
@@ -164,6 +165,7 @@ export const deleteObject = operation('DeleteObject', {
     'AccessDenied',
     'ConditionalRequestConflict',
     'InvalidArgument',
+    'InvalidRequest',
     'KeyTooLongError',
     'NoSuchBucket',
     'PreconditionFailed',

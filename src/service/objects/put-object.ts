@@ -28,7 +28,7 @@ import { requestedLock, requireDigest } from '../object-lock/object-lock.ts';
 import { requireLockable } from '../object-lock/lock-access.ts';
 import { contentHeadersOf, requestedProperties, requireKey, userMetadataOf } from './object-headers.ts';
 import { requireQuota } from '../quota/quota.ts';
-import { replicaIn } from '../replication/replica.ts';
+import { earliestRetentionMs, replicaIn } from '../replication/replica.ts';
 import { taggingOf } from '../tagging/object-tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
 
@@ -83,7 +83,7 @@ async function put(
   const content = { headers: contentHeadersOf(request), meta: userMetadataOf(request.Metadata) };
   const tagging = taggingOf(request.Tagging);
   const requested = requestedProperties(request);
-  const lock = requestedLock(request, parts.nowMs());
+  const lock = requestedLock(request, earliestRetentionMs(parts, request.ReplicaVersionId));
   const asked = { request, body, lock };
   const admission = await admit(parts, call, asked).catch(async (error: unknown) => {
     if (barrier === undefined || !isRefusal(error)) throw error;

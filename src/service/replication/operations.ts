@@ -61,6 +61,19 @@ function checkRules(given: Given): void {
     const contradiction = contradictionIn(rule);
     if (contradiction !== undefined) throw new S3Error('InvalidRequest', contradiction);
   }
+  requireDistinctPriorities(given.Rules);
+}
+
+/** Priorities decide only among the rules of one destination. */
+function requireDistinctPriorities(rules: Given['Rules']): void {
+  const seen = new Set<string>();
+  for (const { Priority: priority, Destination } of rules) {
+    if (priority === undefined) continue;
+    const name = `${priority} ${Destination.Bucket}`;
+    if (seen.has(name))
+      throw new S3Error('InvalidRequest', `Found duplicate priority ${priority} for ${Destination.Bucket}.`);
+    seen.add(name);
+  }
 }
 
 /** What AWS says of elements that need each other. */

@@ -1,19 +1,25 @@
 // Versions that another site sends: what they say of themselves, and whether the caller may.
 
 import type { OperationCall } from '../../bus/operation.ts';
-import { invalidArgument } from '../../contracts/s3-errors.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import { REPLICA_SOURCES_MAX } from '../../contracts/replica.ts';
+import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { isVersionId } from '../../core/ids.ts';
 import type { Replica } from '../../objects/object-store.ts';
 import { enterBucket, type BucketRequest } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
+import { parseChecksum } from '../objects/checksums.ts';
 
 interface ReplicaFields extends BucketRequest {
   readonly ReplicaVersionId?: string;
   readonly ReplicaModified?: string;
   readonly ReplicaETag?: string;
+  readonly ReplicaSources?: string;
+  readonly ReplicaChecksum?: string;
 }
 
 const HEADER = 'x-predastore-replica-version';
+const BUCKET_ID = /^[\w-]{1,64}$/;
 const ENTITY_TAG = /^[0-9a-f]{32}(-\d{1,5})?$/;
 
 /** Nothing for a client's own request. */
@@ -25,11 +31,43 @@ export async function replicaIn(
 ): Promise<{ replica?: Replica }> {
   const { ReplicaVersionId: versionId, ReplicaModified: modified = '', ReplicaETag: etag } = request;
   if (versionId === undefined) return {};
-  await enterBucket(parts, call, request, action);
+  await requireVersioning(parts, await enterBucket(parts, call, request, action));
   if (!isVersionId(versionId)) throw invalidArgument('a replica has the id of a version', HEADER, versionId);
   if (etag !== undefined && !ENTITY_TAG.test(etag))
     throw invalidArgument('an entity tag has 32 hex digits', 'x-predastore-replica-etag', etag);
-  return { replica: { versionId, modified: timeIn(modified), ...(etag && { etag }) } };
+  const described = { ...(etag && { etag }), ...sourcesIn(request), ...checksumIn(request) };
+  return { replica: { versionId, modified: timeIn(modified), ...described } };
+}
+
+/** Without versioning a replica would replace an object that may exist nowhere else. */
+async function requireVersioning({ buckets }: ServiceParts, bucket: BucketRecord): Promise<void> {
+  if (bucket.versioning === 'Enabled') return;
+  // This node's view may lag behind the change.
+  if ((await buckets.head(bucket.name))?.versioning === 'Enabled') return;
+  throw new S3Error('InvalidRequest', 'Destination bucket must have versioning enabled.');
+}
+
+function sourcesIn({ ReplicaSources: text }: ReplicaFields): Pick<Replica, 'sources'> {
+  if (text === undefined) return {};
+  const sources = text.split(',');
+  if (sources.length <= REPLICA_SOURCES_MAX && sources.every((id) => BUCKET_ID.test(id))) return { sources };
+  const expected = `the sources of a replica are at most ${REPLICA_SOURCES_MAX} bucket ids`;
+  throw invalidArgument(expected, 'x-predastore-replica-sources', text);
+}
+
+function checksumIn({ ReplicaChecksum: text }: ReplicaFields): Pick<Replica, 'checksums'> {
+  if (text === undefined) return {};
+  const checksum = parseChecksum(text);
+  if (checksum !== undefined) return { checksums: { [checksum.algorithm]: checksum.digest } };
+  throw invalidArgument('a checksum has the form algorithm:base64', 'x-predastore-replica-checksum', text);
+}
+
+/**
+ * The time after which a requested retention must end. That of a replica may have expired before the replica arrives.
+ * `replicaHeader`: one for which the handler checks the permission to replicate.
+ */
+export function earliestRetentionMs({ nowMs }: ServiceParts, replicaHeader: string | undefined): number {
+  return replicaHeader === undefined ? nowMs() : -Infinity;
 }
 
 /** When a change was made at another site; undefined: it is a client's own. */

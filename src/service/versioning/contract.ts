@@ -2,6 +2,7 @@
 
 import { operation } from '../../contracts/declaration.ts';
 import { ofBucket } from '../../contracts/members.ts';
+import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../../contracts/replica.ts';
 import { text, oneOf, object } from '../../contracts/shape.ts';
 
 export const getBucketVersioning = operation('GetBucketVersioning', {
@@ -11,6 +12,7 @@ export const getBucketVersioning = operation('GetBucketVersioning', {
   readOnly: true,
   errors: ['AccessDenied', 'NoSuchBucket', 'ServiceUnavailable'],
   request: ofBucket,
+  replyHeaders: [BUCKET_ID_HEADER, BUCKET_CREATED_HEADER],
   replyDocument: 'VersioningConfiguration',
   reply: { Status: oneOf(['Enabled', 'Suspended'], 'Absent: the bucket was never versioned.').optional() },
 });

@@ -1,27 +1,47 @@
 // Whether a bucket is versioned. Once it was, it never becomes unversioned again, and one with object lock
-// stays Enabled.
+// or a replication configuration cannot be suspended.
 
+import type { BucketRecord } from '../../contracts/records.ts';
+import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../../contracts/replica.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import { enterCurrentBucket } from '../access/access.ts';
 import { changeBucket, onBucket } from '../bucket-settings.ts';
-import type { ServiceParts } from '../handler.ts';
+import { untyped, type ServiceParts } from '../handler.ts';
 
 const LOCKED =
   'An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.';
+const REPLICATED =
+  'A replication configuration is present on this bucket, so you cannot change the versioning state. To change the versioning state, first delete the replication configuration.';
 
 export const versioningOperations = (parts: ServiceParts) => ({
-  GetBucketVersioning: onBucket(parts, 'GetBucketVersioning', ({ versioning }) =>
-    versioning === undefined ? {} : { Status: versioning },
-  ),
+  GetBucketVersioning: untyped<'GetBucketVersioning'>(async (request, call) => {
+    const { versioning, id, created } = await enterCurrentBucket(
+      parts,
+      call,
+      request,
+      's3:GetBucketVersioning',
+    );
+    return {
+      result: versioning === undefined ? {} : { Status: versioning },
+      headers: { [BUCKET_ID_HEADER]: id, [BUCKET_CREATED_HEADER]: created },
+    };
+  }),
   PutBucketVersioning: onBucket(parts, 'PutBucketVersioning', async (bucket, request) => {
     const { Status: versioning, MFADelete: mfaDelete } = request.VersioningConfiguration;
     if (mfaDelete === 'Enabled') throw new S3Error('NotImplemented', 'MFA delete is not implemented.');
     if (versioning === undefined) throw new S3Error('IllegalVersioningConfigurationException');
-    const outcome = await changeBucket(parts, bucket, (current) =>
-      versioning === 'Suspended' && current.settings?.objectLock !== undefined
-        ? undefined
-        : { ...current, versioning },
-    );
-    if (outcome === 'refused') throw new S3Error('InvalidBucketState', LOCKED);
+    let obstacle: string | undefined;
+    await changeBucket(parts, bucket, (current) => {
+      obstacle = versioning === 'Suspended' ? obstacleToSuspension(current) : undefined;
+      return obstacle === undefined ? { ...current, versioning } : undefined;
+    });
+    if (obstacle !== undefined) throw new S3Error('InvalidBucketState', obstacle);
     return {};
   }),
 });
+
+function obstacleToSuspension({ settings, versioning }: BucketRecord): string | undefined {
+  if (settings?.objectLock !== undefined) return LOCKED;
+  // An earlier release may have suspended a replicated bucket.
+  return settings?.replication !== undefined && versioning === 'Enabled' ? REPLICATED : undefined;
+}

@@ -1,159 +1,205 @@
-// One of two sites without real time: the real rooms of objects over memory, the real copying, and a cable that does what the world wants.
+// A site in simulated time: the real service, object store and replication on in-memory metadata and shards.
 
-import { bodyOf, collect } from '../../../src/core/body.ts';
-import { PredastoreError } from '../../../src/core/errors.ts';
+import { createBucketStore } from '../../../src/buckets/stored-buckets.ts';
+import { S3Error } from '../../../src/contracts/s3-errors.ts';
+import { collect } from '../../../src/core/body.ts';
+import { declaredHandler } from '../../../src/gateway/declared-operation.ts';
+import { parseXml } from '../../../src/gateway/xml-parser.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
+import { Destinations } from '../../../src/replication/destination.ts';
 import { OpenUploads } from '../../../src/replication/open-uploads.ts';
 import { SiteLine } from '../../../src/replication/site-line.ts';
 import { SitePace } from '../../../src/replication/site-pace.ts';
 import { TransferGate } from '../../../src/replication/transfer-gate.ts';
-import { versionName } from '../../../src/metadata/subjects.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
+import { ServiceBench } from '../../support/service-bench.ts';
 
+const Bucket = 'film';
 const BODY_BYTES_MAX = 10_000;
-const ENABLED = { Status: 'Enabled' };
-const RULE = {
-  ...ENABLED,
-  Filter: {},
-  DeleteMarkerReplication: ENABLED,
-  SourceSelectionCriteria: { ReplicaModifications: ENABLED },
-  Destination: { Bucket: 'arn:aws:s3:::photos' },
-};
-const REFUSED = { kind: 'refused', reason: 'No' };
+export const ENABLED = { Status: 'Enabled' };
 
-/** What goes over it may be lost on the way there, or its answer on the way back. */
-export class Cable {
-  isUp = true;
-  #chance;
-  #clock;
-
-  constructor(clock, chance) {
-    this.#clock = clock;
-    this.#chance = chance;
-  }
-
-  async carry(deliver) {
-    await this.#clock.sleep(this.#chance.integer(100, 2_000));
-    if (!this.isUp || this.#chance.chance(0.05)) throw new PredastoreError('peer-unreachable', 'cut');
-    const answer = await deliver();
-    await this.#clock.sleep(this.#chance.integer(100, 2_000));
-    if (!this.isUp || this.#chance.chance(0.05)) throw new PredastoreError('peer-unreachable', 'cut');
-    return answer;
-  }
+export function ruleTo(site, more = {}) {
+  const Destination = { Bucket: `arn:aws:s3:${site}::${Bucket}` };
+  return { ...ENABLED, Filter: {}, DeleteMarkerReplication: ENABLED, Destination, ...more };
 }
 
 export class Site {
   #clock;
   #random;
-  #line;
+  #bench;
+  #buckets;
+  #service;
+  #lines = [];
   #running = new AbortController();
   #serving = Promise.resolve();
+  /** What survives a change of the replicating node. */
+  #values = new Map();
 
-  constructor(clock, random) {
-    this.#clock = clock;
-    this.#random = random;
-    this.bench = new ObjectBench(clock);
-    const record = {
-      ...this.bench.bucket,
-      versioning: 'Enabled',
-      settings: { replication: { Role: '', Rules: [RULE] } },
-    };
-    this.bucket = record;
-    this.bench.metadata.heldBuckets.set(record.name, { record, revision: 1 });
+  static async create(clock, chance, bucket = {}) {
+    const site = new Site(clock, chance);
+    await site.ask('CreateBucket', bucket);
+    return site;
   }
 
-  /** The copying begins, on whichever node; it knows nothing of what the one before was at. */
-  start(other, cable) {
-    const values = { read: async () => undefined, write: async () => ({ kind: 'written', sequence: 1 }) };
-    const { objects, metadata } = this.bench;
-    const place = { siteName: 'other', send: (request) => cable.carry(() => other.answer(request)) };
-    this.#line = new SiteLine({
+  constructor(clock, chance) {
+    const random = { fraction: () => chance.fraction(), bytes: (length) => chance.bytes(length) };
+    this.#clock = clock;
+    this.#random = random;
+    this.#bench = new ObjectBench(clock);
+    this.#bench.context.random = random;
+    const { objects, multipart, metadata } = this.#bench;
+    this.#buckets = createBucketStore({ metadata, clock, random });
+    this.#service = new ServiceBench({
+      objects,
+      multipart,
+      buckets: this.#buckets,
+      nowMs: () => clock.nowMs(),
+    });
+  }
+
+  get bucket() {
+    return this.#bench.metadata.viewedBucket(Bucket).record;
+  }
+
+  /** A request of a client. */
+  async ask(operation, parameters = {}, body = undefined) {
+    return (await this.#service.ask(operation, { Bucket, ...parameters }, { body })).result;
+  }
+
+  put(Key, text, more = {}) {
+    return this.ask('PutObject', { Key, ...more }, text);
+  }
+
+  async putInParts(Key, text, more = {}) {
+    const { UploadId } = await this.ask('CreateMultipartUpload', { Key, ...more });
+    await this.ask(
+      'UploadPart',
+      { Key, UploadId, PartNumber: 1, ChecksumAlgorithm: more.ChecksumAlgorithm ?? null },
+      text,
+    );
+    return this.ask('CompleteMultipartUpload', { Key, UploadId });
+  }
+
+  /** Bypasses the service, which refuses some states that earlier releases stored. */
+  setVersioning(versioning) {
+    return this.#buckets.revise(this.bucket, (bucket) => ({ ...bucket, versioning }));
+  }
+
+  setRules(Rules) {
+    const replication = { Role: '', Rules };
+    return this.#buckets.revise(this.bucket, (bucket) => ({
+      ...bucket,
+      settings: { ...bucket.settings, replication },
+    }));
+  }
+
+  /** Starts replication as on a node that takes over. `destinations`: for each site's name, what sends it a request. */
+  start(destinations) {
+    this.#running = new AbortController();
+    this.#lines = Object.entries(destinations).map(([name, send]) => this.#lineTo(name, send));
+    this.#serving = Promise.all(this.#lines.map((line) => line.serve(this.#running.signal)));
+  }
+
+  #lineTo(name, send) {
+    const clock = this.#clock;
+    const { objects, metadata } = this.#bench;
+    const values = {
+      read: async (key) => this.#values.get(key),
+      write: async ({ key, value }) => {
+        this.#values.set(key, { payload: value, sequence: 1 });
+        return { kind: 'written', sequence: 1 };
+      },
+    };
+    return new SiteLine({
       objects,
       metadata,
-      site: { config: { name: 'other' }, bucket: () => place },
+      site: { config: { name }, bucket: () => ({ siteName: name, send }) },
       isDefault: true,
       bucketOf: async () => this.bucket,
-      uploads: new OpenUploads({ values, prefix: 'u', places: 1, abort: async () => {} }),
-      gate: new TransferGate(this.#clock),
-      pace: new SitePace({}, this.#clock),
+      destinations: new Destinations(clock),
+      uploads: new OpenUploads({ values, prefix: name, places: 4, abort: async () => {} }),
+      gate: new TransferGate(clock),
+      pace: new SitePace({}, clock),
       report: { count: () => {}, trouble: () => {} },
-      newRequestId: () => this.bench.requestId(),
-      clock: this.#clock,
+      newRequestId: () => this.#bench.requestId(),
+      clock,
       random: this.#random,
       log: silentLogger,
     });
-    this.#running = new AbortController();
-    this.#serving = this.#line.serve(this.#running.signal);
   }
 
-  /** What is under way arrives or not; nobody here hears of it. */
-  kill() {
+  stop() {
     this.#running.abort();
     return this.#serving;
   }
 
-  /** As the replicator finds what is owed. */
-  async look() {
-    for (const version of await this.versions())
-      if (this.#line.wanted(this.bucket, version, false).length > 0)
-        this.#line.backlog.add({ bucketId: this.bucket.id, key: version.key });
+  /** Queues what is owed, or with `verify` everything, as the replicator's scan does. */
+  async scan({ verify = false } = {}) {
+    const versions = await this.versions();
+    for (const line of this.#lines)
+      for (const version of versions)
+        if (line.wanted(this.bucket, version, verify).length > 0)
+          line.backlog.add({ bucketId: this.bucket.id, key: version.key, isDoubted: verify });
   }
 
+  get isIdle() {
+    return this.#lines.every(({ backlog }) => backlog.size === 0);
+  }
+
+  /** By key, then newest first. */
   async versions() {
     const query = { bucketId: this.bucket.id, prefix: '', keyMarker: '', versionMarker: '', limit: 100_000 };
-    const { entries } = await this.bench.metadata.versions.list(query);
+    const { entries } = await this.#bench.metadata.versions.list(query);
     return entries.map(({ version }) => version);
   }
 
-  put(key, text) {
-    return this.bench.put(key, text);
-  }
-
-  remove(key) {
-    const removal = { bucket: this.bucket, key, conditions: {}, requestId: this.bench.requestId() };
-    return this.bench.objects.remove(removal);
-  }
-
-  async tag(key, value) {
-    const change = (properties) => ({ ...properties, tags: { value } });
-    return this.bench.objects.revise({ bucket: this.bucket, key, change, requestId: this.bench.requestId() });
-  }
-
-  /** What the gateway and the service make of a request of the other site. */
+  /** Serves a request of another site, with the gateway's mapping between HTTP and operations. */
   async answer({ method, key, query = {}, headers = {}, body }) {
-    const { objects } = this.bench;
-    const { 'x-predastore-replica-version': versionId, 'x-predastore-replica-modified': modified } = headers;
-    const request = { bucket: this.bucket, key, conditions: {}, requestId: this.bench.requestId() };
-    if (method === 'HEAD') {
-      const found = await objects.head({ ...request, versionId: query.versionId });
-      if (found.kind === 'delete-marker') return { ...REFUSED, status: 405 };
-      return found.kind === 'found' ? done(found.record) : { ...REFUSED, status: 404 };
+    const text = body && (await collect(body.bytes, BODY_BYTES_MAX)).toString();
+    const name = operationOf(method, query);
+    const extra = { server: 'Predastore' };
+    const digests = {
+      ContentMD5: headers['content-md5'] ?? null,
+      ChecksumCRC64NVME: headers['x-amz-checksum-crc64nvme'] ?? null,
+    };
+    const call = async (operation, parameters) => {
+      const asked = name === 'PutObject' || name === 'UploadPart' ? { body: text } : {};
+      const reply = await this.#service.ask(operation, { ...parameters, ...(asked.body && digests) }, asked);
+      Object.assign(extra, reply.headers);
+      return reply;
+    };
+    const xml = async (_name, root) => parseXml(text, root);
+    try {
+      const request = { bucket: Bucket, key, headers, query: new Map(Object.entries(query)), call, xml };
+      const reply = await declaredHandler(name)(request);
+      return { kind: 'done', headers: lowerCased({ ...extra, ...reply.headers }), text: reply.xml ?? '' };
+    } catch (error) {
+      if (!(error instanceof S3Error)) throw error;
+      const { status, code: reason } = error;
+      return { kind: 'refused', status, reason, headers: lowerCased({ ...extra, ...error.headers }) };
     }
-    if (query.tagging !== undefined) {
-      const [, value] = /<Value>(.*)<\/Value>/.exec((await collect(body.bytes, BODY_BYTES_MAX)).toString());
-      const change = (properties) => ({ ...properties, tags: { value } });
-      await objects.revise({ ...request, versionId: query.versionId, changedAt: modified, change });
-      return done({});
-    }
-    const replica = { versionId, modified };
-    if (method === 'DELETE')
-      return done({ versionId: (await objects.remove({ ...request, replica })).versionId });
-    const value = new URLSearchParams(headers['x-amz-tagging']).get('value');
-    const properties = value === null ? {} : { tags: { value } };
-    const bytes = await collect(body.bytes, BODY_BYTES_MAX);
-    const put = { ...request, headers: {}, meta: {}, properties, replica };
-    return done((await objects.put(put, bodyOf(bytes), this.bench.signal)).record);
-  }
-
-  /** Everything that clients of either site can tell apart. */
-  async sight() {
-    return (await this.versions()).map(({ key, isLatest, record }) => {
-      const { etag, modified, tags, deleteMarker } = record;
-      return { key, isLatest, version: versionName(record), etag, modified, tags, deleteMarker };
-    });
   }
 }
 
-function done({ versionId, etag }) {
-  return { kind: 'done', headers: { 'x-amz-version-id': versionId, etag: `"${etag}"` }, text: '' };
+const OPERATIONS = {
+  'GET versioning': 'GetBucketVersioning',
+  'PUT tagging': 'PutObjectTagging',
+  'PUT retention': 'PutObjectRetention',
+  'POST uploads': 'CreateMultipartUpload',
+  'PUT partNumber': 'UploadPart',
+  'GET uploadId': 'ListParts',
+  'POST uploadId': 'CompleteMultipartUpload',
+  'DELETE uploadId': 'AbortMultipartUpload',
+  'HEAD versionId': 'HeadObject',
+  HEAD: 'HeadObject',
+  PUT: 'PutObject',
+  DELETE: 'DeleteObject',
+};
+
+export function operationOf(method, query = {}) {
+  return OPERATIONS[[method, ...Object.keys(query).slice(0, 1)].join(' ')];
+}
+
+function lowerCased(headers) {
+  return Object.fromEntries(Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]));
 }

@@ -1,62 +1,244 @@
-// A day without a line between two sites that both take writes of the same keys, in simulated time: then both have the same versions.
+// Replication between sites in simulated time: random histories against a model, and cases that the model leaves out.
+//
+// SITE_HISTORIES sets the number of histories, and FAULTS_SEED repeats one.
 
-import { expect, test } from '@jest/globals';
-import { ManualClock } from '../../support/manual-clock.ts';
-import { SeededChance } from '../../support/seeded-chance.ts';
-import { Cable, Site } from './site.ts';
+import { afterEach, describe, expect, test } from '@jest/globals';
+import { bodyOf } from '../../../src/core/body.ts';
+import { versionName } from '../../../src/metadata/subjects.ts';
+import { checkHistory } from './history.ts';
+import { ENABLED, ruleTo } from './site.ts';
+import { EXISTING, World } from './world.ts';
 
 const MINUTE_MS = 60_000;
-const DAY_MINUTES = 1440;
-const STEP_MINUTES = 10;
-const KEYS = ['a', 'a/b'];
-const seeds = [process.env['FAULTS_SEED'] ?? 'sites'];
+const histories = Number(process.env['SITE_HISTORIES'] ?? 16);
+const seed = process.env['FAULTS_SEED'];
+const MODIFICATIONS = { SourceSelectionCriteria: { ReplicaModifications: ENABLED } };
+let world;
 
-function act(site, chance) {
-  const key = chance.pick(KEYS);
-  const value = String(chance.integer(0, 1e9));
-  const kind = chance.integer(0, 9);
-  if (kind === 0) return site.remove(key);
-  return kind < 4 ? site.tag(key, value) : site.put(key, value);
+afterEach(async () => {
+  await world?.stop();
+  world = undefined;
+});
+
+async function sitesOf(routes, options) {
+  world = await World.create(seed ?? 'sites', routes, options);
+  return world.sites;
 }
 
-/** Lets time go on until it is done. */
-async function inTime(clock, work) {
-  let isDone = false;
-  const ended = work.finally(() => (isDone = true));
-  while (!isDone) await clock.advance(100);
-  return ended;
-}
+const put = (site, text, more) => world.run(site.put('k', text, more));
+const tag = (site, Key, Value, more) =>
+  site.ask('PutObjectTagging', { Key, Tagging: { TagSet: [{ Key: 'tag', Value }] }, ...more });
+const records = async (site) => (await site.versions()).map(({ record }) => record);
+const copiesAt = async (site) => (await records(site)).map(({ copies = {} }) => Object.values(copies).at(-1));
+const textsAtOther = () => world.other.versionsOf('k').map(({ text }) => text);
+const putAtOther = (text) => world.other.answer({ method: 'PUT', key: 'k', body: bodyOf(Buffer.from(text)) });
 
-test.each(seeds)(
-  'after a day apart both sites are the same (%s)',
-  async (seed) => {
-    const chance = new SeededChance(seed);
-    const clock = new ManualClock();
-    await clock.advance(Date.UTC(2026, 0, 1));
-    const random = {
-      fraction: () => chance.fraction(),
-      bytes: (length) => Buffer.alloc(length, chance.integer(0, 255)),
-    };
-    const cable = new Cable(clock, chance);
-    const sites = [new Site(clock, random), new Site(clock, random)];
-    const other = (site) => sites[1 - sites.indexOf(site)];
-    for (const site of sites) site.start(other(site), cable);
-    for (let minute = 0; minute < DAY_MINUTES + 300; minute += STEP_MINUTES) {
-      cable.isUp = minute < 60 || minute > DAY_MINUTES + 60;
-      for (const site of sites) {
-        if (minute < DAY_MINUTES + 120 && chance.chance(0.6)) await inTime(clock, act(site, chance));
-        if (chance.chance(0.02)) {
-          await inTime(clock, site.kill());
-          site.start(other(site), cable);
-        }
-        await inTime(clock, site.look());
-      }
-      await clock.advance(STEP_MINUTES * MINUTE_MS);
-    }
-    const [here, there] = await inTime(clock, Promise.all(sites.map((site) => site.sight())));
-    expect(here).toEqual(there);
-    expect(here.length).toBeGreaterThan(50);
-    for (const site of sites) await inTime(clock, site.kill());
+test(
+  'after any history the sites agree, and replication has rolled nothing back',
+  async () => {
+    expect.hasAssertions();
+    for (const one of seed ? [seed] : Array.from({ length: histories }, (_, index) => index))
+      await checkHistory(one);
   },
-  240_000,
+  60_000 + histories * 2_000,
+);
+
+test('after an hour without a link both sites have the same versions and tags', async () => {
+  const { A, B } = await sitesOf(['AB', 'BA']);
+  const { chance, clock } = world;
+  await world.replicate(MODIFICATIONS);
+  const act = (site, Key, value) => {
+    const kind = chance.integer(0, 9);
+    if (kind === 0) return site.ask('DeleteObject', { Key });
+    if (kind > 3) return site.put(Key, value);
+    return tag(site, Key, value).catch((error) => expect(error.code).toMatch(/NoSuchKey|MethodNotAllowed/));
+  };
+  for (let minute = 0; minute < 90; minute += 1) {
+    for (const link of world.links.values()) link.isUp = minute < 15 || minute > 75;
+    for (const [name, site] of Object.entries(world.sites)) {
+      if (chance.chance(0.6))
+        await world.run(act(site, chance.pick(['a', 'a/b']), String(chance.integer(0, 1e9))));
+      if (chance.chance(0.02)) await world.failOver(name);
+      await site.scan();
+    }
+    await clock.advance(MINUTE_MS);
+  }
+  await world.settle();
+  const visible = async (site) =>
+    (await records(site)).map((it) => [versionName(it), it.etag, it.modified, it.tags, it.deleteMarker]);
+  expect(await visible(A)).toEqual(await visible(B));
+  expect((await visible(A)).length).toBeGreaterThan(50);
+}, 120_000);
+
+describe('null versions', () => {
+  test('of two sites are both kept, and clients still know them as null', async () => {
+    const { A, B } = await sitesOf(['AB', 'BA']);
+    const [older, newer] = [await put(A, 'older'), await put(B, 'newer')];
+    await world.replicate();
+    await world.settle();
+    for (const [site, own] of [
+      [A, older],
+      [B, newer],
+    ]) {
+      expect(await site.ask('HeadObject', { Key: 'k' })).toMatchObject({ ETag: newer.ETag });
+      expect(await site.ask('HeadObject', { Key: 'k', VersionId: 'null' })).toMatchObject({ ETag: own.ETag });
+    }
+  });
+
+  test('stay below a later version whose node had a clock that was behind', async () => {
+    const { A, B } = await sitesOf(['AB']);
+    await put(A, 'before versioning');
+    world.clock.stall(-MINUTE_MS);
+    await A.setVersioning('Enabled');
+    const { ETag } = await put(A, 'later');
+    await world.replicate();
+    await world.settle();
+    for (const site of [A, B])
+      expect((await records(site)).map(({ etag }) => `"${etag}"` === ETag)).toEqual([true, false]);
+  });
+
+  test('get the changes that a client makes to their replicas', async () => {
+    const { A, B } = await sitesOf(['AB', 'BA']);
+    await put(A, 'before versioning');
+    await world.replicate({ ...EXISTING, ...MODIFICATIONS });
+    await world.settle();
+    await tag(B, 'k', 'from B');
+    await world.settle();
+    expect(await records(A)).toMatchObject([{ nullVersion: true, tags: { tag: 'from B' } }]);
+  });
+});
+
+test('a change of a replica does not bring back a version that was deleted at its origin', async () => {
+  const { A, B } = await sitesOf(['AB', 'BA']);
+  await world.replicate({ ...EXISTING, ...MODIFICATIONS });
+  const { VersionId } = await put(A, 'text');
+  await world.settle();
+  await A.ask('DeleteObject', { Key: 'k', VersionId });
+  await tag(B, 'k', 'from B');
+  await world.settle();
+  expect(await records(A)).toEqual([]);
+});
+
+test('a replica of an earlier release, which names no origin, goes only to a bucket that is younger', async () => {
+  const { A, B } = await sitesOf(['AB', 'BA']);
+  const answer = B.answer.bind(B);
+  B.answer = ({ headers: { 'x-predastore-replica-sources': _sources, ...headers } = {}, ...request }) =>
+    answer({ ...request, headers });
+  await B.setVersioning('Enabled');
+  await world.replicate(EXISTING, ['A']);
+  const { VersionId } = await put(A, 'text');
+  await world.settle();
+  await A.ask('DeleteObject', { Key: 'k', VersionId });
+  await world.replicate();
+  await world.settle({ verify: true });
+  expect([await records(A), await copiesAt(B)]).toEqual([
+    [],
+    [{ state: 'SKIPPED', reason: 'UnknownOrigin' }],
+  ]);
+  await world.build('A');
+  await world.replicate();
+  await world.settle({ verify: true });
+  expect(await records(world.sites.A)).toMatchObject([{ versionId: VersionId }]);
+});
+
+describe('a Predastore destination', () => {
+  test.each([undefined, 'Suspended'])(
+    'with versioning %s keeps its object, and the copy fails',
+    async (state) => {
+      const { A, B } = await sitesOf(['AB']);
+      if (state !== undefined) await B.setVersioning(state);
+      const { ETag } = await put(B, 'only here');
+      await world.replicate(EXISTING, ['A']);
+      const { VersionId: ReplicaVersionId } = await put(A, 'text');
+      await world.settle();
+      expect(await copiesAt(A)).toEqual([{ state: 'FAILED', reason: 'DestinationNotVersioned' }]);
+      // A source that runs an earlier release does not ask first.
+      const replica = { ReplicaVersionId, ReplicaModified: (await records(A))[0].modified };
+      await expect(B.put('k', 'text', replica)).rejects.toMatchObject({ code: 'InvalidRequest' });
+      expect(await B.ask('HeadObject', { Key: 'k' })).toMatchObject({ ETag });
+    },
+  );
+
+  test('of an earlier release gets no version that it would put above a newer object from before versioning', async () => {
+    const { A, B } = await sitesOf(['AB']);
+    const answer = B.answer.bind(B);
+    B.answer = async (request) => {
+      const {
+        headers: { 'x-predastore-bucket-id': _id, ...headers },
+        ...reply
+      } = await answer(request);
+      return { ...reply, headers };
+    };
+    await put(A, 'older');
+    await put(B, 'newer');
+    await world.replicate();
+    await world.settle();
+    expect([world.writes, await copiesAt(A)]).toEqual([
+      0,
+      [{ state: 'FAILED', reason: 'DestinationNeedsUpgrade' }],
+    ]);
+  });
+});
+
+describe('a store that orders by arrival', () => {
+  test('gets no older version after a newer one, also if the rule then names its site', async () => {
+    const { A } = await sitesOf(['Ax']);
+    await put(A, 'old');
+    await A.setVersioning('Enabled');
+    await A.setRules([ruleTo('')]);
+    await put(A, 'new');
+    await world.settle();
+    const { length } = textsAtOther();
+    await world.replicate();
+    await world.settle();
+    expect(textsAtOther()).toEqual(Array(length).fill('new'));
+    expect(await copiesAt(A)).toMatchObject([
+      { state: 'COMPLETED' },
+      { state: 'SKIPPED', reason: 'Superseded' },
+    ]);
+  });
+
+  test.each([true, false])(
+    'is repaired by verify, but keeps what its clients wrote (versions: %s)',
+    async (hasVersions) => {
+      const { A } = await sitesOf(['Ax'], { hasVersions });
+      await world.replicate();
+      for (const text of ['old', 'new']) await put(A, text);
+      await world.settle();
+      // As after a request that timed out and arrived late.
+      await putAtOther('old');
+      await world.settle({ verify: true });
+      expect(textsAtOther()[0]).toBe('new');
+      await putAtOther('from a client');
+      await world.settle({ verify: true });
+      expect(textsAtOther()[0]).toBe('from a client');
+    },
+  );
+});
+
+test.each(['put', 'putInParts'])(
+  'a retention that expired while the version waited is copied (%s)',
+  async (write) => {
+    const { A, B } = await sitesOf(['AB', 'Ax'], { bucket: { ObjectLockEnabledForBucket: true } });
+    await world.replicate();
+    const inAMinute = () => new Date(world.clock.nowMs() + MINUTE_MS).toISOString();
+    const retention = { mode: 'COMPLIANCE', until: inAMinute() };
+    const checksum = { ChecksumAlgorithm: 'CRC64NVME' };
+    const lock = { ObjectLockMode: retention.mode, ObjectLockRetainUntilDate: retention.until, ...checksum };
+    await A[write]('k', 'text', lock);
+    await world.clock.advance(2 * MINUTE_MS);
+    await world.settle();
+    expect(await records(A)).toMatchObject([{ replication: 'COMPLETED' }]);
+    expect([await records(B), textsAtOther()[0]]).toMatchObject([[{ retention }], 'text']);
+    await A.setRules([ruleTo('B')]);
+    const until = inAMinute();
+    await A.ask('PutObjectRetention', {
+      Key: 'k',
+      Retention: { Mode: retention.mode, RetainUntilDate: until },
+    });
+    await world.clock.advance(2 * MINUTE_MS);
+    await world.settle();
+    expect(await records(B)).toMatchObject([{ retention: { until } }]);
+    await expect(B[write]('k', 'text', lock)).rejects.toMatchObject({ code: 'InvalidArgument' });
+  },
 );

@@ -206,11 +206,11 @@ describe('how far the copies of a version are', () => {
   });
   const [near, far] = [ruleTo('near'), ruleTo('far')];
 
-  test('one destination needs no list', () => {
+  test('a destination that has the version is owed nothing', () => {
     const rules = [near];
     expect(owedTo({ replication: 'PENDING' }, near, rules)).toBe('bytes');
     const done = withCopy({ replication: 'PENDING', tags: { a: 'b' } }, near, { state: 'COMPLETED' }, rules);
-    expect(done).toEqual({ replication: 'COMPLETED', tags: { a: 'b' } });
+    expect(done).toMatchObject({ replication: 'COMPLETED', tags: { a: 'b' } });
     expect(owedTo(done, near, rules)).toBeUndefined();
   });
 
@@ -230,7 +230,7 @@ describe('how far the copies of a version are', () => {
     expect(owedTo(sent, later, [near, later])).toBeUndefined();
   });
 
-  test('what came from elsewhere goes back once, and stays a replica', () => {
+  test('a replica is forwarded once, and stays a replica', () => {
     const back = ruleTo('near', { ExistingObjectReplication: { Status: 'Enabled' } });
     const sent = withCopy({ replication: 'REPLICA' }, back, { state: 'COMPLETED' }, [back]);
     expect(sent.replication).toBe('REPLICA');
