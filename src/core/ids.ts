@@ -60,6 +60,7 @@ const VERSION_ID_PATTERN = /^[A-Za-z0-9_-]{32}$/;
 const VERSION_ID_BYTES = 24;
 const VERSION_STAMP_BYTES = 8;
 const VERSION_COUNTER_BITS = 16n;
+const VERSION_STAMP_MAX = 2n ** 64n - 1n;
 
 /** How clients name a version without an id of its own. */
 export const NULL_VERSION = 'null';
@@ -89,7 +90,8 @@ export function composeVersionId(timeMs: number, chance: Uint8Array, after: stri
   const bytes = Buffer.alloc(VERSION_ID_BYTES);
   const now = BigInt(Math.max(0, Math.floor(timeMs)) % TIME_MS_MAX) << VERSION_COUNTER_BITS;
   const least = after === undefined ? 0n : versionIdBytes(after).readBigUInt64BE() + 1n;
-  bytes.writeBigUInt64BE(now > least ? now : least);
+  // No id follows the highest stamp, which only a forged replica can have. The key then continues by the clock.
+  bytes.writeBigUInt64BE(now > least || least > VERSION_STAMP_MAX ? now : least);
   bytes.set(chance.subarray(0, VERSION_ID_BYTES - VERSION_STAMP_BYTES), VERSION_STAMP_BYTES);
   return bytes.toString('base64url');
 }
@@ -106,6 +108,11 @@ export function composeEarlierVersionId(
   const next = versionIdBytes(before).readBigUInt64BE();
   bytes.writeBigUInt64BE(next === 0n ? next : next - 1n);
   return bytes.toString('base64url');
+}
+
+/** The time in a version id, in milliseconds since 1970. */
+export function versionIdTimeMs(id: string): number {
+  return Number(versionIdBytes(id).readBigUInt64BE() >> VERSION_COUNTER_BITS);
 }
 
 /** Bytes whose order is the order of versions; those of a version without an id are below all others. */

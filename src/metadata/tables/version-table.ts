@@ -4,6 +4,7 @@
 //   V1. A version is either current (object-table.ts) or archived, at every sequence of the stream: what moves it is one atomic batch.
 //       A view that has applied half of a batch sees it twice, and shows it once.
 //   V2. Ids of one key ascend in the order in which its versions became current (composeVersionId).
+//       The exception is a forged replica with the highest possible id: it stays first among the archived versions.
 //   V3. A key has at most one version named `null`, and its archived form one subject: writing a new one drops the old one in the
 //       same step.
 //   V4. Lists come after a barrier; newest version first.

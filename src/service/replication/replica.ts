@@ -4,11 +4,12 @@ import type { OperationCall } from '../../bus/operation.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { REPLICA_SOURCES_MAX } from '../../contracts/replica.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
-import { isVersionId } from '../../core/ids.ts';
+import { isVersionId, versionIdTimeMs } from '../../core/ids.ts';
 import type { Replica } from '../../objects/object-store.ts';
-import { enterBucket, type BucketRequest } from '../access/access.ts';
+import type { BucketRequest } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { parseChecksum } from '../objects/checksums.ts';
+import { requireReplicaPermission, type ReplicaAction } from './replica-permission.ts';
 
 interface ReplicaFields extends BucketRequest {
   readonly ReplicaVersionId?: string;
@@ -18,8 +19,11 @@ interface ReplicaFields extends BucketRequest {
   readonly ReplicaChecksum?: string;
 }
 
+/** The clock skew that signatures allow. A version from further ahead would hide the writes that follow it. */
+const AHEAD_MS_MAX = 15 * 60_000;
 const HEADER = 'x-predastore-replica-version';
 const BUCKET_ID = /^[\w-]{1,64}$/;
+const MODIFIED_HEADER = 'x-predastore-replica-modified';
 const ENTITY_TAG = /^[0-9a-f]{32}(-\d{1,5})?$/;
 
 /** Nothing for a client's own request. */
@@ -27,16 +31,17 @@ export async function replicaIn(
   parts: ServiceParts,
   call: OperationCall,
   request: ReplicaFields,
-  action: 's3:ReplicateObject' | 's3:ReplicateDelete',
+  action: ReplicaAction,
 ): Promise<{ replica?: Replica }> {
   const { ReplicaVersionId: versionId, ReplicaModified: modified = '', ReplicaETag: etag } = request;
   if (versionId === undefined) return {};
-  await requireVersioning(parts, await enterBucket(parts, call, request, action));
+  await requireVersioning(parts, await requireReplicaPermission(parts, call, request, action));
   if (!isVersionId(versionId)) throw invalidArgument('a replica has the id of a version', HEADER, versionId);
+  requireNotAhead(parts, versionIdTimeMs(versionId), HEADER, versionId);
   if (etag !== undefined && !ENTITY_TAG.test(etag))
     throw invalidArgument('an entity tag has 32 hex digits', 'x-predastore-replica-etag', etag);
   const described = { ...(etag && { etag }), ...sourcesIn(request), ...checksumIn(request) };
-  return { replica: { versionId, modified: timeIn(modified), ...described } };
+  return { replica: { versionId, modified: timeIn(parts, modified), ...described } };
 }
 
 /** Without versioning a replica would replace an object that may exist nowhere else. */
@@ -78,12 +83,21 @@ export async function changeOfReplica(
 ): Promise<string | undefined> {
   const { ReplicaModified: modified } = request;
   if (modified === undefined) return undefined;
-  await enterBucket(parts, call, request, 's3:ReplicateObject');
-  return timeIn(modified);
+  await requireReplicaPermission(parts, call, request, 's3:ReplicateObject');
+  return timeIn(parts, modified);
 }
 
-function timeIn(text: string): string {
+function timeIn(parts: ServiceParts, text: string): string {
   const timeMs = Date.parse(text);
-  if (!Number.isNaN(timeMs)) return new Date(timeMs).toISOString();
-  throw invalidArgument('a replica has a time', 'x-predastore-replica-modified', text);
+  if (Number.isNaN(timeMs) || timeMs < 0)
+    throw invalidArgument('a replica has a time', MODIFIED_HEADER, text);
+  requireNotAhead(parts, timeMs, MODIFIED_HEADER, text);
+  return new Date(timeMs).toISOString();
+}
+
+function requireNotAhead({ nowMs }: ServiceParts, timeMs: number, header: string, value: string): void {
+  if (timeMs <= nowMs() + AHEAD_MS_MAX) return;
+  const message =
+    'The replica is dated more than 15 minutes ahead of this site. Check the clocks of both sites.';
+  throw invalidArgument(message, header, value);
 }

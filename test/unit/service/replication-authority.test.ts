@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals';
 import { parseIdentityPolicy } from '../../../src/auth/policy/document.ts';
+import { composeVersionId } from '../../../src/core/ids.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { memorySites, SITE_CONNECTION } from '../../support/memory-sites.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
@@ -317,5 +318,100 @@ describe('the installer of a rule', () => {
   ])('names a role of %s with %j', async (account, statements, expected) => {
     const { install } = await start([FAR], { statements: [ALL, ...statements] });
     expect(await install('photos', ruleTo(''), USER, `arn:aws:iam::${account}:role/r`)).toBe(expected);
+  });
+});
+
+describe('replica headers', () => {
+  const AT = { Bucket: 'photos', Key: 'k' };
+  const replica = (idMs = Date.now(), modifiedMs = Date.now()) => ({
+    ...AT,
+    ReplicaVersionId: composeVersionId(idMs, Buffer.alloc(16), undefined),
+    ReplicaModified: new Date(modifiedMs).toISOString(),
+  });
+  const NAMED = ['s3:ReplicateObject', 's3:ReplicateDelete'];
+  const granting = (Principal, ...actions) => [allow(actions, OBJECTS, { Principal })];
+
+  test.each([
+    ['an unrestricted key', {}, {}, 'ok'],
+    ['a key with s3:*', USER, { statements: [allow('s3:*')] }, 'ok'],
+    ['a key that only writes', USER, { statements: [allow(['s3:Put*', 's3:Delete*'])] }, 'AccessDenied'],
+    [
+      'an anonymous caller',
+      { account: undefined },
+      { policy: granting('*', 's3:*', ...NAMED) },
+      'AccessDenied',
+    ],
+    [
+      'another account with s3:*',
+      STRANGER,
+      { policy: granting({ AWS: OTHER_ACCOUNT }, 's3:*') },
+      'AccessDenied',
+    ],
+    [
+      'another account by name',
+      STRANGER,
+      { policy: granting({ AWS: OTHER_ACCOUNT }, 's3:*', ...NAMED) },
+      'ok',
+    ],
+    ['an unrestricted key, strictly', {}, { explicitReplicaPermission: true }, 'AccessDenied'],
+    [
+      's3:*, strictly',
+      USER,
+      { statements: [allow('s3:*')], explicitReplicaPermission: true },
+      'AccessDenied',
+    ],
+    [
+      'a key by name, strictly',
+      USER,
+      { statements: [allow(['s3:*', ...NAMED])], explicitReplicaPermission: true },
+      'ok',
+    ],
+  ])('from %s', async (_name, asked, { policy, ...options }, expected) => {
+    const { bench, outcome } = await start([], options);
+    if (policy) await bench.ask('PutBucketPolicy', { Bucket: 'photos', Policy: policyOf(policy) });
+    await bench.ask('PutObject', AT, { body: 'x' });
+    const change = { ...AT, Tagging: { TagSet: [] }, ReplicaModified: new Date().toISOString() };
+    const outcomes = [
+      await outcome('PutObjectTagging', change, asked),
+      await outcome('PutObject', replica(), { ...asked, body: 'x' }),
+      await outcome('DeleteObject', replica(Date.now() + 1000), asked),
+    ];
+    expect(outcomes).toEqual([expected, expected, expected]);
+  });
+
+  test('are not granted by an ACL', async () => {
+    const { bench, outcome } = await start([]);
+    const OwnershipControls = { Rules: [{ ObjectOwnership: 'ObjectWriter' }] };
+    await bench.ask('PutBucketOwnershipControls', { Bucket: 'photos', OwnershipControls });
+    await bench.ask('PutBucketAcl', { Bucket: 'photos', ACL: 'public-read-write' });
+    expect(await outcome('PutObject', AT, { ...STRANGER, body: 'x' })).toBe('ok');
+    expect(await outcome('PutObject', replica(), { ...STRANGER, body: 'x' })).toBe('AccessDenied');
+  });
+
+  test('may be old, but not far ahead of the clock', async () => {
+    const { outcome } = await start([]);
+    const [now, hour] = [Date.now(), 3_600_000];
+    const put = (fields) => outcome('PutObject', fields, { body: 'x' });
+    for (const fields of [replica(1, 1), replica(now + 60_000, now + 60_000)])
+      expect(await put(fields)).toBe('ok');
+    const overflowing = { ...replica(), ReplicaVersionId: '_'.repeat(32) };
+    for (const fields of [replica(now + hour), replica(now, now + hour), replica(now, -1), overflowing])
+      expect([await put(fields), await outcome('DeleteObject', fields)]).toEqual([
+        'InvalidArgument',
+        'InvalidArgument',
+      ]);
+    const change = { ...AT, Tagging: { TagSet: [] }, ReplicaModified: new Date(now + hour).toISOString() };
+    expect(await outcome('PutObjectTagging', change)).toBe('InvalidArgument');
+  });
+
+  test('do not block a key that already has the highest possible id', async () => {
+    // A service whose clock is far ahead stores the version, as an earlier release did.
+    let nowMs = 2 ** 48;
+    const { bench } = await start([], { nowMs: () => nowMs });
+    await bench.ask('PutObject', { ...replica(), ReplicaVersionId: '_'.repeat(32) }, { body: 'stuck' });
+    nowMs = Date.now();
+    const { result: written } = await bench.ask('PutObject', AT, { body: 'new' });
+    expect((await bench.ask('HeadObject', AT)).result.VersionId).toBe(written.VersionId);
+    expect((await bench.ask('DeleteObject', AT)).result.DeleteMarker).toBe(true);
   });
 });
