@@ -72,18 +72,61 @@ export async function writeCopy(
   work: CopyWork,
 ): Promise<{ readonly records: number; readonly bytes: number }> {
   const counts = { records: 0, replaced: 0 };
-  let bytes = 0;
-  await pipeline(
-    chunksOf(work, counts),
-    createGzip({ level: GZIP_LEVEL }),
-    async (source: AsyncIterable<Buffer>) => {
-      for await (const chunk of source) {
-        await file.pwrite(chunk, bytes);
-        bytes += chunk.length;
-      }
-    },
-  );
+  const bytes = await writeCompressed(file, chunksOf(work, counts));
   return { records: counts.records, bytes };
+}
+
+/** Returns the payload to store for a record: the same buffer if it stays. */
+export type RecordReplacer = (subject: string, payload: Buffer) => Buffer;
+
+/** Fills an empty file with the copy at `path` and some records replaced. The caller has verified that copy. */
+export async function writeChangedCopy(
+  file: OpenFile,
+  path: string,
+  replace: RecordReplacer,
+  signal: AbortSignal,
+): Promise<void> {
+  await pipeline(
+    createReadStream(path),
+    createGunzip(),
+    (plain: AsyncIterable<Buffer>) => writeCompressed(file, changedChunks(plain, replace)),
+    { signal },
+  );
+}
+
+async function* changedChunks(plain: AsyncIterable<Buffer>, replace: RecordReplacer): AsyncGenerator<Buffer> {
+  const [read, written] = [createHash('sha256'), createHash('sha256')];
+  const counts = { records: 0, replaced: 0 };
+  let waiting: Buffer[] = [];
+  let waitingBytes = 0;
+  for await (const { kind, subject, payload, bytes } of frames(plain)) {
+    if (kind === END) {
+      checkEnd(payload, { ...counts, sha256: read.digest('hex') });
+      yield hashed(written, waiting);
+      yield frame(END, '', Buffer.from(JSON.stringify({ ...counts, sha256: written.digest('hex') })));
+      continue;
+    }
+    read.update(bytes);
+    if (kind === RECORD) counts.records += 1;
+    if (kind === REPLACED) counts.replaced += 1;
+    waiting.push(kind === RECORD ? frame(RECORD, subject, replace(subject, payload)) : bytes);
+    waitingBytes += bytes.length;
+    if (waitingBytes < CHUNK_BYTES) continue;
+    yield hashed(written, waiting);
+    [waiting, waitingBytes] = [[], 0];
+  }
+}
+
+/** Returns the bytes written. */
+async function writeCompressed(file: OpenFile, chunks: AsyncIterable<Buffer>): Promise<number> {
+  let bytes = 0;
+  await pipeline(chunks, createGzip({ level: GZIP_LEVEL }), async (source: AsyncIterable<Buffer>) => {
+    for await (const chunk of source) {
+      await file.pwrite(chunk, bytes);
+      bytes += chunk.length;
+    }
+  });
+  return bytes;
 }
 
 /** Frames in chunks: LMDB is read for a millisecond at a time, and between two of these the event loop has its turn. */

@@ -29,6 +29,7 @@ import type { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import type { ViewComparison } from './quorum/view-comparison.ts';
 import { healView, type HealerParts } from './recovery/view-healer.ts';
 import { ViewSender, type ViewLines } from './recovery/view-transfer.ts';
+import { KeyErasureSteps } from './space/key-erasure.ts';
 import type { MetadataRoom, RoomReport } from './space/metadata-room.ts';
 import type { ServerDisks } from './space/server-disks.ts';
 import type { StreamTruncation } from './space/stream-truncation.ts';
@@ -104,7 +105,7 @@ export interface PlaneParts {
   readonly comparison: ViewComparison;
   readonly deletions: DeletionQuorum;
   readonly lines?: ViewLines;
-  readonly truncation: Pick<StreamTruncation, 'run' | 'look'>;
+  readonly truncation: Pick<StreamTruncation, 'run' | 'look' | 'truncateThrough'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -120,6 +121,7 @@ export class StreamMetadata {
   readonly members: MemberTable;
   readonly accessKeys: AccessKeyTable;
   readonly kmsKeys: KmsKeyTable;
+  readonly keyErasure: KeyErasureSteps;
   readonly lifecycle: LifecycleTable;
   readonly usage: UsageTable;
   readonly rateLimits: RateLimitTable;
@@ -170,6 +172,7 @@ export class StreamMetadata {
     this.members = memberTable(tables);
     this.accessKeys = accessKeyTable(tables);
     this.kmsKeys = kmsKeyTable(tables, admin);
+    this.keyErasure = new KeyErasureSteps(parts);
     this.lifecycle = lifecycleTable(tables);
     this.usage = usageTable(tables);
     this.rateLimits = rateLimitTable(tables);

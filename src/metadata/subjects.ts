@@ -26,6 +26,8 @@ export const SUCCESSION_SUBJECT = '$KV.s3._m.succession';
 export const LIFECYCLE_SUBJECT = '$KV.s3._m.lifecycle';
 /** How far records may have left the stream (space/stream-truncation.ts). */
 export const TRUNCATION_SUBJECT = '$KV.s3._m.truncation';
+/** Random bytes that fill a block of the stream (space/key-erasure.ts). Views ignore them like a barrier. */
+export const PADDING_SUBJECT = '$KV.s3._b.padding';
 /** Which nodes take new shards. */
 export const RING_SUBJECT = '$KV.s3.c.ring';
 export const REPAIR_STREAM = 'S3_REPAIR';
@@ -170,7 +172,12 @@ export function accessKeySubject(id: string): string {
 
 /** A key of the key service: no access key has a slash in its id. */
 export function kmsKeySubject(id: string): string {
-  return accessKeySubject(KMS_KEYS + id);
+  return accessKeySubject(kmsKeyRow(id));
+}
+
+/** The key of its row among the access keys of a view. */
+export function kmsKeyRow(id: string): string {
+  return KMS_KEYS + id;
 }
 
 /** Which key of the key service the id of an access key stands for. */

@@ -89,7 +89,7 @@ export class StreamTruncation {
 
   /** One look; true when there may be more to do at once. */
   async look(signal?: AbortSignal): Promise<boolean> {
-    const { admin, log, room, keep, logger } = this.#options;
+    const { admin, log, room, keep } = this.#options;
     const state = await admin.state(METADATA_STREAM);
     if (state === undefined) return false;
     const wanted = room.isLow ? Math.min(keep, state.messages / 2) : keep;
@@ -99,30 +99,73 @@ export class StreamTruncation {
     if (positions === undefined || agreedTo === undefined) return false;
     const last = await log.last(TRUNCATION_SUBJECT);
     if (last === undefined) {
-      await admin.limitHistory(METADATA_STREAM, METADATA_HISTORY);
-      await log.commit({
-        subject: TRUNCATION_SUBJECT,
-        record: encodeRecord({ v: 1, upTo: 0 }),
-        expected: 'absent',
-      });
-      logger.info(
-        'old metadata records leave the stream from now on; earlier versions of this program refuse it',
-      );
+      await this.#begin();
       return true;
     }
     const before = decodeTruncation(last.payload);
     this.#gauge.set(before);
     const upTo = Math.min(agreedTo, await this.#lastToLeave(state, wanted, positions));
-    if (upTo <= before) return false;
+    if (upTo > before && (await this.#note(upTo, last.sequence))) await this.#truncate(state, upTo, signal);
+    return false;
+  }
+
+  /**
+   * Truncates up to `upTo`, however few messages the stream has and whichever node's turn it is. A silent node is waited
+   * for until VIEW_GIVEN_UP_MS after `sinceMs`. Returns what prevents the truncation for now, or undefined if it is done.
+   */
+  async truncateThrough(upTo: number, sinceMs: number, signal: AbortSignal): Promise<string | undefined> {
+    const { admin, log } = this.#options;
+    const state = await admin.state(METADATA_STREAM);
+    if (state === undefined) return 'the stream does not answer';
+    const obstacle = await this.#obstacleTo(upTo, state, sinceMs);
+    if (obstacle !== undefined) return obstacle;
+    if ((await log.last(TRUNCATION_SUBJECT)) === undefined) await this.#begin();
+    const last = await log.last(TRUNCATION_SUBJECT);
+    const isNoted =
+      last && (decodeTruncation(last.payload) >= upTo || (await this.#note(upTo, last.sequence)));
+    if (isNoted !== true) return 'another node is truncating it';
+    await this.#truncate(state, upTo, signal);
+    return undefined;
+  }
+
+  async #obstacleTo(upTo: number, state: StreamState, sinceMs: number): Promise<string | undefined> {
+    const { publishedTo, clock } = this.#options;
+    const { positions, silent } = await this.#askPositions(state);
+    if (silent.length > 0 && clock.monotonicMs() - sinceMs < VIEW_GIVEN_UP_MS)
+      return `it waits up to ${VIEW_GIVEN_UP_MS / 60_000} minutes for node ${silent.join(', ')}`;
+    if (positions.some(({ applied }) => applied < upTo)) return 'the view of a node is behind';
+    if (((await publishedTo?.()) ?? Infinity) < upTo) return 'bucket events are not published yet';
+    if (((await this.#agreedPosition()) ?? 0) < upTo)
+      return 'no majority of the views has confirmed the records';
+    return undefined;
+  }
+
+  /** Precedes the first truncation (T2). */
+  async #begin(): Promise<void> {
+    const { admin, log, logger } = this.#options;
+    await admin.limitHistory(METADATA_STREAM, METADATA_HISTORY);
+    await log.commit({
+      subject: TRUNCATION_SUBJECT,
+      record: encodeRecord({ v: 1, upTo: 0 }),
+      expected: 'absent',
+    });
+    logger.info(
+      'old metadata records leave the stream from now on; earlier versions of this program refuse it',
+    );
+  }
+
+  /** Replaces the note at `revision` (T3). Returns false if another node was faster. */
+  async #note(upTo: number, revision: number): Promise<boolean> {
     await this.#keepSuccession(upTo);
     const record = encodeRecord({ v: 1, upTo });
-    const expected = { revision: last.sequence };
-    const outcome = await log.commit({ subject: TRUNCATION_SUBJECT, record, expected });
+    const outcome = await this.#options.log.commit({
+      subject: TRUNCATION_SUBJECT,
+      record,
+      expected: { revision },
+    });
     if (outcome.kind === 'conflict') return false;
     this.#gauge.set(upTo);
-    await this.#truncate(state.firstSequence, upTo, signal);
-    logger.info('records left the metadata stream', { upTo, kept: state.lastSequence - upTo });
-    return false;
+    return true;
   }
 
   /** A view that has just skipped superseded messages of a busy key has no digest for that moment, so this tries again. */
@@ -156,18 +199,31 @@ export class StreamTruncation {
     await log.commit({ subject: SUCCESSION_SUBJECT, record: last.payload, expected });
   }
 
-  async #truncate(first: number, upTo: number, signal?: AbortSignal): Promise<void> {
-    const { admin, clock } = this.#options;
-    for (let reached = first; reached < upTo && signal?.aborted !== true;) {
+  async #truncate(state: StreamState, upTo: number, signal?: AbortSignal): Promise<void> {
+    const { admin, clock, logger } = this.#options;
+    for (let reached = state.firstSequence; reached < upTo && signal?.aborted !== true;) {
       reached = Math.min(upTo, reached + STEP_MESSAGES);
       await admin.truncate(METADATA_STREAM, reached);
       if (reached < upTo) await clock.sleep(PAUSE_MS, signal);
     }
+    logger.info('records left the metadata stream', { upTo, kept: state.lastSequence - upTo });
   }
 
   /** The positions of the nodes that make progress; undefined if it is another node's turn or one is waited for. */
   async #positions(state: StreamState): Promise<readonly ViewPosition[] | undefined> {
-    const { connection, self, nodes, room, clock } = this.#options;
+    const { self, room, clock } = this.#options;
+    const { positions, silent } = await this.#askPositions(state);
+    const oldestMs = clock.monotonicMs() - VIEW_GIVEN_UP_MS;
+    const isWaitedFor =
+      !room.isLow && silent.some((id) => (this.#heardMs.get(id) ?? this.#startedMs) > oldestMs);
+    const isFirst = positions.every(({ node }) => node >= self);
+    return isFirst && !isWaitedFor ? positions : undefined;
+  }
+
+  async #askPositions(
+    state: StreamState,
+  ): Promise<{ readonly positions: readonly ViewPosition[]; readonly silent: readonly NodeId[] }> {
+    const { connection, nodes, clock } = this.#options;
     const question: ViewQuestion = { ask: 'position' };
     const asked = nodes().map(async ({ id }) => {
       try {
@@ -186,12 +242,7 @@ export class StreamTruncation {
     const positions = answers
       .filter((answer) => typeof answer === 'object')
       .filter((position) => this.#makesProgress(position, state));
-    const silent = answers.filter((answer) => typeof answer === 'number');
-    const oldestMs = clock.monotonicMs() - VIEW_GIVEN_UP_MS;
-    const isWaitedFor =
-      !room.isLow && silent.some((id) => (this.#heardMs.get(id) ?? this.#startedMs) > oldestMs);
-    const isFirst = positions.every(({ node }) => node >= self);
-    return isFirst && !isWaitedFor ? positions : undefined;
+    return { positions, silent: answers.filter((answer) => typeof answer === 'number') };
   }
 
   #makesProgress(position: ViewPosition, state: StreamState): boolean {

@@ -52,7 +52,7 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
       await parts.catchUp();
       return keyUse(view, id, after);
     },
-    /** Takes what a record was before out of the stream. */
+    /** Makes the earlier records of a key unreadable for clients of NATS. The files keep them (space/key-erasure.ts). */
     forgetPast: async (id: string): Promise<void> => {
       const now = await read(kmsKeySubject(id));
       if (now !== undefined) await admin.forget(METADATA_STREAM, kmsKeySubject(id), now.revision - 1);

@@ -27,6 +27,8 @@ export interface ViewState {
   readonly knowsAccessKeys?: true | undefined;
   /** Absent if the view was filled by a version that ignored the notes of the cluster. */
   readonly knowsNotes?: true | undefined;
+  /** The fingerprint of the deleted KMS keys whose secrets this file never held (view-compaction.ts). */
+  readonly erasedKeys?: string | undefined;
 }
 
 export interface StoredState extends ViewState {

@@ -18,7 +18,7 @@ import {
   TABLES,
   VIEW_PAGE_BYTES,
   type ChangedTables,
-  type Rows,
+  type TableName,
   type ViewTables,
 } from './view-tables.ts';
 
@@ -27,21 +27,25 @@ export type ViewEdit = (
   tables: ChangedTables,
 ) => Partial<ViewState> | undefined | Promise<Partial<ViewState> | undefined>;
 
-type Writes = readonly (readonly [Rows, ReadonlyMap<string, Buffer | undefined>])[];
+type Writes = readonly (readonly [TableName, ReadonlyMap<string, Buffer | undefined>])[];
 
 function* writesOf(changes: ChangedTables): Steps<Writes> {
   const writes: Writes[number][] = [];
-  for (const name of TABLES) writes.push([changes[name].rows.groups, yield* changes[name].writes()]);
+  for (const name of TABLES) writes.push([name, yield* changes[name].writes()]);
   return writes;
 }
 
+/** Hears the key of every group that a transaction wrote or removed, once that transaction has ended. */
+type WriteWatcher = (table: TableName, key: string) => void;
+
 export class ViewStore {
-  readonly tables: ViewTables;
   readonly #turns = new Limiter(1, Infinity);
+  readonly #watchers = new Set<WriteWatcher>();
+  #tables: ViewTables;
   #state: ViewState;
 
   private constructor(tables: ViewTables, state: ViewState) {
-    this.tables = tables;
+    this.#tables = tables;
     this.#state = state;
   }
 
@@ -50,8 +54,8 @@ export class ViewStore {
     const store = new ViewStore(openTables(path), state);
     const empty = groupOf({ first: FIRST_KEY, next: NO_NEXT }, []);
     const writes = TABLES.map((name) => {
-      const { groups, seed } = store.tables[name];
-      return [groups, new Map([[FIRST_KEY, encodeGroup(seed, empty)]])] as const;
+      const { seed } = store.tables[name];
+      return [name, new Map([[FIRST_KEY, encodeGroup(seed, empty)]])] as const;
     });
     try {
       await store.#commit(writes, encodeState({ ...state, totals: byTable(() => [0, 0]) }));
@@ -72,6 +76,10 @@ export class ViewStore {
       await tables.root.close();
       throw error;
     }
+  }
+
+  get tables(): ViewTables {
+    return this.#tables;
   }
 
   get state(): ViewState {
@@ -118,6 +126,18 @@ export class ViewStore {
     return this.#turns.run(work);
   }
 
+  /** Returns the function that ends the watch. */
+  watchWrites(watcher: WriteWatcher): () => void {
+    this.#watchers.add(watcher);
+    return () => void this.#watchers.delete(watcher);
+  }
+
+  /** Continues in another file that has the same rows. Call it inside `exclusively`, and close the old tables. */
+  continueIn(tables: ViewTables, patch: Pick<ViewState, 'erasedKeys'>): void {
+    this.#tables = tables;
+    this.#state = { ...this.#state, ...patch };
+  }
+
   close(): Promise<void> {
     return this.#turns.run(() => this.tables.root.close());
   }
@@ -126,7 +146,8 @@ export class ViewStore {
   async #commit(writes: Writes, state: Buffer): Promise<void> {
     const { root } = this.tables;
     const batch = root.batch(() => {
-      for (const [rows, groups] of writes) {
+      for (const [name, groups] of writes) {
+        const rows = this.tables[name].groups;
         for (const [key, group] of groups) {
           const write = group === undefined ? rows.remove(bytesOf(key)) : rows.put(bytesOf(key), group);
           settled(write, 'the batch reports the error');
@@ -136,5 +157,7 @@ export class ViewStore {
     });
     await lmdbCommit(batch);
     root.resetReadTxn();
+    for (const watcher of this.#watchers)
+      for (const [name, groups] of writes) for (const key of groups.keys()) watcher(name, key);
   }
 }

@@ -61,6 +61,7 @@ import { usageIn } from './usage-rows.ts';
 import { applyBatch, type ViewChanges } from './view-apply.ts';
 import { rowOf } from './view-batch.ts';
 import { checkView, type ViewDamage } from './view-check.ts';
+import { compactRunningView } from './view-compaction.ts';
 import { digestOf, ViewDigests } from './view-digests.ts';
 import {
   convertFetched,
@@ -467,10 +468,10 @@ export class View {
   /** The file of the view as it is now. The caller closes it, soon. */
   async image(): Promise<{ readonly applied: number; readonly image: ViewImage }> {
     const snapshot = this.snapshot();
-    const store = this.#store;
+    const { generation } = this;
     try {
       const image = await ViewImage.open(this.path, () => snapshot.close());
-      if (store === this.#store) return { applied: snapshot.state.position.applied, image };
+      if (generation === this.generation) return { applied: snapshot.state.position.applied, image };
       await image.close();
       throw new PredastoreError('metadata-unavailable', 'the view was replaced meanwhile');
     } catch (error) {
@@ -544,6 +545,29 @@ export class View {
     await systemFiles.syncDirectory(this.#place.directory);
     this.#isDurable = true;
     await removeView(path);
+  }
+
+  /** See `ViewState.erasedKeys`. */
+  get erasedKeys(): string | undefined {
+    return this.#store.state.erasedKeys;
+  }
+
+  /** Moves the rows into a new file, which has no earlier versions of them. A crash leaves one of the two files. */
+  compact(erasedKeys: string, signal: AbortSignal): Promise<void> {
+    const [store, temporaryPath] = [this.#store, this.fetchedPath];
+    const install = async (tables: ViewTables): Promise<void> => {
+      const { root } = store.tables;
+      renameSync(temporaryPath, this.path);
+      store.continueIn(tables, { erasedKeys });
+      this.#isDurable = false;
+      this.generation += 1;
+      const closing = Promise.all(this.#snapshots).then(() => root.close());
+      supervise(closing, this.#place.logger, 'closing the compacted view');
+      await systemFiles.syncDirectory(this.#place.directory);
+      this.#isDurable = true;
+    };
+    const isCurrent = (): boolean => store === this.#store;
+    return compactRunningView(store, { temporaryPath, erasedKeys, signal, isCurrent, install });
   }
 
   /** False while a power loss could bring back the file that was just replaced. No node may rely on the position then. */

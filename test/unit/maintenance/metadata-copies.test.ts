@@ -1,15 +1,17 @@
 // Copies of the metadata: one moment of the view, whole or refused, bounded in number, never at the cost of the last room on the disk.
 
-import { mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { composeWriteId, nodeId } from '../../../src/core/ids.ts';
 import { MetadataCopies, type CopyLimits } from '../../../src/maintenance/metadata-copies.ts';
 import { CopyDirectory } from '../../../src/maintenance/copy-directory.ts';
+import { rewriteCopy } from '../../../src/maintenance/copy-rewrite.ts';
 import { readCopy, type CopyItem, type CopySummary } from '../../../src/maintenance/metadata-copy.ts';
 import { encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';
-import { bucketSubject, objectSubject } from '../../../src/metadata/subjects.ts';
+import { KeyErasureSteps, withoutSecrets } from '../../../src/metadata/space/key-erasure.ts';
+import { bucketSubject, kmsKeySubject, objectSubject } from '../../../src/metadata/subjects.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { systemFiles, type Files } from '../../../src/platform/files.ts';
@@ -204,3 +206,93 @@ function filesOf(files: Files): Files {
     identityOf: files.identityOf.bind(files),
   };
 }
+
+const kmsKey = (id, change = {}) => {
+  const about = { account: '111122223333', alias: '', description: '', created: '2026-01-01' };
+  return { v: 1, id, ...about, state: 'enabled', secrets: [`secret of ${id}`], ...change };
+};
+const keyMessage = (key) => [kmsKeySubject(key.id), encodeRecord(key)];
+const DELETED = kmsKey('old', { state: 'deleted', secrets: [] });
+const { signal } = new AbortController();
+
+test('a rewritten backup differs only in the deleted key; a damaged one is left as it is', async () => {
+  await apply(...objects(0, 500), keyMessage(kmsKey('old')), keyMessage(kmsKey('live')));
+  const snapshot = view.snapshot();
+  const work = { snapshot, node: SELF, takenMs: 1, pace: () => Promise.resolve() };
+  const { path } = await new CopyDirectory(copies, systemFiles).add(work).finally(() => snapshot.close());
+  const rewrite = (key) =>
+    rewriteCopy(
+      path,
+      (subject, payload) => (subject === kmsKeySubject('old') ? withoutSecrets(payload, key) : payload),
+      signal,
+    );
+  const [bytes, { items, summary }] = [await readFile(path), await itemsIn(path)];
+
+  await rewrite({ ...DELETED, created: 'another key with the same id' });
+  expect((await readFile(path)).equals(bytes)).toBe(true);
+  await writeFile(path, bytes.subarray(0, -20));
+  await expect(rewrite(DELETED)).rejects.toMatchObject({ code: 'metadata-corrupt' });
+  expect((await readFile(path)).equals(bytes.subarray(0, -20))).toBe(true);
+
+  await writeFile(path, bytes);
+  await writeFile(join(copies, 'metadata.rewriting'), 'left by a crash');
+  await rewrite(DELETED);
+  const expected = items.map((item) =>
+    item.subject === kmsKeySubject('old') ? { ...item, payload: encodeRecord(DELETED) } : item,
+  );
+  expect(await itemsIn(path)).toEqual({ items: expected, summary });
+  expect(await readdir(copies)).toHaveLength(1);
+});
+
+test('a view that is compacted while it is written loses earlier records and nothing else', async () => {
+  await apply(...objects(0, 2_000), keyMessage(kmsKey('old')), keyMessage(kmsKey('live')));
+  const snapshot = view.snapshot();
+  await apply(keyMessage(DELETED));
+  expect((await readFile(view.path)).includes('secret of old')).toBe(true);
+  const state = { isDone: false, count: 2_000 };
+  const compacting = view.compact('keys', signal).finally(() => (state.isDone = true));
+  for (; !state.isDone; state.count += 20) {
+    const removed = objects(state.count - 2_000, 10).map(([subject]) => [subject, Buffer.alloc(0)]);
+    await apply(...objects(state.count, 20), ...removed);
+  }
+  await compacting;
+  expect([...snapshot.records()]).toHaveLength(2_003);
+  snapshot.close();
+  await apply(...objects(1_000_000, 1));
+  const { digest, objectCount } = view;
+  expect(objectCount).toBe(2_001 + (state.count - 2_000) / 2);
+
+  await view.close();
+  view = await View.open({ directory: join(directory, 'view'), clock: systemClock, logger: silentLogger });
+  await view.check(signal);
+  expect([view.damage, view.digest, view.position.applied, view.erasedKeys]).toEqual([
+    undefined,
+    digest,
+    sequence,
+    'keys',
+  ]);
+  expect(view.kmsKeys.get('live').record).toEqual(kmsKey('live'));
+  expect((await readFile(view.path)).includes('secret of old')).toBe(false);
+});
+
+test('a view that was set aside still opens with its live keys after a deleted one is erased from it', async () => {
+  await apply(...objects(0, 100), keyMessage(kmsKey('old')), keyMessage(kmsKey('live')));
+  const aside = join(directory, 'aside');
+  const path = join(aside, 'view-9.lmdb');
+  await mkdir(aside);
+  const erase = () =>
+    new KeyErasureSteps({ view }).compactKeptView(path, { records: [DELETED], fingerprint: 'keys' }, signal);
+  const damaged = Buffer.from((await readFile(view.path, 'latin1')).replaceAll('blue', 'blur'), 'latin1');
+  await writeFile(path, damaged);
+  await expect(erase()).rejects.toMatchObject({ code: 'metadata-corrupt' });
+  expect((await readFile(path)).equals(damaged)).toBe(true);
+
+  await copyFile(view.path, path);
+  await erase();
+  expect((await readFile(path)).includes('secret of old')).toBe(false);
+  const kept = await View.open({ directory: aside, clock: systemClock, logger: silentLogger });
+  await kept.check(signal);
+  const found = [kept.damage, kept.objectCount, kept.kmsKeys.list().map(({ record }) => record)];
+  await kept.close();
+  expect(found).toEqual([undefined, 100, [kmsKey('live'), DELETED]]);
+});
