@@ -20,12 +20,12 @@ export interface KeyWishes {
 export function askedKey({ settings }: BucketRecord, wishes: KeyWishes): AskedKey | undefined {
   const { ServerSideEncryption: asked, SSEKMSKeyId: name, BucketKeyEnabled: bucketKey } = wishes;
   const rule = settings?.encryption?.Rules[0];
-  const usual = rule?.ApplyServerSideEncryptionByDefault;
-  const algorithm = asked ?? usual?.SSEAlgorithm;
+  const byDefault = rule?.ApplyServerSideEncryptionByDefault;
+  const algorithm = asked ?? byDefault?.SSEAlgorithm;
   if (!isKms(algorithm)) return undefined;
-  const usualName = asked === undefined ? usual?.KMSMasterKeyID : undefined;
+  const defaultName = asked === undefined ? byDefault?.KMSMasterKeyID : undefined;
   const wanted = bucketKey ?? rule?.BucketKeyEnabled;
-  return { algorithm, name: name ?? usualName, bucketKey: hasBucketKey(algorithm, wanted) };
+  return { algorithm, name: name ?? defaultName, bucketKey: hasBucketKey(algorithm, wanted) };
 }
 
 /** There are none for two layers, at AWS either. */

@@ -2,7 +2,7 @@
 
 import type { OperationCall } from '../../bus/operation.ts';
 import type { BucketRecord, KmsUse } from '../../contracts/records.ts';
-import { invalidArgument, isS3Error } from '../../contracts/s3-errors.ts';
+import { invalidArgument, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
 import { isOfEveryAccount, requireKmsKey, signatureNeeded, type KeyQuestion } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
@@ -30,6 +30,7 @@ export async function writeEncryptionOf(
   if (accountId === undefined) throw signatureNeeded();
   const context = encryptionContext(fields.SSEKMSEncryptionContext);
   const account = isOfEveryAccount(parts, call.context) ? bucket.account : accountId;
+  requireReadableByOwner(bucket, account);
   const { algorithm, bucketKey, name } = asked;
   const how = { algorithm, ...context, ...(bucketKey && { bucketKey }) };
   const object = { bucketName: bucket.name, key: fields.Key };
@@ -37,6 +38,18 @@ export async function writeEncryptionOf(
     requireKmsKey(parts, call, { action: 'kms:GenerateDataKey', use: { ...how, key }, object });
   const { arn: key, generation, secret } = await parts.keyService.choose(account, name, permit);
   return { customerKey: secret, kms: { ...how, key, generation } };
+}
+
+/**
+ * Only its own account can use a key. So another account can neither write under the default key of a bucket, as at AWS
+ * without a key policy, nor under its own, which would lock the owner out of a bucket that asks for SSE-KMS.
+ */
+function requireReadableByOwner(bucket: BucketRecord, account: string): void {
+  if (account === bucket.account || askedKey(bucket, {}) === undefined) return;
+  throw new S3Error(
+    'AccessDenied',
+    'This bucket encrypts with a KMS key of its owner, which other accounts cannot use. Write with credentials of the owner, or ask for AES256.',
+  );
 }
 
 /** What a request shows to read an object that is under a key of the cluster. */
