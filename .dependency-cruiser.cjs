@@ -26,7 +26,7 @@ const MAY_IMPORT = {
   gateway: [...GROUND, 'client', 'auth'],
   website: [...GROUND, 'gateway'],
   'access-log': [...GROUND, 'gateway'],
-  kms: [...GROUND, 'config', 'auth', 'metadata', 'objects', 'service'],
+  kms: [...GROUND, 'config', 'auth', 'metadata', 'maintenance', 'objects', 'service'],
   replication: [
     ...GROUND,
     ...['config', 'auth', 'bus', 'metadata', 'objects', 'transport', 'native'],

@@ -98,6 +98,20 @@ groups:
         annotations:
           summary: 'Versions have been waiting for {{ $value | humanizeDuration }} to be copied to another site.'
           action: 'predastore replication says why: most often the line is down, or rate_mib is too low.'
+      - alert: PredastoreVaultUnavailable
+        expr: min by (instance) (predastore_vault_up) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Node {{ $labels.instance }} cannot use Vault. Objects under keys that Vault wraps are answered 503.'
+          action: 'predastore status gives the cause. Unseal Vault, or restore the connection or the login.'
+      - alert: PredastoreKeyErasurePending
+        expr: max by (instance) (predastore_kms_erasure_pending) == 1
+        for: 1d
+        labels: { severity: warning }
+        annotations:
+          summary: 'Files of node {{ $labels.instance }} may still hold a deleted KMS key.'
+          action: 'predastore kms list names the files or what the erasure waits for.'
       - alert: PredastoreCertificateEnds
         expr: min by (instance) (predastore_certificate_expires_seconds) - time() < 14 * 86400
         labels: { severity: warning }

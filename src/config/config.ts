@@ -36,7 +36,7 @@ export interface Config {
   /** Where requests over HTTP are written down, one line of JSON for each: a path, or `-`; absent: nowhere. */
   readonly accessLog: { readonly file?: string };
   /** Absent: the cluster seals all keys itself. */
-  readonly keyGuard?: KeyGuardConfig;
+  readonly vault?: VaultConfig;
   /** Other stores that buckets may be copied to. */
   readonly sites: readonly SiteConfig[];
   /** UDP port at which every node takes bodies of NATS clients over QUIC; absent: bodies go over NATS. */
@@ -97,14 +97,21 @@ export interface DailyHours {
   readonly end: number;
 }
 
-export type KeyGuardLogin =
+export type VaultLoginConfig =
   | { readonly kind: 'token'; readonly file: string }
-  | { readonly kind: 'approle'; readonly roleId: string; readonly secretIdFile: string };
+  | {
+      readonly kind: 'approle';
+      readonly mount: string;
+      readonly roleId: string;
+      readonly secretIdFile: string;
+    };
 
-/** A Vault or OpenBao whose transit engine seals keys for SSE-KMS. */
-export interface KeyGuardConfig {
+/** A Vault or OpenBao whose transit engine wraps keys for SSE-KMS. */
+export interface VaultConfig {
   readonly address: string;
-  readonly login: KeyGuardLogin;
+  /** The HTTPS addresses to which a standby may redirect. */
+  readonly redirectAddresses: readonly string[];
+  readonly login: VaultLoginConfig;
   readonly mount: string;
   readonly namespace?: string;
   readonly caFile?: string;

@@ -248,12 +248,14 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
   },
   vault: {
     about:
-      'A HashiCorp Vault or OpenBao whose transit engine seals keys for SSE-KMS (`predastore kms create --guard`).',
+      'A HashiCorp Vault or OpenBao whose transit engine wraps keys for SSE-KMS (`predastore kms create --vault-key`).',
     settings: {
-      address: ['-', 'Such as "https://10.0.0.9:8200".'],
+      address: ['-', 'Such as "https://10.0.0.9:8200"; it may have a path.'],
+      redirect_addresses: ['[]', 'HTTPS addresses to which a standby may redirect.'],
       token_file: ['', 'A token that may encrypt and decrypt there. Either this, or the next two.'],
       role_id: ['', 'Of an AppRole that may.'],
       secret_id_file: ['', 'A file with its secret id.'],
+      approle_mount: ['"approle"', 'Path of the AppRole method.'],
       mount: ['"transit"', 'Path of the engine.'],
       namespace: ['', 'Where there are any.'],
       ca_file: ['', 'Authority of its certificate. Without it: those that the system trusts.'],

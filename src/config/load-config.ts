@@ -13,7 +13,7 @@ import {
   parseBuckets,
   parseCredentials,
   parseIam,
-  parseKeyGuard,
+  parseVault,
   parseSites,
   type SecretReader,
 } from './parse-access.ts';
@@ -102,7 +102,7 @@ export function parseConfig(text: string, source: ConfigSource): Config {
   const nats = parseNats(root, directory);
   const iam = parseIam(root, directory);
   const quicTickets = parseQuicTickets(root);
-  const keyGuard = parseKeyGuard(root, directory);
+  const vault = parseVault(root, directory);
   const { rateLimit, notices: ofRateLimit } = parseRateLimit(root);
   const nodes = parseNodes(root, { ...endpoint, bindHost: overrides.bindHost }).map((node) => ({
     ...node,
@@ -127,7 +127,7 @@ export function parseConfig(text: string, source: ConfigSource): Config {
     compaction: parseCompaction(root),
     segments: parseSegments(root),
     accessLog: parseAccessLog(root, directory),
-    ...(keyGuard === undefined ? {} : { keyGuard }),
+    ...(vault === undefined ? {} : { vault }),
     sites: parseSites(root, { directory, region, readSecret: source.readSecret }),
     maintenance: parseMaintenance(root),
     ...(quicTickets === undefined ? {} : { quicTickets }),

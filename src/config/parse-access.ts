@@ -7,8 +7,8 @@ import type {
   BucketConfig,
   CredentialConfig,
   IamConfig,
-  KeyGuardConfig,
-  KeyGuardLogin,
+  VaultConfig,
+  VaultLoginConfig,
   NatsLogin,
   PolicyGrant,
   SiteConfig,
@@ -127,35 +127,48 @@ function iamLogin(token: string | undefined, file: string | undefined): NatsLogi
   return token === undefined || token === '' ? { kind: 'none' } : { kind: 'token-text', token };
 }
 
-/** Who seals keys for SSE-KMS outside of the cluster. */
-export function parseKeyGuard(root: Section, directory: string): KeyGuardConfig | undefined {
+const VAULT_ADDRESS = /^https?:\/\/[^\s/@?#]+(?:\/[^\s?#]*)?$/;
+
+export function parseVault(root: Section, directory: string): VaultConfig | undefined {
   if (!root.has('vault')) return undefined;
   const section = root.section('vault');
   const namespace = section.optionalString('namespace');
   const caFile = pathIn(directory, section.optionalString('ca_file'));
-  const guard = {
-    address: section.matching('address', SITE_ENDPOINT, 'an address like "https://10.0.0.9:8200"'),
-    login: parseKeyGuardLogin(section, directory),
+  const redirectAddresses = section.strings('redirect_addresses');
+  for (const address of redirectAddresses)
+    if (!VAULT_ADDRESS.test(address) || !address.startsWith('https:') || !URL.canParse(address))
+      section.refuse(
+        'redirect_addresses',
+        `has "${address}"`,
+        'Use HTTPS addresses like "https://10.0.0.10:8200".',
+      );
+  const address = section.matching('address', VAULT_ADDRESS, 'an address like "https://10.0.0.9:8200"');
+  if (!URL.canParse(address)) section.refuse('address', 'is not a URL', 'Check its host and port.');
+  const vault = {
+    address,
+    redirectAddresses,
+    login: parseVaultLogin(section, directory),
     mount: section.optionalString('mount') ?? 'transit',
     timeoutMs: section.integer('timeout_seconds', { min: 1, max: 60 }, 5) * 1000,
     ...(namespace === undefined ? {} : { namespace }),
     ...(caFile === undefined ? {} : { caFile }),
   };
   section.finish();
-  return guard;
+  return vault;
 }
 
-function parseKeyGuardLogin(section: Section, directory: string): KeyGuardLogin {
+function parseVaultLogin(section: Section, directory: string): VaultLoginConfig {
   const roleId = section.optionalString('role_id');
   const secretIdFile = pathIn(directory, section.optionalString('secret_id_file'));
-  if (roleId === undefined && secretIdFile === undefined)
+  const mount = section.optionalString('approle_mount');
+  if (roleId === undefined && secretIdFile === undefined && mount === undefined)
     return { kind: 'token', file: pathIn(directory, section.string('token_file')) };
   if (section.has('token_file'))
     section.refuse('token_file', 'stands beside an AppRole', 'Keep one of the two.');
   if (roleId === undefined) return section.refuse('role_id', 'is missing', 'Write the id of the AppRole.');
   if (secretIdFile === undefined)
     return section.refuse('secret_id_file', 'is missing', 'Name the file with the secret id of the AppRole.');
-  return { kind: 'approle', roleId, secretIdFile };
+  return { kind: 'approle', mount: mount ?? 'approle', roleId, secretIdFile };
 }
 
 /** Other stores that buckets may be copied to. */

@@ -195,8 +195,8 @@ export const OPERATION_WAIT_MAX_MS = 10_000;
 /** The same for requests of operators, who are few; some of these look at every record. */
 export const ADMIN_OPERATIONS_RUNNING_MAX = 8;
 export const ADMIN_OPERATIONS_WAITING_MAX = 64;
-/** Operations that wait for an outside key service as long as it takes: the next ones give up soon, for the others' sake. */
-export const KEY_GUARD_WAITING_MAX = 128;
+/** Requests that may wait for Vault until its timeout. Further ones fail quickly, which leaves room for other requests. */
+export const VAULT_WAITING_MAX = 128;
 /** Calls of one client without an answer yet. */
 export const CALLS_PENDING_MAX = 16_384;
 /** Bodies offered inside the process and not yet fetched. */

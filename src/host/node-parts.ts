@@ -144,10 +144,10 @@ export class NodeParts {
       (gauges) => gauges.stop(),
     );
     const planes = await this.#startPlanes({ bus, metadata, keys, own: { ...this.#settings.node, storage } });
+    const keysPlan = { ...this.#settings, clusterKey: keys.clusterKey, directory: this.#directory };
     const made = await this.#parts.start(
       'keys',
-      () =>
-        startKeys(metadata, { config: this.#settings.config, clusterKey: keys.clusterKey }, this.#runtime),
+      () => startKeys(metadata, keysPlan, this.#runtime),
       (started) => started.stop(),
     );
     const sites = startSites(this.#settings.config, metadata.sites, keys.clusterKey, this.#runtime);
@@ -328,7 +328,7 @@ export class NodeParts {
   async #startEdges(
     { bus, metadata, membership, shards, store }: Planes,
     identities: Identities,
-    { adminKeys, keyService }: ClusterKeys,
+    { adminKeys, keyService, vault }: ClusterKeys,
     sites: Sites,
   ): Promise<void> {
     const { config, node } = this.#settings;
@@ -345,7 +345,7 @@ export class NodeParts {
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
     const localBodies = new LocalBodies(clock, random);
     const sources = { config, self, metadata, membership, store, sweeps, certificate: this.#certificate };
-    const reports = await this.#startReports(bus, ring, sources);
+    const reports = await this.#startReports(bus, ring, { ...sources, vault });
     const adminMaintenance = maintenanceAnswers(self, maintenance);
     const { dataShards, parityShards } = config.erasure;
     const width = dataShards + parityShards;

@@ -1,8 +1,8 @@
-// The cluster's key service (SSE-KMS): which key encrypts for whom, its secrets, and what operators do to keys.
+// The cluster's key service (SSE-KMS): chooses keys for writes, provides their secrets, and executes operators' commands.
 //
 // Invariants:
-//   1. A secret leaves this file to encipher and decipher, and sealed to the metadata; never to an operator.
-//   2. A key that is disabled or about to go neither encrypts nor decrypts, on any node.
+//   1. A secret leaves this file only to encrypt and decrypt objects, or wrapped for the metadata. No operator sees it.
+//   2. A key that is disabled or pending deletion neither encrypts nor decrypts, on any node.
 
 import { createHash } from 'node:crypto';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
@@ -13,70 +13,67 @@ import { PredastoreError } from '../core/errors.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, KEY_BUCKETS_MAX } from '../core/limits.ts';
 import type { KmsKeyTable } from '../metadata/metadata-store.ts';
 import type { CustomerKey, KmsSecrets } from '../objects/customer-key.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/log.ts';
+import { settledWithin } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
 import { askedKey } from '../service/encryption/asked-key.ts';
 import type { ChosenKey, KeyService } from '../service/handler.ts';
-import { GuardedSecrets } from './guarded-secrets.ts';
-import type { KeyGuard } from './vault-transit.ts';
+import type { KeyErasure } from './erasure/key-erasure.ts';
+import { VaultSecrets, type VaultSecretsParts } from './vault-secrets.ts';
 
-/** The key that an account has without asking, by the name that AWS gives it. */
-const USUAL_ALIAS = 'aws/s3';
+/** The alias of an account's default key, as at AWS. */
+const DEFAULT_ALIAS = 'aws/s3';
 const RESERVED_ALIASES = 'aws/';
 const ALIAS_PREFIX = 'alias/';
 const KEY_ARN = /^arn:aws[a-z-]*:kms:([^:]*):(\d{12}):(key|alias)\/(.+)$/;
 const SECRET_BYTES = 32;
 const UUID_BYTES = 16;
-const USUAL_WAIT_DAYS = 30;
+const DEFAULT_WAIT_DAYS = 30;
+const HINTED_ACCOUNTS_MAX = 3;
+const DELETION_WAIT_MS = 1_000;
 const DAY_MS = 86_400_000;
-/** A key that is due goes within the hour. */
+/** A key is deleted within this time after its date. */
 const LOOK_EVERY_MS = 3_600_000;
 
-export interface KmsKeysParts {
+export interface KmsKeysParts extends VaultSecretsParts {
   readonly keys: KmsKeyTable;
   readonly buckets: () => readonly BucketRecord[];
   readonly cipher: SecretCipher;
-  /** Seals what names one; absent: there is none. */
-  readonly guard?: KeyGuard | undefined;
+  readonly erasure: Pick<KeyErasure, 'refresh' | 'reportOn'>;
   readonly region: string;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
 }
 
 type Request = RequestOf<'AdminKms'>;
 interface NextSecrets {
   readonly secret: string;
-  /** What a guard sealed anew, by what it was. */
-  readonly resealed: ReadonlyMap<string, string>;
+  /** Secrets that Vault has wrapped again, by their earlier wrapping. */
+  readonly rewrapped: ReadonlyMap<string, string>;
 }
-const NO_SECRETS: NextSecrets = { secret: '', resealed: new Map() };
+const NO_SECRETS: NextSecrets = { secret: '', rewrapped: new Map() };
 type NewKey = Pick<KmsKeyRecord, 'id' | 'account' | 'alias' | 'description' | 'guard'>;
 type Description = ReplyOf<'AdminKms'>['keys'][number];
 
 export class KmsKeys implements KmsSecrets, KeyService {
   readonly #parts: KmsKeysParts;
-  /** By what they are sealed as: unsealing costs as much as a small read. */
-  readonly #unsealed = new Map<string, CustomerKey>();
-  readonly #guarded: GuardedSecrets;
+  /** By wrapped secret. Unwrapping costs as much as a small read. */
+  readonly #unwrapped = new Map<string, CustomerKey>();
+  readonly #vault: VaultSecrets;
   #isStopped = false;
 
   constructor(parts: KmsKeysParts) {
     this.#parts = parts;
-    this.#guarded = new GuardedSecrets(parts);
+    this.#vault = new VaultSecrets(parts);
   }
 
   start(): void {
-    this.#guarded.start();
-    this.#lookAgain();
+    this.#scheduleDeletions();
   }
 
   stop(): Promise<void> {
     this.#isStopped = true;
-    this.#guarded.stop();
-    this.#unsealed.clear();
+    this.#vault.clearCache();
+    this.#unwrapped.clear();
     return Promise.resolve();
   }
 
@@ -91,37 +88,37 @@ export class KmsKeys implements KmsSecrets, KeyService {
     permit?: (arn: string) => Promise<void>,
   ): Promise<ChosenKey> {
     this.#requireRegion(name);
-    const found = await this.#find(account, name ?? ALIAS_PREFIX + USUAL_ALIAS);
-    const record = found ?? (name === undefined ? await this.#makeUsual(account) : undefined);
+    const found = await this.#find(account, name ?? ALIAS_PREFIX + DEFAULT_ALIAS);
+    const record = found ?? (name === undefined ? await this.#createDefault(account) : undefined);
     if (record !== undefined) await permit?.(this.#arnOf(record));
     // Others do not learn which keys an account has.
     else if ((KEY_ARN.exec(name ?? '')?.[2] ?? account) !== account) throw new S3Error('AccessDenied');
-    const usable = this.#usable(record, name ?? USUAL_ALIAS);
+    const usable = this.#usable(record, name ?? DEFAULT_ALIAS);
     const generation = usable.secrets.length;
     return { arn: this.#arnOf(usable), generation, secret: await this.#secret(usable, generation) };
   }
 
-  describe(account: string, name = ALIAS_PREFIX + USUAL_ALIAS): { arn: string; alias: string } {
+  describe(account: string, name = ALIAS_PREFIX + DEFAULT_ALIAS): { arn: string; alias: string } {
     const record = this.#named(account, name);
     if (record !== undefined) return this.#describe(record);
-    const isUsual = name === ALIAS_PREFIX + USUAL_ALIAS;
-    return { arn: isUsual ? this.#arnOf({ id: this.#usualId(account), account }) : name, alias: '' };
+    const isDefault = name === ALIAS_PREFIX + DEFAULT_ALIAS;
+    return { arn: isDefault ? this.#arnOf({ id: this.#defaultId(account), account }) : name, alias: '' };
   }
 
   readonly answer = async (request: Request): Promise<ReplyOf<'AdminKms'>> => {
     const { action, key: name, account = '' } = request;
     if (action === 'create') return this.#only(await this.#create(request));
+    if (action === undefined) await this.#refreshDeletions();
     if (name === undefined) {
-      if (action !== undefined) throw refusal('which key?');
+      if (action !== undefined) throw refusal(`${action} needs a key`);
       return this.#page(request);
     }
-    const found = await this.#find(account, name);
-    if (found === undefined) throw refusal(`there is no key ${name}`);
+    const found = await this.#require(account, name);
     if (action === undefined) return this.#only(found);
     const next = action === 'rotate' ? await this.#nextSecrets(found) : NO_SECRETS;
     const changed = await this.#parts.keys.change(found.id, (before) => this.#changed(before, request, next));
     if (changed === undefined) throw refusal(`there is no key ${name}`);
-    this.#parts.log.warn('an encryption key was changed', { id: found.id, action, state: changed.state });
+    this.#parts.log.warn('A KMS key was changed', { id: found.id, action, state: changed.state });
     return this.#only(changed);
   };
 
@@ -130,19 +127,39 @@ export class KmsKeys implements KmsSecrets, KeyService {
     account = '',
     after = '',
   }: RequestOf<'AdminKmsUse'>): Promise<ReplyOf<'AdminKmsUse'>> => {
-    const found = await this.#find(account, name);
-    if (found === undefined) throw refusal(`there is no key ${name}`);
+    const found = await this.#require(account, name);
     const { versionBytes, ...counted } = await this.#parts.keys.use(found.id, after);
     const buckets = after === '' ? this.#bucketsUnder(found) : [];
     return { arn: this.#arnOf(found), ...counted, version_bytes: versionBytes, buckets };
   };
 
-  /** Those that encrypt under a key unless a request says otherwise. */
+  /** An alias is never resolved in another account than the one named: the command may be a deletion. */
+  async #require(account: string, name: string): Promise<KmsKeyRecord> {
+    const found = await this.#find(account, name);
+    if (found !== undefined) return found;
+    const owners = this.#parts.keys
+      .list()
+      .filter(({ alias, state }) => state !== 'deleted' && (name === alias || name === ALIAS_PREFIX + alias))
+      .slice(0, HINTED_ACCOUNTS_MAX);
+    const hint = ` in this account. Add --account ${owners.map((key) => key.account).join(' or ')}.`;
+    throw refusal(`there is no key ${name}${owners.length === 0 ? '' : hint}`);
+  }
+
+  /** Makes a listing show the present state. A listing still works while the stream does not answer. */
+  async #refreshDeletions(): Promise<void> {
+    const { clock, log, erasure } = this.#parts;
+    const deleting = this.#deleteDue();
+    supervise(deleting, log, 'deleting KMS keys that are due');
+    await settledWithin(clock, DELETION_WAIT_MS, deleting);
+    await erasure.refresh();
+  }
+
+  /** The buckets that have this key as their default. */
   #bucketsUnder({ id }: KmsKeyRecord): string[] {
     const under = this.#parts.buckets().filter((bucket) => {
       const asked = askedKey(bucket, {});
       if (asked === undefined) return false;
-      return this.#named(bucket.account, asked.name ?? ALIAS_PREFIX + USUAL_ALIAS)?.id === id;
+      return this.#named(bucket.account, asked.name ?? ALIAS_PREFIX + DEFAULT_ALIAS)?.id === id;
     });
     return under.slice(0, KEY_BUCKETS_MAX).map(({ name }) => name);
   }
@@ -160,9 +177,8 @@ export class KmsKeys implements KmsSecrets, KeyService {
   }
 
   async #create({ account, alias = '', description = '', guard }: Request): Promise<KmsKeyRecord> {
-    if (account === undefined) throw refusal('whose key?');
-    if (alias.startsWith(RESERVED_ALIASES))
-      throw refusal('names that begin with aws/ are given by the store');
+    if (account === undefined) throw refusal('create needs an account');
+    if (alias.startsWith(RESERVED_ALIASES)) throw refusal('aliases that begin with aws/ are reserved');
     if (this.#parts.keys.list().length >= ACCESS_KEYS_MAX)
       throw refusal(`there are ${ACCESS_KEYS_MAX} keys already`);
     if (alias !== '' && (await this.#find(account, ALIAS_PREFIX + alias)) !== undefined)
@@ -170,23 +186,23 @@ export class KmsKeys implements KmsSecrets, KeyService {
     const id = uuidOf(this.#parts.random.bytes(UUID_BYTES));
     const record = await this.#newRecord({ id, account, alias, description, ...(guard && { guard }) });
     if (!(await this.#parts.keys.add(record))) throw refusal(`there is a key ${id} already`);
-    this.#parts.log.warn('an encryption key was made', { id, account, alias });
+    this.#parts.log.warn('A KMS key was created', { id, account, alias });
     return record;
   }
 
-  async #makeUsual(account: string): Promise<KmsKeyRecord | undefined> {
-    const id = this.#usualId(account);
-    const description = 'Made by the store when it was first needed.';
-    const record = await this.#newRecord({ id, account, alias: USUAL_ALIAS, description });
+  async #createDefault(account: string): Promise<KmsKeyRecord | undefined> {
+    const id = this.#defaultId(account);
+    const description = 'The default key of the account.';
+    const record = await this.#newRecord({ id, account, alias: DEFAULT_ALIAS, description });
     if (await this.#parts.keys.add(record)) return record;
     await this.#parts.keys.caughtUp();
     return this.#parts.keys.get(id);
   }
 
-  /** It follows from the account and how many it lost, so that two nodes cannot make two. */
-  #usualId(account: string): string {
-    for (let gone = 0; ; gone += 1) {
-      const name = `${USUAL_ALIAS} ${account}${gone === 0 ? '' : ` ${gone}`}`;
+  /** Derived from the account and the number of its deleted default keys, so that two nodes cannot create two. */
+  #defaultId(account: string): string {
+    for (let deleted = 0; ; deleted += 1) {
+      const name = `${DEFAULT_ALIAS} ${account}${deleted === 0 ? '' : ` ${deleted}`}`;
       const id = uuidOf(createHash('sha256').update(name).digest());
       if (this.#parts.keys.get(id)?.state !== 'deleted') return id;
     }
@@ -197,34 +213,34 @@ export class KmsKeys implements KmsSecrets, KeyService {
     return { v: 1, ...named, created, state: 'enabled', secrets: [await this.#newSecret(named)] };
   }
 
-  async #newSecret({ id, guard }: Pick<KmsKeyRecord, 'id' | 'guard'>): Promise<string> {
+  async #newSecret({ id, guard: vaultKey }: Pick<KmsKeyRecord, 'id' | 'guard'>): Promise<string> {
     const { cipher, random } = this.#parts;
     const secret = random.bytes(SECRET_BYTES);
-    if (guard === undefined) return cipher.encrypt(id, secret.toString('base64'), random);
-    return this.#guarded.seal(guard, secret);
+    if (vaultKey === undefined) return cipher.encrypt(id, secret.toString('base64'), random);
+    return this.#vault.wrap(vaultKey, secret);
   }
 
-  /** A guard seals the old ones again too: under its newest key, so that it may give up those before. */
+  /** Vault also wraps the old secrets under its newest key version, so that it may retire the earlier versions. */
   async #nextSecrets(record: KmsKeyRecord): Promise<NextSecrets> {
-    const { guard, secrets } = record;
-    const resealed = new Map<string, string>();
-    if (guard !== undefined)
-      for (const sealed of secrets) resealed.set(sealed, await this.#guarded.sealAgain(guard, sealed));
-    return { secret: await this.#newSecret(record), resealed };
+    const { guard: vaultKey, secrets } = record;
+    const rewrapped = new Map<string, string>();
+    if (vaultKey !== undefined)
+      for (const wrapped of secrets) rewrapped.set(wrapped, await this.#vault.rewrap(vaultKey, wrapped));
+    return { secret: await this.#newSecret(record), rewrapped };
   }
 
   #changed(
     before: KmsKeyRecord,
-    { action, days = USUAL_WAIT_DAYS }: Request,
-    { secret, resealed }: NextSecrets,
+    { action, days = DEFAULT_WAIT_DAYS }: Request,
+    { secret, rewrapped }: NextSecrets,
   ): KmsKeyRecord {
     const { deletes: _deletes, ...kept } = before;
-    if (before.state === 'deleted') throw refusal(`key ${before.id} is gone for good`);
+    if (before.state === 'deleted') throw refusal(`key ${before.id} has been deleted`);
     if (before.state === 'deleting' && action !== 'restore')
       throw refusal(`key ${before.id} is about to be deleted: restore it first`);
     switch (action) {
       case 'rotate':
-        return { ...before, secrets: [...before.secrets.map((one) => resealed.get(one) ?? one), secret] };
+        return { ...before, secrets: [...before.secrets.map((one) => rewrapped.get(one) ?? one), secret] };
       case 'enable':
         return { ...before, state: 'enabled' };
       case 'delete': {
@@ -274,17 +290,17 @@ export class KmsKeys implements KmsSecrets, KeyService {
   }
 
   #secret(record: KmsKeyRecord, generation: number): CustomerKey | Promise<CustomerKey> {
-    const { id, secrets, guard } = record;
-    const sealed = secrets[generation - 1];
-    if (guard !== undefined && sealed !== undefined)
-      return this.#guarded.open({ guard, sealed, arn: this.#arnOf(record) });
-    const known = sealed === undefined ? undefined : this.#unsealed.get(sealed);
+    const { id, secrets, guard: vaultKey } = record;
+    const wrapped = secrets[generation - 1];
+    if (vaultKey !== undefined && wrapped !== undefined)
+      return this.#vault.unwrap({ vaultKey, wrapped, arn: this.#arnOf(record) });
+    const known = wrapped === undefined ? undefined : this.#unwrapped.get(wrapped);
     if (known !== undefined) return known;
-    const text = sealed === undefined ? undefined : this.#parts.cipher.decrypt(id, sealed);
-    if (sealed === undefined || text === undefined)
+    const text = wrapped === undefined ? undefined : this.#parts.cipher.decrypt(id, wrapped);
+    if (wrapped === undefined || text === undefined)
       throw new PredastoreError('metadata-corrupt', `encryption key ${id} cannot be read`);
     const secret = { bytes: Buffer.from(text, 'base64') };
-    this.#unsealed.set(sealed, secret);
+    this.#unwrapped.set(wrapped, secret);
     return secret;
   }
 
@@ -305,31 +321,32 @@ export class KmsKeys implements KmsSecrets, KeyService {
       deletes,
       ...(guard !== undefined && { guard }),
       rotations: Math.max(0, secrets.length - 1),
+      ...(state === 'deleted' && { erasure: this.#parts.erasure.reportOn(id) }),
     };
   }
 
-  #lookAgain(): void {
+  #scheduleDeletions(): void {
     this.#parts.clock.after(LOOK_EVERY_MS, () => {
       if (this.#isStopped) return;
-      supervise(this.#deleteDue(), this.#parts.log, 'deleting encryption keys that are due');
-      this.#lookAgain();
+      supervise(this.#deleteDue(), this.#parts.log, 'deleting KMS keys that are due');
+      this.#scheduleDeletions();
     });
   }
 
-  /** Every node looks; the first one deletes. For a day it is made sure that nothing of the secrets stayed in the stream. */
+  /** Every node checks, and the first one deletes. KeyErasure then removes the earlier records from the files. */
   async #deleteDue(): Promise<void> {
     const { keys, clock, log } = this.#parts;
-    this.#unsealed.clear();
-    const overMs = ({ deletes = '' }: KmsKeyRecord): number => clock.nowMs() - Date.parse(deletes);
-    const isDue = (key: KmsKeyRecord): boolean => key.state === 'deleting' && overMs(key) >= 0;
+    this.#unwrapped.clear();
+    const isDue = ({ state, deletes = '' }: KmsKeyRecord): boolean =>
+      state === 'deleting' && clock.nowMs() >= Date.parse(deletes);
     for (const { id } of keys.list().filter(isDue)) {
-      await keys.change(id, (before) =>
+      const after = await keys.change(id, (before) =>
         isDue(before) ? { ...before, state: 'deleted', secrets: [] } : before,
       );
-      log.warn('an encryption key is gone for good', { id });
+      if (after?.state !== 'deleted') continue;
+      log.warn('A KMS key was deleted', { id });
+      await keys.forgetPast(id);
     }
-    for (const key of keys.list())
-      if (key.state === 'deleted' && overMs(key) < DAY_MS) await keys.forgetPast(key.id);
   }
 }
 

@@ -1,35 +1,33 @@
-// Secrets that an outside key service opens, for as long as it lends them.
+// Caches secrets that Vault has unwrapped, for a limited time.
 //
 // Invariants:
-//   1. What it takes away is closed here after LENT_MS at most.
-//   2. While it is slow or gone, few requests wait long for it: a node has a limited number of places, and other requests need them.
-//   3. Of a secret in use it is asked again before the old answer is over, so that nobody waits for that, and a short absence costs
-//      nothing.
+//   1. When Vault revokes access, the secret leaves the cache within EXPIRY_MS.
+//   2. While Vault is slow or down, only a limited number of requests wait for its timeout.
+//   3. A secret in use is refreshed before it expires, so requests do not wait for that and survive a short outage.
 
 import { errorCodeOf, PredastoreError } from '../core/errors.ts';
-import { KEY_GUARD_WAITING_MAX } from '../core/limits.ts';
+import { VAULT_WAITING_MAX } from '../core/limits.ts';
 import type { CustomerKey } from '../objects/customer-key.ts';
 import { within, type Clock } from '../platform/clock.ts';
 
-const LENT_MS = 300_000;
-const ASK_AGAIN_MS = 150_000;
+const EXPIRY_MS = 300_000;
+const REFRESH_MS = 150_000;
 const RETRY_MS = 10_000;
-/** How long those wait who come when many wait. */
-const CROWDED_WAIT_MS = 250;
-/** How long a failure answers for the next ones. */
-const FAILED_MS = 2_000;
+/** The timeout of requests beyond VAULT_WAITING_MAX. */
+const OVERLOAD_TIMEOUT_MS = 250;
+/** How long a failure is cached. */
+const FAILURE_EXPIRY_MS = 2_000;
 
-interface Loan {
+interface Entry {
   readonly secret: Promise<CustomerKey>;
-  /** Whether the service has answered. */
-  isOpen: boolean;
-  askAgainMs: number;
+  isLoaded: boolean;
+  refreshAtMs: number;
 }
 
-export class LentSecrets {
+export class UnwrappedKeyCache {
   readonly #clock: Clock;
-  /** By what they are sealed as. */
-  readonly #loans = new Map<string, Loan>();
+  /** By wrapped secret. */
+  readonly #entries = new Map<string, Entry>();
   #waiting = 0;
 
   constructor(clock: Clock) {
@@ -37,63 +35,63 @@ export class LentSecrets {
   }
 
   clear(): void {
-    this.#loans.clear();
+    this.#entries.clear();
   }
 
-  /** `open` asks the service, once for all who wait. */
-  get(sealed: string, open: () => Promise<CustomerKey>): Promise<CustomerKey> {
-    const loan = this.#loans.get(sealed);
-    if (loan?.isOpen !== true) return this.#wait(loan ?? this.#borrow(sealed, open()));
-    if (loan.askAgainMs <= this.#clock.monotonicMs()) this.#askAgain(sealed, loan, open);
-    return loan.secret;
+  /** Concurrent callers share one call of `load`. */
+  get(wrapped: string, load: () => Promise<CustomerKey>): Promise<CustomerKey> {
+    const entry = this.#entries.get(wrapped);
+    if (entry?.isLoaded !== true) return this.#wait(entry ?? this.#add(wrapped, load()));
+    if (entry.refreshAtMs <= this.#clock.monotonicMs()) this.#refresh(wrapped, entry, load);
+    return entry.secret;
   }
 
-  async #wait(loan: Loan): Promise<CustomerKey> {
-    const isCrowded = this.#waiting >= KEY_GUARD_WAITING_MAX;
+  async #wait({ secret }: Entry): Promise<CustomerKey> {
+    const isOverloaded = this.#waiting >= VAULT_WAITING_MAX;
     this.#waiting += 1;
     try {
-      return await (isCrowded ? within(this.#clock, CROWDED_WAIT_MS, loan.secret, crowded) : loan.secret);
+      return await (isOverloaded ? within(this.#clock, OVERLOAD_TIMEOUT_MS, secret, overloaded) : secret);
     } finally {
       this.#waiting -= 1;
     }
   }
 
-  #borrow(sealed: string, secret: Promise<CustomerKey>): Loan {
-    const loan: Loan = { secret, isOpen: false, askAgainMs: Infinity };
-    this.#loans.set(sealed, loan);
+  #add(wrapped: string, secret: Promise<CustomerKey>): Entry {
+    const entry: Entry = { secret, isLoaded: false, refreshAtMs: Infinity };
+    this.#entries.set(wrapped, entry);
     secret.then(
-      () => this.#opened(sealed, loan),
-      () => this.#endAfter(FAILED_MS, sealed, loan),
+      () => this.#onLoaded(wrapped, entry),
+      () => this.#expireAfter(FAILURE_EXPIRY_MS, wrapped, entry),
     );
-    return loan;
+    return entry;
   }
 
-  #opened(sealed: string, loan: Loan): void {
-    loan.isOpen = true;
-    loan.askAgainMs = this.#clock.monotonicMs() + ASK_AGAIN_MS;
-    this.#endAfter(LENT_MS, sealed, loan);
+  #onLoaded(wrapped: string, entry: Entry): void {
+    entry.isLoaded = true;
+    entry.refreshAtMs = this.#clock.monotonicMs() + REFRESH_MS;
+    this.#expireAfter(EXPIRY_MS, wrapped, entry);
   }
 
-  #endAfter(delayMs: number, sealed: string, loan: Loan): void {
+  #expireAfter(delayMs: number, wrapped: string, entry: Entry): void {
     this.#clock.after(delayMs, () => {
-      if (this.#loans.get(sealed) === loan) this.#loans.delete(sealed);
+      if (this.#entries.get(wrapped) === entry) this.#entries.delete(wrapped);
     });
   }
 
-  #askAgain(sealed: string, loan: Loan, open: () => Promise<CustomerKey>): void {
-    loan.askAgainMs = this.#clock.monotonicMs() + RETRY_MS;
-    const secret = open();
+  #refresh(wrapped: string, entry: Entry, load: () => Promise<CustomerKey>): void {
+    entry.refreshAtMs = this.#clock.monotonicMs() + RETRY_MS;
+    const secret = load();
     secret.then(
       () => {
-        if (this.#loans.get(sealed) === loan) this.#borrow(sealed, secret);
+        if (this.#entries.get(wrapped) === entry) this.#add(wrapped, secret);
       },
       (error: unknown) => {
-        if (errorCodeOf(error) === 'peer-rejected') this.#loans.delete(sealed);
+        if (errorCodeOf(error) === 'peer-rejected') this.#entries.delete(wrapped);
       },
     );
   }
 }
 
-function crowded(): PredastoreError {
-  return new PredastoreError('overloaded', 'many requests wait for the key service');
+function overloaded(): PredastoreError {
+  return new PredastoreError('overloaded', 'too many requests are waiting for Vault');
 }

@@ -1,21 +1,30 @@
-// Questions to a HashiCorp Vault or an OpenBao over HTTP.
+// Sends HTTP requests to HashiCorp Vault or OpenBao.
 //
-// `peer-rejected`: it will not, and asking again does not help; `peer-unreachable`: it cannot now, or does not answer in time.
+// Errors: `peer-rejected` if Vault refuses and a retry will not help, `peer-unreachable` if it cannot answer now.
+// Invariant: requests go only to configured addresses, and a redirect is followed only over HTTPS.
 
 import { readFile } from 'node:fs/promises';
 import { request as plainRequest, type IncomingMessage } from 'node:http';
 import { request } from 'node:https';
-import type { KeyGuardConfig } from '../config/config.ts';
+import type { VaultConfig } from '../config/config.ts';
 import { answerText } from '../core/body.ts';
 import { messageOf, PredastoreError } from '../core/errors.ts';
 import { trustedAuthorities } from '../platform/trusted-authorities.ts';
 
 const ANSWER_BYTES_MAX = 64 * 1024;
-const REFUSALS: ReadonlySet<number> = new Set([400, 403, 404]);
-/** Answered with 403, as what is forbidden: but a new token mends it. */
-const TOKEN_OVER = /\b(invalid|bad) token\b/;
+const REDIRECTS_MAX = 2;
+const FORBIDDEN = 403;
+const REFUSALS: ReadonlySet<number> = new Set([400, FORBIDDEN, 404]);
+const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 307, 308]);
+/** Recent versions add this to the 403 for an expired or revoked token. Older ones say only "permission denied". */
+const INVALID_TOKEN = /\b(invalid|bad) token\b/;
+/** https://developer.hashicorp.com/vault/api-docs/system/health */
+const HEALTH_PROBLEMS: Readonly<Record<number, string>> = {
+  501: 'Vault is not initialized',
+  503: 'Vault is sealed',
+};
 
-export interface VaultQuestion {
+export interface VaultRequest {
   /** Below `/v1/`. */
   readonly path: string;
   readonly body: object;
@@ -24,16 +33,38 @@ export interface VaultQuestion {
 
 export type VaultAnswer = Readonly<Record<'data' | 'auth', Readonly<Record<string, unknown>> | undefined>>;
 
-export class VaultServer {
-  readonly #config: KeyGuardConfig;
+/** Vault answered 403. Another token may help. */
+export class VaultForbidden extends PredastoreError {
+  readonly isTokenInvalid: boolean;
 
-  constructor(config: KeyGuardConfig) {
+  constructor(reason: string) {
+    super(INVALID_TOKEN.test(reason) ? 'peer-unreachable' : 'peer-rejected', reason);
+    this.isTokenInvalid = INVALID_TOKEN.test(reason);
+  }
+}
+
+interface Outgoing {
+  readonly method: 'GET' | 'POST';
+  readonly headers: Readonly<Record<string, string>>;
+  readonly text?: string;
+  readonly signal: AbortSignal;
+}
+
+interface Incoming {
+  readonly status: number;
+  readonly location: string;
+  readonly text: string;
+}
+
+export class VaultServer {
+  readonly #config: VaultConfig;
+
+  constructor(config: VaultConfig) {
     this.#config = config;
   }
 
-  async ask({ path, body, token }: VaultQuestion): Promise<VaultAnswer> {
-    const { address, namespace, timeoutMs } = this.#config;
-    const url = new URL(`/v1/${path}`, address);
+  async post({ path, body, token }: VaultRequest): Promise<VaultAnswer> {
+    const { namespace, timeoutMs } = this.#config;
     const text = JSON.stringify(body);
     const headers = {
       'content-type': 'application/json',
@@ -41,20 +72,64 @@ export class VaultServer {
       ...(token === undefined ? {} : { 'x-vault-token': token }),
       ...(namespace === undefined ? {} : { 'x-vault-namespace': namespace }),
     };
+    const outgoing = { method: 'POST', headers, text, signal: AbortSignal.timeout(timeoutMs) } as const;
+    let { address } = this.#config;
+    for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects += 1) {
+      const answer = await this.#send(urlOf(address, path), outgoing);
+      if (!REDIRECTS.has(answer.status)) return parseAnswer(answer);
+      address = this.#redirectTarget(answer.location);
+    }
+    throw new PredastoreError('peer-unreachable', 'the Vault servers keep redirecting; none is active');
+  }
+
+  /** Returns why Vault cannot serve, or undefined if it answers and is unsealed. Sends no token. */
+  async checkHealth(): Promise<string | undefined> {
+    const { address, timeoutMs } = this.#config;
+    const url = urlOf(address, 'sys/health?standbyok=true&perfstandbyok=true');
+    try {
+      const { status, text } = await this.#send(url, {
+        method: 'GET',
+        headers: {},
+        signal: AbortSignal.timeout(timeoutMs),
+      });
+      // A proxy may hide this path, so a 4xx says nothing against Vault. Its own 503 is not Vault's JSON.
+      if (status < 500) return undefined;
+      return (
+        (text.includes('"sealed"') ? HEALTH_PROBLEMS[status] : undefined) ?? `${url.host}: status ${status}`
+      );
+    } catch (error) {
+      return messageOf(error);
+    }
+  }
+
+  /** A standby names the active server. Only the origin of its answer is used, to choose a configured address. */
+  #redirectTarget(location: string): string {
+    const { address, redirectAddresses } = this.#config;
+    const origin = URL.canParse(location) ? new URL(location).origin : 'an invalid address';
+    const target = [address, ...redirectAddresses].find((known) => new URL(known).origin === origin);
+    if (target !== undefined && origin.startsWith('https:')) return target;
+    throw new PredastoreError(
+      'peer-unreachable',
+      `Vault redirects to ${origin}, which is not an HTTPS address in [vault] redirect_addresses`,
+    );
+  }
+
+  async #send(url: URL, { text, ...options }: Outgoing): Promise<Incoming> {
     const isPlain = url.protocol === 'http:';
     const trust = isPlain ? {} : { ca: await this.#authorities() };
-    const signal = AbortSignal.timeout(timeoutMs);
     try {
       const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-        const send = isPlain ? plainRequest : request;
-        const sent = send(url, { method: 'POST', headers, signal, ...trust }, resolve);
+        const sent = (isPlain ? plainRequest : request)(url, { ...options, ...trust }, resolve);
         sent.once('error', reject);
         sent.end(text);
       });
-      return judged(answer.statusCode ?? 0, await answerText(answer, ANSWER_BYTES_MAX));
+      const { statusCode: status = 0, headers } = answer;
+      return { status, location: headers.location ?? '', text: await answerText(answer, ANSWER_BYTES_MAX) };
     } catch (error) {
       if (error instanceof PredastoreError) throw error;
-      const reason = signal.aborted ? `no answer within ${timeoutMs} ms` : messageOf(error);
+      const reason = options.signal.aborted
+        ? `no answer within ${this.#config.timeoutMs} ms`
+        : messageOf(error);
       throw new PredastoreError('peer-unreachable', `${url.host}: ${reason}`, error);
     }
   }
@@ -65,14 +140,26 @@ export class VaultServer {
   }
 }
 
-function judged(status: number, text: string): VaultAnswer {
-  if (status === 200) return JSON.parse(text) as VaultAnswer;
-  const reason = reasonIn(text) ?? `status ${status}`;
-  const isFinal = REFUSALS.has(status) && !TOKEN_OVER.test(reason);
-  throw new PredastoreError(isFinal ? 'peer-rejected' : 'peer-unreachable', reason);
+/** Keeps the path of an address behind a proxy. */
+function urlOf(address: string, path: string): URL {
+  return new URL(`${address.replace(/\/+$/, '')}/v1/${path}`);
 }
 
-/** `2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n` is how Vault says most things. */
+function parseAnswer({ status, text }: Incoming): VaultAnswer {
+  if (status === 200) {
+    try {
+      return JSON.parse(text) as VaultAnswer;
+    } catch {
+      // The parser's message would quote the answer, which may hold a secret.
+      throw new PredastoreError('peer-protocol', 'the answer of Vault is not JSON');
+    }
+  }
+  const reason = reasonIn(text) ?? `status ${status}`;
+  if (status === FORBIDDEN) throw new VaultForbidden(reason);
+  throw new PredastoreError(REFUSALS.has(status) ? 'peer-rejected' : 'peer-unreachable', reason);
+}
+
+/** Vault formats most errors as `2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n`. */
 function reasonIn(text: string): string | undefined {
   try {
     const { errors } = JSON.parse(text) as { readonly errors?: readonly unknown[] };
@@ -82,6 +169,6 @@ function reasonIn(text: string): string | undefined {
       reasons.filter((line) => line !== '' && !/^\d+ errors? occurred:$/.test(line)).join(', ') || undefined
     );
   } catch {
-    return undefined; // a proxy in between speaks HTML: the status says enough
+    return undefined; // A proxy answers in HTML, and the status says enough.
   }
 }

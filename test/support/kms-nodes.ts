@@ -7,7 +7,7 @@ import { systemRandom } from '../../src/platform/random.ts';
 import { ManualClock } from './manual-clock.ts';
 
 /** `start` is a node that has just started. */
-export function kmsNodes(guard = undefined, clock = new ManualClock()) {
+export function kmsNodes(vault = undefined, clock = new ManualClock()) {
   const rows = new Map();
   const forgotten = new Set();
   const keys = {
@@ -35,7 +35,8 @@ export function kmsNodes(guard = undefined, clock = new ManualClock()) {
     keys,
     buckets: () => [],
     cipher,
-    guard,
+    vault,
+    erasure: { refresh: async () => {}, reportOn: () => ({ pending: [], other_nats_servers: false }) },
     region: 'here',
     clock,
     random: systemRandom,

@@ -6,6 +6,7 @@ import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts'
 import { parseLine, say, type Command } from './command.ts';
 import { definedFields } from '../../service/handler.ts';
 import { bytesText } from '../store/progress.ts';
+import { erasureLines, withErasure, type ListedKey } from './kms-erasure.ts';
 import { NodeCalls } from './node-calls.ts';
 
 type Request = RequestOf<'AdminKms'>;
@@ -18,25 +19,32 @@ const OPTIONS = {
   alias: { type: 'string' },
   description: { type: 'string' },
   days: { type: 'string' },
+  'vault-key': { type: 'string' },
   guard: { type: 'string' },
   json: { type: 'boolean' },
 } as const;
-/** What people type, and what it asks of the cluster. */
+/** The action that each subcommand requests. */
 const ACTIONS: ReadonlyMap<string, Request['action']> = new Map([
   ['list', undefined],
   ['create', 'create'],
   ['describe', undefined],
+  ['show', undefined],
   ['rotate', 'rotate'],
   ['disable', 'disable'],
   ['enable', 'enable'],
   ['delete', 'delete'],
   ['restore', 'restore'],
 ]);
-const DELETION = `Then nothing opens what is under it, on no node and from no backup. Until then it is out of use, and \`predastore kms
-restore\` brings it back.`;
+const DELETION = `Until then the key is disabled, and \`predastore kms restore\` cancels the deletion. Afterwards its objects are
+unreadable, and the nodes erase the key from their files; \`predastore kms list\` shows when that is complete.
+Erasure does not reach:
+  - backups and snapshots that you have taken: with the cluster key they still decrypt these objects
+  - replicas at other sites, which have their own keys and stay readable
+  - blocks that the file system has freed or an SSD has remapped, swap and core dumps
+  - damaged views and NATS stores that were moved aside; the list names those in data directories`;
 const WITHOUT_KEY: ReadonlySet<string> = new Set(['list', 'create']);
-/** What these tell of first, or are about to take away. */
-const COUNTING: ReadonlySet<string> = new Set(['describe', 'delete']);
+/** These first count what is encrypted under the key. */
+const COUNTING: ReadonlySet<string> = new Set(['describe', 'show', 'delete']);
 
 export const kms: Command = {
   parameters: '[list|create|describe KEY|rotate KEY|disable KEY|enable KEY|delete KEY|restore KEY] [CLUSTER]',
@@ -44,13 +52,14 @@ export const kms: Command = {
   details: `  --account DIGITS      whose key; default: the account of the first key in the configuration
   --alias NAME          create: another name for it, used as alias/NAME
   --description TEXT    create: what it is for
-  --guard NAME          create: the key of your Vault ([vault] in the configuration) that seals it
+  --vault-key NAME      create: the transit key in your Vault that wraps it (also --guard)
   --days N              delete: how long it waits, 7 to 30 days; default 30
   --json                for programs
-KEY is an id, an ARN or an alias. rotate gives new objects a new secret; old ones stay readable. describe and
-delete count what is under the key.
-DELETE MAKES EVERYTHING UNDER THE KEY UNREADABLE FOR GOOD, copies and backups of the objects included. Until the
-wait is over the key is out of use, so that what still needs it shows, and restore brings it back (disabled).
+KEY is an id, an ARN, or an alias of the account. rotate gives new objects a new secret; old ones stay
+readable. describe (or show) and delete count what is encrypted under the key.
+DELETE MAKES EVERY OBJECT UNDER THE KEY PERMANENTLY UNREADABLE. During the waiting period the key is
+disabled, so that you notice what still needs it, and restore cancels the deletion. For a deleted key, list
+and describe show whether every node has erased it from its files.
 
 ${ACCESS_HELP}`,
   run: async (args) => {
@@ -59,11 +68,10 @@ ${ACCESS_HELP}`,
     const access = clusterAccess(values, names);
     const calls = await NodeCalls.connect(access);
     try {
-      const { alias, description, days, guard } = values;
-      const usual = word === 'list' ? undefined : access.config?.credentials[0]?.accountId;
-      const account = values.account ?? usual;
+      const { alias, description, days } = values;
+      const defaultAccount = word === 'list' ? undefined : access.config?.credentials[0]?.accountId;
+      const account = values.account ?? defaultAccount;
       const asJson = values.json === true;
-      // Before a deletion begins: whoever does not want to lose that can still stop it.
       const use = COUNTING.has(word) ? await useOf(calls, key, account) : undefined;
       if (use !== undefined && !asJson) say(useText(use));
       const asked = definedFields<Request>({
@@ -72,10 +80,10 @@ ${ACCESS_HELP}`,
         account,
         alias,
         description,
-        guard,
+        guard: values['vault-key'] ?? values.guard,
         days: days === undefined ? undefined : Number(days),
       });
-      const keys = await allPages(calls, asked);
+      const keys = await withErasure(calls, await allPages(calls, asked), asked);
       print(use === undefined ? keys : keys.map((one) => ({ ...one, use })), asJson);
       if (word === 'delete' && !asJson) say(DELETION);
       return 0;
@@ -135,19 +143,28 @@ function counted(count: number, what: string): string {
   return `${count} ${what}${count === 1 ? '' : 's'}`;
 }
 
-function print(keys: readonly Key[], asJson: boolean): void {
+function print(keys: readonly ListedKey[], asJson: boolean): void {
   if (asJson) say(JSON.stringify(keys, undefined, 2));
   else if (keys.length === 0) say('no keys yet: the first object that asks for aws:kms makes one');
-  else for (const key of keys) say(lineOf(key));
+  else for (const key of keys) say([lineOf(key), ...erasureLines(key)].join('\n  '));
 }
 
-function lineOf({ key_id: id, account, alias, description, state, deletes, rotations, guard }: Key): string {
+function lineOf({
+  key_id: id,
+  account,
+  alias,
+  description,
+  state,
+  deletes,
+  rotations,
+  guard,
+}: ListedKey): string {
   return [
     id,
     `account ${account}`,
     ...(alias === '' ? [] : [alias]),
-    state === 'deleting' ? `DELETED FOR GOOD at ${deletes}` : state,
-    ...(guard === undefined ? [] : [`sealed by ${guard}`]),
+    state === 'deleting' ? `WILL BE DELETED at ${deletes}` : state,
+    ...(guard === undefined ? [] : [`Vault key ${guard}`]),
     ...(rotations === 0 ? [] : [`rotated ${rotations} times`]),
     ...(description === '' ? [] : [description]),
   ].join('  ');

@@ -80,6 +80,16 @@ function nativeCoresOf(nodes: readonly NodeState[]): readonly string[] {
   ];
 }
 
+function vaultOf(nodes: readonly NodeState[]): readonly string[] {
+  const up = nodes.filter((node) => node.status?.vault_up === true).map(({ id }) => id);
+  return [
+    ...(up.length === 0 ? [] : [`Vault answers ${nodeList(up)}.`]),
+    ...nodes.flatMap(({ id, status: reply }) =>
+      reply?.vault_problem === undefined ? [] : [`Node ${id} cannot use Vault: ${reply.vault_problem}.`],
+    ),
+  ];
+}
+
 function describe({ nodes, health, natsProblem, config }: Findings): readonly string[] {
   const unseen = nodes.filter((node) => node.unseen !== undefined);
   const isUnproven = unseen.some((node) => node.ready);
@@ -90,6 +100,7 @@ function describe({ nodes, health, natsProblem, config }: Findings): readonly st
     ...(natsProblem === undefined ? [] : [`not asked: ${natsProblem}`]),
     ...(config === undefined ? ['not looked at: S3 endpoints, which the configuration names'] : []),
     ...nativeCoresOf(nodes),
+    ...vaultOf(nodes),
     ...layoutOf(health),
     health.summary,
     ...health.reasons.map((reason) => `  ${reason}`),

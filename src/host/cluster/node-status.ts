@@ -28,6 +28,8 @@ export interface StatusSources {
   readonly store?: ShardStore;
   /** Absent: the node is fenced and runs no sweeps. */
   readonly sweeps?: { readonly report: () => SweepReport; readonly coverage: Pick<SweepCoverage, 'gap'> };
+  /** Absent without `[vault]`, and on a fenced node. */
+  readonly vault?: { readonly problem: string | undefined } | undefined;
   /** Of the S3 endpoint; absent: it has none. */
   readonly certificate: Pick<ServedCertificate, 'expiresMs'> | undefined;
 }
@@ -63,6 +65,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     data_shards: config.erasure.dataShards,
     parity_shards: config.erasure.parityShards,
     ...redundancyOf(status, owed, sources),
+    ...vaultOf(sources),
     ...(viewProblem !== undefined && { view_problem: viewProblem }),
     ...(certificate === undefined
       ? {}
@@ -76,6 +79,14 @@ const NATIVE_CORE: StatusFields = {
   native_core: nativeCoreState,
   ...(nativeCoreProblem !== undefined && { native_core_problem: nativeCoreProblem.slice(0, 1024) }),
 };
+
+function vaultOf({ vault }: StatusSources): StatusFields {
+  if (vault === undefined) return {};
+  const { problem } = vault;
+  return problem === undefined
+    ? { vault_up: true }
+    : { vault_up: false, vault_problem: problem.slice(0, 1024) };
+}
 
 function redundancyOf(status: PlaneStatus, owed: number | undefined, sources: StatusSources): StatusFields {
   const { replicas, servers } = status;

@@ -1,23 +1,33 @@
-// Keys that are made while the cluster runs: those to the store, and those that objects are encrypted under.
+// Starts the access keys and the KMS keys that are created while the cluster runs.
 
-import type { Config } from '../../config/config.ts';
-import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import { AccessKeyChanges } from '../cluster/access-key-changes.ts';
+import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
+import { KeyErasure } from '../../kms/erasure/key-erasure.ts';
 import { KmsKeys } from '../../kms/kms-keys.ts';
 import { VaultTransit } from '../../kms/vault-transit.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { AccessKeyChanges } from '../cluster/access-key-changes.ts';
+import type { DataDirectory } from '../data/data-directory.ts';
+import { natsStoreOf } from '../nats/nats-conf.ts';
 import type { Runtime } from '../node-settings.ts';
 import { accessKeyCipher, kmsKeyCipher } from './start-identities.ts';
 
 export interface ClusterKeys {
   readonly adminKeys: AccessKeyChanges;
   readonly keyService: KmsKeys;
+  readonly vault: Pick<VaultTransit, 'problem'> | undefined;
   stop(): Promise<void>;
 }
 
+interface KeysPlan {
+  readonly config: Config;
+  readonly clusterKey: Uint8Array;
+  readonly directory: DataDirectory;
+}
+
 export function startKeys(
-  metadata: Pick<MetadataPlane, 'accessKeys' | 'kmsKeys' | 'usage'>,
-  { config, clusterKey }: { readonly config: Config; readonly clusterKey: Uint8Array },
-  { clock, random, log }: Runtime,
+  metadata: Pick<MetadataPlane, 'accessKeys' | 'kmsKeys' | 'keyErasure' | 'usage'>,
+  { config, clusterKey, directory }: KeysPlan,
+  { clock, random, log, metrics }: Runtime,
 ): ClusterKeys {
   const configured = new Set(config.credentials.map(({ accessKeyId }) => accessKeyId));
   const adminKeys = new AccessKeyChanges({
@@ -28,17 +38,29 @@ export function startKeys(
     random,
     log: log.child({ part: 'access keys' }),
   });
-  const keyLog = log.child({ part: 'key service' });
+  const runtime = { clock, random, metrics, log: log.child({ part: 'key service' }) };
+  const vault = config.vault && new VaultTransit(config.vault, runtime);
+  const erasure = new KeyErasure({
+    ...runtime,
+    steps: metadata.keyErasure,
+    directories: { ...directory, natsStore: natsStoreOf(directory.nats) },
+    needsBackup: storageNodes(config).length === 1 && config.maintenance.copies.enabled,
+    hasOtherNatsServers:
+      config.nats.urls.length > 0 || natsNodes(config).some(({ storage }) => storage === undefined),
+  });
   const keyService = new KmsKeys({
+    ...runtime,
     keys: metadata.kmsKeys,
     buckets: () => metadata.usage.buckets(),
     cipher: kmsKeyCipher(clusterKey),
-    guard: config.keyGuard && new VaultTransit(config.keyGuard, clock, keyLog),
+    vault,
+    erasure,
     region: config.region,
-    clock,
-    random,
-    log: keyLog,
   });
-  keyService.start();
-  return { adminKeys, keyService, stop: () => keyService.stop() };
+  for (const part of [vault, erasure, keyService]) part?.start();
+  const stop = async (): Promise<void> => {
+    vault?.stop();
+    await Promise.all([keyService.stop(), erasure.stop()]);
+  };
+  return { adminKeys, keyService, vault, stop };
 }

@@ -125,6 +125,10 @@ export const adminStatus = operation('AdminStatus', {
     metadata_servers: metadataServers,
     metadata_nodes: metadataNodes,
     view_problem: text(1024, 'Why the node cannot read from its metadata view; absent if it can.').optional(),
+    vault_up: flag(
+      'Whether it last found Vault reachable and unsealed; absent without `[vault]`.',
+    ).optional(),
+    vault_problem: text(1024, 'Why it cannot use Vault; absent if it can.').optional(),
     ring_epoch: integer(
       Number.MAX_SAFE_INTEGER,
       'Epoch of the ring in its view; absent while the ring comes from the configuration.',
@@ -386,7 +390,7 @@ export const adminKms = operation('AdminKms', {
     description: text(8192, 'With `create`: what people say of it.').optional(),
     guard: text(
       [1, 250],
-      'With `create`: the key of the outside service ([vault]) that seals it.',
+      'With `create`: the transit key in Vault that wraps it.',
       '^[A-Za-z0-9._-]+$',
     ).optional(),
     days: integer([7, 30], 'With `delete`: how long it waits. Default 30.').optional(),
@@ -404,8 +408,20 @@ export const adminKms = operation('AdminKms', {
         created: text(64, 'ISO 8601.'),
         state: oneOf(['enabled', 'disabled', 'deleting', 'deleted'], 'Whether it encrypts and decrypts.'),
         deletes: text(64, 'When it is gone for good, ISO 8601; empty: never.'),
-        guard: text(250, 'The key outside that seals it; absent: the cluster does.').optional(),
+        guard: text(
+          250,
+          'The transit key in Vault that wraps it; absent if the cluster key does.',
+        ).optional(),
         rotations: integer(Number.MAX_SAFE_INTEGER, 'How often it got a new secret.'),
+        erasure: object(
+          {
+            pending: list(16, text(1024), 'Where its secrets may still be; empty if the node found none.'),
+            other_nats_servers: flag(
+              'Some NATS servers are not part of a storage node, so no node checks their files.',
+            ),
+          },
+          'For a deleted key: its erasure from the files of the node that answers. Ask every storage node.',
+        ).optional(),
       }),
       'By id.',
     ),

@@ -3,9 +3,10 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { request } from 'node:https';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import {
   CompleteMultipartUploadCommand,
   CopyObjectCommand,
@@ -22,7 +23,11 @@ import {
   UploadPartCopyCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { jetstreamManager } from '@nats-io/jetstream';
+import { packRecord } from '../../../src/metadata/view/packed-record.ts';
+import { systemClock } from '../../../src/platform/clock.ts';
 import { TestCluster, TEST_CREDENTIALS, TEST_REGION } from '../../support/cluster.ts';
+import { until } from '../../support/until.ts';
 import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';
 
 const { accountId: account } = TEST_CREDENTIALS;
@@ -153,7 +158,7 @@ test('a rotation leaves what there is readable; a disabled key opens nothing, an
 
   expect((await kms('enable', { key: key.arn })).state).toBe('enabled');
   const { text } = await cluster.predastore('kms', 'delete', key.key_id, '--days', '7');
-  expect(text).toMatch(/DELETED FOR GOOD at .*\n.*nothing opens what is under it/);
+  expect(text).toMatch(/WILL BE DELETED at .*Erasure does not reach.*replicas at other sites/s);
   await expect(get('before')).rejects.toMatchObject({ name: 'KMS.KMSInvalidStateException' });
   await expect(kms('enable', { key: key.key_id })).rejects.toThrow('restore it first');
   await kms('restore', { key: key.key_id });
@@ -201,6 +206,34 @@ test('who may read the bucket but not use its key reads nothing, in the account 
   const reader = await client('--bucket', Bucket, '--read-only');
   expect((await bytesOf(get('guarded', {}, reader))).equals(body)).toBe(true);
   await expect(put('guarded', ofCluster, reader)).rejects.toMatchObject({ name: 'AccessDenied' });
+}, 60_000);
+
+test('another account cannot write what the owner of a bucket with a default key could not read', async () => {
+  const [inbox, other] = [{ Bucket: 'inbox' }, '222222222222'];
+  const owner = cluster.s3(1);
+  await owner.send(new CreateBucketCommand(inbox));
+  const stranger = await client('--account', other);
+  const Statement = {
+    Effect: 'Allow',
+    Principal: { AWS: other },
+    Action: 's3:PutObject',
+    Resource: 'arn:aws:s3:::inbox/*',
+  };
+  await owner.send(
+    new PutBucketPolicyCommand({ ...inbox, Policy: JSON.stringify({ Version: '2012-10-17', Statement }) }),
+  );
+  const Rules = [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'aws:kms' } }];
+  await owner.send(
+    new PutBucketEncryptionCommand({ ...inbox, ServerSideEncryptionConfiguration: { Rules } }),
+  );
+  const denied = { name: 'AccessDenied', message: expect.stringContaining('KMS key of its owner') };
+  for (const asked of [inbox, { ...inbox, ...ofCluster }]) {
+    await expect(put('letter', asked, stranger)).rejects.toMatchObject(denied);
+    const begin = new CreateMultipartUploadCommand({ ...asked, Key: 'letter' });
+    await expect(stranger.send(begin)).rejects.toMatchObject(denied);
+  }
+  await put('letter', { ...inbox, ServerSideEncryption: 'AES256' }, stranger);
+  expect((await bytesOf(get('letter', inbox))).equals(body)).toBe(true);
 }, 60_000);
 
 test('a policy that asks for a key goes by the one that encrypts: named, of the bucket, of the upload', async () => {
@@ -390,9 +423,91 @@ test('whoever describes or deletes a key is told first what is under it', async 
   expect(text.split('\n').slice(0, 3)).toEqual([
     'under this key: 2 objects of 1.3 MiB, 1 older version of 684 KiB, 1 open upload',
     'buckets that encrypt under it: counted',
-    expect.stringContaining('DELETED FOR GOOD at'),
+    expect.stringContaining('WILL BE DELETED at'),
   ]);
 }, 60_000);
+
+/** The record of a key as the stream has it. With `change`, that is stored in its place. */
+async function storedKey(id, change) {
+  const bus = await cluster.nodeBus();
+  try {
+    const subject = `$KV.s3.k.kms.${id}`;
+    const { streams } = await jetstreamManager(bus.control.nats);
+    const record = (await streams.getMessage('KV_s3', { last_by_subj: subject })).json();
+    if (change !== undefined)
+      await bus.control.ask(subject, JSON.stringify({ ...record, ...change }), 10_000);
+    return record;
+  } finally {
+    await bus.close();
+  }
+}
+
+/** The files of the cluster that hold one of the secrets: as JSON, packed as in views, in binary, or in gzip. */
+async function filesWith(secrets) {
+  const forms = secrets.flatMap((secret) => [
+    secret.slice(0, 32),
+    secret.slice(32, 64),
+    packRecord(Buffer.from(`["${secret}"]`)).subarray(-24, -2),
+    Buffer.from(secret, 'base64').subarray(12, 44),
+  ]);
+  const found = [];
+  for (const entry of await readdir(cluster.directory, { recursive: true, withFileTypes: true })) {
+    if (!entry.isFile()) continue;
+    const path = join(entry.parentPath, entry.name);
+    const stored = await readFile(path).catch((error) =>
+      error.code === 'ENOENT' ? Buffer.alloc(0) : Promise.reject(error),
+    );
+    const bytes = path.endsWith('.copy') && stored.length > 0 ? gunzipSync(stored) : stored;
+    if (forms.some((form) => bytes.includes(form))) found.push(relative(cluster.directory, path));
+  }
+  return found;
+}
+
+test('a deleted key leaves every file of every node, also of one that was down', async () => {
+  const { key_id: key, arn } = await kms('create', { alias: 'erased' });
+  await put('erased', { ...ofCluster, SSEKMSKeyId: arn });
+  // More records than the stream keeps of one subject.
+  for (const action of [...Array(7).fill('rotate'), 'disable', 'enable']) await kms(action, { key });
+  const { secrets } = await storedKey(key);
+  for (const node of [1, 2, 3]) {
+    const { copies: before } = await cluster.ask(node, 'AdminMaintenance', { start: 'copies' });
+    await until(async () => (await cluster.ask(node, 'AdminMaintenance')).copies.kept > before.kept);
+  }
+  await cluster.powerOff(3);
+  const third = (name) => join(cluster.directory, 'node-3', name);
+  await mkdir(third('view.aside-1'));
+  for (const name of ['view/replaced.lmdb', 'view.aside-1/view-9.lmdb', 'view/damaged-1-view-9.lmdb'])
+    await cp(third('view/view-9.lmdb'), third(name));
+  const places = [/KV_s3\/msgs/, /view-9/, /\.copy$/];
+  const before = await filesWith(secrets);
+  for (const node of [1, 2, 3])
+    for (const place of places)
+      expect(before.filter((path) => path.startsWith(`node-${node}/`))).toContainEqual(
+        expect.stringMatching(place),
+      );
+
+  await until(() => kms('delete', { key, days: 7 }).then(Boolean));
+  await storedKey(key, { deletes: new Date().toISOString() });
+  await until(async () => (await kms(undefined, { key })).state === 'deleted');
+  const { text } = await cluster.predastore('kms', 'show', key);
+  expect(text).toMatch(/Erasure is not complete:.*node 3: It does not answer/s);
+
+  await cluster.restart(3);
+  const pendingOn = async (node) => (await cluster.ask(node, 'AdminKms', { key })).keys[0].erasure.pending;
+  await until(async () => {
+    await systemClock.sleep(1_000);
+    const pending = await Promise.all([1, 2, 3].map(pendingOn));
+    return pending.flat().length === 1 && pending[2][0].includes('damaged-1-view-9.lmdb');
+  }, 200_000);
+  expect(await filesWith(secrets)).toEqual(['node-3/view/damaged-1-view-9.lmdb']);
+  await rm(third('view/damaged-1-view-9.lmdb'));
+  await until(async () => (await pendingOn(3)).length === 0);
+  expect((await cluster.predastore('kms', 'list')).text).toContain('Erased: no storage node');
+
+  await expect(get('erased')).rejects.toMatchObject({ name: 'KMS.NotFoundException' });
+  for (const node of [1, 2, 3])
+    expect((await bytesOf(get('before', {}, cluster.s3(node)))).equals(body)).toBe(true);
+}, 300_000);
 
 test('after the power failed everywhere what is under a key is read again', async () => {
   for (const node of [1, 2, 3]) await cluster.powerOff(node);

@@ -1,9 +1,10 @@
-// Keys that a real Vault guards, with the rights that docs/encryption.md gives to the store.
+// Keys that a real Vault wraps, with the rights that docs/encryption.md gives to the store.
 
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { VaultTransit } from '../../../src/kms/vault-transit.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
+import { noMetrics } from '../../../src/platform/metrics.ts';
 import { eventually } from '../../support/bus-fixture.ts';
 import { kmsNodes } from '../../support/kms-nodes.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -25,15 +26,16 @@ let vault;
   }, 30_000);
   afterAll(() => vault?.close());
 
-  const guardOf = (login, clock) => {
+  const transitOf = (login, clock) => {
     const config = {
       address: vault.address,
+      redirectAddresses: [],
       login,
       mount: 'transit',
       caFile: vault.caFile,
       timeoutMs: 1_000,
     };
-    return new VaultTransit(config, clock, silentLogger);
+    return new VaultTransit(config, { clock, log: silentLogger, metrics: noMetrics });
   };
   async function byToken(options) {
     const { auth } = await vault.ask('auth/token/create', { policies: ['predastore'], ...options });
@@ -42,7 +44,7 @@ let vault;
   }
   async function nodes(login) {
     const clock = new ManualClock();
-    const { start, rows } = kmsNodes(guardOf(login, clock), clock);
+    const { start, rows } = kmsNodes(transitOf(login, clock), clock);
     const [key] = (await start().answer({ action: 'create', account, alias: 'a', guard: 'predastore' })).keys;
     return { start, clock, key, rows };
   }
@@ -51,7 +53,7 @@ let vault;
     const { role_id: roleId } = (await vault.ask('auth/approle/role/predastore/role-id', null)).data;
     const { secret_id: secretId } = (await vault.ask('auth/approle/role/predastore/secret-id')).data;
     const secretIdFile = await vault.file('secret-id', secretId);
-    const { start, clock, key, rows } = await nodes({ kind: 'approle', roleId, secretIdFile });
+    const { start, key, rows } = await nodes({ kind: 'approle', mount: 'approle', roleId, secretIdFile });
     const { arn, secret } = await start().choose(account, 'alias/a');
     await vault.ask('transit/keys/predastore/rotate');
     await start().answer({ action: 'rotate', account, key: 'alias/a' });
@@ -61,27 +63,24 @@ let vault;
     expect((await start().secretOf(first)).bytes).toEqual(secret.bytes);
 
     await vault.ask('sys/leases/revoke-prefix/auth/approle/login');
-    const node = start();
-    await expect(node.secretOf(first)).rejects.toMatchObject({ code: 'ServiceUnavailable' });
-    await clock.advance(3_000);
-    expect((await node.secretOf(first)).bytes).toEqual(secret.bytes);
+    expect((await start().secretOf(first)).bytes).toEqual(secret.bytes);
   });
 
   test('a token with a period is renewed; one that is over is no refusal of the key, one without the right is', async () => {
     const { token, login } = await byToken({ period: '1h' });
     const clock = new ManualClock();
-    const guard = guardOf(login, clock);
+    const transit = transitOf(login, clock);
     const renewed = async () =>
       (await vault.ask('auth/token/lookup', { token })).data.last_renewal_time !== undefined;
     expect(await renewed()).toBe(false);
-    guard.start();
+    transit.start();
     await clock.advance(1);
     let isRenewed = false;
     await eventually(() => {
       void renewed().then((is) => (isRenewed = is));
       return isRenewed;
     });
-    guard.stop();
+    transit.stop();
 
     const { start, clock: later } = await nodes(login);
     const node = start();
@@ -94,13 +93,18 @@ let vault;
     await later.advance(3_000);
     await expect(node.choose(account, 'alias/a')).resolves.toMatchObject({ generation: 1 });
     const elsewhere = { action: 'create', account, alias: 'b', guard: 'other' };
-    await expect(node.answer(elsewhere)).rejects.toThrow(/^key other of the key service: permission denied$/);
+    await expect(node.answer(elsewhere)).rejects.toThrow(/^Vault key other: permission denied$/);
   });
 
   test('sealed or frozen it costs a bounded time, and answers again when it is back', async () => {
-    const { start, clock } = await nodes((await byToken({})).login);
+    const { login } = await byToken({});
+    const { start, clock } = await nodes(login);
     const node = start();
     await vault.ask('sys/seal');
+    const watcher = transitOf(login, new ManualClock());
+    watcher.start();
+    await eventually(() => watcher.problem === 'Vault is sealed');
+    watcher.stop();
     await expect(node.choose(account, 'alias/a')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
     await vault.unseal();
     vault.signal('SIGSTOP');

@@ -20,7 +20,7 @@ test('a deleted key can be restored until its day, and leaves no secret behind a
   await clock.advance(0.2 * DAY_MS);
   expect(rows.get(key)).toMatchObject({ state: 'deleted', secrets: [] });
   expect([...forgotten]).toEqual([key]);
-  await expect(kms.answer({ action: 'restore', key })).rejects.toThrow(/gone for good/);
+  await expect(kms.answer({ action: 'restore', key })).rejects.toThrow(/has been deleted/);
   await expect(kms.choose(account, key)).rejects.toMatchObject({ code: 'KMS.NotFoundException' });
   await kms.stop();
 });
@@ -76,6 +76,14 @@ test('keys of an account answer to id, ARN and alias, and not to the alias of an
   // Whether another account has a key is not told.
   expect(await refusal(account, arn.replace(account, other))).toBe('AccessDenied');
   expect(await refusal(other, arn.replace(id, 'none'))).toBe('AccessDenied');
+});
+
+test('an alias of another account is not acted on, and the refusal names that account', async () => {
+  const { kms } = service();
+  await kms.answer({ action: 'create', account, alias: 'a' });
+  await expect(kms.answer({ action: 'delete', account: '444455556666', key: 'alias/a' })).rejects.toThrow(
+    `there is no key alias/a in this account. Add --account ${account}.`,
+  );
 });
 
 test('whoever may not use a key learns nothing of its state', async () => {
