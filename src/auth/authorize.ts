@@ -138,7 +138,25 @@ function decide(decision: Decision): AccessVerdict {
   const said = policiesSay(decision);
   if (said === 'deny') return said;
   if (bucket.public && PUBLIC_ACTIONS.has(action)) return 'allow';
-  return (own ? insideAccount(decision, said, isRoot) : fromOutside(decision, said)) ? 'allow' : 'deny';
+  return isAllowed(decision, said, isRoot) ? 'allow' : 'deny';
+}
+
+function isAllowed(decision: Decision, said: Said, isRoot: boolean): boolean {
+  const { own, caller } = decision;
+  if (caller.service !== undefined) return own && serviceMay(decision, said, caller.service);
+  return own ? insideAccount(decision, said, isRoot) : fromOutside(decision, said);
+}
+
+/**
+ * Unlike at AWS, a service needs no grant in the buckets of the account that it works for. Once the policy has a
+ * grant for the service, the service may do only what the policy allows.
+ */
+function serviceMay({ access: { policy } }: Decision, said: Said, service: string): boolean {
+  if (said.policy === 'allow' || typeof policy !== 'object') return true;
+  return !policy.statements.some(
+    ({ effect, principals }) =>
+      effect === 'Allow' && principals?.inverted === false && principals.list.namesService(service),
+  );
 }
 
 function policiesSay(decision: Decision): Said | 'deny' {

@@ -22,4 +22,8 @@ export interface RequestOrigin {
   readonly website?: true;
   /** The gateway itself asks, to interpret the request's host name. No rate limit counts the call. */
   readonly hostLookup?: true;
+  /** The gateway has no view of the buckets, so the node writes the call to their access logs. */
+  readonly logAtNode?: true;
+  /** The node itself delivers the access log of the bucket with this name. No rate limit counts the call. */
+  readonly logSource?: string;
 }

@@ -52,7 +52,7 @@ export class RateLimiter {
   }
 
   #mayApply({ context: { accountId = '', origin }, parameters }: OperationCall): boolean {
-    if (origin?.hostLookup === true) return false;
+    if (origin?.hostLookup === true || origin?.logSource !== undefined) return false;
     const { table } = this.#parts;
     const { Bucket: name, CopySource: source } = parameters;
     const bucket = typeof name === 'string' ? table.bucket(name) : undefined;

@@ -10,7 +10,12 @@ export interface Caller {
   readonly arns: readonly string[];
   /** It is the account itself: whatever is granted to the account is granted to it. */
   readonly actsAsAccount: boolean;
+  /** A service principal that works for the account. Statements that name the account do not apply to it. */
+  readonly service?: string;
 }
+
+/** The service principal that delivers access logs. */
+export const LOGGING_SERVICE = 'logging.s3.amazonaws.com';
 
 /** The sender of a request without a signature. */
 export const ANONYMOUS: Caller = { arns: [], actsAsAccount: false };
@@ -27,7 +32,8 @@ type Wanted =
   | { readonly kind: 'everyone' }
   | { readonly kind: 'account'; readonly accountId: string }
   | { readonly kind: 'arn'; readonly arn: string }
-  /** Services and foreign identity providers: none of them ever calls this store. */
+  | { readonly kind: 'service'; readonly name: string }
+  /** Foreign identity providers: none of them ever calls this store. */
   | { readonly kind: 'none' };
 
 const ACCOUNT_ID = /^\d{12}$/;
@@ -66,6 +72,10 @@ export class Principals {
     return this.#wanted.some(({ kind }) => kind === 'everyone');
   }
 
+  namesService(name: string): boolean {
+    return this.#wanted.some((wanted) => wanted.kind === 'service' && wanted.name === name);
+  }
+
   reachOf(caller: Caller): Reach {
     let reach: Reach = 'none';
     for (const wanted of this.#wanted) {
@@ -97,6 +107,8 @@ function parseName(kind: string, name: string, aliases: PrincipalAliases): Wante
       return ACCOUNT_ID.test(name) ? { kind: 'account', accountId: name } : undefined;
     case 'AWS':
       return parseAwsName(name, aliases);
+    case 'Service':
+      return { kind: 'service', name };
     default:
       return { kind: 'none' };
   }
@@ -115,10 +127,12 @@ function reachOf(wanted: Wanted, caller: Caller): Reach {
     case 'everyone':
       return 'principal';
     case 'account':
-      if (caller.accountId !== wanted.accountId) return 'none';
+      if (caller.accountId !== wanted.accountId || caller.service !== undefined) return 'none';
       return caller.actsAsAccount ? 'principal' : 'account';
     case 'arn':
       return caller.arns.includes(wanted.arn) ? 'principal' : 'none';
+    case 'service':
+      return caller.service === wanted.name ? 'principal' : 'none';
     case 'none':
       return 'none';
   }

@@ -21,7 +21,7 @@ import {
 } from '../../auth/authorize.ts';
 import { compileBucketAccess, type BucketAccess } from '../../auth/bucket-access.ts';
 import { accountOfArn, isRootArn, type Identity } from '../../auth/identity.ts';
-import { accountCaller, ANONYMOUS } from '../../auth/policy/principal.ts';
+import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../auth/policy/principal.ts';
 import { accessDenied } from './access-denied.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { requestValuesOf, type KeyUse } from './request-values.ts';
@@ -461,6 +461,8 @@ export function identityOf(
   }
   if (principalArn !== undefined && accountOfArn(principalArn) !== accountId)
     throw new S3Error('AccessDenied');
+  if (context.origin?.logSource !== undefined)
+    return { caller: { accountId, arns: [], actsAsAccount: false, service: LOGGING_SERVICE } };
   const found = parts.identities.identityOf(accountId, principalArn);
   if (found instanceof Promise) return found.then((identity) => resolved(identity, accountId, principalArn));
   return resolved(found, accountId, principalArn);

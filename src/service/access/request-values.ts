@@ -50,6 +50,12 @@ const parameter =
     return typeof value === 'number' || typeof value === 'boolean' ? String(value) : undefined;
   };
 
+/** A key that has no value for a service principal. */
+const unlessService =
+  (reader: Reader): Reader =>
+  (sources) =>
+    sources.identity?.caller.service === undefined ? reader(sources) : undefined;
+
 /** What `s3:PutObject` permits: whether it makes an object by itself, or is a step on the way. */
 const CREATIONS: ReadonlyMap<string, boolean> = new Map([
   ['PutObject', true],
@@ -67,11 +73,16 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['aws:referer', ({ context }) => context.origin?.referer],
   ['aws:currenttime', ({ nowMs }) => new Date(nowMs).toISOString()],
   ['aws:epochtime', ({ nowMs }) => String(Math.floor(nowMs / 1000))],
-  ['aws:principalarn', ({ identity }) => principalArnOf(identity)],
-  ['aws:principalaccount', ({ identity }) => identity?.caller.accountId],
-  ['aws:principaltype', ({ identity }) => principalTypeOf(identity)],
+  ['aws:principalarn', unlessService(({ identity }) => principalArnOf(identity))],
+  ['aws:principalaccount', unlessService(({ identity }) => identity?.caller.accountId)],
+  ['aws:principaltype', unlessService(({ identity }) => principalTypeOf(identity))],
+  ['aws:principalisawsservice', ({ identity }) => flag(identity?.caller.service !== undefined)],
+  ['aws:principalservicename', ({ identity }) => identity?.caller.service],
+  ['aws:principalservicenameslist', ({ identity }) => identity?.caller.service],
+  ['aws:sourcearn', ({ context: { origin } }) => origin?.logSource && `arn:aws:s3:::${origin.logSource}`],
+  ['aws:sourceaccount', ({ context }) => context.origin?.logSource && context.accountId],
   ['aws:username', ({ identity }) => identity?.userName],
-  ['aws:userid', ({ identity }) => identity?.userId ?? identity?.caller.accountId],
+  ['aws:userid', unlessService(({ identity }) => identity?.userId ?? identity?.caller.accountId)],
   ['aws:requestedregion', ({ region }) => region],
   ['aws:resourceaccount', ({ bucket }) => bucket?.account],
   ['s3:resourceaccount', ({ bucket }) => bucket?.account],
