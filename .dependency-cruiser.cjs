@@ -25,7 +25,7 @@ const MAY_IMPORT = {
   health: [...GROUND, 'bus', 'client', 'metadata'],
   gateway: [...GROUND, 'client', 'auth'],
   website: [...GROUND, 'gateway'],
-  'access-log': [...GROUND, 'gateway'],
+  'access-log': [...GROUND, 'gateway', 'bus', 'objects'],
   kms: [...GROUND, 'config', 'auth', 'metadata', 'maintenance', 'objects', 'service'],
   replication: [
     ...GROUND,

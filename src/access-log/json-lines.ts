@@ -1,4 +1,4 @@
-// One line of JSON for each request over HTTP, into a file or to standard output.
+// One line of JSON for each request, into a file or to standard output.
 //
 // Lines are gathered for a second, because writing one costs ten times what making it does; as bytes, because so many strings would be
 // moved about in memory until then. A file that was moved away (logrotate) is begun anew within seconds. Who reads too slowly loses lines,
@@ -6,11 +6,13 @@
 
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import type { AccessRecord } from '../gateway/access-record.ts';
+import { parameterOf, type AccessRecord } from '../gateway/access-record.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import type { CounterMetric, Metrics } from '../platform/metrics.ts';
 import { settled } from '../platform/supervise.ts';
+import { batchDeletionsOf, copySourceOf, type Access } from './accesses.ts';
+import { redacted, redactedName } from './redact.ts';
 
 export const STANDARD_OUTPUT = '-';
 const FILE_MODE = 0o640;
@@ -109,22 +111,35 @@ export class JsonLines {
 
 /** What is undefined is left out. */
 function lineOf(record: AccessRecord): string {
+  const source = copySourceOf(record);
   const line = {
     time: new Date(record.endedMs).toISOString(),
     request_id: record.requestId,
     remote: record.remote,
     account: record.account,
-    principal: record.principal === '' ? undefined : record.principal,
+    principal: optional(record.principal),
     method: record.method,
     operation: record.operation,
-    bucket: record.bucket,
-    key: record.key,
+    bucket: redactedName(record.bucket, record),
+    key: redactedName(record.key, record),
+    version_id: optional(redacted(parameterOf(record.call, 'VersionId'))),
+    copy_source: source && { bucket: redactedName(source.bucket, source), ...objectOf(source) },
+    delete_keys: batchDeletionsOf(record)?.map((one) => ({ ...objectOf(one), error: optional(one.error) })),
     status: record.status,
-    error: record.error === '' ? undefined : record.error,
+    error: optional(record.error),
     bytes_in: record.receivedBytes,
     bytes_out: record.sentBytes,
     ms: Math.round(record.elapsedMs * 10) / 10,
-    user_agent: record.userAgent,
+    user_agent: redacted(record.userAgent),
+    via: record.via,
   };
   return `${JSON.stringify(line)}\n`;
+}
+
+function objectOf(access: Access): { readonly key: string; readonly version_id: string | undefined } {
+  return { key: redactedName(access.key, access), version_id: optional(redacted(access.versionId)) };
+}
+
+function optional(text: string): string | undefined {
+  return text === '' ? undefined : text;
 }

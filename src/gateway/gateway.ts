@@ -278,6 +278,7 @@ class RequestHandler {
   ): Promise<void> {
     const { target, headers, authentication, context, body } = parts;
     const { request } = exchange;
+    entry.origin = context.origin;
     try {
       const gatewayRequest = new GatewayRequest({
         http: request,
@@ -292,6 +293,7 @@ class RequestHandler {
         signal: closingOf(request.socket),
         allowsPlainKeys: this.#options.plainCustomerKeys ?? false,
         admitAnonymous: this.#options.admitAnonymous,
+        entry,
       });
       const reply = await this.#run(operation, gatewayRequest, body);
       await sendReply(exchange, reply, gatewayRequest.forwardedHeaders);
@@ -406,7 +408,7 @@ class RequestHandler {
     this.#metrics.finished(entry.operation, status, elapsedMs);
     traffic?.finished(status, elapsedMs);
     exchange.span?.end(attributesOf(entry, status), status >= 500 ? entry.code : undefined);
-    onAccess?.(accessRecordOf(entry, exchange.request, { status, endedMs: clock.nowMs(), elapsedMs }));
+    onAccess?.(accessRecordOf(entry, exchange, { status, endedMs: clock.nowMs(), elapsedMs }));
     logger.debug('S3 request', {
       requestId: entry.requestId,
       method: entry.method,
@@ -441,7 +443,8 @@ function attributesOf({ operation, method, bucket, requestId }: InFlight, status
     'http.request.method': method,
     'http.response.status_code': status,
     'aws.request_id': requestId,
-    ...(bucket === '' ? {} : { 'aws.s3.bucket': bucket }),
+    // An invalid name can be a presigned URL whose `?` was encoded.
+    ...(bucketNameProblem(bucket) === undefined && { 'aws.s3.bucket': bucket }),
   };
 }
 

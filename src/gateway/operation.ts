@@ -12,6 +12,7 @@ import type { Clock } from '../platform/clock.ts';
 import type { AnnouncedChecksum, Headers } from './checksum-headers.ts';
 import { readText, readXmlBody } from './request-document.ts';
 import type { RequestTarget } from './request-target.ts';
+import type { InFlight, StoreCall } from './running-requests.ts';
 import type { RequestContext, S3Client, StoreReply } from './s3-client.ts';
 import type { SocketBody } from './socket-body.ts';
 import { describeUpload } from './upload.ts';
@@ -65,6 +66,8 @@ export interface GatewayRequestParts {
   readonly signal: AbortSignal;
   readonly allowsPlainKeys: boolean;
   readonly admitAnonymous?: AnonymousCheck | undefined;
+  /** Receives each call to the store, for access logs. */
+  readonly entry: Pick<InFlight, 'call'>;
 }
 
 /** Reply headers of the store that concern S3 clients too. */
@@ -126,9 +129,18 @@ export class GatewayRequest {
     parameters: RequestOf<Name>,
     body?: IncomingBody,
   ): Promise<StoreReply<ReplyOf<Name>>> {
-    const { client, context, signal } = this.#parts;
+    const { client, context, signal, entry } = this.#parts;
     const options = body === undefined ? { context, signal } : { context, signal, body };
+    const call: StoreCall = {
+      operation,
+      parameters,
+      context,
+      bodyBytes: body?.lengthBytes,
+      reply: undefined,
+    };
+    entry.call = call;
     const reply = await client.call(operation, parameters, options);
+    call.reply = reply;
     for (const name in reply.headers) {
       if (FORWARDED_HEADER.test(name)) this.#forwarded[name.toLowerCase()] = reply.headers[name] ?? '';
     }

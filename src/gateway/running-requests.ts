@@ -1,5 +1,6 @@
 // Requests under way: their names, what is counted of them, and which of them take suspiciously long.
 
+import type { RequestOrigin } from '../core/request-origin.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import {
@@ -10,6 +11,7 @@ import {
   type Metrics,
 } from '../platform/metrics.ts';
 import type { Random } from '../platform/random.ts';
+import type { RequestContext } from './s3-client.ts';
 
 const FIRST_NOTICE_MS = 5_000;
 const NEXT_NOTICE_MS = 15_000;
@@ -19,6 +21,16 @@ const NOTICES_PER_LOOK_MAX = 5;
 
 // Slow requests are named in the log while they still run: after five seconds, then every fifteen. One timer
 // serves all of them, and none runs while there are no requests.
+
+/** A call to the store, as access logs need it. */
+export interface StoreCall {
+  readonly operation: string;
+  readonly parameters: object;
+  readonly context: RequestContext;
+  readonly bodyBytes: number | undefined;
+  /** Undefined until the call has succeeded. */
+  reply: { readonly result: object; readonly headers?: Readonly<Record<string, string>> } | undefined;
+}
 
 /** A request that is running. Its holder fills the fields in as it learns them. */
 export interface InFlight {
@@ -33,6 +45,9 @@ export interface InFlight {
   /** Who asks, once that is known. */
   account: string;
   principal: string;
+  origin: RequestOrigin | undefined;
+  /** The last call that the request made. */
+  call: StoreCall | undefined;
   /** Why it was refused; empty: it was not. */
   code: string;
   receivedBytes: number;
@@ -68,6 +83,8 @@ export class InFlightWatch {
       key: '',
       account: '',
       principal: '',
+      origin: undefined,
+      call: undefined,
       code: '',
       receivedBytes: 0,
       sentBytes: 0,

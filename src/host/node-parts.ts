@@ -2,6 +2,8 @@
 //
 // Owns: the order, and nothing of what the parts do.
 
+import { withLoggedExpiry, withLoggedReads } from '../access-log/internal-accesses.ts';
+import { loggedByNodes } from '../access-log/service-calls.ts';
 import type { Bus } from '../bus/connection.ts';
 import { directObjects } from '../bus/direct-call.ts';
 import { LocalBodies } from '../bus/local-bodies.ts';
@@ -49,7 +51,7 @@ import { startStorageConfig } from './start/start-storage-config.ts';
 import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
 import { startStore, startTransport } from './start/start-storage.ts';
 import { startTickets } from './start/start-tickets.ts';
-import { startAccessLog, type AccessLogPlan } from './start/start-access-log.ts';
+import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
 import { TrafficShare } from './traffic/share-traffic.ts';
 import { tracedShards } from './tracing/traced-parts.ts';
 import { startReplication } from './start/start-replication.ts';
@@ -76,8 +78,8 @@ interface GatewayParts {
   readonly client: Client;
   readonly identities: Identities;
   readonly readiness: () => Promise<Readiness>;
-  /** What logs of buckets need; absent: this process has no view of them. */
-  readonly logged?: AccessLogPlan['stores'];
+  /** Absent: this process has no view of the buckets, and the nodes that it calls write their logs. */
+  readonly accessLog?: AccessLog;
   readonly buckets?: GatewayPlan['buckets'];
 }
 
@@ -341,7 +343,9 @@ export class NodeParts {
     );
     const stores = createStores(objects);
     await withStartPatience(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
-    const upkeep = { metadata, store, objects, ring, stores };
+    const accessLog = await this.#startAccessLog(metadata);
+    const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
+    const upkeep = { metadata, store, objects, ring, stores: expiring };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
     const localBodies = new LocalBodies(clock, random);
     const sources = { config, self, metadata, membership, store, sweeps, certificate: this.#certificate };
@@ -357,10 +361,11 @@ export class NodeParts {
     const admin = { adminMaintenance, adminMembership, adminTraffic, usage: metadata.usage, ...reports };
     const { admission } = this.#load;
     const tickets = await this.#startTickets();
-    const edges = { config, self, bus, localBodies, stores, identities, admission, metadata };
+    const edges = { config, self, bus, localBodies, stores, identities, admission, metadata, accessLog };
+    const replicated = withLoggedReads(stores.objects, accessLog);
     const replication = await this.#parts.start(
       'replication',
-      () => startReplication({ ...edges, objects: stores.objects, sites: sites.connections }, this.#runtime),
+      () => startReplication({ ...edges, objects: replicated, sites: sites.connections }, this.#runtime),
       (started) => started.stop(),
     );
     const made = { adminKeys, keyService, sites, adminReplication: replication.answer };
@@ -375,14 +380,8 @@ export class NodeParts {
       const direct = config.s3.directCalls ? { direct: directObjects(service) } : {};
       const { originSigner } = identities;
       const client = createClient({ bus, localBodies, node: self, originSigner, ...direct });
-      const logged = { metadata, objects: stores.objects };
-      await this.#startGateway({
-        client,
-        identities,
-        readiness: () => readinessOf(sources),
-        buckets: stores.buckets,
-        logged,
-      });
+      const readiness = (): Promise<Readiness> => readinessOf(sources);
+      await this.#startGateway({ client, identities, readiness, buckets: stores.buckets, accessLog });
     }
     await this.#parts.start(
       'storage config',
@@ -460,11 +459,19 @@ export class NodeParts {
     return { maintenance, sweeps: { coverage, report: () => maintenance.report.repair } };
   }
 
+  #startAccessLog(metadata?: MetadataPlane): Promise<AccessLog> {
+    return this.#parts.start(
+      'access log',
+      () => startAccessLog({ file: this.#settings.config.accessLog.file, metadata }, this.#runtime),
+      (started) => started.stop(),
+    );
+  }
+
   async #startGateway({
     client: ours,
     identities,
     readiness: others,
-    logged,
+    accessLog,
     buckets,
   }: GatewayParts): Promise<void> {
     const { config, node } = this.#settings;
@@ -479,12 +486,15 @@ export class NodeParts {
     );
     const pressure = this.#load.admission.checkPressure;
     const readiness = (): Promise<Readiness> => this.#load.readiness(others);
-    const client = withGatewayLimit(ours, { config, refusals: this.#refusals }, this.#runtime);
+    const logging = accessLog === undefined ? loggedByNodes(ours) : ours;
+    const client = withGatewayLimit(logging, { config, refusals: this.#refusals }, this.#runtime);
     const certificate = this.#certificate;
-    const access = await this.#parts.start(
-      'access log',
-      () => startAccessLog({ file: config.accessLog.file, ...(logged && { stores: logged }) }, this.#runtime),
-      (started) => started.stop(),
+    const access = accessLog ?? (await this.#startAccessLog());
+    // When the whole cluster stops, the other nodes may be gone by the time the access log itself stops.
+    await this.#parts.start(
+      'early log delivery',
+      () => access,
+      (started) => started.flush(),
     );
     const heard = { onAccess: access.add, traffic: this.#traffic?.meter };
     const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...heard };

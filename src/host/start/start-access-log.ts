@@ -1,60 +1,73 @@
-// Whoever hears of requests over HTTP when they have ended: `[access_log]`, and buckets with PutBucketLogging.
+// Starts the access logs of a process: the file of `[access_log]`, and the logs of buckets (PutBucketLogging).
 
-import { bodyOf } from '../../core/body.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import type { AccessRecord } from '../../gateway/access-record.ts';
-import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { ObjectStore } from '../../objects/object-store.ts';
-import type { Runtime } from '../node-settings.ts';
-import { BucketLogs } from '../../access-log/bucket-logs.ts';
+import { bucketLogWriter } from '../../access-log/bucket-logs.ts';
 import { JsonLines } from '../../access-log/json-lines.ts';
+import { LogQueues } from '../../access-log/log-queues.ts';
+import type { AccessSink } from '../../access-log/service-calls.ts';
+import type { LogDelivery } from '../../contracts/access-log.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import { isPredastoreError, PredastoreError } from '../../core/errors.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { settledWithin } from '../../platform/clock.ts';
+import type { Runtime } from '../node-settings.ts';
+
+/** A target that does not answer must leave the other parts time to stop. */
+const FLUSH_LIMIT_MS = 8_000;
 
 export interface AccessLogPlan {
   /** A path, or `-` for standard output; absent: none. */
   readonly file: string | undefined;
   /** Absent: this process has no view of the buckets, and logs into none. */
-  readonly stores?: {
-    readonly metadata: Pick<MetadataPlane, 'viewedBucket'>;
-    readonly objects: Pick<ObjectStore, 'put'>;
-  };
+  readonly metadata?: Pick<MetadataPlane, 'viewedBucket'> | undefined;
 }
 
-export interface AccessLog {
-  readonly add: (record: AccessRecord) => void;
+export interface AccessLog extends AccessSink {
+  /** The service starts after the access log, because it depends on parts that write to it. */
+  deliverWith(delivery: LogDelivery): void;
+  /** Delivers the logs of buckets now. */
+  flush(): Promise<void>;
   stop(): Promise<void>;
 }
 
-export function startAccessLog({ file, stores }: AccessLogPlan, runtime: Runtime): AccessLog {
-  const { clock, random, metrics, log } = runtime;
-  const logger = log.child({ part: 'access log' });
-  const readers = [
-    ...(file === undefined ? [] : [new JsonLines({ path: file, clock, logger, metrics })]),
-    ...(stores === undefined ? [] : [bucketLogs(stores, { clock, random, logger })]),
-  ];
+export function startAccessLog({ file, metadata }: AccessLogPlan, runtime: Runtime): AccessLog {
+  const { clock, random, metrics } = runtime;
+  const logger = runtime.log.child({ part: 'access log' });
+  const json = file === undefined ? undefined : new JsonLines({ path: file, clock, logger, metrics });
+  let deliver: LogDelivery = () =>
+    Promise.reject(new PredastoreError('metadata-unavailable', 'the service has not started'));
+  const queues = new LogQueues({
+    deliver: (batch, id) => deliver(batch, id),
+    clock,
+    random,
+    logger,
+    metrics,
+  });
+  const addToBuckets = metadata && bucketLogWriter((name) => bucketIn(metadata, name), queues);
+  const flush = (): Promise<void> => settledWithin(clock, FLUSH_LIMIT_MS, queues.flush());
   return {
+    clock,
     add: (record) => {
-      for (const reader of readers) reader.add(record);
+      // A gateway without a view has written the request to its own file.
+      if (record.via !== 'gateway') json?.add(record);
+      addToBuckets?.(record);
     },
+    deliverWith: (delivery) => {
+      deliver = delivery;
+    },
+    flush,
     stop: async () => {
-      await Promise.all(readers.map((reader) => reader.stop()));
+      await Promise.all([json?.stop(), flush()]);
+      queues.close();
     },
   };
 }
 
-function bucketLogs(
-  { metadata, objects }: NonNullable<AccessLogPlan['stores']>,
-  tools: Pick<Runtime, 'clock' | 'random'> & { readonly logger: Runtime['log'] },
-): BucketLogs {
-  return new BucketLogs({
-    ...tools,
-    bucketOf: (name) => metadata.viewedBucket(name)?.record,
-    store: async (bucket, key, text) => {
-      const requestId = tools.random.bytes(8).toString('hex').toUpperCase();
-      const headers = { 'content-type': 'text/plain' };
-      const put = { bucket, key, conditions: {}, headers, meta: {}, requestId };
-      const { kind } = await objects.put(put, bodyOf(Buffer.from(text)), new AbortController().signal);
-      if (kind !== 'stored')
-        throw new PredastoreError('metadata-unavailable', `the log was not stored: ${kind}`);
-    },
-  });
+function bucketIn(metadata: Pick<MetadataPlane, 'viewedBucket'>, name: string): BucketRecord | undefined {
+  try {
+    return metadata.viewedBucket(name)?.record;
+  } catch (error) {
+    // The view is unusable or corrupt, which it reports itself. The node refuses the bucket's requests meanwhile.
+    if (isPredastoreError(error)) return undefined;
+    throw error;
+  }
 }

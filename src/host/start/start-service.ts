@@ -1,5 +1,6 @@
 // The operations of this node on NATS.
 
+import { withAccessLog } from '../../access-log/service-calls.ts';
 import type { Admission } from '../../admission/admission.ts';
 import { principalArnOf } from '../../auth/credentials.ts';
 import { SignatureVerifier } from '../../auth/sigv4.ts';
@@ -21,11 +22,13 @@ import { answerStream } from '../../service/idempotency/answer-stream.ts';
 import { withIdempotency } from '../../service/idempotency/idempotent.ts';
 import { withRoom } from '../../service/access/guards.ts';
 import type { KeyService } from '../../service/handler.ts';
+import { logDelivery } from '../../service/logging/delivery.ts';
 import { withNoEffectWarnings } from '../../service/no-effect/warnings.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../service/service.ts';
 import { tracedHandler } from '../tracing/traced-parts.ts';
 import { streamReplicas } from '../nats/stream-replicas.ts';
 import type { Runtime } from '../node-settings.ts';
+import type { AccessLog } from './start-access-log.ts';
 import type { Identities } from './start-identities.ts';
 import type { Stores } from './start-objects.ts';
 import { predastoreVersion } from '../version.ts';
@@ -44,6 +47,7 @@ interface ServerPlan extends Required<HealthSource> {
 
 export interface ServicePlan extends ServerPlan {
   readonly stores: Stores;
+  readonly accessLog: AccessLog;
   readonly adminMaintenance: ServiceParts['adminMaintenance'];
   readonly adminMembership: ServiceParts['adminMembership'];
   readonly adminTraffic: ServiceParts['adminTraffic'];
@@ -93,9 +97,11 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
     clock: runtime.clock,
     log: runtime.log,
   });
+  const checked = withRoom(table, plan.metadata.room);
+  plan.accessLog.deliverWith(logDelivery(checked.PutObject));
   // What was done while there was room is answered again without any.
-  const answered = withIdempotency(withRoom(table, plan.metadata.room), startAnswerBook(plan, runtime));
-  return serve(plan, answered, runtime);
+  const answered = withIdempotency(checked, startAnswerBook(plan, runtime));
+  return serve(plan, withAccessLog(answered, plan.accessLog), runtime);
 }
 
 /**

@@ -41,7 +41,7 @@ export const getBucketLogging = operation('GetBucketLogging', {
 
 export const putBucketLogging = operation('PutBucketLogging', {
   about:
-    'Has accesses over HTTP logged into another bucket, in the format of AWS. Best effort, within minutes.',
+    'Has accesses logged into a bucket that the caller may write to, in the format of AWS. Best effort, within minutes.',
   support: { partly: 'no grants for the logs' },
   http: 'PUT bucket?logging',
   action: 's3:PutBucketLogging',

@@ -1,5 +1,6 @@
 // CompleteMultipartUpload: makes the parts of an upload one object.
 
+import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
@@ -49,7 +50,10 @@ export function completeMultipartUpload(parts: ServiceParts): TypedHandler<'Comp
     if (outcome.kind !== 'completed') throw completionErrorOf(outcome, request);
     const version = writtenVersionOf(outcome.record);
     const expiration = expirationFieldOf(upload.bucket, request.Key, outcome.record);
-    return { result: { ...describe(outcome.record, request), ...version, ...expiration } };
+    return {
+      result: { ...describe(outcome.record, request), ...version, ...expiration },
+      headers: { [OBJECT_SIZE_HEADER]: String(outcome.record.size) },
+    };
   };
 }
 

@@ -1,5 +1,6 @@
 // Uploads in parts: what the operations say and hear.
 
+import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import { operation } from '../../contracts/declaration.ts';
 import {
   KMS_ERRORS,
@@ -158,7 +159,7 @@ export const uploadPartCopy = operation('UploadPartCopy', {
   about: 'Stores a part of an upload from an object, or a range of one.',
   http: 'PUT+copy object?uploadId',
   action: 's3:PutObject',
-  replyHeaders: ['X-Spx-Degraded-Write', 'X-Predastore-Pool-Pressure'],
+  replyHeaders: ['X-Spx-Degraded-Write', 'X-Predastore-Pool-Pressure', OBJECT_SIZE_HEADER],
   errors: [
     ...KMS_ERRORS,
     'AccessDenied',
@@ -213,6 +214,7 @@ export const completeMultipartUpload = operation('CompleteMultipartUpload', {
   aliases: ['s3.multipart.complete'],
   http: 'POST object?uploadId',
   action: 's3:PutObject',
+  replyHeaders: [OBJECT_SIZE_HEADER],
   errors: [
     'AccessDenied',
     'BadDigest',

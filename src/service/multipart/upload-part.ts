@@ -1,5 +1,6 @@
 // UploadPart and UploadPartCopy: one part of an upload, from a body or from an object.
 
+import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import { invalidArgument } from '../../contracts/s3-errors.ts';
 import type { ByteRange } from '../../core/body.ts';
 import { PART_BYTES_MAX } from '../../core/limits.ts';
@@ -70,7 +71,10 @@ export function uploadPartCopy(parts: ServiceParts): TypedHandler<'UploadPartCop
         };
         const version = outcome.source === undefined ? {} : sourceVersionOf(outcome.source, source);
         const result = { CopyPartResult, ...encryptionOf({ ...key, ...outcome }, request), ...version };
-        return { result, headers: writeWarnings(outcome) };
+        return {
+          result,
+          headers: { [OBJECT_SIZE_HEADER]: String(outcome.part.size), ...writeWarnings(outcome) },
+        };
       }
       case 'no-such-upload':
         throw noSuchUpload(request.UploadId);

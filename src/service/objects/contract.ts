@@ -1,5 +1,6 @@
 // Objects: written, copied, deleted: what the operations say and hear.
 
+import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import { operation } from '../../contracts/declaration.ts';
 import {
   KMS_ERRORS,
@@ -96,7 +97,7 @@ export const copyObject = operation('CopyObject', {
   support: { partly: 'moves no bytes: ETag and parts stay' },
   http: 'PUT+copy object',
   action: 's3:PutObject',
-  replyHeaders: ['X-Spx-Degraded-Write'],
+  replyHeaders: ['X-Spx-Degraded-Write', OBJECT_SIZE_HEADER],
   errors: [
     ...KMS_ERRORS,
     'AccessDenied',

@@ -1,5 +1,6 @@
 // CopyObject: makes an object of the bytes of another one.
 
+import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
@@ -70,7 +71,10 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
       ...sourceVersionOf(outcome.source, source),
       ...expirationFieldOf(bucket, request.Key, outcome.record),
     };
-    return { result, headers: writeWarnings(outcome) };
+    return {
+      result,
+      headers: { [OBJECT_SIZE_HEADER]: String(outcome.record.size), ...writeWarnings(outcome) },
+    };
   };
 }
 

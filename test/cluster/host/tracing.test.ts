@@ -1,9 +1,15 @@
-// Traces as a collector gets them, when only the variables of OpenTelemetry are set.
+// Traces as a collector gets them, when only the variables of OpenTelemetry are set; and the access logs of buckets.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
-import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import {
+  CreateBucketCommand,
+  GetObjectCommand,
+  ListObjectsV2Command,
+  PutBucketLoggingCommand,
+  PutObjectCommand,
+} from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
@@ -67,3 +73,33 @@ test('a request is one trace from the client over the gateway and the operation 
   }
   expect([...services]).toEqual(['predastore']);
 }, 60_000);
+
+test('a node that stops delivers the lines of HTTP and NATS requests, unless the quota of the target forbids it', async () => {
+  const s3 = cluster.s3(2);
+  for (const Bucket of ['watched', 'unwatched', 'logs', 'full'])
+    await s3.send(new CreateBucketCommand({ Bucket }));
+  await cluster.ask(2, 'AdminSetQuota', { bucket: 'full', quota_bytes: 1 });
+  for (const [Bucket, TargetBucket] of [
+    ['watched', 'logs'],
+    ['unwatched', 'full'],
+  ]) {
+    const BucketLoggingStatus = { LoggingEnabled: { TargetBucket, TargetPrefix: '' } };
+    await s3.send(new PutBucketLoggingCommand({ Bucket, BucketLoggingStatus }));
+    await cluster.s3(1).send(new PutObjectCommand({ Bucket, Key: 'k', Body: 'abc' }));
+  }
+  await expect(cluster.ask(1, 'DeleteObject', { Bucket: 'watched', Key: 'k' })).rejects.toThrow(
+    'AccessDenied',
+  );
+  await cluster.stop(1);
+  const patient = cluster.s3(2, 10);
+  expect((await patient.send(new ListObjectsV2Command({ Bucket: 'full' }))).KeyCount).toBe(0);
+  expect(await cluster.log(1)).toMatch(
+    /an access log was not delivered.*QuotaExceeded|QuotaExceeded.*an access log/,
+  );
+  const { Contents } = await patient.send(new ListObjectsV2Command({ Bucket: 'logs' }));
+  const { Body } = await patient.send(new GetObjectCommand({ Bucket: 'logs', Key: Contents[0].Key }));
+  expect((await Body.transformToString()).trimEnd().split('\n')).toEqual([
+    expect.stringMatching(/ REST.PUT.OBJECT k .* 200 - - 3 .* TLSv1.3 /),
+    expect.stringContaining(' REST.DELETE.OBJECT k "-" 403 AccessDenied '),
+  ]);
+}, 120_000);

@@ -16,6 +16,7 @@ import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
 import { EVENT_STREAM } from '../../../src/events/event-log.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { TestCluster } from '../../support/cluster.ts';
+import { until } from '../../support/until.ts';
 
 interface Told {
   readonly subject: string;
@@ -30,7 +31,7 @@ let bus: Bus;
 let alive = 1;
 
 beforeAll(async () => {
-  const config = '[lifecycle]\ndebug_day_seconds = 1\n';
+  const config = '[lifecycle]\ndebug_day_seconds = 1\n[access_log]\nfile = "-"\n';
   cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config });
   bus = await cluster.nodeBus();
 }, 120_000);
@@ -163,4 +164,8 @@ test('what a lifecycle rule ends on a cluster with a node away is gone, and told
   expect(expired.map(({ key, subject }) => [key, subject])).toEqual([['logs/a', 's3.events.brief.removed']]);
   const { Contents } = await s3.send(new ListObjectsV2Command({ Bucket }));
   expect(Contents?.map(({ Key }) => Key)).toEqual(['kept']);
+  await until(async () => {
+    const logs = await Promise.all([1, 2, 3].map((node) => cluster.log(node)));
+    return logs.join('').includes('"operation":"ExpireObject","bucket":"brief","key":"logs/a"');
+  });
 }, 120_000);

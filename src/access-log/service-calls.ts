@@ -1,0 +1,112 @@
+// Records the calls that no gateway logs in buckets: those of NATS clients, and those of gateways that have no view
+// of the metadata and therefore do not know which buckets have logging enabled.
+
+import type { OperationCall, OperationHandler, OperationReply } from '../bus/operation.ts';
+import { operationNames, operations, type OperationName } from '../contracts/operations.ts';
+import { s3ErrorOf } from '../contracts/s3-error-of.ts';
+import { parameterOf, type AccessRecord } from '../gateway/access-record.ts';
+import type { S3Client } from '../gateway/s3-client.ts';
+import type { Clock } from '../platform/clock.ts';
+
+type Table = Readonly<Record<OperationName, OperationHandler>>;
+type Outcome = Pick<AccessRecord, 'status' | 'error'> & { readonly reply?: OperationReply };
+
+export interface AccessSink {
+  readonly add: (record: AccessRecord) => void;
+  readonly clock: Clock;
+}
+
+/** The client of a gateway without a view. It asks the nodes to log its calls. */
+export function loggedByNodes(client: S3Client): S3Client {
+  return {
+    call: (operation, parameters, options) => {
+      const { context } = options;
+      if (context.origin?.hostLookup === true) return client.call(operation, parameters, options);
+      const origin = { logAtNode: true, ...context.origin } as const;
+      return client.call(operation, parameters, { ...options, context: { ...context, origin } });
+    },
+  };
+}
+
+/** The same operations. Those of the S3 API are recorded when their handler has answered. */
+export function withAccessLog(table: Table, sink: AccessSink): Table {
+  const entries = operationNames.map((name): [OperationName, OperationHandler] => {
+    const handler = table[name];
+    const method = operations[name].http?.split(/[ +]/, 1)[0];
+    if (method === undefined) return [name, handler];
+    const logged = loggedHandler(handler, { method, status: operations[name].status }, sink);
+    return [name, (call) => (isLoggedByGateway(call) ? handler(call) : logged(call))];
+  });
+  return Object.fromEntries(entries) as Table;
+}
+
+function isLoggedByGateway({ context: { origin } }: OperationCall): boolean {
+  return origin !== undefined && origin.logAtNode !== true;
+}
+
+function loggedHandler(
+  handler: OperationHandler,
+  { method, status }: Pick<AccessRecord, 'method' | 'status'>,
+  { add, clock }: AccessSink,
+): OperationHandler {
+  return async (call) => {
+    const startedMs = clock.monotonicMs();
+    const record = (outcome: Outcome): void =>
+      add(
+        recordOf(call, outcome, {
+          method,
+          endedMs: clock.nowMs(),
+          elapsedMs: clock.monotonicMs() - startedMs,
+        }),
+      );
+    let reply: OperationReply;
+    try {
+      reply = await handler(call);
+    } catch (error) {
+      const refusal = s3ErrorOf(error);
+      record({ status: refusal.status, error: refusal.code });
+      throw error;
+    }
+    record({ status: reply.result['ContentRange'] === undefined ? status : 206, error: '', reply });
+    return reply;
+  };
+}
+
+function recordOf(
+  call: OperationCall,
+  { status, error, reply }: Outcome,
+  { method, endedMs, elapsedMs }: Pick<AccessRecord, 'method' | 'endedMs' | 'elapsedMs'>,
+): AccessRecord {
+  const { operation, parameters, context, body } = call;
+  const { requestId, accountId = '', principalArn = '', origin } = context;
+  return {
+    via: origin === undefined ? 'nats' : 'gateway',
+    endedMs,
+    elapsedMs,
+    requestId,
+    account: accountId,
+    principal: principalArn,
+    method,
+    operation: origin?.isForm === true ? 'PostObject' : operation,
+    bucket: parameterOf(call, 'Bucket'),
+    key: parameterOf(call, 'Key'),
+    status,
+    error,
+    receivedBytes: reply === undefined ? 0 : lengthOf(body),
+    sentBytes: lengthOf(reply?.body),
+    origin,
+    call: { operation, parameters, context, bodyBytes: body?.lengthBytes, reply },
+    ...clientOf(origin),
+  };
+}
+
+function lengthOf(body: { readonly lengthBytes: number } | undefined): number {
+  return body?.lengthBytes ?? 0;
+}
+
+function clientOf({ sourceIp = '', referer = '', userAgent = '' }: AccessRecord['origin'] = {}): Pick<
+  AccessRecord,
+  'remote' | 'referer' | 'userAgent'
+> {
+  return { remote: sourceIp, referer, userAgent };
+}
