@@ -43,30 +43,33 @@ secret_access_key = "${secretAccessKey}"
 `,
   );
   edge = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0, config: config.join('') });
-  for (const client of [
-    edge.s3(1),
-    ...stores.filter(([name]) => name === 'minio').map(([, { client }]) => client),
-  ]) {
-    await client.send(new CreateBucketCommand({ Bucket }));
+  const minio = stores.filter(([name]) => name === 'minio').map(([, { client }]) => client);
+  for (const client of [edge.s3(1), ...minio]) await client.send(new CreateBucketCommand({ Bucket }));
+  await put('before', 'old');
+  for (const client of [edge.s3(1), ...minio])
     await client.send(new PutBucketVersioningCommand({ Bucket, VersioningConfiguration }));
-  }
-  const Rules = stores.map(([name]) => ({
-    Status: 'Enabled',
-    Filter: {},
-    DeleteMarkerReplication: { Status: 'Enabled' },
-    Destination: { Bucket: `arn:aws:s3:${name}::${Bucket}` },
-  }));
-  const ReplicationConfiguration = { Role: '', Rules };
-  await edge.s3(1).send(new PutBucketReplicationCommand({ Bucket, ReplicationConfiguration }));
+  await replicate();
 }, 120_000);
 afterAll(async () => {
   await edge?.close();
   for (const [, store] of stores) await store.stop();
 }, 60_000);
 
+function replicate(more = {}) {
+  const Rules = stores.map(([name]) => ({
+    Status: 'Enabled',
+    Filter: {},
+    DeleteMarkerReplication: { Status: 'Enabled' },
+    Destination: { Bucket: `arn:aws:s3:${name}::${Bucket}` },
+    ...more,
+  }));
+  const ReplicationConfiguration = { Role: '', Rules };
+  return edge.s3(1).send(new PutBucketReplicationCommand({ Bucket, ReplicationConfiguration }));
+}
+
 const put = (Key, Body, more = {}) => edge.s3(1).send(new PutObjectCommand({ Bucket, Key, Body, ...more }));
-const status = async (Key) =>
-  (await edge.s3(1).send(new HeadObjectCommand({ Bucket, Key }))).ReplicationStatus;
+const status = async (Key, VersionId) =>
+  (await edge.s3(1).send(new HeadObjectCommand({ Bucket, Key, VersionId }))).ReplicationStatus;
 const untilCopied = (Key) => until(async () => (await status(Key)) === 'COMPLETED', 30_000);
 const bytesAt = async ({ client }, Key) => {
   const { Body } = await client.send(new GetObjectCommand({ Bucket, Key }));
@@ -141,6 +144,18 @@ withStores(
     expect((await edge.ask(1, 'AdminReplication')).copied).toBe(copied);
   },
   90_000,
+);
+
+withStores(
+  'an existing version is skipped once a newer one has arrived',
+  async () => {
+    await put('before', 'new');
+    await untilCopied('before');
+    await replicate({ ExistingObjectReplication: { Status: 'Enabled' } });
+    await until(async () => (await status('before', 'null')) === 'FAILED', 30_000);
+    for (const [, store] of stores) expect((await bytesAt(store, 'before')).toString()).toBe('new');
+  },
+  60_000,
 );
 
 (hasMinio ? test : test.skip)(

@@ -135,6 +135,30 @@ test('what was uploaded in parts arrives whole, and is not sent again when it is
   expect(bytes.equals(Buffer.concat([half, half]))).toBe(true);
 }, 60_000);
 
+test('a checksum that the parts of a copy do not give arrives too', async () => {
+  const { ETag, ChecksumSHA256 } = await put('sha', randomBytes(9_000_000), { ChecksumAlgorithm: 'SHA256' });
+  await until(async () => (await head(edge, 'sha')).ReplicationStatus === 'COMPLETED');
+  const copy = await centre
+    .s3(1)
+    .send(new HeadObjectCommand({ Bucket, Key: 'sha', ChecksumMode: 'ENABLED' }));
+  expect(copy).toMatchObject({ ETag, ChecksumSHA256, ChecksumType: 'FULL_OBJECT' });
+}, 60_000);
+
+test('a replicated bucket cannot be suspended, nor have two rules of one priority for a destination', async () => {
+  const suspension = new PutBucketVersioningCommand({
+    Bucket,
+    VersioningConfiguration: { Status: 'Suspended' },
+  });
+  await expect(edge.s3(1).send(suspension)).rejects.toMatchObject({ name: 'InvalidBucketState' });
+  const Destination = { Bucket: `arn:aws:s3:centre::${Bucket}` };
+  await expect(
+    replicateTo([{ Destination }, { Destination, Filter: { Prefix: 'a' } }]),
+  ).rejects.toMatchObject({
+    name: 'InvalidRequest',
+    message: expect.stringContaining('duplicate priority'),
+  });
+});
+
 test('what the other site lost is found, and copied again', async () => {
   const { VersionId } = await put('lost', 'there');
   await until(async () => (await head(edge, 'lost')).ReplicationStatus === 'COMPLETED');
@@ -258,7 +282,7 @@ test('objects under keys leave only where a rule says so, and lie under a key th
   await expect(replicate(rule)).rejects.toMatchObject({ name: 'InvalidRequest' });
   const SourceSelectionCriteria = { SseKmsEncryptedObjects: { Status: 'Enabled' } };
   await replicate({ ...rule, SourceSelectionCriteria });
-  await put('leaves', 'secret', secret);
+  const { ETag } = await put('leaves', 'secret', secret);
   await until(async () => (await head(edge, 'leaves')).ReplicationStatus === 'COMPLETED');
-  expect(await head(centre, 'leaves')).toMatchObject({ ...secret, SSEKMSKeyId: ReplicaKmsKeyID });
+  expect(await head(centre, 'leaves')).toMatchObject({ ...secret, ETag, SSEKMSKeyId: ReplicaKmsKeyID });
 }, 60_000);
