@@ -112,6 +112,14 @@ groups:
         annotations:
           summary: 'Files of node {{ $labels.instance }} may still hold a deleted KMS key.'
           action: 'predastore kms list names the files or what the erasure waits for.'
+      # Prometheus gets these metrics only with the token of [s3] metrics_token_file.
+      - alert: PredastoreQuotaNearlyUsed
+        expr: max by (bucket, unit) (predastore_bucket_quota_used_fraction) > 0.9 or max by (account, unit) (predastore_account_quota_used_fraction) > 0.9
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.bucket }}{{ $labels.account }} uses {{ $value | humanizePercentage }} of its quota of {{ $labels.unit }}.'
+          action: 'Tell the tenant, or raise the quota with predastore quota.'
       - alert: PredastoreCertificateEnds
         expr: min by (instance) (predastore_certificate_expires_seconds) - time() < 14 * 86400
         labels: { severity: warning }

@@ -121,6 +121,7 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
         'Who is believed in X-Forwarded-For and -Proto: addresses and ranges (docs/proxies.md).',
       ],
       metrics: ['true', 'Prometheus metrics at /-/metrics (docs/monitoring.md).'],
+      metrics_token_file: ['', 'A file with the bearer token for metrics that name buckets and accounts.'],
       console: ['true', 'The page at /-/console, and what operators ask over HTTP (docs/security.md).'],
       block_public_access: ['false', 'New buckets begin with a public-access block, as at AWS.'],
       block_customer_keys: [

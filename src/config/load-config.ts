@@ -98,7 +98,7 @@ export function parseConfig(text: string, source: ConfigSource): Config {
   const root = new Section(file, '', table);
   checkVersion(root);
   const region = root.matching('region', REGION, 'lower-case letters, digits and hyphens');
-  const { s3, endpoint } = parseS3(root);
+  const { s3, endpoint } = parseS3(root, source.readSecret);
   const nats = parseNats(root, directory);
   const iam = parseIam(root, directory);
   const quicTickets = parseQuicTickets(root);

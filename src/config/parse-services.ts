@@ -14,6 +14,7 @@ import type {
   SegmentsConfig,
   WatermarkConfig,
 } from './config.ts';
+import type { SecretReader } from './parse-access.ts';
 import type { EndpointDefaults } from './parse-topology.ts';
 import { ACCOUNT_ID, OPTIONAL_PORT_BOUNDS, PORT_BOUNDS, type Section } from './section.ts';
 
@@ -29,6 +30,8 @@ const MONITOR_URL = /^https?:\/\/[^\s@?#]+$/;
 const QUEUE_GROUP = /^[A-Za-z0-9_-]{1,64}$/;
 const DOMAIN = /^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$/;
 const HOST_NAME = /^[a-z0-9_]([a-z0-9._-]*[a-z0-9_])?$/;
+/** The characters of RFC 6750. Nothing limits guesses, so short tokens are refused. */
+const BEARER_TOKEN = /^[A-Za-z0-9._~+/=-]{16,1024}$/;
 const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 const FILE_STORE_BYTES_DEFAULT = 10 * GIB;
@@ -48,7 +51,10 @@ const COMPACTION_INTERVAL_DEFAULT_S = 300;
  */
 const COMPACTION_RATE_DEFAULT_MIB = 64;
 
-export function parseS3(root: Section): { s3: S3Config; endpoint: EndpointDefaults } {
+export function parseS3(
+  root: Section,
+  readSecret: SecretReader,
+): { s3: S3Config; endpoint: EndpointDefaults } {
   const section = root.section('s3');
   const endpoint = {
     host: listenHost(section, 'host'),
@@ -80,12 +86,30 @@ export function parseS3(root: Section): { s3: S3Config; endpoint: EndpointDefaul
     blockCustomerKeys: section.boolean('block_customer_keys', false),
     explicitReplicaPermission: section.boolean('explicit_replica_permission', false),
     objectOwnership: section.oneOf('object_ownership', OBJECT_OWNERSHIPS, 'BucketOwnerEnforced'),
-    metrics: section.boolean('metrics', true),
+    ...parseMetrics(section, readSecret),
     console: section.boolean('console', true),
   };
   section.has('enable_http2');
   section.finish();
   return { s3, endpoint };
+}
+
+function parseMetrics(
+  section: Section,
+  readSecret: SecretReader,
+): Pick<S3Config, 'metrics' | 'metricsToken'> {
+  const key = 'metrics_token_file';
+  const metrics = section.boolean('metrics', true);
+  const file = section.optionalString(key);
+  if (file === undefined) return { metrics };
+  if (!metrics) section.refuse(key, 'has no effect with metrics = false', 'Remove one of the two.');
+  const metricsToken = readSecret(file).trim();
+  if (BEARER_TOKEN.test(metricsToken)) return { metrics, metricsToken };
+  section.refuse(
+    key,
+    `"${file}" does not hold a token of 16 to 1024 base64 or hex characters`,
+    'Write the output of `openssl rand -hex 32` into that file.',
+  );
 }
 
 function parsePlainListener(section: Section): S3Config['http'] {

@@ -63,6 +63,8 @@ export interface GatewayOptions extends HostNameOptions {
   readonly metrics: Metrics;
   /** Serve `/-/metrics`. */
   readonly exposeMetrics: boolean;
+  /** The bearer token for metrics that identify tenants. */
+  readonly metricsToken?: string | undefined;
   /** What `/-/readyz` says; ready when absent. */
   readonly readiness?: () => Readiness | Promise<Readiness>;
   readonly bodyIdleTimeoutMs?: number;
@@ -162,7 +164,7 @@ class RequestHandler {
     this.#hostId = options.random.bytes(24).toString('base64');
     this.#pages = new NodePages(options, {
       readiness: options.readiness ?? (() => ({ ready: true })),
-      ...(options.exposeMetrics ? { metrics: options.metrics } : {}),
+      ...(options.exposeMetrics ? { metrics: options.metrics, metricsToken: options.metricsToken } : {}),
     });
   }
 

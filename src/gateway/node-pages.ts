@@ -8,7 +8,7 @@ import { isS3Error } from '../contracts/s3-errors.ts';
 import type { Logger } from '../platform/log.ts';
 import { CONSOLE_PATH, type ConsolePages } from './console-pages.ts';
 import { isOperatorsCall } from './operators-calls.ts';
-import { answerProbe, PROBE_PREFIX, type ProbeOptions } from './probes.ts';
+import { answerProbe, bearerTokenOf, PROBE_PREFIX, type ProbeOptions } from './probes.ts';
 import type { S3Client } from './s3-client.ts';
 
 interface PageOptions {
@@ -47,7 +47,7 @@ export class NodePages {
           .writeHead(307, { Location: CONSOLE_PATH, 'Content-Length': 0, 'Cache-Control': 'no-store' })
           .end();
       else if (pages !== undefined && CONSOLE_URL.test(url)) await pages.answer(url, request, response);
-      else await answerProbe(url, response, this.#probes);
+      else await answerProbe(request, response, this.#probes);
     } catch (error) {
       logger.error('a probe or a page failed', { error });
       response.destroy();
@@ -58,7 +58,9 @@ export class NodePages {
   /** Monitors may call a node by a name below a domain, such as node1.s3.example.org, that is no bucket's. */
   async #isProbe({ method, url = '/', headers }: IncomingMessage, bucket: string): Promise<boolean> {
     const reads = method === 'GET' || method === 'HEAD';
-    if (!reads || !PROBE_URL.test(url) || headers.authorization !== undefined) return false;
+    const isSigned =
+      headers.authorization !== undefined && bearerTokenOf(headers.authorization) === undefined;
+    if (!reads || !PROBE_URL.test(url) || isSigned) return false;
     try {
       await this.#options.client.call('HeadBucket', { Bucket: bucket }, { context: { requestId: 'probe' } });
       return false;

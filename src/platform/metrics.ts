@@ -9,6 +9,8 @@ export interface CounterMetric {
 
 export interface GaugeMetric {
   set(value: number, labels?: Labels): void;
+  /** Removes the series of all label values. */
+  clear(): void;
 }
 
 export interface HistogramMetric {
@@ -25,8 +27,11 @@ export interface Metrics {
     buckets: readonly number[],
     labelNames?: readonly string[],
   ): HistogramMetric;
-  /** The whole registry in the Prometheus text format. */
-  render(): Promise<string>;
+  /**
+   * The Prometheus text format. A metric with a label that identifies a tenant (such as `bucket`, `account`
+   * or `key`) is left out unless `withTenants` is set.
+   */
+  render(options?: { readonly withTenants: boolean }): Promise<string>;
 }
 
 /** Latencies of an object store: half a millisecond to half a minute. */
@@ -37,7 +42,7 @@ export const LATENCY_BUCKETS_S = [
 /** Measures nothing; for tests and tools. */
 export const noMetrics: Metrics = {
   counter: () => ({ add: () => {} }),
-  gauge: () => ({ set: () => {} }),
+  gauge: () => ({ set: () => {}, clear: () => {} }),
   histogram: () => ({ observe: () => {} }),
   render: () => Promise.resolve(''),
 };

@@ -75,6 +75,7 @@ export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise
     logger: log,
     metrics: runtime.metrics,
     exposeMetrics: config.s3.metrics,
+    metricsToken: config.s3.metricsToken,
     readiness: plan.readiness,
     pressure: plan.pressure,
     plainCustomerKeys: config.s3.plainCustomerKeys,

@@ -356,6 +356,36 @@ describe('probes', () => {
     }
   });
 
+  test.each([
+    ['no token', 'the-right-token', undefined, 200, false],
+    ['the token', 'the-right-token', 'Bearer the-right-token', 200, true],
+    ['a part of the token', 'the-right-token', 'Bearer the-right', 401, false],
+    ['an empty token', 'the-right-token', 'Bearer', 401, false],
+    ['the login of a proxy', 'the-right-token', 'Basic the-right-token', 200, false],
+    ['a token where none is configured', undefined, 'Bearer undefined', 200, false],
+  ])(
+    'metrics that identify tenants, asked with %s',
+    async (_what, metricsToken, authorization, status, shown) => {
+      const metrics = createMetrics();
+      metrics.gauge('of_bucket', 'Help', ['bucket']).set(1, { bucket: 'private' });
+      metrics.counter('of_account', 'Help', ['unit', 'account']).add(1, { unit: 'x', account: 'private' });
+      metrics.histogram('of_key', 'Help', [1], ['access_key_id']).observe(1, { access_key_id: 'private' });
+      const gateway = await startGateway({ metrics, exposeMetrics: true, metricsToken });
+      try {
+        const headers = authorization === undefined ? {} : { authorization };
+        const reply = await fetch(`${gateway.endpoint}/-/metrics`, { headers });
+        const text = await reply.text();
+        expect(reply.status).toBe(status);
+        expect(text.includes('predastore_s3_in_flight')).toBe(status === 200);
+        expect(text.includes('private')).toBe(shown);
+        for (const name of ['of_bucket{', 'of_account{', 'of_key_count{'])
+          expect(text.includes(name)).toBe(shown);
+      } finally {
+        await gateway.close();
+      }
+    },
+  );
+
   test('metrics are not served unless they are enabled', async () => {
     const gateway = await startGateway();
     try {

@@ -47,6 +47,20 @@ describe('a complete configuration', () => {
     expect(Object.isFrozen(config.nodes[0]?.storage)).toBe(true);
   });
 
+  test('reads the metrics token from its file, and refuses one that is weak or unused', () => {
+    const tokenOf = (content, more = '') =>
+      parseConfig(`${HEAD}${RS}[s3]\nmetrics_token_file = "token"\n${more}${NODES}`, {
+        file: 'cluster.toml',
+        directory: '/etc/predastore',
+        overrides: {},
+        readSecret: () => content,
+      }).s3.metricsToken;
+    expect(tokenOf('0123456789abcdef\n')).toBe('0123456789abcdef');
+    for (const content of ['', 'short', 'two lines of\nsixteen characters'])
+      expect(() => tokenOf(content)).toThrow(/openssl rand/);
+    expect(() => tokenOf('0123456789abcdef', 'metrics = false')).toThrow(/no effect/);
+  });
+
   test('joins the [[db]] and [[storage]] entries of one id to one node', () => {
     const config = parse(HEAD + RS + NODES);
     expect(nodeOf(config, 1).natsServer).toEqual({ host: '127.11.12.1', port: 4222, clusterPort: 6222 });

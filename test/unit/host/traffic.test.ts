@@ -1,5 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { hourLine, ratesBetween, trafficIn } from '../../../src/bin/commands/traffic.ts';
+import { startUsageGauges } from '../../../src/host/usage-gauges.ts';
+import { systemClock } from '../../../src/platform/clock.ts';
+import { createMetrics } from '../../../src/platform/prometheus.ts';
+import { until } from '../../support/until.ts';
 
 const samples = (ok, failed, seconds) => `# TYPE predastore_s3_requests_total counter
 predastore_s3_requests_total{operation="GetObject",status="200"} ${ok}
@@ -40,4 +44,34 @@ test('the last hour is a bar for each minute, and nothing where nobody counted',
   expect(hourLine({ seconds: 15, until: '', samples })).toBe(
     `last hour ${' '.repeat(57)}▁▅█ at most 2.0/s, 4 of 180 requests failed`,
   );
+});
+
+test('usage gauges follow buckets and quotas, and only the full page has them', async () => {
+  const metrics = createMetrics();
+  const bucket = (name, quota) => ({ id: name, name, account: '111122223333', settings: { quota } });
+  let buckets = [bucket('photos', { bytes: 400, objects: 0 }), bucket('deleted', { bytes: 1 })];
+  const usage = {
+    buckets: () => buckets,
+    of: () => ({ objects: 2, versions: 1, bytes: 70, versionBytes: 20, uploads: 1, partBytes: 10 }),
+    quotas: () => new Map([['111122223333', { objects: 12 }]]),
+  };
+  const clock = { sleep: (_ms, signal) => systemClock.sleep(1, signal) };
+  const gauges = startUsageGauges(usage, { clock, metrics });
+  const fullPage = () => metrics.render({ withTenants: true });
+  try {
+    expect((await fullPage()).split('\n')).toEqual(
+      expect.arrayContaining([
+        'predastore_bucket_bytes{bucket="photos"} 100',
+        'predastore_bucket_objects{bucket="deleted"} 3',
+        'predastore_bucket_quota_used_fraction{unit="bytes",bucket="photos"} 0.25',
+        'predastore_bucket_quota_used_fraction{unit="objects",bucket="photos"} 1',
+        'predastore_account_quota_used_fraction{unit="objects",account="111122223333"} 0.5',
+      ]),
+    );
+    expect(await metrics.render()).not.toMatch(/photos|111122223333/);
+    buckets = buckets.slice(0, 1);
+    await until(async () => !(await fullPage()).includes('"deleted"'));
+  } finally {
+    await gauges.stop();
+  }
 });
