@@ -1,7 +1,7 @@
 // Who uses the page, and the way every request of theirs takes.
 //
 // Invariant: the secret lies in the memory of this module's one session and nowhere else. Objects are served
-// from the same origin, so that a script in one could read whatever the browser stores for the page.
+// from the same origin, so only their sandbox would protect what the browser stores for the page.
 
 import type { OperationName, ReplyOf, RequestOf } from '../contracts/operations.ts';
 import { base64, bytesOf, digestOf, hex } from './sha256.ts';

@@ -2,7 +2,7 @@
 //
 // Objects of every account come from the same origin as this page. So `'self'` means nothing to its policy:
 // scripts and styles run by a nonce that is new in each reply, no frame may hold the page, and no window that
-// an object opened can reach into it.
+// an object opened can reach into it. object-sandbox.ts keeps the objects themselves from running.
 
 import { createHash } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';

@@ -193,6 +193,7 @@ class RequestHandler {
       sender,
       response,
       site,
+      isSandboxed: this.#couldPassForConsole(request, hostBucket, site),
       clock,
       idleTimeoutMs: this.#idleTimeoutMs,
       requestId,
@@ -212,6 +213,12 @@ class RequestHandler {
     } finally {
       this.#finish(exchange, entry, traffic);
     }
+  }
+
+  /** A website has its own port, but under a name of the store only that port tells it from the console. */
+  #couldPassForConsole({ headers }: IncomingMessage, hostBucket: string | undefined, site?: Site): boolean {
+    if (this.#options.console === undefined) return false;
+    return site === undefined ? hostBucket === undefined : this.#hosts.namesStore(headers.host);
   }
 
   #trafficOf({ url = '/' }: IncomingMessage, hostBucket: string | undefined): TrafficMeter | undefined {

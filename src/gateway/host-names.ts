@@ -75,6 +75,11 @@ export class HostNames {
     return domain === undefined ? undefined : name.slice(0, -(domain.length + 1));
   }
 
+  /** Whether the configuration lists this name as one of the store itself. */
+  namesStore(host: string | undefined): boolean {
+    return this.#pathStyle.has(nameOf(host ?? ''));
+  }
+
   /** Whether the configuration leaves open what the Host header of an S3 request means. */
   isUnknown(host: string | undefined, { raw, hostBucket }: RequestTarget): boolean {
     if (host === undefined || hostBucket !== undefined || isOperatorsCall(raw, hostBucket)) return false;

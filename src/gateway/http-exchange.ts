@@ -13,6 +13,8 @@ export interface HttpExchange {
   readonly response: ServerResponse;
   /** What the listener serves in place of the S3 API. */
   readonly site?: Site | undefined;
+  /** The reply could pass for the console, so a browser must not run it (object-sandbox.ts). */
+  readonly isSandboxed: boolean;
   readonly clock: Clock;
   readonly idleTimeoutMs: number;
   readonly requestId: string;

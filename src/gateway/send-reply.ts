@@ -3,6 +3,7 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import type { S3Error } from '../contracts/s3-errors.ts';
 import { sendableText } from './header-text.ts';
+import { sandboxHeaders } from './object-sandbox.ts';
 import type { GatewayReply } from './operation.ts';
 import type { HttpExchange } from './http-exchange.ts';
 import { endWith, sendBody } from './send-body.ts';
@@ -21,6 +22,7 @@ export async function sendReply(
     await sendWhole(exchange, reply.status, headers, reply.xml);
     return;
   }
+  if (exchange.isSandboxed) Object.assign(headers, sandboxHeaders(reply.headers?.['Content-Type']));
   try {
     writeHead(
       exchange,

@@ -10,11 +10,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as tlsConnect } from 'node:tls';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { ConsolePages } from '../../../src/gateway/console-pages.ts';
 import type { Readiness } from '../../../src/gateway/probes.ts';
 import { InFlightWatch } from '../../../src/gateway/running-requests.ts';
 import { systemClock, type Clock } from '../../../src/platform/clock.ts';
 import { silentLogger, type LogFields } from '../../../src/platform/log.ts';
 import { createMetrics } from '../../../src/platform/prometheus.ts';
+import { systemRandom } from '../../../src/platform/random.ts';
 import {
   ACCESS_KEY,
   RawConnection,
@@ -482,5 +484,48 @@ describe('the watch on running requests', () => {
     advance(100_000);
     expect(notices).toHaveLength(3);
     expect(timers).toEqual([]);
+  });
+});
+
+describe('objects beside the console', () => {
+  const SANDBOXED = [expect.stringMatching(/^sandbox (?!.*allow-(scripts|same-origin|forms))/), undefined];
+  const PASSIVE = [undefined, 'nosniff'];
+  const UNTOUCHED = [undefined, undefined];
+  const pages = new ConsolePages({ directory: '', region: '', random: systemRandom });
+
+  test.each([
+    ['a page', 'text/html', {}, SANDBOXED],
+    ['a range of it', 'text/html', { headers: { range: 'bytes=0-1' } }, SANDBOXED],
+    ['XML that is named like a video', 'video/x+xml', {}, SANDBOXED],
+    ['a list of types', 'application/pdf;a=b,text/html', {}, SANDBOXED],
+    ['an overridden type', 'image/png', { query: 'response-content-type=text%2Fhtml' }, SANDBOXED],
+    ['a PDF', 'application/pdf', {}, PASSIVE],
+    ['a video', 'video/mp4; codecs=avc1', {}, PASSIVE],
+    ['a page where there is no console', 'text/html', { options: {} }, UNTOUCHED],
+    [
+      'a page under the host name of its bucket',
+      'text/html',
+      { host: 'photos.s3.test.example', path: '/k' },
+      UNTOUCHED,
+    ],
+    ['a page under the domain itself', 'text/html', { host: 'S3.test.example.' }, SANDBOXED],
+  ])('%s', async (_what, type, { options = { console: pages }, ...request }, expected) => {
+    const gateway = await startGateway(options);
+    gateway.store.addBucket('photos');
+    const connection = await RawConnection.open(gateway.port);
+    try {
+      const put = signedHead({ method: 'PUT', path: '/photos/k', headers: { 'content-type': type } });
+      connection.send(`${put.head}Content-Length: 5\r\n\r\nhello`);
+      await connection.reply();
+      connection.send(`${signedHead({ method: 'GET', path: '/photos/k', ...request }).head}\r\n`);
+      const reply = await connection.reply();
+      expect(reply.status).toBeLessThan(300);
+      expect([reply.headers['content-security-policy'], reply.headers['x-content-type-options']]).toEqual(
+        expected,
+      );
+    } finally {
+      connection.close();
+      await gateway.close();
+    }
   });
 });

@@ -3,6 +3,7 @@
 import { request as httpRequest } from 'node:http';
 import { afterAll, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
 import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
+import { ConsolePages } from '../../../src/gateway/console-pages.ts';
 import { createGateway } from '../../../src/gateway/gateway.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -29,6 +30,8 @@ beforeAll(async () => {
     credentials: new ConfiguredCredentials([]),
     region: REGION,
     domains: [],
+    pathStyleHosts: [Bucket],
+    console: new ConsolePages({ directory: '', region: REGION, random: systemRandom }),
     clock: systemClock,
     random: systemRandom,
     logger: silentLogger,
@@ -82,6 +85,11 @@ function visit(path, { method = 'GET', ...headers } = {}) {
     httpRequest(options, onReply).on('error', reject).end();
   });
 }
+
+test('a website runs its scripts, except under a host name that the console has too', async () => {
+  expect(await visit('/')).not.toHaveProperty('content-security-policy');
+  expect((await visit('/', { host: Bucket }))['content-security-policy']).toMatch(/^sandbox/);
+});
 
 test.each([
   ['/', {}, { status: 200, body: 'page index.html', 'content-type': 'text/html' }],
