@@ -92,8 +92,9 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} cannot copy its metadata.'
           action: 'predastore copies says why; most often the disk is full.'
+      # Only the replicating node reports these gauges. max_over_time keeps the alerts firing during a failover.
       - alert: PredastoreSiteBehind
-        expr: max by (instance) (predastore_replication_oldest_seconds) > 6 * 3600
+        expr: max by (site) (max_over_time(predastore_replication_oldest_seconds[5m])) > 6 * 3600
         labels: { severity: warning }
         annotations:
           summary: 'Versions have been waiting for {{ $value | humanizeDuration }} to be copied to another site.'
@@ -120,6 +121,38 @@ groups:
         annotations:
           summary: '{{ $labels.bucket }}{{ $labels.account }} uses {{ $value | humanizePercentage }} of its quota of {{ $labels.unit }}.'
           action: 'Tell the tenant, or raise the quota with predastore quota.'
+          summary: 'The oldest version that is pending for site {{ $labels.site }} was written {{ $value | humanizeDuration }} ago.'
+          action: 'predastore replication list --state pending gives the reasons: often the link is down, a KMS key is disabled, or rate_mib is too low.'
+      - alert: PredastoreReplicationFailed
+        expr: max by (site) (max_over_time(predastore_replication_failed_versions[5m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'Site {{ $labels.site }} refused {{ $value }} versions. They are not sent again automatically.'
+          action: 'predastore replication list --state failed gives the reasons. Fix the cause, then run predastore replication retry.'
+      - alert: PredastoreReplicationExcludes
+        # Leaving out delete markers or existing objects is usually intended.
+        expr: >-
+          max by (site, reason)
+          (max_over_time(predastore_replication_excluded_versions{reason=~"no-access|sse-kms|sse-c"}[5m])) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} versions are not replicated to site {{ $labels.site }} ({{ $labels.reason }}).'
+          action: 'predastore replication list --state excluded names them and gives the remedy.'
+      - alert: PredastoreReplicationPaused
+        expr: max(max_over_time(predastore_replication_leader{state="paused"}[5m])) == 1
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: 'Replication has been paused for six hours.'
+          action: 'Run predastore replication resume.'
+      - alert: PredastoreReplicationStopped
+        expr: max(predastore_replication_leader) == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'No node replicates, so no pending version is sent or counted.'
+          action: 'predastore status says whether the metadata is available. The node logs say why replication was interrupted.'
       - alert: PredastoreCertificateEnds
         expr: min by (instance) (predastore_certificate_expires_seconds) - time() < 14 * 86400
         labels: { severity: warning }

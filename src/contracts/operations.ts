@@ -22,6 +22,7 @@ import * as rateLimits from '../service/rate-limits/contract.ts';
 import * as reading from '../service/reading/contract.ts';
 import * as publicAccess from '../service/public-access/contract.ts';
 import * as replication from '../service/replication/contract.ts';
+import * as replicationStatus from '../service/replication-status/contract.ts';
 import * as tagging from '../service/tagging/contract.ts';
 import * as versioning from '../service/versioning/contract.ts';
 import * as website from '../service/website/contract.ts';
@@ -48,6 +49,7 @@ const declared = [
   ...Object.values(rateLimits),
   ...Object.values(reading),
   ...Object.values(replication),
+  ...Object.values(replicationStatus),
   ...Object.values(tagging),
   ...Object.values(versioning),
   ...Object.values(website),

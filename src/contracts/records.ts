@@ -68,9 +68,9 @@ export type RevisedProperty = 'tags' | 'acl' | 'retention' | 'legalHold';
 export interface CopyRecord {
   /**
    * `CHANGED`: the destination has the bytes, but not the latest tags, ACL or lock. `SKIPPED`: the version was not sent,
-   * because it could have replaced newer data.
+   * because it could have replaced newer data. `PENDING`: it failed, and an operator asked for a retry.
    */
-  readonly state: 'COMPLETED' | 'FAILED' | 'CHANGED' | 'SKIPPED';
+  readonly state: 'COMPLETED' | 'FAILED' | 'CHANGED' | 'SKIPPED' | 'PENDING';
   /** Why it is `FAILED` (an error code) or `SKIPPED` (`Superseded`, `UnknownOrigin`). */
   readonly reason?: string;
   /** The id of the copy at a store that assigns its own ids. Empty: it has none. */

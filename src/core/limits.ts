@@ -104,6 +104,8 @@ export const USAGE_PER_PAGE_MAX = 1_000;
 /** The lowest limit on bytes per second. Below it a single transfer would run into timeouts. */
 export const RATE_LIMIT_BYTES_MIN = 64 * KIB;
 export const ACCESS_KEYS_PER_PAGE_MAX = 1000;
+/** Versions in one page of `s3.admin.replicationlist`. */
+export const REPLICATION_LIST_VERSIONS_MAX = 1000;
 /** Buckets that are told to encrypt under a key by default. */
 export const KEY_BUCKETS_MAX = 100;
 /** An hour in samples of 15 s: some 30 KiB on every node, and as much in a reply. */

@@ -18,6 +18,7 @@ export function owedTo(
   rules: readonly ReplicationRule[],
 ): Owed | undefined {
   const copy = copies?.[rule.Destination.Bucket];
+  if (copy?.state === 'PENDING') return 'bytes';
   if (copy !== undefined) return copy.state === 'CHANGED' ? 'changes' : undefined;
   if (replication === 'PENDING') return 'bytes';
   // A record of an earlier release does not name its only destination.
@@ -38,6 +39,22 @@ export function withCopy(
   const states = rules.map(({ Destination }) => next.copies[Destination.Bucket]?.state);
   const isMissing = states.includes('FAILED') || states.includes('SKIPPED');
   return { ...next, replication: isMissing ? 'FAILED' : 'COMPLETED' };
+}
+
+/** The properties after a retry at the destinations of `rules`; undefined if none of these copies has failed. */
+export function withRetry(
+  properties: ObjectProperties,
+  rules: readonly ReplicationRule[],
+): ObjectProperties | undefined {
+  const { replication, copies } = properties;
+  const retried = rules.flatMap(({ Destination: { Bucket: to } }): [string, CopyRecord][] => {
+    // The entry may be missing, or be under another ARN of the same destination.
+    const { state, reason: _reason, ...name } = copies?.[to] ?? { state: replication };
+    return state === 'FAILED' ? [[to, { ...name, state: 'PENDING' }]] : [];
+  });
+  if (retried.length === 0) return undefined;
+  const next = { ...properties, copies: { ...copies, ...Object.fromEntries(retried) } };
+  return replication === 'REPLICA' ? next : { ...next, replication: 'PENDING' };
 }
 
 export const NO_COPIES: ReadonlySet<string> = new Set();

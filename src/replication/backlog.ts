@@ -1,154 +1,145 @@
-// Keys with versions that are still to be copied to a site, each once, the oldest first. Large ones wait in a line of their own: they take
-// hours where small ones take moments.
+// The keys that wait for a worker of one site. The backlog is only a work queue: the records say what is pending, and a
+// scan finds again whatever did not fit.
 //
-// Invariant: nobody is given a key that somebody else has: its versions leave in their order.
+// Invariants:
+//   1. A key is given to one worker at a time, so its versions are sent in order.
+//   2. Every bucket has one queue for new writes and one for keys that a scan found. Workers serve the queues in turn,
+//      and each queue has its own limit, so one bucket cannot crowd out another one.
+//   3. Keys with large versions wait in a lane of their own: they take hours where small ones take moments.
 
-import type { Clock } from '../platform/clock.ts';
+export type Lane = 'small' | 'large';
 
-/** Some 500 bytes each. What does not fit is found again by a look at the buckets. */
-const KEYS_MAX = 100_000;
-/** Versions whose size is known, of all keys: somebody may write one key all day. Those above it count as empty. */
-const SIZES_MAX = 300_000;
-const LOOK_AGAIN_MS = 250;
-
-export interface WaitingKey {
+export interface QueuedKey {
   readonly bucketId: string;
   readonly key: string;
-  readonly sinceMs: number;
-  /** Also versions that count as copied: whether they are there is asked. */
-  readonly isDoubted: boolean;
-  /** Bytes of its versions, by name. */
-  readonly sizes: ReadonlyMap<string, number>;
+  /** `write`: a client just wrote it. `scan`: a scan found it, or it is being retried. */
+  readonly origin: 'write' | 'scan';
+  /** Whether to ask the destination also for the versions that are recorded as replicated. */
+  readonly verify: boolean;
 }
 
-interface Entry extends WaitingKey {
-  readonly sizes: Map<string, number>;
-}
+/** A key takes some 300 bytes. */
+const QUEUE_KEYS_MAX = 10_000;
+const KEYS_MAX = 100_000;
+/** A queue takes this many keys even when the backlog is full. A scan stays this far ahead of the workers. */
+const QUEUE_KEYS_RESERVED = 200;
+/** The new writes of one bucket, and all scans together, get no more workers than this. The rest stays free for others. */
+export const WORKERS_PER_SHARE = 8;
 
-export type FoundKey = Pick<WaitingKey, 'bucketId' | 'key'> & Partial<WaitingKey>;
-export type Line = 'small' | 'large';
-
-const NO_SIZES: ReadonlyMap<string, number> = new Map();
+type Queue = Map<string, QueuedKey>;
 
 export class Backlog {
-  readonly #clock: Clock;
-  readonly #lines = { small: new Map<string, Entry>(), large: new Map<string, Entry>() };
-  readonly #taken = new Set<string>();
-  #bytes = 0;
-  #sizes = 0;
-  /** Who waits for a key. */
-  readonly #idle = new Set<() => void>();
+  /** By queue name, in the order in which the queues are served next. */
+  readonly #lanes = { small: new Map<string, Queue>(), large: new Map<string, Queue>() };
+  /** The share of the workers that each key in progress counts against, by key name. */
+  readonly #inProgress = new Map<string, string>();
+  #queued = 0;
+  #verifying = 0;
+  readonly #workers = new Set<() => void>();
+  /** The scans that wait for room, by queue name. */
+  readonly #scans = new Map<string, Set<() => void>>();
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
+  /** Whether a key with `verify` is queued or in progress. */
+  get isVerifying(): boolean {
+    return this.#verifying > 0;
   }
 
-  get size(): number {
-    return this.#lines.small.size + this.#lines.large.size + this.#taken.size;
-  }
-
-  /** Of the versions that wait, and of those under way. */
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  /** Since when the oldest waits; undefined: none does. */
-  get oldestMs(): number | undefined {
-    const firsts = Object.values(this.#lines).flatMap((line) => line.values().next().value ?? []);
-    return firsts.length === 0 ? undefined : Math.min(...firsts.map(({ sinceMs }) => sinceMs));
-  }
-
-  /** False: there is no room. */
-  add(found: FoundKey, line: Line = 'small'): boolean {
-    const { bucketId, key, isDoubted = false, sizes = NO_SIZES } = found;
-    const name = nameOf(found);
-    const waiting = this.#lines[line];
-    const known = waiting.get(name);
-    if (known === undefined && waiting.size >= KEYS_MAX) return false;
-    const sinceMs = earlier(known, found) ?? this.#clock.nowMs();
-    const doubted = isDoubted || known?.isDoubted === true;
-    const entry: Entry = {
-      bucketId,
-      key,
-      sinceMs,
-      isDoubted: doubted,
-      sizes: known?.sizes ?? new Map<string, number>(),
-    };
-    for (const [version, bytes] of sizes) this.#count(entry, version, bytes);
-    waiting.set(name, entry);
-    this.#wake();
+  /** Returns false if there is no room. */
+  add(entry: QueuedKey, lane: Lane = 'small'): boolean {
+    const queue = this.#lanes[lane].get(queueName(entry)) ?? new Map<string, QueuedKey>();
+    const known = queue.get(keyName(entry));
+    if (known === undefined) {
+      if (queue.size >= (this.#queued < KEYS_MAX ? QUEUE_KEYS_MAX : QUEUE_KEYS_RESERVED)) return false;
+      this.#queued += 1;
+    } else if (known.verify || !entry.verify) return true;
+    if (entry.verify) this.#verifying += 1;
+    queue.set(keyName(entry), entry);
+    this.#lanes[lane].set(queueName(entry), queue);
+    wakeAll(this.#workers);
     return true;
   }
 
-  /** Waits for room. */
-  async push(found: FoundKey, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted && !this.add(found)) await this.#clock.sleep(LOOK_AGAIN_MS, signal);
+  /** Adds a key as soon as its queue is short, unless `signal` fires first. */
+  async push(entry: QueuedKey, signal: AbortSignal): Promise<void> {
+    const name = queueName(entry);
+    while ((this.#lanes.small.get(name)?.size ?? 0) >= QUEUE_KEYS_RESERVED) {
+      if (signal.aborted) return;
+      const waiting = this.#scans.get(name) ?? new Set();
+      this.#scans.set(name, waiting);
+      await wakeUp(waiting, signal);
+    }
+    this.add(entry);
   }
 
-  /** The next key; undefined when `signal` fires. Whoever takes one says when it is done. */
-  async take(line: Line, signal: AbortSignal): Promise<WaitingKey | undefined> {
-    const waiting = this.#lines[line];
+  /** Waits for the next key; undefined when `signal` fires. The caller must pass the key to `done`. */
+  async take(lane: Lane, signal: AbortSignal): Promise<QueuedKey | undefined> {
     while (!signal.aborted) {
-      for (const [name, entry] of waiting) {
-        if (this.#taken.has(name)) continue;
-        waiting.delete(name);
-        this.#taken.add(name);
-        return entry;
-      }
-      await this.#change(signal);
+      const entry = this.#next(lane);
+      if (entry !== undefined) return entry;
+      await wakeUp(this.#workers, signal);
     }
     return undefined;
   }
 
-  done(entry: WaitingKey): void {
-    this.#taken.delete(nameOf(entry));
-    this.#discount(entry);
-    // It may be waiting again.
-    this.#wake();
+  done(entry: QueuedKey): void {
+    this.#inProgress.delete(keyName(entry));
+    if (entry.verify) this.#verifying -= 1;
+    wakeAll(this.#workers);
   }
 
-  #count({ sizes }: Entry, version: string, bytes: number): void {
-    if (sizes.has(version) || this.#sizes >= SIZES_MAX) return;
-    sizes.set(version, bytes);
-    this.#sizes += 1;
-    this.#bytes += bytes;
-  }
-
-  #discount({ sizes }: WaitingKey): void {
-    this.#sizes -= sizes.size;
-    for (const bytes of sizes.values()) this.#bytes -= bytes;
-  }
-
-  #wake(): void {
-    for (const wake of this.#idle) wake();
-    this.#idle.clear();
-  }
-
-  #change(signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        signal.removeEventListener('abort', wake);
-        this.#idle.delete(wake);
-        resolve();
-      };
-      signal.addEventListener('abort', wake, { once: true });
-      this.#idle.add(wake);
-    });
-  }
-
-  clear(): void {
-    for (const line of Object.values(this.#lines)) {
-      for (const entry of line.values()) this.#discount(entry);
-      line.clear();
+  #next(lane: Lane): QueuedKey | undefined {
+    const queues = this.#lanes[lane];
+    for (const [name, queue] of queues) {
+      const entry = this.#firstAvailable(queue, lane);
+      if (entry === undefined) continue;
+      queue.delete(keyName(entry));
+      this.#queued -= 1;
+      this.#inProgress.set(keyName(entry), shareName(entry, lane));
+      queues.delete(name);
+      if (queue.size > 0) queues.set(name, queue);
+      wakeAll(this.#scans.get(name));
+      this.#scans.delete(name);
+      return entry;
     }
+    return undefined;
+  }
+
+  #firstAvailable(queue: Queue, lane: Lane): QueuedKey | undefined {
+    for (const [name, entry] of queue) {
+      if (this.#inProgress.has(name)) continue;
+      const share = shareName(entry, lane);
+      const busy = [...this.#inProgress.values()].filter((other) => other === share).length;
+      return busy < WORKERS_PER_SHARE ? entry : undefined;
+    }
+    return undefined;
   }
 }
 
-/** Since when a key waits that may be found again. */
-function earlier(known: WaitingKey | undefined, found: FoundKey): number | undefined {
-  return known?.sinceMs ?? found.sinceMs;
+function keyName({ bucketId, key }: QueuedKey): string {
+  return `${bucketId}/${key}`;
 }
 
-function nameOf({ bucketId, key }: FoundKey): string {
-  return `${bucketId}/${key}`;
+function queueName({ bucketId, origin }: QueuedKey): string {
+  return `${bucketId}/${origin}`;
+}
+
+function shareName({ bucketId, origin }: QueuedKey, lane: Lane): string {
+  return `${lane}/${origin === 'scan' ? '' : bucketId}`;
+}
+
+function wakeAll(waiting: Set<() => void> | undefined): void {
+  for (const wake of waiting ?? []) wake();
+}
+
+/** Resolves at the next `wakeAll(waiting)`, or when `signal` fires. */
+function wakeUp(waiting: Set<() => void>, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const wake = (): void => {
+      signal.removeEventListener('abort', wake);
+      waiting.delete(wake);
+      resolve();
+    };
+    signal.addEventListener('abort', wake, { once: true });
+    waiting.add(wake);
+  });
 }

@@ -10,6 +10,7 @@ import { messageOf, PredastoreError } from '../core/errors.ts';
 import { percentEncoded } from '../core/text.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
+import { SiteResponseError } from './copy-failure.ts';
 import { SiteWays, type Way } from './site-ways.ts';
 
 /** Without a byte for so long a connection is taken for dead. */
@@ -138,7 +139,7 @@ export class RemoteSite {
     const isFinal =
       status === NOT_IMPLEMENTED || (status >= 400 && status < 500 && !PASSING_STATUSES.has(status));
     if (isFinal && !isTemporary(reason, text)) return { kind: 'refused', status, reason, headers };
-    throw new PredastoreError('peer-unreachable', `${this.#endpoint.host} answers ${status} ${reason}`);
+    throw new SiteResponseError(this.#endpoint.host, status, reason);
   }
 
   close(): Promise<void> {

@@ -1,16 +1,18 @@
-// How many large bodies go to a site at once: as many as its line finishes soon. Eight at a time over a thin line would each take eight
-// times as long, and a line that drops now and then would finish none of them.
+// Limits how many large bodies are sent to a site at once. The limit grows while transfers finish quickly, and is halved
+// when one is slow or its connection fails. On a slow link that drops now and then, eight parallel transfers would each
+// take eight times as long and none would finish.
 
 import type { Clock } from '../platform/clock.ts';
+import { isConnectionFailure } from './copy-failure.ts';
 
 const AT_ONCE_MAX = 8;
-const SOON_MS = 5_000;
-const LATE_MS = 20_000;
+const FAST_MS = 5_000;
+const SLOW_MS = 20_000;
 
 export class TransferGate {
   readonly #clock: Clock;
-  readonly #line: (() => void)[] = [];
-  #atOnce = 1;
+  readonly #waiting: (() => void)[] = [];
+  #limit = 1;
   #busy = 0;
 
   constructor(clock: Clock) {
@@ -19,22 +21,28 @@ export class TransferGate {
 
   /** Sends when there is room, in the order of asking. */
   async pass<T>(send: () => Promise<T>): Promise<T> {
-    if (this.#busy >= this.#atOnce) await new Promise<void>((resolve) => this.#line.push(resolve));
+    if (this.#busy >= this.#limit) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#busy += 1;
     const begunMs = this.#clock.monotonicMs();
-    let tookMs = Infinity;
     try {
       const answer = await send();
-      tookMs = this.#clock.monotonicMs() - begunMs;
+      this.#adjust(this.#clock.monotonicMs() - begunMs);
       return answer;
+    } catch (error) {
+      // An unreadable object says nothing about the link.
+      if (isConnectionFailure(error)) this.#adjust(Infinity);
+      throw error;
     } finally {
-      if (tookMs <= SOON_MS) this.#atOnce = Math.min(AT_ONCE_MAX, this.#atOnce + 1);
-      if (tookMs >= LATE_MS) this.#atOnce = Math.max(1, Math.floor(this.#atOnce / 2));
       this.#busy -= 1;
-      while (this.#busy < this.#atOnce && this.#line.length > 0) {
+      while (this.#busy < this.#limit && this.#waiting.length > 0) {
         this.#busy += 1;
-        this.#line.shift()?.();
+        this.#waiting.shift()?.();
       }
     }
+  }
+
+  #adjust(tookMs: number): void {
+    if (tookMs <= FAST_MS) this.#limit = Math.min(AT_ONCE_MAX, this.#limit + 1);
+    if (tookMs >= SLOW_MS) this.#limit = Math.max(1, Math.floor(this.#limit / 2));
   }
 }

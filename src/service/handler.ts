@@ -23,6 +23,12 @@ export interface AdminKeys {
   readonly revoke: AdminAnswer<'AdminRevokeKey'>;
 }
 
+export interface AdminReplication {
+  readonly status: AdminAnswer<'AdminReplication'>;
+  readonly list: AdminAnswer<'AdminReplicationList'>;
+  readonly retry: AdminAnswer<'AdminReplicationRetry'>;
+}
+
 /** A key that encrypts what is new, with its newest secret. */
 export interface ChosenKey {
   readonly arn: string;
@@ -121,7 +127,7 @@ export interface ServiceParts {
   /** Access keys that are made while the cluster runs, for `s3.admin.createkey` and the others. */
   readonly adminKeys: AdminKeys;
   /** Copying to other sites; absent: there is none. */
-  readonly adminReplication?: AdminAnswer<'AdminReplication'>;
+  readonly adminReplication?: AdminReplication;
   /** Absent: nothing is encrypted under keys of the cluster. */
   readonly keyService?: KeyService;
   /**

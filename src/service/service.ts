@@ -21,6 +21,7 @@ import { publicAccessOperations } from './public-access/operations.ts';
 import { quotaOperations } from './quota/operations.ts';
 import { rateLimitOperations } from './rate-limits/operations.ts';
 import { replicationOperations } from './replication/operations.ts';
+import { replicationStatusOperations } from './replication-status/operations.ts';
 import { taggingOperations } from './tagging/operations.ts';
 import { versioningOperations } from './versioning/operations.ts';
 import { websiteOperations } from './website/operations.ts';
@@ -63,6 +64,7 @@ export function createService(parts: ServiceParts): OperationTable {
     ...quotaOperations(parts),
     ...rateLimitOperations(parts),
     ...replicationOperations(parts),
+    ...replicationStatusOperations(parts),
     ...taggingOperations(parts),
     ...versioningOperations(parts),
     ...websiteOperations(parts),

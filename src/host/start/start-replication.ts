@@ -1,37 +1,34 @@
-// Copying to other sites, on a node that may have to do it: one of them has the lease.
+// Starts replication on a node. Every node takes part in the election, and answers operators.
 
-import type { KvBucket } from '../../bus/kv-bucket.ts';
 import type { Bus } from '../../bus/connection.ts';
-import { StreamAdmin } from '../../bus/stream-admin.ts';
+import type { KvBucket } from '../../bus/kv-bucket.ts';
 import type { Config } from '../../config/config.ts';
 import { destinationOf } from '../../contracts/replica.ts';
-import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { PublisherLease } from '../../events/publisher-lease.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Runtime } from '../node-settings.ts';
-import { leaseBucket } from './start-events.ts';
+import { openChangeFeed } from '../../replication/change-feed.ts';
+import { Controls } from '../../replication/controls.ts';
 import { Destinations } from '../../replication/destination.ts';
 import { OpenUploads } from '../../replication/open-uploads.ts';
-import { RemoteSite } from '../../replication/remote-site.ts';
-import { ReplicationReport } from '../../replication/replication-report.ts';
+import type { RemoteSite } from '../../replication/remote-site.ts';
 import { Replicator } from '../../replication/replicator.ts';
 import { abortUpload } from '../../replication/send-parts.ts';
-import { OPEN_UPLOADS, SiteLine, type SiteLineParts } from '../../replication/site-line.ts';
 import { SitePace } from '../../replication/site-pace.ts';
+import { OPEN_UPLOADS, SiteReplicator } from '../../replication/site-replicator.ts';
 import type { ReplicationSites } from '../../replication/sites/replication-sites.ts';
+import { SavedCounts } from '../../replication/status/saved-counts.ts';
+import { StatusReport } from '../../replication/status/status-report.ts';
+import { UnreplicatedVersions } from '../../replication/status/unreplicated-versions.ts';
 import { TransferGate } from '../../replication/transfer-gate.ts';
+import { VersionReader } from '../../replication/version-reader.ts';
+import type { AdminReplication } from '../../service/handler.ts';
+import type { Runtime } from '../node-settings.ts';
+import { leaseBucket } from './start-events.ts';
 
 const LEASE_KEY = 'replicator';
-/** Holds a value while the copying is paused. */
-const PAUSED_KEY = 'replication-paused';
-/** Its revision grows with every wish to have the copies looked at. */
-const DOUBT_KEY = 'replication-doubt';
-const WRITE_TRIES_MAX = 10;
-const WRITE_AGAIN_MS = 50;
 
 export interface ReplicationPlan {
   readonly config: Config;
@@ -43,64 +40,69 @@ export interface ReplicationPlan {
 }
 
 export interface Replication {
-  readonly answer: (request: RequestOf<'AdminReplication'>) => Promise<ReplyOf<'AdminReplication'>>;
+  readonly answer: AdminReplication;
   stop(): Promise<void>;
 }
 
 export function startReplication(plan: ReplicationPlan, runtime: Runtime): Replication {
-  const { config, self, bus, metadata, objects } = plan;
+  const { config, self, bus, metadata, objects, sites } = plan;
   const { clock, random, metrics } = runtime;
-  const connection = bus.control;
+  const log = runtime.log.child({ part: 'replication' });
   const values = leaseBucket({ config, bus }, runtime);
   const holder = `${self}.${random.bytes(6).toString('hex')}`;
-  const isPaused = async (): Promise<boolean> => {
-    const kept = await values.read(PAUSED_KEY);
-    return kept !== undefined && kept.payload.length > 0;
-  };
-  const log = runtime.log.child({ part: 'replication' });
-  const sites = config.sites.map((site) => new RemoteSite(site, clock, log));
-  const report = new ReplicationReport(clock, metrics, sites);
-  const common = { metadata, objects, values, report, clock, random, log };
+  const newRequestId = (): string => random.bytes(8).toString('hex').toUpperCase();
+  const reader = new VersionReader(metadata.versions);
+  const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, log };
+  const controls = new Controls(values, clock);
+  const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
   const replicator = new Replicator({
-    connection,
-    admin: () => StreamAdmin.open(connection),
-    linesOf: (bucketOf) =>
-      sites.map((site, index) => lineTo({ site, isDefault: index === 0, bucketOf, ...common })),
-    metadata,
-    lease: new PublisherLease({ values, clock, holder, key: LEASE_KEY }),
-    isPaused,
-    doubt: async () => (await values.read(DOUBT_KEY))?.sequence ?? 0,
+    ...common,
+    controls,
     report,
-    clock,
-    random,
-    log,
+    lease: new PublisherLease({ values, clock, holder, key: LEASE_KEY }),
+    openFeed: (listener, signal) => openChangeFeed({ connection: bus.control, ...common }, listener, signal),
+    newSiteReplicator: (access, signal) => {
+      const { site } = access;
+      const transfers = {
+        metadata,
+        isDefault: site.config.name === config.sites[0]?.name,
+        destinations: new Destinations(clock),
+        uploads: openUploadsAt(site, values),
+        gate: new TransferGate(clock),
+        pace: new SitePace(site.config, clock),
+      };
+      const onResult = report.count.bind(report, site.config.name);
+      return new SiteReplicator({ ...common, ...access, ...transfers, onResult }, signal);
+    },
   });
-  // Without another site there is nothing to do, and no lease to be held.
-  if (sites.length > 0) replicator.start();
+  const versions = new UnreplicatedVersions({ ...common, term: () => replicator.term });
+  replicator.start();
   return {
-    answer: async ({ action }) => {
-      if (action === 'verify') await write(values, clock, DOUBT_KEY, Buffer.from(holder));
-      else if (action !== undefined)
-        await write(values, clock, PAUSED_KEY, action === 'pause' ? Buffer.from('paused') : undefined);
-      return report.answer();
+    answer: {
+      status: async (request) => {
+        const site = request.refill?.site;
+        if (site !== undefined && !(await sites.refresh()).some((known) => known.config.name === site))
+          throw new S3Error(
+            'InvalidRequest',
+            `There is no site ${site}. \`predastore site list\` names them.`,
+          );
+        await controls.request(request);
+        return report.answer(replicator.term);
+      },
+      list: (request) => versions.list(request),
+      retry: (request) => versions.retry(request),
     },
     stop: async () => {
       const stopped = replicator.stop();
-      // A copy under way is sent again later: a slow line must not hold up the end of this node.
-      await Promise.all(sites.map((site) => site.close()));
+      // A slow transfer must not hold up the shutdown. The next leader sends it again.
+      await sites.close();
       await stopped;
     },
   };
 }
 
-type LinePlan = Pick<
-  SiteLineParts,
-  'site' | 'isDefault' | 'bucketOf' | 'metadata' | 'objects' | 'report' | 'clock' | 'random' | 'log'
-> & { readonly values: KvBucket };
-
-function lineTo({ values, ...plan }: LinePlan): SiteLine {
-  const { site, clock, random } = plan;
-  const uploads = new OpenUploads({
+function openUploadsAt(site: RemoteSite, values: KvBucket): OpenUploads {
+  return new OpenUploads({
     values,
     prefix: `replication-upload.${site.config.name}`,
     places: OPEN_UPLOADS,
@@ -109,32 +111,4 @@ function lineTo({ values, ...plan }: LinePlan): SiteLine {
       if (to !== undefined) await abortUpload(site.bucket(to.bucket), upload);
     },
   });
-  return new SiteLine({
-    ...plan,
-    uploads,
-    destinations: new Destinations(clock),
-    gate: new TransferGate(clock),
-    pace: new SitePace(site.config, clock),
-    newRequestId: () => random.bytes(8).toString('hex').toUpperCase(),
-  });
-}
-
-/** Every node hears a wish at the same time: whoever is first writes it for all. What another one is writing cannot be read yet. */
-async function write(
-  values: KvBucket,
-  clock: Clock,
-  key: string,
-  value: Uint8Array | undefined,
-): Promise<void> {
-  let first: number | undefined;
-  for (let tries = 0; tries < WRITE_TRIES_MAX; tries += 1) {
-    const kept = await values.read(key);
-    const sequence = kept?.sequence ?? 0;
-    first ??= sequence;
-    const isSet = kept !== undefined && kept.payload.length > 0;
-    if (value === undefined ? !isSet : isSet && sequence > first) return;
-    if ((await values.write({ key, value, expectedSequence: sequence })).kind === 'written') return;
-    await clock.sleep(WRITE_AGAIN_MS);
-  }
-  throw new S3Error('ServiceUnavailable', 'others change it all the time: look again');
 }

@@ -456,38 +456,6 @@ export const adminKmsUse = operation('AdminKmsUse', {
   },
 });
 
-export const adminReplication = operation('AdminReplication', {
-  about:
-    'Says how the copying to other sites goes, and has it pause. Every node answers; one of them copies.',
-  subject: 's3.admin.replication',
-  everyNode: true,
-  errors: ['InvalidRequest', 'ServiceUnavailable'],
-  request: {
-    action: oneOf(
-      ['pause', 'resume', 'verify'],
-      'For the cluster, within seconds. `verify`: asks the other site for every version that counts as copied, and copies again what it lacks. Absent: only tells.',
-    ).optional(),
-  },
-  reply: {
-    state: oneOf(['copying', 'paused', 'elsewhere'], '`elsewhere`: another node copies, or nobody has to.'),
-    waiting_keys: integer(Number.MAX_SAFE_INTEGER, 'Keys with versions to copy, as far as they were found.'),
-    waiting_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of these versions.').optional(),
-    oldest: text(64, 'Since when the first of them waits, ISO 8601; empty: none does.'),
-    copied: integer(Number.MAX_SAFE_INTEGER, 'Versions copied since this node started.'),
-    copied_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of them.'),
-    refused: integer(Number.MAX_SAFE_INTEGER, 'Versions that another site refused for good.'),
-    problem: text(8192, 'Why the last one did not go through; empty: it did.'),
-    sites: list(
-      1000,
-      object({
-        name: text(64, 'As the configuration has it.'),
-        way: oneOf(['quic', 'https', 'http'], 'How its last answer came.'),
-      }),
-      'Those that have answered this node.',
-    ).optional(),
-  },
-});
-
 export const adminListKeys = operation('AdminListKeys', {
   about: 'Says which access keys there are beside those of the configuration, without their secrets.',
   subject: 's3.admin.listkeys',

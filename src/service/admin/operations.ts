@@ -42,10 +42,6 @@ export const adminOperations = (parts: ServiceParts & HealthSource) => {
       if (parts.keyService === undefined) throw new S3Error('NotImplemented');
       return { result: await parts.keyService.use(request) };
     }),
-    AdminReplication: untyped<'AdminReplication'>(async (request) => {
-      if (parts.adminReplication === undefined) throw new S3Error('InvalidRequest', 'no node copies here');
-      return { result: await parts.adminReplication(request) };
-    }),
     AdminListKeys: untyped<'AdminListKeys'>(async (request) => ({ result: await adminKeys.list(request) })),
     AdminLimitKey: untyped<'AdminLimitKey'>(async (request) => ({ result: await adminKeys.limit(request) })),
     AdminRevokeKey: untyped<'AdminRevokeKey'>(async (request) => ({

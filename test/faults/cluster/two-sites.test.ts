@@ -4,13 +4,14 @@
 // With FAULTS_SECONDS trouble goes on at random for so long (`make test-faults`).
 
 import { createHash, randomBytes } from 'node:crypto';
-import { copyFile, mkdtemp, rm } from 'node:fs/promises';
+import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
   CompleteMultipartUploadCommand,
   CreateBucketCommand,
   CreateMultipartUploadCommand,
+  DeleteBucketReplicationCommand,
   DeleteObjectCommand,
   GetObjectCommand,
   GetObjectTaggingCommand,
@@ -20,6 +21,7 @@ import {
   PutBucketReplicationCommand,
   PutBucketVersioningCommand,
   PutObjectCommand,
+  PutObjectLockConfigurationCommand,
   PutObjectTaggingCommand,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
@@ -27,6 +29,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { PROFILES } from '../../support/faults/links.ts';
 import { SiteLine } from '../../support/faults/site-line.ts';
+import { commandsIn, runCommand } from '../../support/manual-steps.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { nativeCore } from '../../../src/native/addon.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
@@ -91,16 +94,16 @@ async function replicate(cluster, more) {
   await cluster.s3(1, 5).send(new PutBucketReplicationCommand({ Bucket, ReplicationConfiguration }));
 }
 
-async function uploadInParts(Key, parts) {
+async function uploadInParts(Key, parts, bucket = Bucket) {
   const client = edge.s3(1, 5);
-  const { UploadId } = await client.send(new CreateMultipartUploadCommand({ Bucket, Key }));
+  const { UploadId } = await client.send(new CreateMultipartUploadCommand({ Bucket: bucket, Key }));
   const Parts = [];
   for (const [index, Body] of parts.entries()) {
-    const part = { Bucket, Key, UploadId, PartNumber: index + 1, Body };
+    const part = { Bucket: bucket, Key, UploadId, PartNumber: index + 1, Body };
     const { ETag, ChecksumCRC32 } = await client.send(new UploadPartCommand(part));
     Parts.push({ PartNumber: index + 1, ETag, ChecksumCRC32 });
   }
-  const upload = { Bucket, Key, UploadId, MultipartUpload: { Parts } };
+  const upload = { Bucket: bucket, Key, UploadId, MultipartUpload: { Parts } };
   await client.send(new CompleteMultipartUploadCommand(upload));
 }
 
@@ -295,31 +298,100 @@ test(
   180_000 + seconds * 2_000,
 );
 
-/** The steps of docs/replication.md, "When a site is lost". */
+/** Writes one object of every class into a new bucket. */
+async function writeEveryClass(cluster, at) {
+  const client = cluster.s3(1, 5);
+  const put = (Key, more = {}) =>
+    client.send(new PutObjectCommand({ ...at, Key, Body: randomBytes(100), ...more }));
+  await client.send(new CreateBucketCommand(at));
+  for (const Key of ['before versioning', 'replaced', 'deleted']) await put(Key);
+  await client.send(new PutBucketVersioningCommand({ ...at, VersioningConfiguration: ENABLED }));
+  const ObjectLockConfiguration = { ObjectLockEnabled: 'Enabled' };
+  await client.send(new PutObjectLockConfigurationCommand({ ...at, ObjectLockConfiguration }));
+  await put('replaced');
+  await client.send(new DeleteObjectCommand({ ...at, Key: 'deleted' }));
+  await put('plain', { Tagging: 'a=b' });
+  await put('kms', { ServerSideEncryption: 'aws:kms' });
+  const lock = { ObjectLockMode: 'COMPLIANCE', ObjectLockRetainUntilDate: new Date('2100-01-01') };
+  await put('locked', { ...lock, ObjectLockLegalHoldStatus: 'ON' });
+  await uploadInParts('parts', [randomBytes(5 * MIB), randomBytes(1)], at.Bucket);
+}
+
+/** What clients can read of every version. A replica of a null version has an id, so ids are left out. */
+async function everythingIn(cluster, at) {
+  const client = cluster.s3(1, 5);
+  const { Versions, DeleteMarkers } = await client.send(new ListObjectVersionsCommand(at));
+  const found = DeleteMarkers.map(({ Key, IsLatest, LastModified }) => [Key, IsLatest, LastModified]);
+  for (const { Key, VersionId, IsLatest, LastModified, ETag } of Versions) {
+    const object = await client.send(new GetObjectCommand({ ...at, Key, VersionId }));
+    const bytes = await object.Body.transformToByteArray();
+    const lock = [object.ObjectLockMode, object.ObjectLockRetainUntilDate, object.ObjectLockLegalHoldStatus];
+    const digest = createHash('sha256').update(bytes).digest('hex');
+    found.push([
+      Key,
+      IsLatest,
+      LastModified,
+      ETag,
+      digest,
+      object.ServerSideEncryption,
+      object.TagCount,
+      ...lock,
+    ]);
+  }
+  return found;
+}
+
+/** Runs the commands of the manual that fill the empty site `to` from `from`, which reaches it over `link`. */
+async function fillAsDocumented({ from, to, link, name }) {
+  const steps = commandsIn('docs/replication.md', 'Failover and disaster recovery');
+  const [atNewSite, atSurvivor, [check]] = steps.map((commands) =>
+    commands.map((words) => words.map((word) => word.replace(/^rebuilt$|(?<=:)rebuilt(?=:)/, name))),
+  );
+  const account = { 111122223333: TEST_CREDENTIALS.accountId };
+  let output;
+  for (const command of atNewSite) output = await runCommand(to, command, account);
+  const [, keyId, secret] = /KEY_ID='?(\w+).*ACCESS_KEY='?([^'\s]+)/s.exec(output);
+  const secretFile = join(certificates, `${name}.secret`);
+  await writeFile(secretFile, secret, { mode: 0o600 });
+  const examples = {
+    ...account,
+    'https://10.9.0.2:8443': link.endpoint,
+    'PDSK…': keyId,
+    'rebuilt.secret': secretFile,
+    'rebuilt-ca.pem': join(to.directory, 'certs', 'ca.pem'),
+  };
+  for (const command of atSurvivor) await runCommand(from, command, examples);
+  await until(() => runCommand(from, check), 60_000 + seconds * 3_000);
+}
+
 test(
-  'a site takes over from one that is lost, and gives everything to the one in its place',
+  'a site that is rebuilt as the manual says gets every class of object',
   async () => {
     for (const way of [line, lineBack]) way.shape(PROFILES.lan);
-    for (const [Key, cluster] of [
-      ['from the edge', edge],
-      ['from the centre', centre],
-    ])
-      await cluster.s3(1).send(new PutObjectCommand({ Bucket, Key, Body: Key }));
-    await untilSame();
+    for (const cluster of [edge, centre])
+      await cluster.s3(1, 5).send(new DeleteBucketReplicationCommand({ Bucket }));
+    const at = { Bucket: 'photos' };
+    await writeEveryClass(edge, at);
+    await fillAsDocumented({ from: edge, to: centre, link: line, name: 'survivor' });
+    const before = await everythingIn(edge, at);
+    expect(before).toHaveLength(9);
+    expect(await everythingIn(centre, at)).toEqual(before);
+
     const lost = edge;
-    for (const node of [1, 2, 3]) await lost.powerOff(node);
+    await Promise.all([1, 2, 3].map((node) => lost.powerOff(node)));
     const client = centre.s3(1, 5);
-    await client.send(new PutObjectCommand({ Bucket, Key: 'both/0', Body: 'written after the loss' }));
-    await client.send(new DeleteObjectCommand({ Bucket, Key: 'both/1' }));
+    await client.send(
+      new PutObjectCommand({ ...at, Key: 'kms', Body: 'later', ServerSideEncryption: 'aws:kms' }),
+    );
+    await client.send(new DeleteObjectCommand({ ...at, Key: 'plain' }));
     edge = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
     await lost.close();
-    await makeBucket(edge);
-    await copyFile(join(edge.directory, 'certs', 'ca.pem'), join(certificates, 'edge.pem'));
     lineBack.leadTo(edge.endpoint(1));
-    await replicate(centre, { ExistingObjectReplication: ENABLED });
-    const { code, text } = await centre.predastore('replication', 'verify');
-    expect([code, code === 0 ? '' : text]).toEqual([0, '']);
-    await untilSame(60_000 + seconds * 3_000);
+    await fillAsDocumented({ from: centre, to: edge, link: lineBack, name: 'rebuilt' });
+    // No waiting here: the status said that everything has arrived.
+    const after = await everythingIn(edge, at);
+    expect(after).toHaveLength(11);
+    expect(after).toEqual(await everythingIn(centre, at));
   },
   180_000 + seconds * 3_000,
 );

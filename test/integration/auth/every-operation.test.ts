@@ -220,6 +220,8 @@ const ELSEWHERE: readonly OperationName[] = [
   'AdminSetSite',
   'AdminListSites',
   'AdminRemoveSite',
+  'AdminReplicationList',
+  'AdminReplicationRetry',
   'AdminSetQuota',
   'AdminUsage',
   'AdminSetRateLimit',

@@ -1,6 +1,7 @@
 // A site in simulated time: the real service, object store and replication on in-memory metadata and shards.
 
 import { createBucketStore } from '../../../src/buckets/stored-buckets.ts';
+import { destinationOf } from '../../../src/contracts/replica.ts';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { collect } from '../../../src/core/body.ts';
 import { declaredHandler } from '../../../src/gateway/declared-operation.ts';
@@ -8,15 +9,25 @@ import { parseXml } from '../../../src/gateway/xml-parser.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { Destinations } from '../../../src/replication/destination.ts';
 import { OpenUploads } from '../../../src/replication/open-uploads.ts';
-import { SiteLine } from '../../../src/replication/site-line.ts';
 import { SitePace } from '../../../src/replication/site-pace.ts';
+import { SiteReplicator } from '../../../src/replication/site-replicator.ts';
+import { statesOf } from '../../../src/replication/status/version-state.ts';
 import { TransferGate } from '../../../src/replication/transfer-gate.ts';
+import { VersionReader } from '../../../src/replication/version-reader.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { ServiceBench } from '../../support/service-bench.ts';
 
 const Bucket = 'film';
 const BODY_BYTES_MAX = 10_000;
 export const ENABLED = { Status: 'Enabled' };
+
+const sitesWith = (defaultName) => ({
+  route: (_bucket, { Destination }) => ({
+    kind: 'allowed',
+    siteName: destinationOf(Destination.Bucket).site || defaultName,
+    bucket: Bucket,
+  }),
+});
 
 export function ruleTo(site, more = {}) {
   const Destination = { Bucket: `arn:aws:s3:${site}::${Bucket}` };
@@ -29,7 +40,8 @@ export class Site {
   #bench;
   #buckets;
   #service;
-  #lines = [];
+  #replicators = [];
+  #isPending = false;
   #running = new AbortController();
   #serving = Promise.resolve();
   /** What survives a change of the replicating node. */
@@ -96,11 +108,11 @@ export class Site {
   /** Starts replication as on a node that takes over. `destinations`: for each site's name, what sends it a request. */
   start(destinations) {
     this.#running = new AbortController();
-    this.#lines = Object.entries(destinations).map(([name, send]) => this.#lineTo(name, send));
-    this.#serving = Promise.all(this.#lines.map((line) => line.serve(this.#running.signal)));
+    this.#replicators = Object.entries(destinations).map(([name, send]) => this.#replicatorFor(name, send));
+    this.#serving = Promise.all(this.#replicators.map((replicator) => replicator.run()));
   }
 
-  #lineTo(name, send) {
+  #replicatorFor(name, send) {
     const clock = this.#clock;
     const { objects, metadata } = this.#bench;
     const values = {
@@ -110,22 +122,29 @@ export class Site {
         return { kind: 'written', sequence: 1 };
       },
     };
-    return new SiteLine({
-      objects,
-      metadata,
-      site: { config: { name }, bucket: () => ({ siteName: name, send }) },
-      isDefault: true,
-      bucketOf: async () => this.bucket,
-      destinations: new Destinations(clock),
-      uploads: new OpenUploads({ values, prefix: name, places: 4, abort: async () => {} }),
-      gate: new TransferGate(clock),
-      pace: new SitePace({}, clock),
-      report: { count: () => {}, trouble: () => {} },
-      newRequestId: () => this.#bench.requestId(),
-      clock,
-      random: this.#random,
-      log: silentLogger,
-    });
+    return new SiteReplicator(
+      {
+        sites: sitesWith(name),
+        reader: new VersionReader(metadata.versions),
+        pendingOnly: () => ({}),
+        isRefill: () => false,
+        objects,
+        metadata,
+        site: { config: { name }, bucket: () => ({ siteName: name, send }) },
+        isDefault: true,
+        bucketOf: () => this.bucket,
+        destinations: new Destinations(clock),
+        uploads: new OpenUploads({ values, prefix: name, places: 4, abort: async () => {} }),
+        gate: new TransferGate(clock),
+        pace: new SitePace({}, clock),
+        onResult: () => {},
+        newRequestId: () => this.#bench.requestId(),
+        clock,
+        random: this.#random,
+        log: silentLogger,
+      },
+      this.#running.signal,
+    );
   }
 
   stop() {
@@ -133,17 +152,20 @@ export class Site {
     return this.#serving;
   }
 
-  /** Queues what is owed, or with `verify` everything, as the replicator's scan does. */
+  /** Queues what is pending, as the change feed does. With `verify` it starts a verification. */
   async scan({ verify = false } = {}) {
     const versions = await this.versions();
-    for (const line of this.#lines)
-      for (const version of versions)
-        if (line.wanted(this.bucket, version, verify).length > 0)
-          line.backlog.add({ bucketId: this.bucket.id, key: version.key, isDoubted: verify });
+    for (const replicator of this.#replicators) {
+      if (verify) replicator.scan(this.bucket, true);
+      for (const version of versions) replicator.notify(this.bucket, version);
+    }
+    const states = versions.flatMap((version) => statesOf(sitesWith(''), this.bucket, version));
+    this.#isPending = states.some(({ state }) => state === 'pending');
   }
 
+  /** As of the last scan. */
   get isIdle() {
-    return this.#lines.every(({ backlog }) => backlog.size === 0);
+    return !this.#isPending && !this.#replicators.some(({ isVerifying }) => isVerifying);
   }
 
   /** By key, then newest first. */

@@ -2,7 +2,6 @@
 
 import { Readable } from 'node:stream';
 import { describe, expect, test } from '@jest/globals';
-import { Backlog } from '../../../src/replication/backlog.ts';
 import { OpenUploads } from '../../../src/replication/open-uploads.ts';
 import { planParts } from '../../../src/replication/part-plan.ts';
 import { SitePace } from '../../../src/replication/site-pace.ts';
@@ -123,39 +122,6 @@ describe('the pace of a site', () => {
     void pace.begin(new AbortController().signal).then(() => (begun = new Date(clock.nowMs())));
     for (let hour = 6; hour < 23; hour += 1) await clock.advance(3_600_000);
     expect([begun.getHours(), begun.getMinutes()]).toEqual([22, 0]);
-  });
-});
-
-describe('what waits for a site', () => {
-  const signal = new AbortController().signal;
-  const found = (key, ...sizes) => ({ bucketId: 'b', key, sizes: new Map(sizes) });
-
-  test('is counted in bytes: each version once, until it is there', async () => {
-    const backlog = new Backlog(new ManualClock());
-    backlog.add(found('a', ['v1', 100]));
-    backlog.add(found('a', ['v2', 50]));
-    // The stream tells of a version again when the next one takes its place.
-    backlog.add(found('a', ['v1', 100]));
-    backlog.add(found('b', ['v1', 7]));
-    expect([backlog.size, backlog.bytes]).toEqual([2, 157]);
-    const taken = await backlog.take('small', signal);
-    backlog.add(found('a', ['v3', 1000]));
-    expect(backlog.bytes).toBe(1157);
-    // It is large: others send it.
-    backlog.add(taken, 'large');
-    backlog.done(taken);
-    expect(backlog.bytes).toBe(1157);
-    for (const line of ['small', 'small', 'large']) backlog.done(await backlog.take(line, signal));
-    expect([backlog.size, backlog.bytes]).toEqual([0, 0]);
-  });
-
-  test('is forgotten when another node goes on', async () => {
-    const backlog = new Backlog(new ManualClock());
-    for (const key of ['a', 'b']) backlog.add(found(key, ['v', 10]));
-    const taken = await backlog.take('small', signal);
-    backlog.clear();
-    backlog.done(taken);
-    expect([backlog.size, backlog.bytes]).toEqual([0, 0]);
   });
 });
 

@@ -1,0 +1,92 @@
+// Runs the scans that fill the backlog of one site: at most one for each bucket, and independently of each other.
+
+import { messageOf } from '../core/errors.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+
+const LATER_MS = 60_000;
+const AFTER_FAILURE_MS = 5_000;
+
+export interface ScanSchedulerParts {
+  readonly scan: (bucketId: string, verify: boolean) => Promise<void>;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+interface Request {
+  readonly verify: boolean;
+  readonly delayMs: number;
+}
+
+interface BucketScans {
+  /** The scan that begins when the running one has ended. */
+  next: Request | undefined;
+  isVerifying: boolean;
+  /** Ends the delay before `next`. */
+  wake: AbortController;
+  done: Promise<void>;
+}
+
+export class ScanScheduler {
+  readonly #parts: ScanSchedulerParts;
+  readonly #buckets = new Map<string, BucketScans>();
+  #isClosed = false;
+
+  constructor(parts: ScanSchedulerParts) {
+    this.#parts = parts;
+  }
+
+  get isVerifying(): boolean {
+    return [...this.#buckets.values()].some(({ isVerifying, next }) => isVerifying || next?.verify === true);
+  }
+
+  /** Requests that arrive before the scan begins are merged into one. */
+  request(bucketId: string, verify: boolean, when: 'now' | 'later'): void {
+    if (this.#isClosed) return;
+    const request = { verify, delayMs: when === 'now' ? 0 : LATER_MS };
+    const known = this.#buckets.get(bucketId);
+    if (known !== undefined) {
+      known.next = merged(known.next, request);
+      if (when === 'now') known.wake.abort();
+      return;
+    }
+    const scans = { next: request, isVerifying: false, wake: new AbortController(), done: Promise.resolve() };
+    this.#buckets.set(bucketId, scans);
+    scans.done = this.#run(bucketId, scans);
+  }
+
+  /** Begins no further scan, and waits for the running ones. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const { wake } of this.#buckets.values()) wake.abort();
+    await Promise.all([...this.#buckets.values()].map(({ done }) => done));
+  }
+
+  async #run(bucketId: string, scans: BucketScans): Promise<void> {
+    while (scans.next !== undefined && !this.#isClosed) {
+      scans.wake = new AbortController();
+      if (scans.next.delayMs > 0) await this.#parts.clock.sleep(scans.next.delayMs, scans.wake.signal);
+      await this.#scan(bucketId, scans);
+    }
+    this.#buckets.delete(bucketId);
+  }
+
+  async #scan(bucketId: string, scans: BucketScans): Promise<void> {
+    if (this.#isClosed) return;
+    const verify = scans.next?.verify === true;
+    scans.next = undefined;
+    scans.isVerifying = verify;
+    try {
+      await this.#parts.scan(bucketId, verify);
+    } catch (error) {
+      this.#parts.log.warn('a replication scan failed and will be repeated', { reason: messageOf(error) });
+      scans.next = merged(scans.next, { verify, delayMs: AFTER_FAILURE_MS });
+    }
+    scans.isVerifying = false;
+  }
+}
+
+function merged(known: Request | undefined, request: Request): Request {
+  if (known === undefined) return request;
+  return { verify: known.verify || request.verify, delayMs: Math.min(known.delayMs, request.delayMs) };
+}

@@ -1,0 +1,139 @@
+// The operations with which operators monitor and control replication.
+
+import { operation } from '../../contracts/declaration.ts';
+import { dictionary, flag, integer, list, object, oneOf, text } from '../../contracts/shape.ts';
+import { REPLICATION_LIST_VERSIONS_MAX } from '../../core/limits.ts';
+
+const COUNT = Number.MAX_SAFE_INTEGER;
+const SITES_MAX = 10_000;
+const STATES = ['pending', 'failed', 'excluded'] as const;
+
+const counts = {
+  waiting_keys: integer(
+    COUNT,
+    'Keys with pending versions. The total is at least 1 unless the counts are `exact` and no verification runs.',
+  ),
+  waiting_bytes: integer(COUNT, 'Bytes of the pending versions.'),
+  oldest: text(
+    64,
+    'When the oldest pending version was written or changed, ISO 8601; empty if there is none.',
+  ),
+  pending_versions: integer(COUNT, 'Versions that are still to be sent, counted once for each destination.'),
+  failed_versions: integer(
+    COUNT,
+    'Versions that a destination refused. They are sent again only after a retry.',
+  ),
+  excluded_versions: integer(COUNT, 'Versions that match the filter of a rule but are not sent.'),
+  excluded: dictionary(64, integer(COUNT), { about: 'The excluded versions by cause.' }),
+};
+
+const bySite = list(
+  SITES_MAX,
+  object({
+    site: text(255, 'Empty for rules that name no known site.'),
+    ...counts,
+    problem: text(8192, 'Why versions are not reaching this site; empty if there is no problem.'),
+  }),
+  'The counts for each site.',
+);
+
+export const adminReplication = operation('AdminReplication', {
+  about:
+    'Reports the status of replication, or pauses, resumes or verifies it. Every node answers; one of them replicates.',
+  subject: 's3.admin.replication',
+  everyNode: true,
+  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  request: {
+    action: oneOf(
+      ['pause', 'resume', 'verify'],
+      'Applies to the whole cluster within seconds. `verify` asks the destinations for every replicated version and sends again what they lack.',
+    ).optional(),
+    refill: object(
+      { site: text([1, 64]), bucket: text([1, 255], 'Only this source bucket.').optional() },
+      'With `verify`: also sends replicas back to this site that came from it, even if they were deleted there on purpose. It replaces an unfinished refill.',
+    ).optional(),
+  },
+  reply: {
+    state: oneOf(
+      ['copying', 'paused', 'elsewhere'],
+      '`elsewhere`: this node does not replicate, and its counts are 0.',
+    ),
+    waiting_keys: counts.waiting_keys,
+    waiting_bytes: counts.waiting_bytes.optional(),
+    oldest: counts.oldest,
+    pending_versions: counts.pending_versions.optional(),
+    failed_versions: counts.failed_versions.optional(),
+    excluded_versions: counts.excluded_versions.optional(),
+    excluded: counts.excluded.optional(),
+    by_site: bySite.optional(),
+    exact: flag('The counts include every write that was acknowledged before the request.').optional(),
+    verifying: flag('A verification has been requested and has not finished.').optional(),
+    last_report: object(
+      { ...counts, by_site: bySite },
+      'With `elsewhere`, if any bucket has rules: the counts that the replicating node saved last.',
+    ).optional(),
+    copied: integer(COUNT, 'Versions that this node has replicated since it started.'),
+    copied_bytes: integer(COUNT, 'Bytes of these versions.'),
+    refused: integer(COUNT, 'Versions that destinations have refused since this node started.'),
+    problem: text(8192, 'Why versions are not reaching some site; empty if there is no problem.'),
+    sites: list(
+      1000,
+      object({
+        name: text(64, 'The name of the site.'),
+        way: oneOf(['quic', 'https', 'http'], 'The protocol of its last answer.'),
+      }),
+      'The sites that have answered this node.',
+    ).optional(),
+  },
+});
+
+const selection = {
+  bucket: text([1, 255], 'Only this bucket.').optional(),
+  site: text(255, 'Only this site.').optional(),
+  after: text(8192, '`next` of the previous page.').optional(),
+};
+const next = text(
+  8192,
+  'Where the next page begins; empty after the last page. A page before that may be empty.',
+);
+
+export const adminReplicationList = operation('AdminReplicationList', {
+  about:
+    'Lists pending, failed and excluded versions by bucket and key. Only the replicating node knows why a pending version waits.',
+  subject: 's3.admin.replicationlist',
+  readOnly: true,
+  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  request: {
+    ...selection,
+    state: oneOf(STATES, 'Only versions in this state.').optional(),
+    limit: integer([1, REPLICATION_LIST_VERSIONS_MAX], 'The most versions in the page.').optional(),
+  },
+  reply: {
+    versions: list(
+      SITES_MAX,
+      object({
+        bucket: text(255),
+        key: text(1024),
+        version_id: text(64),
+        size: integer(COUNT),
+        modified: text(64, 'ISO 8601.'),
+        site: text(255),
+        destination: text(2048, 'The ARN in the rule.'),
+        state: oneOf(STATES),
+        exclusion: text(64, 'The cause of an exclusion, as in `excluded` of the status.').optional(),
+        reason: text(8192, 'Empty for a pending version that only waits for its turn.'),
+      }),
+      'One entry for each version and destination.',
+    ),
+    next,
+  },
+});
+
+export const adminReplicationRetry = operation('AdminReplicationRetry', {
+  about:
+    'Makes one page of failed versions pending again. The replicating node also retries delayed versions at once.',
+  subject: 's3.admin.replicationretry',
+  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  request: selection,
+  reply: { retried: integer(COUNT, 'Versions that are pending again.'), next },
+});

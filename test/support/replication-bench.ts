@@ -1,0 +1,213 @@
+// The real replication leader on in-memory metadata, in simulated time. The destination is an S3 store that the test
+// can break, and the change feed delivers whatever changed in the metadata.
+
+import { collect } from '../../src/core/body.ts';
+import { encodeObject } from '../../src/metadata/records/record-codec.ts';
+import { objectSubject } from '../../src/metadata/subjects.ts';
+import { silentLogger } from '../../src/platform/log.ts';
+import { createMetrics } from '../../src/platform/prometheus.ts';
+import { Controls } from '../../src/replication/controls.ts';
+import { Destinations } from '../../src/replication/destination.ts';
+import { OpenUploads } from '../../src/replication/open-uploads.ts';
+import { Replicator } from '../../src/replication/replicator.ts';
+import { SitePace } from '../../src/replication/site-pace.ts';
+import { SiteReplicator } from '../../src/replication/site-replicator.ts';
+import { SavedCounts } from '../../src/replication/status/saved-counts.ts';
+import { StatusReport } from '../../src/replication/status/status-report.ts';
+import { UnreplicatedVersions } from '../../src/replication/status/unreplicated-versions.ts';
+import { TransferGate } from '../../src/replication/transfer-gate.ts';
+import { VersionReader } from '../../src/replication/version-reader.ts';
+import { ManualClock } from './manual-clock.ts';
+import { someBucket } from './metadata-planes.ts';
+import { ObjectBench } from './object-bench.ts';
+import { SeededChance } from './seeded-chance.ts';
+
+const FEED_DELAY_MS = 250;
+const ROUND_TRIP_MS = 20;
+
+export function memoryValues() {
+  const stored = new Map();
+  let sequence = 0;
+  return {
+    stored,
+    read: async (key) => stored.get(key),
+    write: async ({ key, value = new Uint8Array(0) }) => {
+      sequence += 1;
+      stored.set(key, { payload: value, sequence });
+      return { kind: 'written', sequence };
+    },
+  };
+}
+
+export class ReplicationBench {
+  clock = new ManualClock();
+  values = memoryValues();
+  controls = new Controls(this.values, this.clock);
+  /** `bucket/key` of every object that the destination stored, in order. */
+  received = [];
+  /** May throw, or return a refusal, in place of the destination. */
+  onRequest = (_bucket, _request) => undefined;
+  /** May throw, or return a body, in place of the local object store. */
+  onRead = (_request) => undefined;
+  /** Holds up every listing of versions. */
+  onList = () => undefined;
+  /** The source buckets that may not use the site. */
+  forbidden = new Set();
+  #store = new ObjectBench(this.clock);
+  #chance = new SeededChance('replication');
+  #node;
+
+  addBucket(name, rule = {}) {
+    const Rules = [
+      { Status: 'Enabled', Filter: {}, Destination: { Bucket: `arn:aws:s3:::${name}` }, ...rule },
+    ];
+    const record = someBucket(name, {
+      versioning: 'Enabled',
+      settings: { replication: { Role: '', Rules } },
+    });
+    const { metadata } = this.#store;
+    metadata.revision += 1;
+    metadata.heldBuckets.set(name, { record, revision: metadata.revision });
+  }
+
+  /** `overrides` changes the stored record, for properties that this bench cannot produce. */
+  async put(name, key, overrides = {}) {
+    const { metadata } = this.#store;
+    this.#store.bucket = metadata.heldBuckets.get(name).record;
+    await this.#store.put(key, 'hello');
+    const held = metadata.held.get(`id-${name}\0${key}`);
+    const record = JSON.parse(JSON.stringify({ ...held.record, ...overrides }));
+    metadata.held.set(`id-${name}\0${key}`, { ...held, record });
+  }
+
+  /** Lets time pass until `work` has settled. */
+  async inTime(work) {
+    let isDone = false;
+    const ended = work.finally(() => (isDone = true));
+    ended.catch(() => undefined);
+    await this.clock.advance(0);
+    while (!isDone) await this.clock.advance(10);
+    return ended;
+  }
+
+  /** Starts a node that takes the lease at once. */
+  start() {
+    const { clock, values, controls } = this;
+    const { metadata } = this.#store;
+    const random = { fraction: () => this.#chance.fraction() };
+    const metrics = createMetrics();
+    const list = async (query) => (await this.onList(), metadata.versions.list(query));
+    const common = {
+      ...{
+        clock,
+        random,
+        log: silentLogger,
+        buckets: {
+          list: async () =>
+            [...metadata.heldBuckets.keys()].sort().map((name) => metadata.heldBuckets.get(name)),
+        },
+        sites: this.#sites(),
+      },
+      ...{ reader: new VersionReader({ list }), objects: this.#objects() },
+      newRequestId: () => this.#store.requestId(),
+    };
+    const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
+    const replicator = new Replicator({
+      ...{ ...common, controls, report },
+      lease: { take: async () => ({ sequence: 0 }), hold: async () => true },
+      openFeed: async (listener, signal) => this.#feed(listener, signal),
+      newSiteReplicator: (access, signal) => {
+        const uploads = new OpenUploads({ values, prefix: 'upload', places: 1, abort: async () => {} });
+        const transfers = { uploads, gate: new TransferGate(clock), pace: new SitePace({}, clock) };
+        const rest = {
+          metadata,
+          destinations: new Destinations(clock),
+          onResult: report.count.bind(report, 'far'),
+        };
+        return new SiteReplicator({ ...common, ...access, ...transfers, ...rest }, signal);
+      },
+    });
+    const versions = new UnreplicatedVersions({ ...common, term: () => replicator.term });
+    this.#node = { replicator, report, versions, metrics };
+    replicator.start();
+    return clock.advance(0);
+  }
+
+  stop() {
+    return this.inTime(this.#node.replicator.stop());
+  }
+
+  status() {
+    return this.inTime(this.#node.report.answer(this.#node.replicator.term));
+  }
+
+  list(query = {}) {
+    return this.inTime(this.#node.versions.list(query));
+  }
+
+  retry(request = {}) {
+    return this.inTime(this.#node.versions.retry(request));
+  }
+
+  async metrics() {
+    const lines = (await this.#node.metrics.render()).split('\n');
+    return lines.filter((line) => line.startsWith('predastore_replication_'));
+  }
+
+  #objects() {
+    const { objects } = this.#store;
+    return {
+      head: (request) => objects.head(request),
+      revise: (request) => objects.revise(request),
+      get: async (request) => {
+        const body = await this.onRead(request);
+        return body === undefined ? objects.get(request) : { kind: 'found', body };
+      },
+    };
+  }
+
+  #sites() {
+    const send = async (bucket, request) => {
+      await this.clock.sleep(ROUND_TRIP_MS);
+      const refusal = await this.onRequest(bucket, request);
+      if (refusal !== undefined) return { kind: 'refused', ...refusal };
+      if (request.method === 'HEAD') return { kind: 'refused', status: 404, reason: '404' };
+      if (request.method === 'PUT') {
+        await collect(request.body.bytes, 100);
+        this.received.push(`${bucket}/${request.key}`);
+      }
+      return { kind: 'done', headers: { 'x-amz-version-id': `v${this.received.length}` }, text: '' };
+    };
+    const bucket = (name) => ({ siteName: 'far', send: (request) => send(name, request) });
+    const sites = [{ config: { name: 'far' }, bucket }];
+    return {
+      refresh: async () => sites,
+      route: ({ name }) =>
+        this.forbidden.has(name)
+          ? { kind: 'refused', siteName: 'far', reason: 'not for this account' }
+          : { kind: 'allowed', siteName: 'far', bucket: name },
+    };
+  }
+
+  #feed(listener, signal) {
+    const { metadata } = this.#store;
+    let applied = metadata.revision;
+    const deliver = async () => {
+      const [from, to] = [applied, metadata.revision];
+      applied = to;
+      const changed = from === to ? [] : [...metadata.held, ...metadata.archive];
+      const messages = changed
+        .filter(([, { revision }]) => revision > from)
+        .map(([name, { record, revision }]) => {
+          const [bucketId, key] = name.split('\0');
+          return { subject: objectSubject(bucketId, key), payload: encodeObject(record), sequence: revision };
+        });
+      await listener.apply(messages);
+      return to;
+    };
+    const run = async () => {
+      while (!signal.aborted) await this.clock.sleep(FEED_DELAY_MS, signal).then(deliver);
+    };
+    return { ended: run(), catchUp: deliver };
+  }
+}
