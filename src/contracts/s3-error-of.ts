@@ -24,6 +24,7 @@ const S3_CODE_OF: Readonly<Record<ErrorCode, S3ErrorCode>> = {
   'store-rewound': 'InternalError',
   'index-missing': 'InternalError',
   'store-damaged': 'InternalError',
+  'quota-exceeded': 'QuotaExceeded',
   overloaded: 'SlowDown',
   'peer-unreachable': 'ServiceUnavailable',
   'peer-rejected': 'ServiceUnavailable',
@@ -51,6 +52,7 @@ const SENDER_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'body-too-long',
   'body-malformed',
   'body-trailer-malformed',
+  'quota-exceeded',
 ]);
 
 const RETRY_AFTER_S = '1';

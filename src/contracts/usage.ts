@@ -15,11 +15,18 @@ export interface Usage {
   /** Open ones, and the parts that they have. */
   readonly uploads: number;
   readonly partBytes: number;
+  /** Current and archived ones. */
+  readonly deleteMarkers: number;
 }
 
 /** All as of the local view. */
 export interface UsageTable {
+  /** Lags behind acknowledged writes by a fraction of a second, unless `catchUp` was awaited. */
   of(bucketId: string): Usage;
+  /** Resolves when the table has every write that was acknowledged before the call. */
+  catchUp(): Promise<void>;
+  /** The same for reports that must also work without a quorum: it gives up after a short time. */
+  tryCatchUp(): Promise<void>;
   /** Buckets by name. */
   buckets(): readonly BucketRecord[];
   quotaOf(account: string): Quota | undefined;

@@ -22,6 +22,7 @@ export const ERROR_CATALOGUE = {
   'store-rewound': { retryable: false, meaning: 'state, index and segments are from different times' },
   'index-missing': { retryable: false, meaning: 'a data directory holds segments but no index of them' },
   'store-damaged': { retryable: false, meaning: 'a file of the data directory cannot be understood' },
+  'quota-exceeded': { retryable: false, meaning: 'a write would exceed the quota of its bucket or account' },
   overloaded: { retryable: true, meaning: 'a bounded queue is full' },
   'peer-unreachable': { retryable: true, meaning: 'no connection to a node' },
   'peer-rejected': { retryable: false, meaning: 'the other end is not a member of this cluster' },

@@ -25,5 +25,5 @@ export type { ListedVersion, VersionEntry, VersionPage, VersionQuery } from './v
 /** What `objects/` and `buckets/` may ask. */
 export type MetadataStore = Pick<
   StreamMetadata,
-  'objects' | 'versions' | 'buckets' | 'uploads' | 'oweRepair' | 'reached' | 'viewedBucket'
+  'objects' | 'versions' | 'buckets' | 'uploads' | 'quotas' | 'oweRepair' | 'reached' | 'viewedBucket'
 >;

@@ -25,6 +25,7 @@ import type { MetadataLog } from './log/metadata-log.ts';
 import type { StreamTrust } from './log/stream-trust.ts';
 import type { ViewFeed } from './log/view-feed.ts';
 import { ViewFollower } from './log/view-follower.ts';
+import { QuotaGate } from './quota/quota-gate.ts';
 import type { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import type { ViewComparison } from './quorum/view-comparison.ts';
 import { healView, type HealerParts } from './recovery/view-healer.ts';
@@ -124,6 +125,7 @@ export class StreamMetadata {
   readonly keyErasure: KeyErasureSteps;
   readonly lifecycle: LifecycleTable;
   readonly usage: UsageTable;
+  readonly quotas: QuotaGate;
   readonly rateLimits: RateLimitTable;
   readonly sites: SiteTable;
   readonly blobs: BlobLedger;
@@ -174,7 +176,8 @@ export class StreamMetadata {
     this.kmsKeys = kmsKeyTable(tables, admin);
     this.keyErasure = new KeyErasureSteps(parts);
     this.lifecycle = lifecycleTable(tables);
-    this.usage = usageTable(tables);
+    this.usage = usageTable(tables, clock);
+    this.quotas = new QuotaGate({ view, writer: feed.unwritten, catchUp: tables.catchUp });
     this.rateLimits = rateLimitTable(tables);
     this.sites = siteTable(tables);
     this.blobs = new BlobLedger({ ...parts, ...tables });

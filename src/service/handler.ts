@@ -120,7 +120,7 @@ export interface ServiceParts {
   readonly adminTraffic: () => ReplyOf<'AdminTraffic'>;
   /** Which nodes take shards, for `s3.admin.membership`, and changes of that. */
   readonly adminMembership: (request: RequestOf<'AdminMembership'>) => Promise<ReplyOf<'AdminMembership'>>;
-  /** How much there is, and may be; absent: nobody counts, and nothing is refused for it. */
+  /** How much there is, and may be; absent: nobody counts. */
   readonly usage?: UsageTable;
   /** Absent: no account or bucket has a rate limit. */
   readonly rateLimits?: RateLimiter;

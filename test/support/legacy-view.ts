@@ -14,7 +14,7 @@ function plainRow(row) {
   return Buffer.concat([head, record]);
 }
 
-/** `state` overrides fields of the state; the tables in `without` stay empty. */
+/** `state` overrides fields of the state, also the format (5); the tables in `without` stay empty. */
 export async function downgradeView(directory, { state = {}, without = [] } = {}) {
   const store = await ViewStore.open(join(directory, VIEW_FILE));
   const old = openRows(join(directory, 'view.lmdb'), [...TABLES, 'state']);
@@ -24,6 +24,9 @@ export async function downgradeView(directory, { state = {}, without = [] } = {}
     for (const name of TABLES.filter((table) => !['usage', 'notes', ...without].includes(table)))
       for (const { key, value } of store.tables[name].getRange())
         old[name].putSync(key, RECORD_TABLES.includes(name) ? plainRow(value) : value);
+    if (oldState.format !== 'predastore-view-4')
+      for (const { key, value } of store.tables.usage.getRange())
+        old.usage.putSync(key, value.subarray(0, 48));
     old.state.putSync(Buffer.from('state'), Buffer.from(JSON.stringify(oldState)));
   });
   await Promise.all([store.close(), old.root.close()]);

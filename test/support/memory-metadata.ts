@@ -205,6 +205,8 @@ export class MemoryMetadata implements MetadataStore {
     },
   };
 
+  readonly quotas = { isLimited: () => false };
+
   async oweRepair(entry: RepairEntry): Promise<void> {
     this.owed.push(entry);
   }

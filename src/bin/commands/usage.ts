@@ -63,7 +63,7 @@ export const quota: Command = {
   summary: 'limit what a bucket or an account may have',
   details: `  --size SIZE    bytes, also as 500M, 10G or 2T
   --objects N    objects and versions together
-What is not named is not limited; without both the quota is lifted. Who goes past it gets 403 QuotaExceeded.
+What is not named is not limited; without both the quota is lifted. A write that would exceed it gets 403 QuotaExceeded.
 
 ${ACCESS_HELP}`,
   run: async (args) => {

@@ -101,6 +101,11 @@ export class ViewFeed {
     return this.#writer.deliveredMs;
   }
 
+  /** What was delivered and is not in the rows of the view yet. */
+  get unwritten(): Pick<ViewWriter, 'transactions' | 'unwrittenAfter'> {
+    return this.#writer;
+  }
+
   /** Why the view is not being written; undefined if it is. */
   get stall(): string | undefined {
     return this.#writer.stall;

@@ -3,10 +3,14 @@
 import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
+import type { Clock } from '../../platform/clock.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
 import { decoded, decodeLifecycle, encodeRecord } from '../records/record-codec.ts';
 import { LIFECYCLE_SUBJECT, quotaSubject, rateLimitSubject } from '../subjects.ts';
 import { commitSeen, type TableParts } from './table-parts.ts';
+
+/** How long a report waits for the stream before it answers from the view as it is. */
+const REPORT_PATIENCE_MS = 2_000;
 
 export interface KeptLifecycle extends Versioned<LifecycleRecord> {
   /** When it was written, by the clock of the stream's leader: milliseconds since 1970; 0: so long ago that it has left the stream. */
@@ -36,10 +40,21 @@ export function lifecycleTable({ log, read }: TableParts) {
   };
 }
 
-export function usageTable(parts: TableParts): UsageTable {
-  const { view } = parts;
+export function usageTable(parts: TableParts, clock: Clock): UsageTable {
+  const { view, catchUp } = parts;
   return {
     of: (bucketId) => view.usage(bucketId),
+    catchUp,
+    tryCatchUp: () =>
+      new Promise((resolve) => {
+        const timer = clock.after(REPORT_PATIENCE_MS, resolve);
+        const end = (): void => {
+          timer.cancel();
+          resolve();
+        };
+        // An unavailable or fenced stream is reported by the node's status, not by every report.
+        catchUp().then(end, end);
+      }),
     buckets: () => [...view.buckets.records().values()],
     quotaOf: (account) => view.quotas.get(account)?.record,
     quotas: () => view.quotas.records(),

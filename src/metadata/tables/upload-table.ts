@@ -11,11 +11,11 @@
 
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { errorCodeOf, PredastoreError } from '../../core/errors.ts';
 import { LIST_PARTS_MAX, METADATA_PATIENCE_MS } from '../../core/limits.ts';
 import { nextTurn } from '../../platform/clock.ts';
 import type { CommitOutcome, Expectation, Versioned, ViewCondition } from '../log/commits.ts';
-import { decoded, decodeUpload, encodeRecord } from '../records/record-codec.ts';
+import { decoded, decodePart, decodeUpload, encodeRecord } from '../records/record-codec.ts';
 import { isUploadId, partSubject, uploadSubject } from '../subjects.ts';
 import {
   scanParts,
@@ -70,6 +70,10 @@ export function uploadTable(parts: TableParts) {
       return log.commit({ subject, record: encodeRecord(record), expected: 'any', condition });
     },
 
+    /** A part as the local view has it, without a barrier. */
+    viewedPart: (address: UploadAddress, number: number): PartRecord | undefined =>
+      viewedPart(parts, address, number),
+
     /** Whether the upload is still open in the local view, and none of these parts was replaced. */
     isUnchanged: (address: UploadAddress, uploaded: readonly Versioned<PartRecord>[]): boolean =>
       isUnchanged(parts, address, uploaded),
@@ -85,6 +89,20 @@ export function uploadTable(parts: TableParts) {
       return readParts(parts, address, after, limit);
     },
   };
+}
+
+function viewedPart(
+  { glimpse }: TableParts,
+  { bucketId, uploadId }: UploadAddress,
+  number: number,
+): PartRecord | undefined {
+  try {
+    return decoded(glimpse(partSubject(bucketId, uploadId, number)), decodePart)?.record;
+  } catch (error) {
+    // A corrupt part must remain replaceable.
+    if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
+    throw error;
+  }
 }
 
 /** The position that the view had reached when it gave a part. */

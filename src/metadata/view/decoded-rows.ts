@@ -6,6 +6,8 @@ import { decodedRow } from './view-rows.ts';
 export interface DecodedRowsOptions<Kept> {
   readonly onDamage: (id: string, error: unknown) => void;
   readonly decode: (record: Buffer) => Kept;
+  /** Called after a record was added, replaced or removed, except by `clear`. */
+  readonly onChange?: (before: Kept | undefined, after: Kept | undefined) => void;
   /** What else it is found by; undefined: nothing. */
   readonly nameOf?: (record: Kept) => string | undefined;
   /** Where a record cannot be read the last one stays in force. Otherwise there is none then. */
@@ -35,6 +37,11 @@ export class DecodedRows<Kept> {
     return id === undefined ? undefined : this.#byId.get(id);
   }
 
+  /** In any order. */
+  values(): Iterable<Versioned<Kept>> {
+    return this.#byId.values();
+  }
+
   /** In the order of their ids. */
   list(): readonly Versioned<Kept>[] {
     return this.#sorted().map(([, kept]) => kept);
@@ -47,13 +54,15 @@ export class DecodedRows<Kept> {
 
   /** `row`: undefined where there is none any more. */
   take(id: string, row: Buffer | undefined): void {
-    const { decode, onDamage, outlivesDamage = false } = this.#options;
+    const { decode, onDamage, onChange, outlivesDamage = false } = this.#options;
+    const before = this.#byId.get(id)?.record;
     try {
       this.#set(id, row && decodedRow(row, decode));
     } catch (error) {
       onDamage(id, error);
       if (!outlivesDamage) this.#set(id, undefined);
     }
+    onChange?.(before, this.#byId.get(id)?.record);
   }
 
   clear(): void {

@@ -8,7 +8,7 @@ import type { ViewTables } from './view-tables.ts';
 import type { View } from './view.ts';
 
 /** Open uploads count without their parts. */
-export type KeyUse = Omit<Usage, 'partBytes'>;
+export type KeyUse = Omit<Usage, 'partBytes' | 'deleteMarkers'>;
 
 export interface KeyUsePage extends KeyUse {
   /** Where the next page begins; empty: this was the last. */

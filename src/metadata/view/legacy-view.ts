@@ -7,7 +7,7 @@ import { crc32 } from 'node:zlib';
 import type { TailPosition } from '../../bus/stream-tail.ts';
 import { isPredastoreError } from '../../core/errors.ts';
 import type { Logger } from '../../platform/log.ts';
-import { namingRecord } from '../records/record-codec.ts';
+import { isDeleteMarker, namingRecord } from '../records/record-codec.ts';
 import { parseSubject } from '../subjects.ts';
 import { unpackRecord } from './packed-record.ts';
 import type { RowChanges } from './row-changes.ts';
@@ -77,25 +77,45 @@ export async function convertView(from: string, old: LegacyState, to: string, lo
   const state: ViewState = { position, stream, fence, knowsAccessKeys, knowsNotes };
   const store = await ViewStore.create(to, state);
   try {
-    await copyTables(from, store, old.format, logger);
+    const markers = await copyTables(from, store, old.format, logger);
     if (old.format === UNCOUNTED_FORMAT) await countUsage(store);
+    else
+      await inTransactions(store, markers, ({ usage }, [id, count]) =>
+        addUsage(usage, id, 'deleteMarkers', count),
+      );
   } finally {
     await store.close();
   }
 }
 
-async function copyTables(from: string, store: ViewStore, format: string, logger: Logger): Promise<void> {
+/** Returns the number of delete markers by bucket id, which the old usage rows lack. */
+async function copyTables(
+  from: string,
+  store: ViewStore,
+  format: string,
+  logger: Logger,
+): Promise<ReadonlyMap<string, number>> {
+  const markers = new Map<string, number>();
   const source = openRows(from, TABLES);
   try {
     for (const name of TABLES) {
       if (name === 'usage' && format === UNCOUNTED_FORMAT) continue;
       const isRecord = RECORD_TABLES.some((table) => table === name);
-      await inTransactions(store, rowsIn(source[name], name), (tables, [key, value]) =>
-        isRecord ? copyRecord(tables[name], key, value) : tables[name].set(key, value),
-      );
+      const hasMarkers = name === 'markers' || name === 'versions';
+      await inTransactions(store, rowsIn(source[name], name), (tables, [key, value]) => {
+        if (!isRecord) {
+          tables[name].set(key, value);
+          return;
+        }
+        const record = copyRecord(tables[name], key, value);
+        if (!hasMarkers || record === undefined || !isDeleteMarker(record)) return;
+        const bucketId = key.toString('latin1', 0, key.indexOf(0));
+        markers.set(bucketId, (markers.get(bucketId) ?? 0) + 1);
+      });
       const rows = store.tables[name].count;
       if (rows > ROWS_PER_TRANSACTION) logger.info('Converted a table of the metadata view', { name, rows });
     }
+    return markers;
   } finally {
     await source.root.close();
   }
@@ -125,18 +145,22 @@ async function inTransactions<Item>(
   if (waiting.length > 0) await flush();
 }
 
-/** An old row is `checksum:2 revision:6 record`. Format 4 has 0 in place of the checksum. */
-function copyRecord(table: RowChanges, key: Buffer, value: Buffer): void {
+/** An old row is `checksum:2 revision:6 record`. Format 4 has 0 in place of the checksum. Returns an intact record. */
+function copyRecord(table: RowChanges, key: Buffer, value: Buffer): Uint8Array | undefined {
   const packed = value.subarray(RECORD_AT);
   const checksum = packed.length === 0 ? undefined : value.readUInt16BE(0);
   const isIntact = checksum === 0 ? packed[0] !== 0 : checksum === (crc32(packed) & 0xffff || 1);
   try {
-    if (isIntact) table.set(key, stored(value.readUIntBE(2, 6), unpackRecord(packed)));
-    else table.setCorrupt(key, value);
+    if (isIntact) {
+      const record = unpackRecord(packed);
+      table.set(key, stored(value.readUIntBE(2, 6), record));
+      return record;
+    }
   } catch (error) {
     if (!isPredastoreError(error) || error.code !== 'metadata-corrupt') throw error;
-    table.setCorrupt(key, value);
   }
+  table.setCorrupt(key, value);
+  return undefined;
 }
 
 function* rowsIn(rows: Rows, name: TableName): Generator<LegacyRow> {

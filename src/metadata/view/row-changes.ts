@@ -98,6 +98,11 @@ export class RowChanges {
     return found;
   }
 
+  /** The keys of the rows that were set or removed, as Latin-1 text. */
+  *changedKeys(): Generator<string> {
+    for (const { key, isChanged } of this.#slots.values()) if (isChanged) yield key;
+  }
+
   /** The groups to write, by key; `undefined` removes one. */
   *writes(): Steps<ReadonlyMap<string, Buffer | undefined>> {
     const made = new Map<string, Buffer | undefined>();

@@ -1,15 +1,24 @@
 // How much is in each bucket: counted in the transaction that changes a record, so that asking costs nothing.
 //
-// Row: bucket id → six numbers (doubles, big-endian) in the order of `Usage`. A bucket without anything has none.
+// Row: bucket id → doubles (big-endian) in the order of `Usage`; the last one only if it is not 0. An empty bucket has no row.
 // Copies and versions that share bytes on the disks count in full: what a client sees, not what the disks hold.
 
 import type { Usage } from '../../contracts/usage.ts';
 import type { Naming } from '../records/record-codec.ts';
 import type { RowChanges } from './row-changes.ts';
 
-const NUMBERS = ['objects', 'bytes', 'versions', 'versionBytes', 'uploads', 'partBytes'] as const;
+const NUMBERS = [
+  'objects',
+  'bytes',
+  'versions',
+  'versionBytes',
+  'uploads',
+  'partBytes',
+  'deleteMarkers',
+] as const;
 const NUMBER_BYTES = 8;
 const NOTHING = Buffer.alloc(NUMBERS.length * NUMBER_BYTES);
+const MARKERS_AT = NUMBERS.indexOf('deleteMarkers') * NUMBER_BYTES;
 
 /** As what a record of each kind counts. */
 const COUNTED = {
@@ -25,7 +34,8 @@ export interface Counted {
 }
 
 export function usageIn(row: Buffer | undefined): Usage {
-  const numbers = NUMBERS.map((name, at) => [name, (row ?? NOTHING).readDoubleBE(at * NUMBER_BYTES)]);
+  const whole = padded(row);
+  const numbers = NUMBERS.map((name, at) => [name, whole.readDoubleBE(at * NUMBER_BYTES)]);
   return Object.fromEntries(numbers) as Record<(typeof NUMBERS)[number], number>;
 }
 
@@ -41,6 +51,7 @@ export function countRecord(
   if (count !== undefined)
     addUsage(rows, bucketId, count, Number(is !== undefined) - Number(was !== undefined));
   addUsage(rows, bucketId, bytes, (is ?? 0) - (was ?? 0));
+  addUsage(rows, bucketId, 'deleteMarkers', Number(isMarker(after)) - Number(isMarker(before)));
 }
 
 export function addUsage(
@@ -51,13 +62,25 @@ export function addUsage(
 ): void {
   if (amount === 0) return;
   const key = Buffer.from(bucketId, 'latin1');
-  const row = Buffer.from(rows.get(key) ?? NOTHING);
+  const row = padded(rows.get(key));
   const at = NUMBERS.indexOf(name) * NUMBER_BYTES;
   row.writeDoubleBE(row.readDoubleBE(at) + amount, at);
-  rows.set(key, row.equals(NOTHING) ? undefined : row);
+  // A row that was written without the number of markers does not know those of that time.
+  const length = row.readDoubleBE(MARKERS_AT) > 0 ? row.length : MARKERS_AT;
+  const kept = row.subarray(0, length);
+  rows.set(key, kept.equals(NOTHING.subarray(0, length)) ? undefined : kept);
+}
+
+/** A copy that has all numbers. */
+function padded(row: Buffer | undefined): Buffer {
+  return Buffer.concat([row ?? NOTHING], NOTHING.length);
+}
+
+function isMarker(naming: Naming): boolean {
+  return typeof naming === 'object' && 'deleteMarker' in naming;
 }
 
 /** Bytes that a client sees. Undefined: nothing is there, or a delete marker, or what cannot be read. */
 function sizeOf(naming: Naming): number | undefined {
-  return typeof naming !== 'object' || 'deleteMarker' in naming ? undefined : naming.size;
+  return typeof naming !== 'object' || isMarker(naming) ? undefined : naming.size;
 }

@@ -6,6 +6,7 @@ import type { TailMessage } from '../../bus/stream-session.ts';
 import type { TailBatch } from '../../bus/stream-tail.ts';
 import { runInSlices, type Steps } from '../../platform/steps.ts';
 import type { RecordChanges } from '../blobs/record-changes.ts';
+import type { AccountTotals } from '../quota/account-totals.ts';
 import { ViewBatch } from './view-batch.ts';
 import { digestOf, type ViewDigests } from './view-digests.ts';
 import type { ViewPlace } from './view-directory.ts';
@@ -21,6 +22,7 @@ export interface ViewChanges extends TailBatch {
 interface AppliedView {
   readonly position: ViewState['position'];
   readonly changes: RecordChanges;
+  readonly accountTotals: AccountTotals;
   update(edit: ViewEdit): Promise<void>;
 }
 
@@ -33,6 +35,7 @@ interface ApplyParts extends Pick<ViewPlace, 'clock' | 'logger'> {
 interface Progress {
   readonly digests: (readonly [position: number, digest: number])[];
   hasMore: boolean;
+  usage?: ChangedTables['usage'];
 }
 
 export async function applyBatch(parts: ApplyParts, batch: ViewChanges): Promise<void> {
@@ -44,6 +47,7 @@ export async function applyBatch(parts: ApplyParts, batch: ViewChanges): Promise
     } finally {
       view.changes.settle();
     }
+    view.accountTotals.invalidate(progress.usage?.changedKeys() ?? []);
     for (const [position, digest] of progress.digests) digests.add(position, digest);
     if (!progress.hasMore) return;
   }
@@ -56,6 +60,7 @@ function* gather(
   progress: Progress,
 ): Steps<Partial<ViewState>> {
   const rows = new ViewBatch({ tables, logger, nowMs: clock.nowMs(), changes: view.changes });
+  progress.usage = tables.usage;
   const { applied, safe } = view.position;
   const sumOf = (name: keyof ChangedTables): number => tables[name].sum;
   const last = batch.messages.at(-1);

@@ -41,6 +41,8 @@ export class ViewWriter {
   readonly #options: ViewWriterOptions;
   readonly #closing = new AbortController();
   #messages: TailMessage[] = [];
+  /** The messages of the transaction in progress. They precede `#messages`. */
+  #inTransaction: readonly TailMessage[] = [];
   /** The last message of each subject that the view does not have yet. */
   readonly #gathered = new Map<string, TailMessage>();
   /** Positions of gathered messages at which the view will be incomplete. */
@@ -54,6 +56,8 @@ export class ViewWriter {
   #writing: Promise<void> | undefined;
   #isReleased = false;
   #resets = 0;
+  /** Changes whenever messages leave `unwrittenAfter`. */
+  transactions = 0;
 
   constructor(options: ViewWriterOptions) {
     this.#options = options;
@@ -107,6 +111,12 @@ export class ViewWriter {
     return this.#gathered.get(subject);
   }
 
+  /** The messages above a sequence that were delivered and may not be in the view yet, in order. */
+  *unwrittenAfter(sequence: number): Generator<TailMessage> {
+    for (const messages of [this.#inTransaction, this.#messages])
+      yield* messages.slice(messages.findLastIndex((message) => message.sequence <= sequence) + 1);
+  }
+
   /** Starts writing what is gathered. */
   flush(): void {
     this.#company?.cancel();
@@ -149,6 +159,7 @@ export class ViewWriter {
     this.#messages = [];
     this.#position = this.#options.view.position;
     this.#gathered.clear();
+    this.transactions += 1;
     this.#incomplete.clear();
     this.#lastMessage = undefined;
     this.#failures = 0;
@@ -170,9 +181,12 @@ export class ViewWriter {
     const messages = this.#messages;
     const position = this.#position;
     this.#messages = [];
+    this.#inTransaction = messages;
     this.#writingSinceMs = clock.monotonicMs();
     try {
       await view.apply({ messages, incomplete: this.#incomplete, ...position });
+      this.#inTransaction = [];
+      this.transactions += 1;
       this.#failures = 0;
       for (const message of messages) {
         this.#incomplete.delete(message.sequence);
@@ -183,6 +197,7 @@ export class ViewWriter {
       logger.error('the metadata view cannot be written', { reason: messageOf(error) });
       this.#failures += 1;
       this.#failure = messageOf(error);
+      this.#inTransaction = [];
       this.#messages = messages.concat(this.#messages);
       await clock.sleep(RETRY_MS, this.#closing.signal);
     }

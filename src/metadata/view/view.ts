@@ -40,6 +40,7 @@ import {
   decodeSite,
   decodeTruncation,
 } from '../records/record-codec.ts';
+import { AccountTotals } from '../quota/account-totals.ts';
 import { queuedBlob } from '../blobs/blob-references.ts';
 import { ReclaimQueue } from '../blobs/reclaim-queue.ts';
 import { RecordChanges } from '../blobs/record-changes.ts';
@@ -105,7 +106,9 @@ export class View {
   readonly changes = new RecordChanges();
   readonly blobs: ViewBlobs;
   readonly reclaim: ReclaimQueue;
+  readonly accountTotals = new AccountTotals(this);
   // Decoded copies of small tables, as of the last message delivered: never behind the rows.
+  /** By name, and also by id. */
   readonly buckets: DecodedRows<BucketRecord>;
   readonly #nodes: DecodedRows<NodeRecord>;
   /** By its one row. */
@@ -147,7 +150,8 @@ export class View {
       logger.error('unreadable record in the metadata view', { id, reason: messageOf(error) });
       this.#notice(error);
     };
-    this.buckets = new DecodedRows({ onDamage, decode: decodeBucket });
+    const onChange = this.accountTotals.replaceBucket;
+    this.buckets = new DecodedRows({ onDamage, onChange, decode: decodeBucket, nameOf: ({ id }) => id });
     this.#nodes = new DecodedRows({ onDamage, decode: decodeNode });
     this.#rings = new DecodedRows({ onDamage, decode: decodeRing, outlivesDamage: true });
     this.accessKeys = new DecodedRows({
@@ -188,6 +192,7 @@ export class View {
     const { buckets, accessKeys, kmsKeys, quotas, rateLimits } = this;
     const notes = [quotas, rateLimits, this.sites, this.#truncation];
     for (const rows of [buckets, this.#nodes, this.#rings, accessKeys, kmsKeys, ...notes]) rows.clear();
+    this.accountTotals.clear();
   }
 
   /** Opens the view. A file that cannot be opened is moved aside, and an empty view takes its place. */

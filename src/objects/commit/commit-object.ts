@@ -16,6 +16,7 @@ import { placeReplica } from './place-replica.ts';
 import { repairPartialBatch } from './repair-partial-batch.ts';
 import { retryCommit } from './retry-commit.ts';
 import { withdrawVersion } from './withdraw-version.ts';
+import { commitObjectWithinQuota, type QuotaTarget } from './within-quota.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { EventNote } from '../../metadata/log/event-note.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -23,11 +24,9 @@ import type { Expectation, ObjectAddress, Versioned, ViewCondition } from '../..
 import type { ObjectContext } from '../object-context.ts';
 import type { Conditions, ObjectLocator } from '../object-store.ts';
 
-export interface CommitTarget extends ObjectLocator {
+export interface CommitTarget extends QuotaTarget {
   readonly conditions: Conditions;
   readonly requestId: string;
-  /** For new shards: their write is not condemned. For the blobs of other records: those records are unchanged. */
-  readonly condition?: ViewCondition | undefined;
   /** Where the record alone does not say what happened. */
   readonly note?: EventNote | undefined;
   /** The record is a version that another site made. */
@@ -71,7 +70,25 @@ export function judgeCommit(
     : { kind: 'go', expected: { revision: current.revision }, current };
 }
 
-export async function commitOnce(
+/** Rejects with `quota-exceeded` if the record does not fit; nothing was written then. */
+export function commitOnce(
+  context: ObjectContext,
+  target: CommitTarget,
+  record: ObjectRecord,
+  basis: CommitBasis,
+): Promise<CommitEnding> {
+  const { completes } = target;
+  const commit = (): Promise<CommitEnding> => commitRecord(context, target, record, basis);
+  if (completes === undefined) return commitObjectWithinQuota(context, target, record, commit);
+  // Until the upload has ended its bytes count twice, so other writes must not be refused in between.
+  return commitObjectWithinQuota(context, target, record, async () => {
+    const ending = await commit();
+    if (ending.kind === 'committed') await completes.end();
+    return ending;
+  });
+}
+
+async function commitRecord(
   context: ObjectContext,
   target: CommitTarget,
   record: ObjectRecord,

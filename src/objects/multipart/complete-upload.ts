@@ -64,10 +64,13 @@ async function tryToComplete(context: ObjectContext, request: CompleteUploadRequ
   // An empty list means all parts.
   const chosen = uploaded.parts.filter(({ record }) => numbers.size === 0 || numbers.has(record.number));
   const condition = (): boolean => uploads.isUnchanged(address, chosen);
-  const target = { ...request, condition, ...replicaMark(assembled) };
+  const completes = {
+    partBytes: uploaded.parts.reduce((sum, { record }) => sum + record.size, 0),
+    end: () => uploads.remove(address, { revision: upload.revision }),
+  };
+  const target = { ...request, condition, completes, ...replicaMark(assembled) };
   const ending = await commitOnce(context, target, assembled, decision);
   if (ending.kind !== 'committed') return ending;
-  await uploads.remove(address, { revision: upload.revision });
   journalMissing(context, request, assembled.blobs);
   return { kind: 'completed', record: ending.record };
 }

@@ -3,6 +3,7 @@
 import { composeWriteId } from '../../core/ids.ts';
 import { newKeyRecord } from '../customer-key.ts';
 import { bucketStillThere } from '../commit/bucket-check.ts';
+import { commitUploadWithinQuota } from '../commit/within-quota.ts';
 import type { UploadRecord } from '../../contracts/records.ts';
 import type { CreateUploadOutcome, CreateUploadRequest } from './multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -13,8 +14,8 @@ export async function createUpload(
   context: ObjectContext,
   request: CreateUploadRequest,
 ): Promise<CreateUploadOutcome> {
-  const { clock, metadata, random, self } = context;
-  const { bucket, key, headers, meta, account, checksum, requestId } = request;
+  const { clock, random, self } = context;
+  const { key, headers, meta, account, checksum, requestId } = request;
   const nowMs = clock.nowMs();
   // Time-ordered and unique, like a write.
   const id: string = composeWriteId(nowMs, self, random.bytes(CHANCE_BYTES));
@@ -31,6 +32,15 @@ export async function createUpload(
     ...(checksum === undefined ? {} : { checksum }),
     request: requestId,
   };
+  return commitUploadWithinQuota(context, request, id, () => commitUpload(context, request, record));
+}
+
+async function commitUpload(
+  { metadata }: ObjectContext,
+  { bucket, key }: CreateUploadRequest,
+  record: UploadRecord,
+): Promise<CreateUploadOutcome> {
+  const { id } = record;
   const outcome = await metadata.uploads.create(bucket.id, record);
   if (outcome.kind === 'conflict') return { kind: 'no-such-bucket' };
   const { revision } = outcome;

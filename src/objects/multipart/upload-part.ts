@@ -3,10 +3,11 @@
 // The stream of metadata orders the part against the end of its upload: every view queues a part that came too late for
 // reclaim. The writer never deletes the shards of a part that it committed.
 
-import { journalMissing, missingShardsOf } from '../write/after-write.ts';
+import { isQuotaRefusal, withRoomForPart } from '../commit/within-quota.ts';
+import { dropBlobs, journalMissing, missingShardsOf } from '../write/after-write.ts';
 import { isKeyRefusal, unlockObject, type ObjectCipher } from '../customer-key.ts';
 import { withPendingWrite, type PendingWrite } from '../write/pending-write.ts';
-import { checksumsOf, storeBody } from '../write/store-body.ts';
+import { checksumsOf, storeBody, type StoredBody } from '../write/store-body.ts';
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
 import type { UploadAddress } from '../../metadata/metadata-store.ts';
@@ -58,17 +59,25 @@ type StoredPart = Exclude<UploadPartOutcome, ChecksumDiffers | DigestMissing>;
 
 /** Stores a part of an upload that was open a moment ago. */
 export function storePart(context: ObjectContext, work: PartToStore): Promise<StoredPart> {
-  return withPendingWrite(context.metadata, (pending) => storeAndCommit(context, work, pending));
+  return withRoomForPart<StoredPart>(context, work.request, work.body.lengthBytes, (withinQuota) =>
+    withPendingWrite(context.metadata, async (pending) => {
+      const stored = await store(context, work, pending);
+      return withinQuota(() => commit(context, work, stored, pending)).catch((error: unknown) => {
+        if (isQuotaRefusal(error)) dropBlobs(context, stored.record.blobs);
+        throw error;
+      });
+    }),
+  );
 }
 
-async function storeAndCommit(
+function store(
   context: ObjectContext,
   work: PartToStore,
   pending: PendingWrite,
-): Promise<StoredPart> {
+): Promise<StoredBody<PartRecord>> {
   const { request, upload, body, signal, cipher } = work;
   const modified = new Date(context.clock.nowMs()).toISOString();
-  const { record, nearFull } = await storeBody<PartRecord>(context, {
+  return storeBody<PartRecord>(context, {
     object: request,
     body,
     signal,
@@ -87,6 +96,14 @@ async function storeAndCommit(
       request: request.requestId,
     }),
   });
+}
+
+async function commit(
+  context: ObjectContext,
+  { request, upload }: PartToStore,
+  { record, nearFull }: StoredBody<PartRecord>,
+  pending: PendingWrite,
+): Promise<StoredPart> {
   const { uploads } = context.metadata;
   const address = uploadAddressOf(request);
   const outcome = await uploads.putPart(address, record, pending.isIntact);

@@ -18,10 +18,12 @@ import { isKeyRefusal, newKeyRecord, unlock } from '../customer-key.ts';
 import { firstVersion, replicaOf, retained, versioningOf } from '../commit/next-version.ts';
 import { addressOf } from '../read/find-record.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
+import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
 import { withPendingWrite, type PendingWrite } from './pending-write.ts';
 import { checksumsOf, storeBody, type BodyToStore, type StoredBody } from './store-body.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { IncomingBody } from '../../core/body.ts';
+import type { Reservation } from '../../metadata/quota/quota-gate.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { PutOutcome, PutRequest } from '../object-store.ts';
 
@@ -33,19 +35,26 @@ export async function putObject(
 ): Promise<PutOutcome> {
   const before = await decideCommit(context, request);
   if (before.kind === 'refused') return { kind: before.verdict };
-  return withPendingWrite(context.metadata, async (pending) => {
-    const { record, nearFull } = await store(context, request, { body, signal, pending });
-    // If this throws, the commit may have taken place. The shards are left to the orphan collector.
-    const outcome = await commit(
-      context,
-      request,
-      { record: withoutDefaultRetention(request, record), pending },
-      before,
-    );
-    if (outcome.kind !== 'committed') return outcome;
-    journalMissing(context, request, record.blobs);
-    return { kind: 'stored', record: outcome.record, missingShards: missingShardsOf(record.blobs), nearFull };
-  });
+  return withRoomForObject(context, request, body.lengthBytes, (reservation) =>
+    withPendingWrite(context.metadata, async (pending): Promise<PutOutcome> => {
+      const { record, nearFull } = await store(context, request, { body, signal, pending });
+      // If this throws, the commit may have taken place. The shards are left to the orphan collector.
+      const outcome = await commit(
+        context,
+        request,
+        { record: withoutDefaultRetention(request, record), pending, reservation },
+        before,
+      );
+      if (outcome.kind !== 'committed') return outcome;
+      journalMissing(context, request, record.blobs);
+      return {
+        kind: 'stored',
+        record: outcome.record,
+        missingShards: missingShardsOf(record.blobs),
+        nearFull,
+      };
+    }),
+  );
 }
 
 function store(
@@ -99,15 +108,21 @@ function withoutDefaultRetention({ properties }: PutRequest, record: ObjectRecor
 
 type Committed = CommitEnding & { readonly kind: 'committed' };
 
+interface Uncommitted {
+  readonly record: ObjectRecord;
+  readonly pending: PendingWrite;
+  readonly reservation: Reservation | undefined;
+}
+
 /** Removes the shards if the commit is refused and no record can have named them. */
 async function commit(
   context: ObjectContext,
   request: PutRequest,
-  { record, pending }: { readonly record: ObjectRecord; readonly pending: PendingWrite },
+  { record, pending, reservation }: Uncommitted,
   first: CommitBasis,
 ): Promise<Exclude<PutOutcome, { readonly kind: 'stored' }> | Committed> {
   const isReplica = record.replication === 'REPLICA';
-  const target = { condition: pending.isIntact, ...request, ...(isReplica && { isReplica }) };
+  const target = { condition: pending.isIntact, reservation, ...request, ...(isReplica && { isReplica }) };
   let isFirstTry = true;
   // A versioned commit is a batch. A single NATS server that loses power can keep a part of it, including the new record,
   // and that is reported as a lost race. The orphan collector then decides about the shards.
@@ -126,8 +141,13 @@ async function commit(
       isFirstTry = false;
       if (decision.kind === 'refused') return { kind: decision.verdict };
       pending.requireIntact();
-      mayBeStored ||= versioningOf(context, request.bucket) !== undefined;
-      return commitOnce(context, target, record, decision);
+      const isVersioned = versioningOf(context, request.bucket) !== undefined;
+      const ending = await commitOnce(context, target, record, decision).catch((error: unknown) => {
+        if (isQuotaRefusal(error)) dropUnlessStored();
+        throw error;
+      });
+      mayBeStored ||= isVersioned || versioningOf(context, request.bucket) !== undefined;
+      return ending;
     }),
   );
   // If the bucket was deleted, the record existed for a moment and a copy may name its blobs. The reclaim queue handles them.

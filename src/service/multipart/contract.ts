@@ -81,6 +81,7 @@ export const createMultipartUpload = operation('CreateMultipartUpload', {
     'KeyTooLongError',
     'MetadataTooLarge',
     'NoSuchBucket',
+    'QuotaExceeded',
     'ServiceUnavailable',
   ],
   request: {
@@ -232,6 +233,7 @@ export const completeMultipartUpload = operation('CompleteMultipartUpload', {
     'NoSuchKey',
     'NoSuchUpload',
     'PreconditionFailed',
+    'QuotaExceeded',
     'ServiceUnavailable',
   ],
   request: {

@@ -12,7 +12,6 @@ import { digestMissing } from '../object-lock/object-lock.ts';
 import { carriesDigest, checksumDiffersError, checksumFieldsOf, sentDigest } from '../objects/checksums.ts';
 import { enterSource, sourceErrorOf, sourceVersionOf } from '../objects/copy-source.ts';
 import { entityTooLarge, requestBody, writeWarnings } from '../objects/put-object.ts';
-import { requireQuota } from '../quota/quota.ts';
 import { quoted } from '../reading/object-reading.ts';
 
 export function uploadPart(parts: ServiceParts): TypedHandler<'UploadPart'> {
@@ -20,7 +19,6 @@ export function uploadPart(parts: ServiceParts): TypedHandler<'UploadPart'> {
     requirePartNumber(request.PartNumber);
     const body = requestBody(request, call, PART_BYTES_MAX);
     const upload = await locateUpload(parts, call, request, 's3:PutObject');
-    requireQuota(parts, upload.bucket, body.lengthBytes);
     const key = partKeyOf(upload.bucket, request);
     const number = request.PartNumber;
     const checksum = sentDigest(request);
@@ -54,7 +52,6 @@ export function uploadPartCopy(parts: ServiceParts): TypedHandler<'UploadPartCop
     await enterBucket(parts, call, request, 's3:PutObject');
     const entered = await enterSource(parts, call, request);
     const upload = await locateUpload(parts, call, request, 's3:PutObject');
-    requireQuota(parts, upload.bucket);
     const key = partKeyOf(upload.bucket, request);
     const source = range === undefined ? entered : { ...entered, range };
     const number = request.PartNumber;

@@ -170,6 +170,7 @@ export const deleteObject = operation('DeleteObject', {
     'KeyTooLongError',
     'NoSuchBucket',
     'PreconditionFailed',
+    'QuotaExceeded',
     'ServiceUnavailable',
   ],
   request: {

@@ -15,7 +15,6 @@ import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
-import { requireQuota } from '../quota/quota.ts';
 import { requestedLock } from '../object-lock/object-lock.ts';
 import { requireLockable } from '../object-lock/lock-access.ts';
 import { writeWarnings } from './put-object.ts';
@@ -35,7 +34,6 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
     const lock = requestedLock(request, parts.nowMs());
     const replace = request.MetadataDirective === 'REPLACE' ? replacementOf(request) : undefined;
     const bucket = await enterBucket(parts, call, request, 's3:PutObject');
-    requireQuota(parts, bucket);
     const key = await writeEncryptionOf(parts, call, bucket, request);
     const source = await enterSource(parts, call, request);
     await requireLockable(parts, call, bucket, lock);

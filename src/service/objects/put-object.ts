@@ -27,7 +27,6 @@ import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { requestedLock, requireDigest } from '../object-lock/object-lock.ts';
 import { requireLockable } from '../object-lock/lock-access.ts';
 import { contentHeadersOf, requestedProperties, requireKey, userMetadataOf } from './object-headers.ts';
-import { requireQuota } from '../quota/quota.ts';
 import { earliestRetentionMs, replicaIn } from '../replication/replica.ts';
 import { taggingOf } from '../tagging/object-tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
@@ -156,7 +155,6 @@ async function admit(
   { request, body, lock }: Asked,
 ): Promise<Admission> {
   const bucket = await enterBucket(parts, call, request, 's3:PutObject');
-  requireQuota(parts, bucket, body.lengthBytes);
   const key = await writeEncryptionOf(parts, call, bucket, request);
   await requireLockable(parts, call, bucket, lock);
   // Whoever copies an upload in parts knows no digest of the whole.

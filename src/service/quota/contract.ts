@@ -15,7 +15,7 @@ const quota = {
 
 export const adminUsage = operation('AdminUsage', {
   about:
-    'Says how much is in each bucket, and which quotas there are. Any node answers, from what it knows by then.',
+    'Says how much is in each bucket, and which quotas there are. It includes every acknowledged write, unless the metadata is unavailable: the node then answers from what it has.',
   subject: 's3.admin.usage',
   readOnly: true,
   errors: ['ServiceUnavailable'],
@@ -56,7 +56,7 @@ export const adminSetQuota = operation('AdminSetQuota', {
 
 export const listBucketUsage = operation('ListBucketUsage', {
   about:
-    'Says how much is in the buckets of the calling account, as far as the caller may list them. A node answers from what it knows by then.',
+    'Says how much is in the buckets of the calling account, as far as the caller may list them. It includes every acknowledged write.',
   support: { remark: "this store's own: `GET /?usage`" },
   http: 'GET service?usage',
   action: 's3:ListBucket',

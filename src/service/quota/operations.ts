@@ -14,8 +14,9 @@ import { listBucketUsage } from './own-usage.ts';
 
 export const quotaOperations = (parts: ServiceParts) => ({
   ListBucketUsage: untyped(listBucketUsage(parts)),
-  AdminUsage: untyped<'AdminUsage'>(({ bucket, account, after = '' }) => {
+  AdminUsage: untyped<'AdminUsage'>(async ({ bucket, account, after = '' }) => {
     const source = sourceOf(parts);
+    await source.tryCatchUp();
     const wanted = source
       .buckets()
       .filter(
@@ -26,13 +27,13 @@ export const quotaOperations = (parts: ServiceParts) => ({
       );
     const page = wanted.slice(0, USAGE_PER_PAGE_MAX);
     const accounts = [...source.quotas()].filter(([id]) => account === undefined || id === account);
-    return Promise.resolve({
+    return {
       result: {
         buckets: page.map((record) => described(source, record)),
         accounts: accounts.map(([id, quota]) => ({ account: id, ...fieldsOf(quota) })),
         next: wanted.length > page.length ? (page.at(-1)?.name ?? '') : '',
       },
-    });
+    };
   }),
   AdminSetQuota: untyped<'AdminSetQuota'>(async (request) => {
     const quota = quotaIn(request);

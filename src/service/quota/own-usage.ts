@@ -19,11 +19,15 @@ export function listBucketUsage(parts: ServiceParts): TypedHandler<'ListBucketUs
     const account = accountOf(call.context);
     if (account === undefined) throw new S3Error('AccessDenied');
     const { usage } = parts;
+    if (usage === undefined) return { result: { Buckets: [] } };
     const after = token === '' ? '' : decodeToken(token);
-    const own = (usage?.buckets() ?? []).filter(
-      (bucket) =>
-        bucket.account === account && bucket.name > after && (only === undefined || bucket.name === only),
-    );
+    await usage.catchUp();
+    const own = usage
+      .buckets()
+      .filter(
+        (bucket) =>
+          bucket.account === account && bucket.name > after && (only === undefined || bucket.name === only),
+      );
     const listed: BucketRecord[] = [];
     for (const bucket of own) {
       if (listed.length > USAGE_PER_PAGE_MAX) break;
@@ -33,7 +37,7 @@ export function listBucketUsage(parts: ServiceParts): TypedHandler<'ListBucketUs
     const last = listed.length > page.length ? page.at(-1) : undefined;
     return {
       result: definedFields<ReplyOf<'ListBucketUsage'>>({
-        Buckets: usage === undefined ? [] : page.map((bucket) => described(bucket, usage.of(bucket.id))),
+        Buckets: page.map((bucket) => described(bucket, usage.of(bucket.id))),
         ContinuationToken: last === undefined ? undefined : encodeToken(last.name),
       }),
     };

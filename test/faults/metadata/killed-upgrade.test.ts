@@ -37,7 +37,15 @@ test('kill -9 during the takeover loses nothing, and leaves nothing behind', asy
         step,
         position: { applied: 6, safe: 6 },
         revisions: [1, 2, 3, 4, 5, 6],
-        usage: { objects: 1, bytes: 5, versions: 1, versionBytes: 4, uploads: 1, partBytes: 5 },
+        usage: {
+          objects: 1,
+          bytes: 5,
+          versions: 1,
+          versionBytes: 4,
+          uploads: 1,
+          partBytes: 5,
+          deleteMarkers: 0,
+        },
         files: ['view-9.lmdb', 'view-9.lmdb-lock'],
       });
     } finally {

@@ -13,7 +13,15 @@ import { startNats } from '../../support/nats-server.ts';
 
 const planes = new MetadataPlanes();
 const bucketId = 'id-counted';
-const NOTHING = { objects: 0, bytes: 0, versions: 0, versionBytes: 0, uploads: 0, partBytes: 0 };
+const NOTHING = {
+  objects: 0,
+  bytes: 0,
+  versions: 0,
+  versionBytes: 0,
+  uploads: 0,
+  partBytes: 0,
+  deleteMarkers: 0,
+};
 let nats;
 
 beforeAll(async () => {
@@ -28,7 +36,7 @@ const at = (key) => ({ bucketId, key });
 const revisionOf = async (plane, key) => ({ revision: (await plane.objects.get(at(key))).revision });
 
 async function usageIn({ plane }) {
-  await plane.blobs.catchUp();
+  await plane.usage.catchUp();
   return plane.usage.of(bucketId);
 }
 
@@ -55,18 +63,32 @@ test('is counted with every change, and by an upgrade from a view that nobody co
   const address = { ...at('big'), uploadId: upload.id };
   await uploads.putPart(address, somePart({ number: 1, size: 5 }));
   await uploads.putPart(address, somePart({ number: 1, size: 7 }));
-  const expected = { objects: 1, bytes: 11, versions: 1, versionBytes: 30, uploads: 1, partBytes: 7 };
+  const expected = {
+    objects: 1,
+    bytes: 11,
+    versions: 1,
+    versionBytes: 30,
+    uploads: 1,
+    partBytes: 7,
+    deleteMarkers: 1,
+  };
   expect(await usageIn(one)).toEqual(expected);
 
   // As version 4 left it: another name, no checks, and no table of usage.
   await planes.close(one);
   await downgradeView(one.directory);
-  const again = await planes.open(nats.urls, 1, one.directory);
+  let again = await planes.open(nats.urls, 1, one.directory);
+  expect(await usageIn(again)).toEqual(expected);
+
+  // Later versions had that table, but no number of delete markers in it.
+  await planes.close(again);
+  await downgradeView(one.directory, { state: { format: 'predastore-view-5' } });
+  again = await planes.open(nats.urls, 1, one.directory);
   expect(await usageIn(again)).toEqual(expected);
 
   await again.plane.uploads.remove(address, 'any');
   await again.plane.objects.remove(at('a'), 'r', await revisionOf(again.plane, 'a'));
-  expect(await usageIn(again)).toEqual({ ...NOTHING, versions: 1, versionBytes: 30 });
+  expect(await usageIn(again)).toEqual({ ...NOTHING, versions: 1, versionBytes: 30, deleteMarkers: 1 });
 });
 
 test('the quota of an account counts on every node, and after a restart', async () => {

@@ -123,6 +123,7 @@ export class SimMetadata {
         return view.applied >= revision;
       },
       viewedBucket: () => bucket,
+      quotas: { isLimited: () => false },
       status: () => Promise.reject(new PredastoreError('internal', 'not simulated')),
       close: async () => undefined,
     };

@@ -213,6 +213,7 @@ describe('a small PutObject', () => {
         settings: { quota: { bytes: 1 } },
       }));
     };
-    expect(await afterMissing(change, put)).toBe('QuotaExceeded');
+    const putLonger = () => lagging.ask('PutObject', { Bucket, Key: 'key' }, { body: 'longer' });
+    expect(await afterMissing(change, putLonger)).toBe('quota-exceeded');
   });
 });

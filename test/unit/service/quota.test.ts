@@ -1,4 +1,4 @@
-// Who goes past a quota is refused before the body is stored; who may list a bucket learns how much is in it.
+// Who may set a quota on what, and who learns how much is in a bucket. See also simulation/writers/quotas.test.ts.
 
 import { beforeAll, describe, expect, test } from '@jest/globals';
 import { ACCOUNT, OTHER_ACCOUNT, REGION, ServiceBench } from '../../support/service-bench.ts';
@@ -10,6 +10,7 @@ async function benchWith(used = {}) {
   const bench = new ServiceBench({
     usage: {
       of: () => ({ ...NOTHING, ...used }),
+      catchUp: async () => undefined,
       buckets: () => bench.known,
       quotaOf: (account) => quotas.get(account),
       quotas: () => quotas,
@@ -20,27 +21,6 @@ async function benchWith(used = {}) {
   bench.known = [await bench.buckets.head('photos')];
   return bench;
 }
-
-const put = (bench, body) =>
-  bench.ask('PutObject', { Bucket: 'photos', Key: 'k', ContentLength: body.length }, { body }).then(
-    () => 'stored',
-    ({ code }) => code,
-  );
-
-test.each([
-  ['a bucket', { bucket: 'photos' }],
-  ['an account', { account: ACCOUNT }],
-])('the quota of %s counts bytes and objects, with versions and parts', async (_what, whose) => {
-  const bench = await benchWith({ objects: 2, bytes: 50, versions: 1, versionBytes: 20, partBytes: 10 });
-  expect(await put(bench, 'x'.repeat(21))).toBe('stored');
-  await bench.ask('AdminSetQuota', { ...whose, quota_bytes: 100 });
-  expect(await put(bench, 'x'.repeat(20))).toBe('stored');
-  expect(await put(bench, 'x'.repeat(21))).toBe('QuotaExceeded');
-  await bench.ask('AdminSetQuota', { ...whose, quota_objects: 3 });
-  expect(await put(bench, 'x')).toBe('QuotaExceeded');
-  await bench.ask('AdminSetQuota', whose);
-  expect(await put(bench, 'x'.repeat(21))).toBe('stored');
-});
 
 test('a quota is for a bucket or an account, and a bucket has to be there', async () => {
   const bench = await benchWith({});

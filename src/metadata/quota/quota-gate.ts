@@ -1,0 +1,239 @@
+// Admits the writes of one node to the quotas of their buckets and accounts.
+//
+// The usage rows of the view lag behind the stream, and writing them for every request would cost a sync each. So a
+// write is first compared with an upper bound: the rows, plus the records that the view has yet to write, plus this
+// node's commits in progress. Only a write that does not fit under that bound waits for an exact count.
+//
+// Invariants:
+//   1. A commit counts in full from its admission until the view has been delivered its record. So the commits of one
+//      node never exceed a quota together. Other nodes' commits count once they have been delivered.
+//   2. A write is refused only on an exact count that began after it arrived.
+//   3. A write that adds nothing is admitted, also above the quota.
+//   4. A reservation keeps later writes from taking the room of a body that is being received. It admits no commit.
+
+import type { Quota } from '../../contracts/bucket-settings.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import { settled } from '../../platform/supervise.ts';
+import type { View } from '../view/view.ts';
+import { bucketCharge, minus, NO_CHARGE, plus, positivePart, type Charge } from './charge.ts';
+import { UnwrittenUsage, type UnwrittenMessages } from './unwritten-usage.ts';
+
+/** Delete markers and open uploads together may exceed the limit of objects by this many. */
+export const MARKERS_AND_UPLOADS_ALLOWANCE = 10_000;
+
+export interface QuotaWrite {
+  readonly bucket: BucketRecord;
+  /** Names the object or part within its bucket. A retry does not compete with the reservation of the try before it. */
+  readonly target: string;
+  readonly added: Charge;
+  /** What the write removes, as far as the view has been delivered at the time of the call. */
+  readonly replaced: () => Charge;
+}
+
+export interface Reservation {
+  /** Releasing twice is harmless. */
+  release(): void;
+}
+
+export interface QuotaGateParts {
+  readonly view: View;
+  readonly writer: UnwrittenMessages;
+  /** Resolves when the rows of the view hold every commit that was acknowledged before the call. */
+  readonly catchUp: () => Promise<void>;
+}
+
+interface Claim {
+  readonly write: QuotaWrite;
+  /** Absent: the claim is a reservation. */
+  readonly commitEnded?: Promise<void>;
+  /** Of a commit: the reservation that it replaces. */
+  readonly reservation?: Reservation | undefined;
+}
+
+interface Waiter {
+  readonly claim: Claim;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** The writes that compete for the same room: those of an account with a quota, or else those of one bucket. */
+interface Scope {
+  readonly name: string;
+  readonly held: Map<Claim, Charge>;
+  waiting: Waiter[];
+  isCounting: boolean;
+}
+
+export class QuotaGate {
+  readonly #view: View;
+  readonly #catchUp: () => Promise<void>;
+  readonly #unwritten: UnwrittenUsage;
+  /** A scope exists only while it has requests in progress. */
+  readonly #scopes = new Map<string, Scope>();
+
+  constructor({ view, writer, catchUp }: QuotaGateParts) {
+    this.#view = view;
+    this.#catchUp = catchUp;
+    this.#unwritten = new UnwrittenUsage(view, writer);
+  }
+
+  /** Whether the bucket or its account has a quota. If not, a write needs no other method. */
+  isLimited(bucket: BucketRecord): boolean {
+    return this.#quotaOf(bucket) !== undefined || this.#view.quotas.get(bucket.account) !== undefined;
+  }
+
+  /** Holds room for a body until the reservation is released or committed. Rejects with `quota-exceeded`. */
+  async reserve(write: QuotaWrite): Promise<Reservation> {
+    const scope = this.#scopeOf(write.bucket);
+    const claim = { write };
+    await this.#admit(scope, claim);
+    return { release: () => this.#release(scope, claim) };
+  }
+
+  /**
+   * Runs `commit` if the write fits, and rejects with `quota-exceeded` otherwise. `commit` must not resolve before the
+   * view has been delivered what it added.
+   */
+  async commit<T>(write: QuotaWrite, commit: () => Promise<T>, reservation?: Reservation): Promise<T> {
+    let end: (() => void) | undefined;
+    const commitEnded = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    const scope = this.#scopeOf(write.bucket);
+    const claim = { write, commitEnded, reservation };
+    await this.#admit(scope, claim);
+    try {
+      return await commit();
+    } finally {
+      this.#release(scope, claim);
+      end?.();
+    }
+  }
+
+  #scopeOf({ id, account }: BucketRecord): Scope {
+    const name = this.#view.quotas.get(account) === undefined ? `bucket ${id}` : `account ${account}`;
+    const scope = this.#scopes.get(name) ?? { name, held: new Map(), waiting: [], isCounting: false };
+    this.#scopes.set(name, scope);
+    return scope;
+  }
+
+  #release(scope: Scope, claim: Claim): void {
+    if (scope.held.delete(claim)) this.#forgetIfIdle(scope);
+  }
+
+  #forgetIfIdle({ name, held, isCounting }: Scope): void {
+    if (held.size === 0 && !isCounting) this.#scopes.delete(name);
+  }
+
+  #admit(scope: Scope, claim: Claim): Promise<void> {
+    return new Promise((resolve, reject) => {
+      scope.waiting.push({ claim, resolve, reject });
+      if (!scope.isCounting) settled(this.#serve(scope), 'failures are passed to the waiting writes');
+    });
+  }
+
+  /** Decides on all waiting writes. Those that wait at the same time share an exact count. */
+  async #serve(scope: Scope): Promise<void> {
+    scope.isCounting = true;
+    for (;;) {
+      const doubtful = this.#decide(scope, scope.waiting.splice(0), false);
+      if (doubtful.length === 0) break;
+      try {
+        for (const { commitEnded } of [...scope.held.keys()]) await commitEnded;
+        await this.#catchUp();
+        scope.waiting = this.#decide(scope, doubtful, true).concat(scope.waiting);
+      } catch (error) {
+        for (const { reject } of doubtful) reject(error);
+      }
+    }
+    scope.isCounting = false;
+    this.#forgetIfIdle(scope);
+  }
+
+  /** Admits the writes that fit, and returns those that can be neither admitted nor refused yet. */
+  #decide(scope: Scope, waiters: readonly Waiter[], isCounted: boolean): Waiter[] {
+    const undecided: Waiter[] = [];
+    let isExact = isCounted;
+    for (const waiter of waiters) {
+      const { claim, resolve, reject } = waiter;
+      try {
+        const growth = minus(claim.write.added, claim.write.replaced());
+        const refusal = this.#refusalOf(scope, claim, growth, isCounted);
+        if (refusal === undefined) {
+          const isCommit = claim.commitEnded !== undefined;
+          scope.held.set(claim, isCommit ? claim.write.added : positivePart(growth));
+          claim.reservation?.release();
+          // What the commit replaces is known for certain only when it has ended.
+          if (isCommit) isExact = false;
+          resolve();
+        } else if (isExact) reject(new PredastoreError('quota-exceeded', refusal));
+        else undecided.push(waiter);
+      } catch (error) {
+        reject(error);
+      }
+    }
+    return undecided;
+  }
+
+  /** `isCounted`: the rows have just caught up, so what they lack is other nodes' concurrent writes. */
+  #refusalOf(scope: Scope, claim: Claim, growth: Charge, isCounted: boolean): string | undefined {
+    const view = this.#view;
+    const { bucket } = claim.write;
+    const ofBucket = this.#quotaOf(bucket);
+    if (ofBucket !== undefined) {
+      const unwritten = isCounted ? NO_CHARGE : this.#unwritten.ofBucket(bucket.id);
+      const pending = plus(unwritten, heldAgainst(scope, claim, bucket.id));
+      const limit = exceededLimit(ofBucket, plus(bucketCharge(view.usage(bucket.id)), pending), growth);
+      if (limit !== undefined) return refusalText('bucket', limit);
+    }
+    const ofAccount = view.quotas.get(bucket.account)?.record;
+    if (ofAccount === undefined) return undefined;
+    const unwritten = isCounted ? NO_CHARGE : this.#unwritten.ofAccount(bucket.account);
+    const pending = plus(unwritten, heldAgainst(scope, claim));
+    const limit = exceededLimit(ofAccount, plus(view.accountTotals.of(bucket.account), pending), growth);
+    return limit && refusalText('account', limit);
+  }
+
+  /** As the view has it by now: the request may have looked the bucket up before a long body. */
+  #quotaOf(bucket: BucketRecord): Quota | undefined {
+    const viewed = this.#view.buckets.get(bucket.name)?.record;
+    return (viewed?.id === bucket.id ? viewed : bucket).settings?.quota;
+  }
+}
+
+/** What other requests hold in the scope, or in one bucket of it. A body that had room reserved yields to commits only. */
+function heldAgainst({ held }: Scope, { write, reservation }: Claim, bucketId?: string): Charge {
+  let total = NO_CHARGE;
+  for (const [{ write: other, commitEnded }, charge] of held) {
+    if (bucketId !== undefined && other.bucket.id !== bucketId) continue;
+    const isSameTarget = other.bucket.id === write.bucket.id && other.target === write.target;
+    if (commitEnded !== undefined || (reservation === undefined && !isSameTarget))
+      total = plus(total, charge);
+  }
+  return total;
+}
+
+function exceededLimit(
+  { bytes = Infinity, objects = Infinity }: Quota,
+  used: Charge,
+  growth: Charge,
+): keyof Charge | undefined {
+  const after = plus(used, growth);
+  if (growth.bytes > 0 && after.bytes > bytes) return 'bytes';
+  if (growth.objects > 0 && after.objects > objects) return 'objects';
+  // Every object can be hidden by a marker without a check, so too many markers also stop new objects.
+  const addsRecord = growth.objects + growth.markersAndUploads > 0;
+  const hasTooMany = after.markersAndUploads > objects + MARKERS_AND_UPLOADS_ALLOWANCE;
+  return addsRecord && hasTooMany ? 'markersAndUploads' : undefined;
+}
+
+/** Names no figures, because the writer may belong to another account. */
+function refusalText(owner: 'bucket' | 'account', limit: keyof Charge): string {
+  const [what, remedy] = {
+    bytes: ['size', 'Delete objects or versions, abort uploads'],
+    objects: ['number of objects', 'Delete objects or versions'],
+    markersAndUploads: ['number of delete markers and open uploads', 'Remove delete markers, abort uploads'],
+  }[limit];
+  return `The request would exceed the ${owner}'s quota for the ${what}. ${remedy}, or have the quota raised.`;
+}

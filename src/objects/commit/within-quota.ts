@@ -1,0 +1,149 @@
+// Tells the quota gate (metadata/quota/quota-gate.ts) what each kind of write adds and replaces.
+//
+// Every record that counts is committed through this file. A refusal is thrown as `quota-exceeded`, so that no caller
+// can overlook it. Without a quota each function costs one lookup in memory.
+
+import type { ObjectRecord } from '../../contracts/records.ts';
+import { errorCodeOf } from '../../core/errors.ts';
+import { isLaterVersion, NULL_VERSION } from '../../core/ids.ts';
+import { NO_CHARGE, objectCharge, partCharge, plus, UPLOAD_CHARGE } from '../../metadata/quota/charge.ts';
+import type { ViewCondition } from '../../metadata/metadata-store.ts';
+import type { QuotaWrite, Reservation } from '../../metadata/quota/quota-gate.ts';
+import { versionName } from '../../metadata/subjects.ts';
+import type { UploadPartRequest } from '../multipart/multipart-store.ts';
+import type { ObjectContext } from '../object-context.ts';
+import type { ObjectLocator, PutRequest } from '../object-store.ts';
+import { addressOf } from '../read/find-record.ts';
+import { isLive, replicaOf, versioningOf } from './next-version.ts';
+
+type NewRecord = Pick<ObjectRecord, 'size' | 'deleteMarker' | 'versionId' | 'nullVersion' | 'replication'>;
+
+export interface QuotaTarget extends ObjectLocator {
+  /** For new shards: their write is not condemned. For the blobs of other records: those records are unchanged. */
+  readonly condition?: ViewCondition | undefined;
+  /** The room that was reserved for the body. */
+  readonly reservation?: Reservation | undefined;
+  /** The upload that the object is made of. It is ended right after the commit, and its parts then no longer count. */
+  readonly completes?: { readonly partBytes: number; readonly end: () => Promise<unknown> };
+}
+
+export function isQuotaRefusal(error: unknown): boolean {
+  return errorCodeOf(error) === 'quota-exceeded';
+}
+
+/** Runs `write` with room reserved for its body, so that a body that does not fit is never read. */
+export function withRoomForObject<T>(
+  context: ObjectContext,
+  request: PutRequest,
+  size: number,
+  write: (reservation?: Reservation) => Promise<T>,
+): Promise<T> {
+  const { quotas } = context.metadata;
+  if (!quotas.isLimited(request.bucket)) return write();
+  const record = { size, ...replicaOf(context, request) };
+  const reserving = quotas.reserve(objectWrite(context, request, record)).catch(async (error: unknown) => {
+    // The caller may have been authorized on an outdated view, and must not learn of the quota in that case.
+    if (isQuotaRefusal(error)) await request.confirm?.(false);
+    throw error;
+  });
+  return holding(reserving, write);
+}
+
+/** The same for a part. `write` must commit through the function that it is given. */
+export function withRoomForPart<T>(
+  { metadata: { quotas, uploads } }: ObjectContext,
+  { bucket, key, uploadId, number }: UploadPartRequest,
+  size: number,
+  write: (withinQuota: (commit: () => Promise<T>) => Promise<T>) => Promise<T>,
+): Promise<T> {
+  const part: QuotaWrite = {
+    bucket,
+    target: `part ${uploadId} ${number}`,
+    added: partCharge(size),
+    replaced: () => partCharge(uploads.viewedPart({ bucketId: bucket.id, key, uploadId }, number)?.size ?? 0),
+  };
+  // A quota can also be set while the body is being received.
+  const run = (reservation?: Reservation): Promise<T> =>
+    write((commit) => (quotas.isLimited(bucket) ? quotas.commit(part, commit, reservation) : commit()));
+  return quotas.isLimited(bucket) ? holding(quotas.reserve(part), run) : run();
+}
+
+export function commitUploadWithinQuota<T>(
+  { metadata: { quotas } }: ObjectContext,
+  { bucket }: ObjectLocator,
+  uploadId: string,
+  commit: () => Promise<T>,
+): Promise<T> {
+  if (!quotas.isLimited(bucket)) return commit();
+  const upload = { bucket, target: `upload ${uploadId}`, added: UPLOAD_CHARGE, replaced: () => NO_CHARGE };
+  return quotas.commit(upload, commit);
+}
+
+export function commitObjectWithinQuota<T>(
+  context: ObjectContext,
+  target: QuotaTarget,
+  record: ObjectRecord,
+  commit: () => Promise<T>,
+): Promise<T | { readonly kind: 'raced' }> {
+  const { quotas } = context.metadata;
+  if (!quotas.isLimited(target.bucket) || hidesObject(context, target, record)) return commit();
+  const write = objectWrite(context, target, record);
+  const upload = target.completes && plus(UPLOAD_CHARGE, partCharge(target.completes.partBytes));
+  const replaced = upload === undefined ? write.replaced : () => plus(write.replaced(), upload);
+  return quotas.commit({ ...write, replaced }, commit, target.reservation).catch((error: unknown) => {
+    // For example, a repeated completion has waited for the first one. The next try finds the object.
+    if (isQuotaRefusal(error) && target.condition?.() === false) return { kind: 'raced' } as const;
+    throw error;
+  });
+}
+
+async function holding<T>(
+  reserving: Promise<Reservation>,
+  write: (reservation: Reservation) => Promise<T>,
+): Promise<T> {
+  const reservation = await reserving;
+  try {
+    return await write(reservation);
+  } finally {
+    reservation.release();
+  }
+}
+
+/** The deletion of an object is never refused, although it adds a marker. */
+function hidesObject({ metadata }: ObjectContext, object: ObjectLocator, record: ObjectRecord): boolean {
+  if (isLive(record)) return false;
+  const current = metadata.objects.glimpse(addressOf(object))?.record;
+  if (current === undefined || !isLive(current)) return false;
+  // An older marker of another site is archived, and leaves the object visible.
+  return record.versionId === undefined || isLaterVersion(record.versionId, current.versionId);
+}
+
+function objectWrite(context: ObjectContext, object: ObjectLocator, record: NewRecord): QuotaWrite {
+  return {
+    bucket: object.bucket,
+    target: `object ${object.key}`,
+    added: objectCharge(record),
+    replaced: () => {
+      const replaced = replacedVersion(context, object, record);
+      return replaced === undefined ? NO_CHARGE : objectCharge(replaced);
+    },
+  };
+}
+
+/** A client's write replaces the version `null` unless versioning is enabled. A replica adds nothing if it is here already. */
+function replacedVersion(
+  context: ObjectContext,
+  object: ObjectLocator,
+  record: NewRecord,
+): ObjectRecord | undefined {
+  const versioning = versioningOf(context, object.bucket);
+  const isReplica = record.replication === 'REPLICA';
+  if (versioning === 'Enabled' && !isReplica) return undefined;
+  const viewed = (version?: string): ObjectRecord | undefined =>
+    context.metadata.objects.glimpse(addressOf(object), version)?.record;
+  const current = viewed();
+  if (current === undefined || versioning === undefined) return current;
+  if (!isReplica) return versionName(current) === NULL_VERSION ? current : viewed(NULL_VERSION);
+  const candidates = [current, viewed(versionName(record)), viewed(NULL_VERSION)];
+  return candidates.find((version) => version?.versionId === record.versionId);
+}
