@@ -97,30 +97,6 @@ groups:
         expr: max by (site) (max_over_time(predastore_replication_oldest_seconds[5m])) > 6 * 3600
         labels: { severity: warning }
         annotations:
-          summary: 'Versions have been waiting for {{ $value | humanizeDuration }} to be copied to another site.'
-          action: 'predastore replication says why: most often the line is down, or rate_mib is too low.'
-      - alert: PredastoreVaultUnavailable
-        expr: min by (instance) (predastore_vault_up) == 0
-        for: 2m
-        labels: { severity: critical }
-        annotations:
-          summary: 'Node {{ $labels.instance }} cannot use Vault. Objects under keys that Vault wraps are answered 503.'
-          action: 'predastore status gives the cause. Unseal Vault, or restore the connection or the login.'
-      - alert: PredastoreKeyErasurePending
-        expr: max by (instance) (predastore_kms_erasure_pending) == 1
-        for: 1d
-        labels: { severity: warning }
-        annotations:
-          summary: 'Files of node {{ $labels.instance }} may still hold a deleted KMS key.'
-          action: 'predastore kms list names the files or what the erasure waits for.'
-      # Prometheus gets these metrics only with the token of [s3] metrics_token_file.
-      - alert: PredastoreQuotaNearlyUsed
-        expr: max by (bucket, unit) (predastore_bucket_quota_used_fraction) > 0.9 or max by (account, unit) (predastore_account_quota_used_fraction) > 0.9
-        for: 15m
-        labels: { severity: warning }
-        annotations:
-          summary: '{{ $labels.bucket }}{{ $labels.account }} uses {{ $value | humanizePercentage }} of its quota of {{ $labels.unit }}.'
-          action: 'Tell the tenant, or raise the quota with predastore quota.'
           summary: 'The oldest version that is pending for site {{ $labels.site }} was written {{ $value | humanizeDuration }} ago.'
           action: 'predastore replication list --state pending gives the reasons: often the link is down, a KMS key is disabled, or rate_mib is too low.'
       - alert: PredastoreReplicationFailed
@@ -153,6 +129,28 @@ groups:
         annotations:
           summary: 'No node replicates, so no pending version is sent or counted.'
           action: 'predastore status says whether the metadata is available. The node logs say why replication was interrupted.'
+      - alert: PredastoreVaultUnavailable
+        expr: min by (instance) (predastore_vault_up) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Node {{ $labels.instance }} cannot use Vault. Objects under keys that Vault wraps are answered 503.'
+          action: 'predastore status gives the cause. Unseal Vault, or restore the connection or the login.'
+      - alert: PredastoreKeyErasurePending
+        expr: max by (instance) (predastore_kms_erasure_pending) == 1
+        for: 1d
+        labels: { severity: warning }
+        annotations:
+          summary: 'Files of node {{ $labels.instance }} may still hold a deleted KMS key.'
+          action: 'predastore kms list names the files or what the erasure waits for.'
+      # Prometheus gets these metrics only with the token of [s3] metrics_token_file.
+      - alert: PredastoreQuotaNearlyUsed
+        expr: max by (bucket, unit) (predastore_bucket_quota_used_fraction) > 0.9 or max by (account, unit) (predastore_account_quota_used_fraction) > 0.9
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.bucket }}{{ $labels.account }} uses {{ $value | humanizePercentage }} of its quota of {{ $labels.unit }}.'
+          action: 'Tell the tenant, or raise the quota with predastore quota.'
       - alert: PredastoreCertificateEnds
         expr: min by (instance) (predastore_certificate_expires_seconds) - time() < 14 * 86400
         labels: { severity: warning }
