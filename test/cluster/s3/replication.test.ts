@@ -1,6 +1,7 @@
 // Two clusters: what is written at one site arrives at the other, whatever breaks between.
 
 import { randomBytes } from 'node:crypto';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   CompleteMultipartUploadCommand,
@@ -286,3 +287,43 @@ test('objects under keys leave only where a rule says so, and lie under a key th
   await until(async () => (await head(edge, 'leaves')).ReplicationStatus === 'COMPLETED');
   expect(await head(centre, 'leaves')).toMatchObject({ ...secret, ETag, SSEKMSKeyId: ReplicaKmsKeyID });
 }, 60_000);
+
+test('a second tenant replicates only through its own site, which is added and withdrawn at run time', async () => {
+  const account = '444455556666';
+  const at = { Bucket: 'tenant' };
+  const tenantAt = async (cluster) => {
+    const key = await cluster.ask(1, 'AdminCreateKey', { account });
+    const s3 = cluster.s3(1, 5, { accessKeyId: key.access_key_id, secretAccessKey: key.secret_access_key });
+    await s3.send(new CreateBucketCommand(at));
+    await s3.send(new PutBucketVersioningCommand({ ...at, VersioningConfiguration: { Status: 'Enabled' } }));
+    return { s3, key };
+  };
+  const [here, there] = await Promise.all([tenantAt(edge), tenantAt(centre)]);
+  const install = (arn) => {
+    const Rules = [{ Status: 'Enabled', Prefix: '', Destination: { Bucket: arn } }];
+    return here.s3.send(
+      new PutBucketReplicationCommand({ ...at, ReplicationConfiguration: { Role: '', Rules } }),
+    );
+  };
+  await expect(install('arn:aws:s3:centre::edge')).rejects.toMatchObject({ name: 'AccessDenied' });
+  const secretFile = join(edge.directory, 'tenant.secret');
+  await writeFile(secretFile, there.key.secret_access_key, { mode: 0o600 });
+  const added = await edge.predastore(
+    ...['site', 'add', 'own', '--endpoint', centre.endpoint(1), '--account', account],
+    ...['--access-key-id', there.key.access_key_id, '--secret-file', secretFile],
+    ...['--site-ca', join(centre.directory, 'certs', 'ca.pem')],
+  );
+  expect(added).toMatchObject({ code: 0, text: expect.stringContaining(`accounts  ${account}`) });
+  await install('arn:aws:s3:::tenant');
+  const write = (Key) => here.s3.send(new PutObjectCommand({ ...at, Key, Body: Key }));
+  const hasArrived = (Key) => there.s3.send(new HeadObjectCommand({ ...at, Key })).then(Boolean, () => false);
+  await write('first');
+  await until(() => hasArrived('first'));
+
+  await edge.ask(2, 'AdminSetSite', { name: 'own', accounts: [] });
+  await write('second');
+  await until(async () => (await edge.predastore('replication')).text.includes('does not serve account'));
+  expect(await hasArrived('second')).toBe(false);
+  await edge.ask(3, 'AdminSetSite', { name: 'own', accounts: [account] });
+  await until(() => hasArrived('second'));
+}, 120_000);
