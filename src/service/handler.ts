@@ -68,7 +68,7 @@ export interface SiteService {
     readonly add: AdminAnswer<'AdminAddSite'>;
     readonly set: AdminAnswer<'AdminSetSite'>;
     readonly list: () => Promise<ReplyOf<'AdminListSites'>>;
-    readonly remove: AdminAnswer<'AdminRemoveSite'>;
+    readonly remove: (request: RequestOf<'AdminRemoveSite'>) => Promise<void>;
   };
 }
 

@@ -71,7 +71,7 @@ const QUESTIONS = [
   (view) => view.read((tables) => scanObjects(tables, { ...page, delimiter: '/', after: '' })),
   (view) =>
     view.read((tables) => scanVersions(tables, { ...page, delimiter: '', keyMarker: '', versionMarker: '' })),
-  (view) => view.read(() => [view.buckets.list(), [...view.quotas.records()]]),
+  (view) => view.read(() => [view.buckets.list(), [...view.notes.quotas.records()]]),
   (view) => view.usage('b1'),
   (view) =>
     view.read(() =>

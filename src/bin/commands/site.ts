@@ -26,8 +26,12 @@ const OPTIONS = { ...ACCESS_OPTIONS, ...SETTINGS, json: { type: 'boolean' } } as
 type Values = ReturnType<typeof parseLine<typeof OPTIONS>>['values'];
 type Entry = ReplyOf<'AdminAddSite'>;
 type Settings = Omit<RequestOf<'AdminSetSite'>, 'name'>;
-type Outcome = { readonly json: unknown; readonly text: string };
 type Action = (calls: NodeCalls, name: string, settings: Settings) => Promise<Outcome>;
+
+interface Outcome {
+  readonly json: unknown;
+  readonly text: string;
+}
 
 const NONE = 'none';
 

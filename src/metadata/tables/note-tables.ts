@@ -56,8 +56,8 @@ export function usageTable(parts: TableParts, clock: Clock): UsageTable {
         catchUp().then(end, end);
       }),
     buckets: () => [...view.buckets.records().values()],
-    quotaOf: (account) => view.quotas.get(account)?.record,
-    quotas: () => view.quotas.records(),
+    quotaOf: (account) => view.notes.quotas.get(account)?.record,
+    quotas: () => view.notes.quotas.records(),
     setQuota: async (account, quota) => {
       const record = quota && encodeRecord({ v: 1, quota });
       await commitSeen(parts, { subject: quotaSubject(account), record, expected: 'any' });
@@ -70,8 +70,8 @@ export function rateLimitTable(parts: TableParts): RateLimitTable {
   return {
     bucket: (name) => view.buckets.get(name)?.record,
     buckets: () => [...view.buckets.records().values()],
-    ofAccount: (account) => view.rateLimits.get(account)?.record,
-    accounts: () => view.rateLimits.records(),
+    ofAccount: (account) => view.notes.rateLimits.get(account)?.record,
+    accounts: () => view.notes.rateLimits.records(),
     setOfAccount: async (account, rateLimit) => {
       const record = rateLimit && encodeRecord({ v: 1, rateLimit });
       await commitSeen(parts, { subject: rateLimitSubject(account), record, expected: 'any' });

@@ -11,8 +11,8 @@ const CHANGE_TRIES_MAX = 5;
 export function siteTable(parts: TableParts): SiteTable {
   const { view } = parts;
   return {
-    get: (name) => view.sites.get(name)?.record,
-    list: () => [...view.sites.records().values()],
+    get: (name) => view.notes.sites.get(name)?.record,
+    list: () => [...view.notes.sites.records().values()],
     buckets: () => [...view.buckets.records().values()],
     catchUp: parts.catchUp,
     change: async (name, changed) => {

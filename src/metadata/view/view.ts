@@ -12,7 +12,6 @@ import { join } from 'node:path';
 import type { Transaction } from 'lmdb';
 import type { TailMessage } from '../../bus/stream-session.ts';
 import type { TailBatch, TailPosition } from '../../bus/stream-tail.ts';
-import type { Quota, RateLimit } from '../../contracts/bucket-settings.ts';
 import type {
   AccessKeyRecord,
   BucketRecord,
@@ -20,7 +19,6 @@ import type {
   NodeRecord,
   RingRecord,
 } from '../../contracts/records.ts';
-import type { SiteRecord } from '../../contracts/sites.ts';
 import type { Usage } from '../../contracts/usage.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { WriteId } from '../../core/ids.ts';
@@ -34,26 +32,14 @@ import {
   decodeBucket,
   decodeKmsKey,
   decodeNode,
-  decodeQuota,
-  decodeRateLimit,
   decodeRing,
-  decodeSite,
-  decodeTruncation,
 } from '../records/record-codec.ts';
 import { AccountTotals } from '../quota/account-totals.ts';
 import { queuedBlob } from '../blobs/blob-references.ts';
 import { ReclaimQueue } from '../blobs/reclaim-queue.ts';
 import { RecordChanges } from '../blobs/record-changes.ts';
 import type { Versioned } from '../log/commits.ts';
-import {
-  kmsKeyOf,
-  parseSubject,
-  quotaAccount,
-  rateLimitAccount,
-  siteNameOf,
-  TRUNCATION_SUBJECT,
-  type RecordName,
-} from '../subjects.ts';
+import { kmsKeyOf, parseSubject, type RecordName } from '../subjects.ts';
 import { DecodedRows } from './decoded-rows.ts';
 import { ViewImage } from './view-image.ts';
 import { LEGACY_FORMATS } from './legacy-view.ts';
@@ -73,6 +59,7 @@ import {
   type ViewPlace,
 } from './view-directory.ts';
 import { VIEW_FILE } from './view-file.ts';
+import { ViewNotes } from './view-notes.ts';
 import { prefetchFor } from './view-prefetch.ts';
 import { rebuildView } from './view-rebuild.ts';
 import { CorruptRowError, decodedRow, RING_ROW, isRot } from './view-rows.ts';
@@ -117,13 +104,7 @@ export class View {
   readonly accessKeys: DecodedRows<AccessKeyRecord>;
   /** Also by account and alias. */
   readonly kmsKeys: DecodedRows<KmsKeyRecord>;
-  /** What accounts may have. */
-  readonly quotas: DecodedRows<Quota>;
-  /** Of accounts. */
-  readonly rateLimits: DecodedRows<RateLimit>;
-  readonly sites: DecodedRows<SiteRecord>;
-  /** By its one row. */
-  readonly #truncation: DecodedRows<number>;
+  readonly notes: ViewNotes;
   /** When uploads ended that ended lately, oldest first: enough to judge the parts that were on their way meanwhile. */
   readonly #endedUploads = new Map<string, number>();
   /** Of the snapshots that are open: resolve when they are closed. */
@@ -161,10 +142,7 @@ export class View {
     });
     // Without one that is in force objects could not be read.
     this.kmsKeys = new DecodedRows({ onDamage, decode: decodeKmsKey, nameOf: aliasOf, outlivesDamage: true });
-    this.quotas = new DecodedRows({ onDamage, decode: decodeQuota });
-    this.rateLimits = new DecodedRows({ onDamage, decode: decodeRateLimit });
-    this.sites = new DecodedRows({ onDamage, decode: decodeSite, outlivesDamage: true });
-    this.#truncation = new DecodedRows({ onDamage, decode: decodeTruncation });
+    this.notes = new ViewNotes(onDamage);
     this.#load();
   }
 
@@ -185,13 +163,12 @@ export class View {
     for (const { key, value } of nodes.getRange())
       (key.equals(RING_ROW) ? this.#rings : this.#nodes).take(key.toString('utf8'), value);
     for (const { key, value } of accessKeys.getRange()) this.#rememberKey(key.toString('utf8'), value);
-    for (const { key, value } of notes.getRange()) this.#rememberNote(key.toString('latin1'), value);
+    for (const { key, value } of notes.getRange()) this.notes.take(key.toString('latin1'), value);
   }
 
   #forgetAll(): void {
-    const { buckets, accessKeys, kmsKeys, quotas, rateLimits } = this;
-    const notes = [quotas, rateLimits, this.sites, this.#truncation];
-    for (const rows of [buckets, this.#nodes, this.#rings, accessKeys, kmsKeys, ...notes]) rows.clear();
+    const { buckets, accessKeys, kmsKeys, notes } = this;
+    for (const rows of [buckets, this.#nodes, this.#rings, accessKeys, kmsKeys, notes]) rows.clear();
     this.accountTotals.clear();
   }
 
@@ -591,7 +568,7 @@ export class View {
 
   /** Up to where records may have left the stream, where the view knows of any. A hint: commits find out by themselves. */
   get truncatedTo(): number | undefined {
-    return this.#truncation.get(TRUNCATION_SUBJECT)?.record;
+    return this.notes.truncation;
   }
 
   /** Whether the view has everything that the cluster noted of itself. */
@@ -606,7 +583,7 @@ export class View {
       for (const note of notes) tables.notes.set(Buffer.from(note.subject, 'latin1'), rowOf(note));
       return { knowsNotes: true };
     });
-    for (const note of notes) this.#rememberNote(note.subject, rowOf(note));
+    for (const note of notes) this.notes.take(note.subject, rowOf(note));
     this.#digests.clear();
     if (this.position.safe >= this.position.applied) this.#digests.add(this.position.applied, this.digest);
     this.#learnedTo = Math.max(0, ...notes.map(({ sequence }) => sequence));
@@ -636,7 +613,7 @@ export class View {
     if (name.kind === 'node') this.#nodes.take(name.id, row);
     if (name.kind === 'ring') this.#rings.take(RING_ROW.toString(), row);
     if (name.kind === 'accessKey') this.#rememberKey(name.id, row);
-    if (name.kind === 'note') this.#rememberNote(subject, row);
+    if (name.kind === 'note') this.notes.take(subject, row);
   }
 
   #rememberEnd(uploadId: string, revision: number): void {
@@ -650,17 +627,6 @@ export class View {
     const kmsId = kmsKeyOf(id);
     if (kmsId === undefined) this.accessKeys.take(id, row);
     else this.kmsKeys.take(kmsId, row);
-  }
-
-  /** The notes that are asked for all the time. */
-  #rememberNote(subject: string, row: Buffer | undefined): void {
-    if (subject === TRUNCATION_SUBJECT) this.#truncation.take(subject, row);
-    const account = quotaAccount(subject);
-    if (account !== undefined) this.quotas.take(account, row);
-    const limited = rateLimitAccount(subject);
-    if (limited !== undefined) this.rateLimits.take(limited, row);
-    const site = siteNameOf(subject);
-    if (site !== undefined) this.sites.take(site, row);
   }
 }
 

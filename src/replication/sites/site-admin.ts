@@ -83,7 +83,7 @@ export class SiteAdmin {
     return { sites: catalog.list().map(entryOf) };
   }
 
-  async remove({ name }: RequestOf<'AdminRemoveSite'>): Promise<ReplyOf<'AdminRemoveSite'>> {
+  async remove({ name }: RequestOf<'AdminRemoveSite'>): Promise<void> {
     const { catalog, table, log } = this.#parts;
     await table.change(name, (before) => {
       if (catalog.get(name)?.file === undefined) {
@@ -97,7 +97,6 @@ export class SiteAdmin {
       return users;
     });
     log.info('a site was removed', { site: name });
-    return {};
   }
 
   #connection(name: string, before: SiteConnection | undefined, change: ConnectionChange): SiteConnection {

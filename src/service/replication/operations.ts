@@ -39,9 +39,10 @@ export const replicationOperations = (parts: ServiceParts) => ({
     result: await sitesOf(parts).admin.set(request),
   })),
   AdminListSites: untyped<'AdminListSites'>(async () => ({ result: await sitesOf(parts).admin.list() })),
-  AdminRemoveSite: untyped<'AdminRemoveSite'>(async (request) => ({
-    result: await sitesOf(parts).admin.remove(request),
-  })),
+  AdminRemoveSite: untyped<'AdminRemoveSite'>(async (request) => {
+    await sitesOf(parts).admin.remove(request);
+    return { result: {} };
+  }),
 });
 
 function sitesOf({ sites }: ServiceParts): SiteService {
