@@ -14,13 +14,16 @@ import {
   GetBucketPolicyCommand,
   GetBucketTaggingCommand,
   GetBucketVersioningCommand,
+  GetObjectCommand,
   GetObjectLockConfigurationCommand,
   HeadObjectCommand,
+  PutBucketPolicyCommand,
   PutBucketVersioningCommand,
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
+import { presigned } from '../../../src/console/sign.ts';
 import { findBrowser, findFirefox, openBrowser } from '../../support/browser.ts';
 import { Firefox } from '../../support/firefox.ts';
 import { underLoad } from '../../support/load.ts';
@@ -39,6 +42,22 @@ const PIXEL = Buffer.from(
 const LOCK = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>
 <Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>7</Days></DefaultRetention></Rule></ObjectLockConfiguration>`;
 const HOSTILE = '<img src=x onerror=alert(1)>';
+
+const TAKE_ADDRESS = "history.replaceState(null, '', '/-/console')";
+const XHTML = `<html xmlns="http://www.w3.org/1999/xhtml"><body>stored<script>${TAKE_ADDRESS}</script></body></html>`;
+/** Types and bodies that run a script in a browser unless they are sandboxed. */
+const ACTIVE_OBJECTS = [
+  ['text/html', XHTML],
+  ['application/xml', XHTML],
+  ['image/png;a=b, text/html', XHTML],
+  ['unknown/unknown', XHTML],
+  ['image/svg+xml', `<svg xmlns="http://www.w3.org/2000/svg"><script>${TAKE_ADDRESS}</script></svg>`],
+  [
+    'text/xml',
+    `<?xml-stylesheet type="text/xsl" href=""?><xsl:stylesheet version="1.0"
+     xmlns:xsl="http://www.w3.org/1999/XSL/Transform"><xsl:template match="/">${XHTML}</xsl:template></xsl:stylesheet>`,
+  ],
+];
 
 const widthOf = (picture): number => picture.naturalWidth;
 
@@ -394,7 +413,15 @@ account_id = "000000000000"`;
       await page.getByRole('button', { name: 'I have it' }).click();
       await page.getByRole('button', { name: 'Change' }).click();
       expect(await page.getByLabel('Only these buckets').inputValue()).toBe('films');
-      await page.getByRole('button', { name: 'Close' }).click();
+      await page.getByLabel('May only read').check();
+      await page.getByRole('button', { name: 'Change key' }).click();
+      await page.getByText('The key is changed').waitFor();
+      await expect(put('films')).rejects.toThrow();
+      const encrypted = { Bucket: 'films', Key: 'encrypted' };
+      await cluster
+        .s3()
+        .send(new PutObjectCommand({ ...encrypted, Body: 'x', ServerSideEncryption: 'aws:kms' }));
+      expect(await (await client.send(new GetObjectCommand(encrypted))).Body?.transformToString()).toBe('x');
       await signIn({ accessKeyId, secretAccessKey });
       await page.getByText('may not list all buckets').waitFor();
       expect(await page.getByRole('row').getByRole('link').allTextContents()).toEqual(['films', 'Settings']);
@@ -404,7 +431,7 @@ account_id = "000000000000"`;
       await page.getByRole('button', { name: 'Revoke' }).click();
       await page.getByRole('dialog').getByRole('button', { name: 'Revoke' }).click();
       await page.getByText('The key is revoked.').waitFor();
-      await expect(put('films')).rejects.toThrow();
+      await expect(put('films')).rejects.toThrow(/does not exist/);
     },
     LIMIT_MS,
   );
@@ -423,6 +450,68 @@ account_id = "000000000000"`;
       await page.locator('input[type=file]').setInputFiles(note);
       await page.getByRole('button', { name: 'note.txt' }).click();
       await page.getByText('hello').waitFor();
+    },
+    LIMIT_MS,
+  );
+
+  /** Stores the objects in a new public bucket and returns their addresses. */
+  async function publish(Bucket, objects): Promise<string[]> {
+    const s3 = cluster.s3();
+    await s3.send(new CreateBucketCommand({ Bucket }));
+    const Statement = {
+      Effect: 'Allow',
+      Principal: '*',
+      Action: 's3:GetObject',
+      Resource: `arn:aws:s3:::${Bucket}/*`,
+    };
+    await s3.send(new PutBucketPolicyCommand({ Bucket, Policy: JSON.stringify({ Statement }) }));
+    for (const [index, [ContentType, Body]] of objects.entries())
+      await s3.send(
+        new PutObjectCommand({ Bucket, Key: String(index), ContentType, Body, CacheControl: 'no-cache' }),
+      );
+    return objects.map((_, index) => `${cluster.endpoint(1)}/${Bucket}/${index}`);
+  }
+
+  test(
+    'no stored object runs in its origin or takes its address',
+    async () => {
+      const links = await publish('active', ACTIVE_OBJECTS);
+      await cluster
+        .s3()
+        .send(new PutObjectCommand({ Bucket: 'active', Key: 'png', ContentType: 'image/png', Body: XHTML }));
+      const { host, origin } = new URL(cluster.endpoint(1));
+      const signer = {
+        keys: TEST_CREDENTIALS,
+        region: await cluster.s3().config.region(),
+        host,
+        nowMs: Date.now(),
+      };
+      const query = { 'response-content-type': 'text/html' };
+      links.push(origin + presigned({ method: 'GET', path: '/active/png', query }, signer, 600));
+      for (const link of links) {
+        await page.goto(link);
+        expect([page.url(), await page.evaluate(() => window.origin)]).toEqual([link, 'null']);
+      }
+      await page.goto(`${cluster.endpoint(1)}/active/png`);
+      expect(page.url()).toMatch(/png$/);
+    },
+    LIMIT_MS,
+  );
+
+  test(
+    'pictures and media that are opened by a link are displayed',
+    async () => {
+      // A second of silence: PCM, mono, 8 kHz, 8 bits.
+      const header = Buffer.from('UklGRmQfAABXQVZFZm10IBAAAAABAAEAQB8AAEAfAAABAAgAZGF0YUAfAAA=', 'base64');
+      const sound = Buffer.concat([header, Buffer.alloc(8000, 128)]);
+      const links = await publish('passive', [
+        ['image/png', PIXEL],
+        ['audio/wav', sound],
+      ]);
+      await page.goto(links[0]);
+      expect(await page.locator('img').evaluate(widthOf)).toBe(1);
+      await page.goto(links[1]);
+      await page.waitForFunction(() => document.querySelector('video')?.duration === 1);
     },
     LIMIT_MS,
   );
