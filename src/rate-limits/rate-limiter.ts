@@ -8,6 +8,7 @@ import type { RateLimitTable } from '../contracts/rate-limits.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import { isS3Error } from '../contracts/s3-errors.ts';
 import type { OutgoingBody } from '../core/body.ts';
+import { errorCodeOf } from '../core/errors.ts';
 import { RequestMeter, type MeterParts } from './request-meter.ts';
 
 type Table = Readonly<Record<OperationName, OperationHandler>>;
@@ -77,8 +78,11 @@ export class RateLimiter {
     try {
       return await withPacedReply(await handler(call), meter);
     } catch (error) {
-      // A key of the cluster or the source of a copy can deny what the bucket has allowed.
-      if (isS3Error(error) && error.status === FORBIDDEN) meter.refund('others');
+      // A quota, a key of the cluster or the source of a copy can deny what the bucket has allowed.
+      const isDenied = isS3Error(error)
+        ? error.status === FORBIDDEN
+        : errorCodeOf(error) === 'quota-exceeded';
+      if (isDenied) meter.refund('others');
       throw error;
     }
   }
