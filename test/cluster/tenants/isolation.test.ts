@@ -1,0 +1,454 @@
+// Tenant isolation: a second account tries every operation and every indirect path against the first one.
+//
+// The cases are generated from the operation declarations and their published examples. Each refusal has a
+// positive control, in which the owner sends the same request, so that a malformed request cannot pass as a
+// refusal. An operation or a member that cannot be generated fails the first two tests until it has a row.
+
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { get } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { operations, subjectAtNode } from '../../../src/contracts/operations.ts';
+import { TEST_REGION } from '../../support/cluster.ts';
+import { caFileOf, httpText, outcomeOf, overHttp, overNats } from '../../support/tenants/callers.ts';
+import { MEMBERS_WITHOUT_ROW, REFERENCES, referringMembers } from '../../support/tenants/references.ts';
+import {
+  METRICS_TOKEN,
+  OPERATOR,
+  OWNER,
+  STRANGER,
+  TwoSites,
+  WEBSITE_PORT,
+} from '../../support/tenants/two-sites.ts';
+import {
+  BODY,
+  BUCKET_OPERATIONS,
+  createBucket,
+  createVictim,
+  exampleOf,
+  installSetting,
+  membersOf,
+  replicationTo,
+  requestOf,
+  stateOf,
+} from '../../support/tenants/victim.ts';
+import { until } from '../../support/until.ts';
+import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';
+
+const TRANSPORTS = ['http', 'nats'];
+const ADMIN_OPERATIONS = Object.values(operations).filter(({ subject }) => subject.startsWith('s3.admin.'));
+/** Operations without a bucket or without a route. Each has a test of its own below. */
+const TESTED_BY_NAME = ['ListBuckets', 'ListBucketUsage', 'OptionsObject', 'ResolveWebsite'];
+
+/** Where the stranger is not told AccessDenied, or the owner gets an error that follows authorization. */
+const OUTCOMES = {
+  CreateBucket: { stranger: 'BucketAlreadyExists', owner: 'BucketAlreadyOwnedByYou' },
+  DeleteBucket: { owner: 'BucketNotEmpty' },
+  RestoreObject: { owner: 'InvalidObjectState' },
+};
+
+/** A request for each admin operation that changes something. The others are sent their published example. */
+const ADMIN_REQUESTS = {
+  AdminAddSite: ({ site }) => siteRequest(`${site}-more`),
+  AdminCreateKey: () => ({ account: OWNER.accountId }),
+  AdminKms: ({ kmsKey }) => ({ action: 'rotate', key: kmsKey.arn }),
+  AdminKmsUse: ({ kmsKey }) => ({ key: kmsKey.arn }),
+  AdminLimitKey: ({ accessKeyId }) => ({ access_key_id: accessKeyId, expires: '2099-01-01T00:00:00Z' }),
+  AdminMaintenance: () => ({}),
+  AdminMembership: () => ({ count: true }),
+  AdminRemoveSite: ({ site }) => ({ name: site }),
+  AdminReplication: () => ({ action: 'resume' }),
+  AdminReplicationList: ({ Bucket }) => ({ bucket: Bucket }),
+  AdminReplicationRetry: ({ Bucket }) => ({ bucket: Bucket }),
+  AdminRevokeKey: ({ accessKeyId }) => ({ access_key_id: accessKeyId }),
+  AdminSetQuota: ({ Bucket }) => ({ bucket: Bucket, quota_bytes: 1_000_000 }),
+  AdminSetRateLimit: ({ Bucket }) => ({ bucket: Bucket, requests_per_second: 100_000 }),
+  AdminSetSite: ({ site }) => ({ name: site, accounts: ['*'] }),
+};
+
+const sites = new TwoSites();
+let clientConnection;
+let owner;
+let stranger;
+let anonymous;
+let operator;
+let kmsKey;
+/** For the cases in which not even the owner changes the object or the upload. */
+let sharedVictim;
+
+const newVictim = () => createVictim(owner.nats, kmsKey);
+
+/** The remote cluster as a site that signs with the stranger's key. */
+const siteRequest = (name, accounts = [STRANGER.accountId]) => ({
+  name,
+  endpoint: sites.remote.endpoint(1),
+  ca: readFileSync(caFileOf(sites.remote), 'utf8'),
+  access_key_id: STRANGER.accessKeyId,
+  secret_access_key: STRANGER.secretAccessKey,
+  accounts,
+});
+
+/** Runs `attempt(transport)` on every transport, and expects the same outcome from all. */
+async function expectEverywhere(attempt, outcome) {
+  const outcomes = {};
+  for (const transport of TRANSPORTS) outcomes[transport] = await outcomeOf(attempt(transport));
+  expect(outcomes).toEqual({ http: outcome, nats: outcome });
+}
+
+beforeAll(async () => {
+  await sites.start();
+  clientConnection = await sites.connect('client');
+  const callers = (keys, connection = clientConnection) => ({
+    http: overHttp(sites.home, keys),
+    nats: overNats(connection, keys),
+  });
+  [owner, stranger, anonymous] = [callers(OWNER), callers(STRANGER), callers(undefined)];
+  operator = callers(OPERATOR, await sites.connect('operator'));
+  const creation = { action: 'create', account: OWNER.accountId, alias: 'reports' };
+  [kmsKey] = (await operator.nats('AdminKms', creation)).keys;
+  await operator.nats('AdminAddSite', siteRequest('common', ['*']));
+  sharedVictim = await newVictim();
+}, 120_000);
+afterAll(() => sites.close(), 60_000);
+
+test('every operation is generated or has a test of its own', () => {
+  const admin = ADMIN_OPERATIONS.filter(({ name, readOnly }) => readOnly || name in ADMIN_REQUESTS);
+  const covered = [...BUCKET_OPERATIONS, ...admin].map(({ name }) => name);
+  expect([...covered, ...TESTED_BY_NAME].sort()).toEqual(Object.keys(operations).sort());
+});
+
+test('every request member that can name the resource of another account has a row', () => {
+  const covered = [...REFERENCES.flatMap(({ members }) => members), ...Object.keys(MEMBERS_WITHOUT_ROW)];
+  expect([...new Set(covered)].sort()).toEqual(referringMembers());
+});
+
+describe('a foreign tenant and an anonymous client are refused', () => {
+  const cases = BUCKET_OPERATIONS.flatMap((operation) => [
+    [operation.name, operation, false],
+    ...('VersionId' in membersOf(operation) ? [[`${operation.name} of a version`, operation, true]] : []),
+  ]);
+
+  test.each(cases)('%s', async (_title, operation, namesVersion) => {
+    const { name, readOnly, aliases } = operation;
+    const expected = { stranger: 'AccessDenied', owner: 'ok', ...OUTCOMES[name] };
+    const prepare = async () => {
+      const victim = readOnly ? sharedVictim : await newVictim();
+      await installSetting(owner.nats, operation, victim);
+      const version = namesVersion && { VersionId: victim.VersionId };
+      return { victim, request: { ...requestOf(operation, victim), ...version } };
+    };
+    const { victim, request } = await prepare();
+    const before = readOnly ? undefined : await stateOf(owner.nats, victim);
+
+    await expectEverywhere((transport) => stranger[transport](name, request), expected.stranger);
+    await expectEverywhere((transport) => anonymous[transport](name, request), 'AccessDenied');
+    for (const alias of aliases)
+      expect(await outcomeOf(stranger.nats(name, request, alias))).toBe(expected.stranger);
+    if (!readOnly) expect(await stateOf(owner.nats, victim)).toEqual(before);
+
+    // The first control may use up its victim, so the second one gets a twin.
+    const controls = { http: request, nats: (await prepare()).request };
+    await expectEverywhere((transport) => owner[transport](name, controls[transport]), expected.owner);
+  });
+});
+
+describe('tenants are refused the admin operation', () => {
+  const adminState = () =>
+    Promise.all([
+      operator.nats('AdminListKeys', {}),
+      operator.nats('AdminKms', {}),
+      operator.nats('AdminRateLimits', {}),
+      operator.nats('AdminListSites', {}),
+      owner.nats('ListBucketUsage', { BucketName: sharedVictim.Bucket }),
+    ]);
+
+  test.each(ADMIN_OPERATIONS.map((operation) => [operation.name, operation]))(
+    '%s',
+    async (name, operation) => {
+      for (const transport of TRANSPORTS) {
+        const key = await operator.nats('AdminCreateKey', { account: OWNER.accountId });
+        const site = `${name}-${transport}`;
+        if (name.includes('Site')) await operator.nats('AdminAddSite', siteRequest(site));
+        const target = { ...sharedVictim, accessKeyId: key.access_key_id, site };
+        const request = ADMIN_REQUESTS[name]?.(target) ?? exampleOf(operation);
+        const before = await adminState();
+
+        // Over NATS the server refuses the subject to a client key, whoever signs the request.
+        const refusal = transport === 'http' ? 'AccessDenied' : 'PermissionsViolation';
+        const subjects = transport === 'http' ? [] : [subjectAtNode(operation, 1), ...operation.aliases];
+        for (const caller of [stranger, owner, anonymous]) {
+          for (const subject of [operation.subject, ...subjects])
+            expect([subject, await outcomeOf(caller[transport](name, request, subject))]).toEqual([
+              subject,
+              refusal,
+            ]);
+        }
+        expect(await adminState()).toEqual(before);
+
+        await operator[transport](name, request);
+      }
+    },
+  );
+});
+
+describe("a tenant's request in its own bucket cannot reach", () => {
+  test.each(REFERENCES.map((row) => [row.title, row]))(
+    '%s',
+    async (_title, { attempt, refusal, members }) => {
+      const victim = await newVictim();
+      const versions = () => owner.nats('ListObjectVersions', { Bucket: victim.Bucket });
+      const parts = () => owner.nats('ListParts', requestOf(operations.ListParts, victim));
+      const before = [await versions(), await parts()];
+      const own = await createBucket(stranger.nats, 'stranger');
+      await expectEverywhere((transport) => attempt(stranger[transport], own, victim), refusal);
+      expect([await versions(), await parts()]).toEqual(before);
+
+      // The first control may end the upload.
+      const victims = { http: victim, nats: members.includes('UploadId') ? await newVictim() : victim };
+      await expectEverywhere(
+        (transport) => attempt(owner[transport], victims[transport].Bucket, victims[transport]),
+        'ok',
+      );
+    },
+  );
+});
+
+const allowStranger = (Bucket, Action) => {
+  const Resource = [`arn:aws:s3:::${Bucket}`, `arn:aws:s3:::${Bucket}/*`];
+  const Statement = [{ Effect: 'Allow', Principal: { AWS: STRANGER.accountId }, Action, Resource }];
+  return owner.nats('PutBucketPolicy', {
+    Bucket,
+    Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
+  });
+};
+
+describe('a tenant that may write into a bucket still needs a permission of its own for replica headers in', () => {
+  const replicating = BUCKET_OPERATIONS.filter((operation) => 'ReplicaModified' in membersOf(operation));
+
+  test.each(replicating.map((operation) => [operation.name, operation]))('%s', async (name, operation) => {
+    const attempt = async (transport, actions) => {
+      const victim = await newVictim();
+      await allowStranger(victim.Bucket, actions);
+      const version = 'ReplicaVersionId' in membersOf(operation) && {
+        ReplicaVersionId: sharedVictim.VersionId,
+      };
+      const replica = { ReplicaModified: new Date().toISOString(), ...version };
+      return stranger[transport](name, { ...requestOf(operation, victim), ...replica });
+    };
+    await expectEverywhere((transport) => attempt(transport, ['s3:*']), 'AccessDenied');
+    await expectEverywhere((transport) => attempt(transport, ['s3:*', 's3:Replicate*']), 'ok');
+  });
+});
+
+test("a site that a tenant may use does not let it into another account's bucket there", async () => {
+  const [ownerThere, strangerThere] = [OWNER, STRANGER].map((keys) => overHttp(sites.remote, keys));
+  const Key = 'shared/report';
+  const foreign = await createBucket(ownerThere, 'victim');
+  await ownerThere('PutObject', { Bucket: foreign, Key, Body: BODY });
+  const replicateInto = async (destination) => {
+    const Bucket = await createBucket(stranger.nats, 'stranger');
+    await stranger.nats('PutBucketReplication', { Bucket, ...replicationTo('common', destination) });
+    await stranger.nats('PutObject', { Bucket, Key, Body: Buffer.from('overwritten') });
+    return Bucket;
+  };
+  const own = await createBucket(strangerThere, 'stranger');
+  const [refused, accepted] = [await replicateInto(foreign), await replicateInto(own)];
+  const problems = async () =>
+    JSON.stringify(await operator.nats('AdminReplicationList', { bucket: refused }));
+  await until(async () => (await problems()).includes('AccessDenied'));
+  await until(
+    async () =>
+      (await stranger.nats('HeadObject', { Bucket: accepted, Key })).ReplicationStatus === 'COMPLETED',
+  );
+  expect((await ownerThere('GetObject', { Bucket: foreign, Key })).Body).toEqual(BODY);
+}, 90_000);
+
+describe.each(TRANSPORTS)('over %s', (transport) => {
+  test('ListBuckets shows the buckets of the caller only', async () => {
+    const listed = async (caller, request) => JSON.stringify(await caller[transport]('ListBuckets', request));
+    const named = { OwnerAccountId: OWNER.accountId };
+    expect(await listed(stranger, {})).not.toContain(`"${sharedVictim.Bucket}"`);
+    expect(await outcomeOf(listed(stranger, named))).toBe('AccessDenied');
+    expect(await outcomeOf(listed(anonymous, {}))).toBe('AccessDenied');
+    expect(await listed(owner, named)).toContain(`"${sharedVictim.Bucket}"`);
+  });
+
+  test('ListBucketUsage leaves out foreign buckets, even those that the caller may list', async () => {
+    const { Bucket } = await newVictim();
+    await allowStranger(Bucket, 's3:*');
+    const usage = async (keys) =>
+      transport === 'http'
+        ? httpText(sites.home, keys, { path: '/', query: `bucket=${Bucket}&usage=` })
+        : JSON.stringify(await overNats(clientConnection, keys)('ListBucketUsage', { BucketName: Bucket }));
+    expect(await usage(STRANGER)).not.toContain(Bucket);
+    expect(await outcomeOf(usage(undefined))).toBe('AccessDenied');
+    expect(await usage(OWNER)).toContain(Bucket);
+  });
+
+  test("access to a bucket does not include the owner's KMS key", async () => {
+    const { Bucket, Key } = await newVictim();
+    await allowStranger(Bucket, 's3:*');
+    const encryption = { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: kmsKey.arn };
+    await owner.nats('PutObject', { Bucket, Key: 'sealed', Body: BODY, ...encryption });
+    const own = await createBucket(stranger.nats, 'stranger');
+    const reads = (key) => [
+      outcomeOf(stranger[transport]('GetObject', { Bucket, Key: key })),
+      outcomeOf(stranger[transport]('CopyObject', { Bucket: own, Key, CopySource: `${Bucket}/${key}` })),
+    ];
+    expect(await Promise.all(reads('sealed'))).toEqual(['AccessDenied', 'AccessDenied']);
+    expect(await Promise.all(reads(Key))).toEqual(['ok', 'ok']);
+  });
+
+  test("refused requests do not use up the rate limit of the owner's bucket", async () => {
+    const { Bucket, Key } = await newVictim();
+    await operator.nats('AdminSetRateLimit', { bucket: Bucket, requests_per_second: 2 });
+    const burst = async (caller) => {
+      const replies = Array.from({ length: 20 }, () => caller[transport]('GetObject', { Bucket, Key }));
+      return new Set(await Promise.all(replies.map(outcomeOf)));
+    };
+    for (const caller of [stranger, anonymous])
+      expect(await burst(caller)).toEqual(new Set(['AccessDenied']));
+    expect(await burst(owner)).toEqual(new Set(['ok', 'SlowDown']));
+  });
+
+  test('a bucket name that another account has taken over keeps nothing of the old bucket', async () => {
+    const victim = await newVictim();
+    const { Bucket, Key, VersionId, UploadId } = victim;
+    const settings = BUCKET_OPERATIONS.filter(({ http }) => http.startsWith('GET bucket?'));
+    for (const operation of settings) await installSetting(owner.nats, operation, victim);
+    await operator.nats('AdminSetQuota', { bucket: Bucket, quota_bytes: 1 });
+    await owner.nats('DeleteObject', { Bucket, Key, VersionId });
+    await owner.nats('DeleteBucket', { Bucket });
+
+    await stranger[transport]('CreateBucket', { Bucket });
+    const unused = `${Bucket}-unused`;
+    await stranger[transport]('CreateBucket', { Bucket: unused });
+    const asStranger = (name, request) => stranger.nats(name, { ...request, ExpectedBucketOwner: undefined });
+    const state = async (name) =>
+      JSON.stringify(await stateOf(asStranger, { ...victim, Bucket: name })).replaceAll(name, '');
+    expect(await state(Bucket)).toBe(await state(unused));
+    await stranger[transport]('PutObject', { Bucket, Key, Body: BODY });
+    expect(await outcomeOf(owner[transport]('GetObject', { Bucket, Key }))).toBe('AccessDenied');
+    const part = { Bucket, Key, UploadId, PartNumber: 2, Body: BODY };
+    expect(await outcomeOf(owner[transport]('UploadPart', part))).toBe('AccessDenied');
+  });
+});
+
+test('headers do not make a NATS request that of another account', async () => {
+  const { Bucket, Key } = sharedVictim;
+  const read = (keys) =>
+    overNats(clientConnection, keys, { 'X-Account-ID': OWNER.accountId })('GetObject', { Bucket, Key });
+  expect(await outcomeOf(read(undefined))).toBe('AccessDenied');
+  expect(await outcomeOf(read(STRANGER))).toBe('AccessDenied');
+  expect((await read(OWNER)).Body).toEqual(BODY);
+});
+
+test("an idempotency key does not replay another account's reply", async () => {
+  const request = { Bucket: await createBucket(owner.nats, 'victim'), Key: 'once', Body: BODY };
+  const put = (keys) =>
+    overNats(clientConnection, keys, { 'Spinifex-Idempotency-Key': 'k' })('PutObject', request);
+  const first = await put(OWNER);
+  expect(await outcomeOf(put(STRANGER))).toBe('AccessDenied');
+  expect(await put(OWNER)).toEqual(first);
+});
+
+test('a browser form that another account has signed is refused', async () => {
+  const Bucket = await createBucket(owner.nats, 'victim');
+  const post = ({ accessKeyId: accessKey, secretAccessKey: secret }) =>
+    httpText(sites.home, undefined, {
+      method: 'POST',
+      path: `/${Bucket}`,
+      headers: { 'content-type': `multipart/form-data; boundary=${BOUNDARY}` },
+      body: formBody(signedFields({ accessKey, secret, region: TEST_REGION, bucket: Bucket }), {
+        bytes: BODY,
+      }),
+    });
+  expect([await outcomeOf(post(STRANGER)), await outcomeOf(post(OWNER))]).toEqual(['AccessDenied', 'ok']);
+});
+
+test('OptionsObject needs no account, and tells only origins that the owner allows', async () => {
+  const victim = await newVictim();
+  await installSetting(owner.nats, operations.GetBucketCors, victim);
+  const preflight = (Origin) =>
+    stranger.nats('OptionsObject', { Bucket: victim.Bucket, Origin, RequestMethod: 'GET' });
+  expect(await outcomeOf(preflight('https://stranger.example'))).toBe('AccessForbidden');
+  expect(await outcomeOf(preflight('https://example.org'))).toBe('ok');
+});
+
+test('a website serves only what the owner made public, and ResolveWebsite is for gateways', async () => {
+  const victim = await newVictim();
+  const { Bucket, Key } = victim;
+  await installSetting(owner.nats, operations.GetBucketWebsite, victim);
+  const visit = async () => {
+    const { hostname } = new URL(sites.home.endpoint(1));
+    const options = {
+      hostname,
+      port: WEBSITE_PORT,
+      path: `/${Key}`,
+      headers: { host: Bucket },
+      agent: false,
+    };
+    const [response] = await once(get(options), 'response');
+    return [response.statusCode, (await text(response)).includes(String(BODY))];
+  };
+  expect(await visit()).toEqual([403, false]);
+  expect(await outcomeOf(stranger.nats('ResolveWebsite', { Bucket }))).toBe('AccessDenied');
+  const Statement = [
+    { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: `arn:aws:s3:::${Bucket}/*` },
+  ];
+  await owner.nats('PutBucketPolicy', { Bucket, Policy: JSON.stringify({ Statement }) });
+  expect(await visit()).toEqual([200, true]);
+});
+
+test("a notification target neither receives nor forges the events of another account's bucket", async () => {
+  const { Bucket, Key } = await newVictim();
+  const own = await createBucket(stranger.nats, 'stranger');
+  const subjects = [];
+  const subscription = clientConnection.subscribe('s3.events.>', {
+    callback: (_error, { subject }) => void subjects.push(subject),
+  });
+  const TopicArn = `arn:predastore:nats:${TEST_REGION}:${OWNER.accountId}:${Bucket}`;
+  const NotificationConfiguration = { TopicConfigurations: [{ TopicArn, Events: ['s3:ObjectCreated:*'] }] };
+  await stranger.http('PutBucketNotificationConfiguration', { Bucket: own, NotificationConfiguration });
+  // Events leave in commit order, so one for the first write would precede that for the second.
+  await owner.http('PutObject', { Bucket, Key, Body: BODY });
+  await stranger.http('PutObject', { Bucket: own, Key, Body: BODY });
+  await until(async () => subjects.length > 0);
+  subscription.unsubscribe();
+  expect(subjects).toEqual([`s3.events.${own}.created`]);
+  const forged = stranger.nats('HeadBucket', {}, `s3.events.${Bucket}.created`);
+  expect(await outcomeOf(forged)).toBe('PermissionsViolation');
+});
+
+test('metrics name buckets and accounts only to a client that has the token', async () => {
+  const metrics = (keys, headers) => httpText(sites.home, keys, { path: '/-/metrics', headers });
+  const withToken = () => metrics(undefined, { authorization: `Bearer ${METRICS_TOKEN}` });
+  await until(async () => (await withToken()).includes(`"${sharedVictim.Bucket}"`));
+  for (const keys of [undefined, STRANGER]) {
+    const page = await metrics(keys, {}).catch((error) => error.message);
+    expect(page).not.toMatch(new RegExp(`victim|"${OWNER.accountId}"|${OWNER.accessKeyId}|${kmsKey.key_id}`));
+  }
+}, 90_000);
+
+// This test comes last, because it restarts the node: a node delivers its access logs when it stops.
+test('access logs do not follow the name of their target to another account', async () => {
+  const logInto = async (TargetBucket) => {
+    const Bucket = await createBucket(owner.http, 'victim');
+    await owner.http('CreateBucket', { Bucket: TargetBucket });
+    const BucketLoggingStatus = { LoggingEnabled: { TargetBucket, TargetPrefix: '' } };
+    await owner.http('PutBucketLogging', { Bucket, BucketLoggingStatus });
+    await owner.http('PutObject', { Bucket, Key: 'report', Body: BODY });
+  };
+  for (const target of ['logs-kept', 'logs-lost']) await logInto(target);
+  await owner.http('DeleteBucket', { Bucket: 'logs-lost' });
+  await stranger.http('CreateBucket', { Bucket: 'logs-lost' });
+  const Statement = [
+    { Effect: 'Allow', Principal: '*', Action: 's3:*', Resource: 'arn:aws:s3:::logs-lost/*' },
+  ];
+  await stranger.http('PutBucketPolicy', { Bucket: 'logs-lost', Policy: JSON.stringify({ Statement }) });
+  await sites.home.stop(1);
+  await sites.home.restart(1);
+  expect(await owner.http('ListObjectsV2', { Bucket: 'logs-kept' })).toMatchObject({ KeyCount: 1 });
+  expect(await stranger.http('ListObjectsV2', { Bucket: 'logs-lost' })).toMatchObject({ KeyCount: 0 });
+}, 120_000);

@@ -1,0 +1,109 @@
+// A bucket of the first tenant, and a valid request against it for every declared operation.
+
+import { readFileSync } from 'node:fs';
+import { operations } from '../../../src/contracts/operations.ts';
+import { outcomeOf } from './callers.ts';
+import { OWNER } from './two-sites.ts';
+
+export const BODY = Buffer.from('confidential');
+
+export const membersOf = (operation) => operation.request.parts.members;
+/** The operations that name a bucket and have an HTTP route. */
+export const BUCKET_OPERATIONS = Object.values(operations).filter(
+  (operation) => 'Bucket' in membersOf(operation) && operation.http !== undefined,
+);
+
+let buckets = 0;
+
+/** A new bucket with ACLs and Object Lock, and so with versioning. */
+export async function createBucket(call, prefix) {
+  buckets += 1;
+  const Bucket = `${prefix}-${buckets}`;
+  await call('CreateBucket', { Bucket, ObjectLockEnabledForBucket: true, ObjectOwnership: 'ObjectWriter' });
+  return Bucket;
+}
+
+/** A new bucket with an object and an open upload. `kmsKey` is a key of the same account. */
+export async function createVictim(owner, kmsKey) {
+  const object = { Bucket: await createBucket(owner, 'victim'), Key: 'report' };
+  const { VersionId } = await owner('PutObject', { ...object, Body: BODY, Tagging: 'class=secret' });
+  const { UploadId } = await owner('CreateMultipartUpload', object);
+  const { ETag } = await owner('UploadPart', { ...object, UploadId, PartNumber: 1, Body: BODY });
+  return { ...object, VersionId, UploadId, partEtag: ETag, kmsKey };
+}
+
+/** Runs the PUT of the same sub-resource, so that a GET finds something and a DELETE has an effect. */
+export async function installSetting(owner, { http }, victim) {
+  if (!/^(GET|DELETE) .*\?/.test(http) || http.endsWith('?uploadId')) return;
+  const route = http.replace(/^\w+/, 'PUT').replace('?policyStatus', '?policy');
+  const put = BUCKET_OPERATIONS.find((operation) => operation.http === route);
+  if (put !== undefined) await owner(put.name, requestOf(put, victim));
+}
+
+export function exampleOf({ requestSchema }) {
+  return JSON.parse(readFileSync(`schemas/examples/${requestSchema}.valid.json`, 'utf8'));
+}
+
+/** A rule for the keys below `shared/`. */
+export function replicationTo(site, Bucket, Role = '') {
+  const Destination = { Bucket: `arn:aws:s3:${site}::${Bucket}` };
+  return {
+    ReplicationConfiguration: { Role, Rules: [{ Status: 'Enabled', Prefix: 'shared/', Destination }] },
+  };
+}
+
+/** Replaces the members of an example that refer to things which do not exist here. */
+const OVERRIDES = {
+  CompleteMultipartUpload: ({ partEtag }) => ({
+    MultipartUpload: { Parts: [{ PartNumber: 1, ETag: partEtag }] },
+  }),
+  CopyObject: () => ({ Key: 'copy' }),
+  DeleteObjects: ({ Key, VersionId }) => ({ Delete: { Objects: [{ Key }, { Key, VersionId }] } }),
+  ListParts: () => ({ PartNumberMarker: '0' }),
+  PutBucketLogging: ({ Bucket }) => ({
+    BucketLoggingStatus: { LoggingEnabled: { TargetBucket: Bucket, TargetPrefix: 'logs/' } },
+  }),
+  PutBucketPolicy: ({ Bucket }) => ({
+    Policy: exampleOf(operations.PutBucketPolicy).Policy.replace('photos', Bucket),
+  }),
+  PutBucketReplication: ({ Bucket }) => replicationTo('remote', Bucket),
+  UpdateObjectEncryption: ({ kmsKey }) => ({ ObjectEncryption: { SSEKMS: { KMSKeyArn: kmsKey.arn } } }),
+};
+/** Members of the examples that would narrow a listing or contradict the victim's body. */
+const DROPPED = [
+  'Prefix',
+  'Marker',
+  'KeyMarker',
+  'VersionIdMarker',
+  'VersionId',
+  'ContentMD5',
+  'CopySourceRange',
+];
+
+/** The published example of an operation, aimed at the victim. */
+export function requestOf(operation, victim) {
+  const { Bucket, Key, UploadId } = victim;
+  const aimed = {
+    Bucket,
+    Key,
+    UploadId,
+    Body: Buffer.from('overwritten'),
+    CopySource: `${Bucket}/${Key}`,
+    ExpectedBucketOwner: OWNER.accountId,
+  };
+  return {
+    ...Object.fromEntries(Object.entries(exampleOf(operation)).filter(([name]) => !DROPPED.includes(name))),
+    ...Object.fromEntries(Object.entries(aimed).filter(([name]) => name in membersOf(operation))),
+    ...OVERRIDES[operation.name]?.(victim),
+  };
+}
+
+/** What every read-only operation tells the owner about the victim. */
+export async function stateOf(owner, victim) {
+  const reads = BUCKET_OPERATIONS.filter(({ readOnly }) => readOnly).map(async (operation) => {
+    const reply = owner(operation.name, requestOf(operation, victim));
+    const outcome = await outcomeOf(reply);
+    return [operation.name, outcome === 'ok' ? await reply : outcome];
+  });
+  return Object.fromEntries(await Promise.all(reads));
+}
