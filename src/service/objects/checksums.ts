@@ -49,14 +49,15 @@ export function withClaims(body: IncomingBody, request: BodyClaims): IncomingBod
   const claims = claimsOf(request);
   const algorithm = request.ChecksumAlgorithm;
   if (claims.length === 0 && algorithm === undefined) return body;
-  const announced = new Set(body.announced);
+  // The algorithm of the request comes first: copies and replicas keep only the first checksum of an object.
+  const announced = new Set<DigestAlgorithm>();
   if (algorithm !== undefined) announced.add(CHECKSUMS[algorithm].digest);
   const given = givenAlgorithm(request);
   if (given !== undefined) announced.add(CHECKSUMS[given].digest);
   return {
     lengthBytes: body.lengthBytes,
     bytes: body.bytes,
-    announced: [...announced],
+    announced: [...new Set([...announced, ...body.announced])],
     claims: () => [...body.claims(), ...claims],
   };
 }
