@@ -7,6 +7,7 @@ import { ask, attempt, copyable, later, note, openDialog, type Dialog } from './
 import { button, fill, h, type Child } from './dom.ts';
 import { bytesText, nameText, timeText } from './format.ts';
 import { deleteObjects, listVersions, type Entry } from './s3.ts';
+import { Refusal } from './session.ts';
 
 const PICTURES: ReadonlySet<string> = new Set([
   'image/avif',
@@ -103,7 +104,7 @@ function shareForm(linkFor: (lifeS: number) => string): HTMLElement {
 
 async function contentOf(opened: Opened): Promise<Child> {
   const { app, bucket, entry } = opened;
-  const head = await app.session.s3({ method: 'HEAD', bucket, key: entry.key });
+  const head = await app.session.s3({ method: 'HEAD', bucket, key: entry.key }).catch(explainCustomerKey);
   const type = head.header('content-type');
   const rows = [['Type', type], ['Entity tag', entry.tag], ...head.metadata].map(
     ([name = '', value = '']) => [h('dt', {}, name), h('dd', {}, value)],
@@ -112,6 +113,15 @@ async function contentOf(opened: Opened): Promise<Child> {
     later(preview(opened, type.split(';')[0]?.trim().toLowerCase() ?? ''), ''),
     h('details', {}, h('summary', {}, 'Details'), h('dl', {}, ...rows)),
   ];
+}
+
+/** The reply to a HEAD has no message. For a listed object, status 400 means that it needs the client's key. */
+function explainCustomerKey(error: unknown): never {
+  if (!(error instanceof Refusal) || error.status !== 400) throw error;
+  throw new Error(
+    'This object is encrypted with a customer key (SSE-C). The console cannot show or download it.',
+    { cause: error },
+  );
 }
 
 async function preview({ app: { session }, bucket, entry }: Opened, type: string): Promise<Child> {
