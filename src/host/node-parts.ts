@@ -8,7 +8,7 @@ import type { Bus } from '../bus/connection.ts';
 import { directObjects } from '../bus/direct-call.ts';
 import { LocalBodies } from '../bus/local-bodies.ts';
 import { createClient, type Client } from '../client/client.ts';
-import { natsNodes, type StorageNode } from '../config/config.ts';
+import { natsNodes, storageNodes, type StorageNode } from '../config/config.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
 import { present } from '../core/assert.ts';
 import type { Readiness } from '../gateway/probes.ts';
@@ -343,7 +343,7 @@ export class NodeParts {
     );
     const stores = createStores(objects);
     await withStartPatience(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
-    const accessLog = await this.#startAccessLog(metadata);
+    const accessLog = await this.#startAccessLog({ bus, metadata });
     const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
     const upkeep = { metadata, store, objects, ring, stores: expiring };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
@@ -459,10 +459,16 @@ export class NodeParts {
     return { maintenance, sweeps: { coverage, report: () => maintenance.report.repair } };
   }
 
-  #startAccessLog(metadata?: MetadataPlane): Promise<AccessLog> {
+  #startAccessLog(planes?: Pick<Planes, 'bus' | 'metadata'>): Promise<AccessLog> {
+    const { config, node } = this.#settings;
+    const nodes = storageNodes(config).map(({ id }) => id);
+    const ofBuckets = planes && {
+      metadata: planes.metadata,
+      peers: { connection: planes.bus.control, self: node.id, nodes },
+    };
     return this.#parts.start(
       'access log',
-      () => startAccessLog({ file: this.#settings.config.accessLog.file, metadata }, this.#runtime),
+      () => startAccessLog({ file: config.accessLog.file, ...ofBuckets }, this.#runtime),
       (started) => started.stop(),
     );
   }
@@ -490,12 +496,6 @@ export class NodeParts {
     const client = withGatewayLimit(logging, { config, refusals: this.#refusals }, this.#runtime);
     const certificate = this.#certificate;
     const access = accessLog ?? (await this.#startAccessLog());
-    // When the whole cluster stops, the other nodes may be gone by the time the access log itself stops.
-    await this.#parts.start(
-      'early log delivery',
-      () => access,
-      (started) => started.flush(),
-    );
     const heard = { onAccess: access.add, traffic: this.#traffic?.meter };
     const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...heard };
     await this.#parts.start(

@@ -3,6 +3,7 @@
 import { bucketLogWriter } from '../../access-log/bucket-logs.ts';
 import { JsonLines } from '../../access-log/json-lines.ts';
 import { LogQueues } from '../../access-log/log-queues.ts';
+import { answerFlushRequests, flushPeers, type Peers } from '../../access-log/peer-flush.ts';
 import type { AccessSink } from '../../access-log/service-calls.ts';
 import type { LogDelivery } from '../../contracts/access-log.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
@@ -18,7 +19,8 @@ export interface AccessLogPlan {
   /** A path, or `-` for standard output; absent: none. */
   readonly file: string | undefined;
   /** Absent: this process has no view of the buckets, and logs into none. */
-  readonly metadata?: Pick<MetadataPlane, 'viewedBucket'> | undefined;
+  readonly metadata?: Pick<MetadataPlane, 'viewedBucket' | 'usage'>;
+  readonly peers?: Peers;
 }
 
 export interface AccessLog extends AccessSink {
@@ -29,7 +31,7 @@ export interface AccessLog extends AccessSink {
   stop(): Promise<void>;
 }
 
-export function startAccessLog({ file, metadata }: AccessLogPlan, runtime: Runtime): AccessLog {
+export function startAccessLog({ file, metadata, peers }: AccessLogPlan, runtime: Runtime): AccessLog {
   const { clock, random, metrics } = runtime;
   const logger = runtime.log.child({ part: 'access log' });
   const json = file === undefined ? undefined : new JsonLines({ path: file, clock, logger, metrics });
@@ -44,6 +46,12 @@ export function startAccessLog({ file, metadata }: AccessLogPlan, runtime: Runti
   });
   const addToBuckets = metadata && bucketLogWriter((name) => bucketIn(metadata, name), queues);
   const flush = (): Promise<void> => settledWithin(clock, FLUSH_LIMIT_MS, queues.flush());
+  const stopAnswering = peers && answerFlushRequests(peers, flush, logger);
+  const flushCluster = async (): Promise<void> => {
+    // Without any bucket log, a peer that hangs need not delay the stop.
+    const isUsed = metadata?.usage.buckets().some(({ settings }) => settings?.logging !== undefined);
+    if (peers !== undefined && isUsed === true) await flushPeers(peers, FLUSH_LIMIT_MS);
+  };
   return {
     clock,
     add: (record) => {
@@ -56,7 +64,8 @@ export function startAccessLog({ file, metadata }: AccessLogPlan, runtime: Runti
     },
     flush,
     stop: async () => {
-      await Promise.all([json?.stop(), flush()]);
+      await Promise.all([json?.stop(), flush(), settledWithin(clock, FLUSH_LIMIT_MS, flushCluster())]);
+      stopAnswering?.();
       queues.close();
     },
   };

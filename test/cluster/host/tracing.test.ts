@@ -74,7 +74,7 @@ test('a request is one trace from the client over the gateway and the operation 
   expect([...services]).toEqual(['predastore']);
 }, 60_000);
 
-test('a node that stops delivers the lines of HTTP and NATS requests, unless the quota of the target forbids it', async () => {
+test('when a node stops, all nodes deliver the lines of HTTP and NATS requests, unless the quota of the target forbids it', async () => {
   const s3 = cluster.s3(2);
   for (const Bucket of ['watched', 'unwatched', 'logs', 'full'])
     await s3.send(new CreateBucketCommand({ Bucket }));
@@ -90,6 +90,7 @@ test('a node that stops delivers the lines of HTTP and NATS requests, unless the
   await expect(cluster.ask(1, 'DeleteObject', { Bucket: 'watched', Key: 'k' })).rejects.toThrow(
     'AccessDenied',
   );
+  await cluster.s3(3).send(new GetObjectCommand({ Bucket: 'watched', Key: 'k', Range: 'bytes=0-0' }));
   await cluster.stop(1);
   const patient = cluster.s3(2, 10);
   expect((await patient.send(new ListObjectsV2Command({ Bucket: 'full' }))).KeyCount).toBe(0);
@@ -97,9 +98,11 @@ test('a node that stops delivers the lines of HTTP and NATS requests, unless the
     /an access log was not delivered.*QuotaExceeded|QuotaExceeded.*an access log/,
   );
   const { Contents } = await patient.send(new ListObjectsV2Command({ Bucket: 'logs' }));
-  const { Body } = await patient.send(new GetObjectCommand({ Bucket: 'logs', Key: Contents[0].Key }));
-  expect((await Body.transformToString()).trimEnd().split('\n')).toEqual([
-    expect.stringMatching(/ REST.PUT.OBJECT k .* 200 - - 3 .* TLSv1.3 /),
-    expect.stringContaining(' REST.DELETE.OBJECT k "-" 403 AccessDenied '),
-  ]);
+  const logs = await Promise.all(
+    Contents.map(({ Key }) => patient.send(new GetObjectCommand({ Bucket: 'logs', Key }))),
+  );
+  const text = (await Promise.all(logs.map(({ Body }) => Body.transformToString()))).join('');
+  expect(text.match(/ REST.PUT.OBJECT k .* 200 - - 3 .* TLSv1.3 /g)).toHaveLength(1);
+  expect(text).toContain(' REST.DELETE.OBJECT k "-" 403 AccessDenied ');
+  expect(text).toMatch(/ REST.GET.OBJECT k .* 206 - 1 3 /);
 }, 120_000);

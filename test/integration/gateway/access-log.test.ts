@@ -132,7 +132,10 @@ beforeEach(async () => {
   metrics = createMetrics();
   warnings = [];
   const log = { ...silentLogger, child: () => log, warn: (message, fields) => warnings.push(fields) };
-  const metadata = { viewedBucket: (name) => stores.metadata.heldBuckets.get(name) };
+  const metadata = {
+    viewedBucket: (name) => stores.metadata.heldBuckets.get(name),
+    usage: { buckets: () => [] },
+  };
   access = startAccessLog(
     { file: path, metadata },
     { clock: systemClock, random: systemRandom, log, metrics },
