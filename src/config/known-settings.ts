@@ -244,7 +244,7 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
     },
   },
   access_log: {
-    about: 'One line of JSON for each request over HTTP.',
+    about: 'One line of JSON for each request.',
     settings: { file: ['', 'Where to: a file, or "-" for standard output. Without it there is none.'] },
   },
   vault: {
