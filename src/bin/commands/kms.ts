@@ -35,13 +35,14 @@ const ACTIONS: ReadonlyMap<string, Request['action']> = new Map([
   ['delete', 'delete'],
   ['restore', 'restore'],
 ]);
-const DELETION = `Until then the key is disabled, and \`predastore kms restore\` cancels the deletion. Afterwards its objects are
-unreadable, and the nodes erase the key from their files; \`predastore kms list\` shows when that is complete.
+const DELETION = `Until then the key is disabled, and \`predastore kms restore\` cancels the deletion. Afterwards its
+objects are unreadable and the nodes erase the key; \`predastore kms list\` shows when that is complete.
 Erasure does not reach:
-  - backups and snapshots that you have taken: with the cluster key they still decrypt these objects
+  - your backups and snapshots, and disks of removed nodes: with the cluster key they still decrypt
   - replicas at other sites, which have their own keys and stay readable
   - blocks that the file system has freed or an SSD has remapped, swap and core dumps
-  - damaged views and NATS stores that were moved aside; the list names those in data directories`;
+  - damaged or old-format views, damaged metadata copies, and NATS stores that were moved aside
+NATS servers outside the storage nodes are truncated, but their files are not checked.`;
 const WITHOUT_KEY: ReadonlySet<string> = new Set(['list', 'create']);
 /** These first count what is encrypted under the key. */
 const COUNTING: ReadonlySet<string> = new Set(['describe', 'show', 'delete']);
@@ -68,21 +69,12 @@ ${ACCESS_HELP}`,
     const access = clusterAccess(values, names);
     const calls = await NodeCalls.connect(access);
     try {
-      const { alias, description, days } = values;
       const defaultAccount = word === 'list' ? undefined : access.config?.credentials[0]?.accountId;
       const account = values.account ?? defaultAccount;
       const asJson = values.json === true;
       const use = COUNTING.has(word) ? await useOf(calls, key, account) : undefined;
       if (use !== undefined && !asJson) say(useText(use));
-      const asked = definedFields<Request>({
-        action: ACTIONS.get(word),
-        key,
-        account,
-        alias,
-        description,
-        guard: values['vault-key'] ?? values.guard,
-        days: days === undefined ? undefined : Number(days),
-      });
+      const asked = requestOf({ ...values, account }, word, key);
       const keys = await withErasure(calls, await allPages(calls, asked), asked);
       print(use === undefined ? keys : keys.map((one) => ({ ...one, use })), asJson);
       if (word === 'delete' && !asJson) say(DELETION);
@@ -102,6 +94,25 @@ function askedIn(positionals: readonly string[]): { word: string; key: string | 
   if (key === undefined)
     throw new PredastoreError('invalid-config', `which key? predastore kms ${first} KEY [CLUSTER]`);
   return { word: first, key, names };
+}
+
+function requestOf(
+  flags: Partial<
+    Record<'account' | 'alias' | 'description' | 'days' | 'guard' | 'vault-key', string | undefined>
+  >,
+  word: string,
+  key: string | undefined,
+): Request {
+  const { account, alias, description, days } = flags;
+  return definedFields<Request>({
+    action: ACTIONS.get(word),
+    key,
+    account,
+    alias,
+    description,
+    guard: flags['vault-key'] ?? flags.guard,
+    days: days === undefined ? undefined : Number(days),
+  });
 }
 
 async function allPages(calls: NodeCalls, asked: Request): Promise<readonly Key[]> {

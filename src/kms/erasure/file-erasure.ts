@@ -5,7 +5,7 @@
 
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
+import { errorCodeOf, messageOf, PredastoreError } from '../../core/errors.ts';
 import { CopyDirectory } from '../../maintenance/copy-directory.ts';
 import { rewriteCopy } from '../../maintenance/copy-rewrite.ts';
 import { withoutSecrets, type DeletedKeys, type KeyErasureSteps } from '../../metadata/space/key-erasure.ts';
@@ -16,7 +16,7 @@ import { filesBelow, ifExists, KeySearch, versionOfFile } from './key-search.ts'
 
 /** Corrupt pages can make LMDB end the process, which must not happen at every start. */
 const INTERRUPTIONS_MAX = 2;
-const REMEDY = 'Move it off the node, or remove it once you have checked your data.';
+const REMEDY = 'It may be the only copy of other records; move it to protected storage.';
 
 export interface ErasedDirectories {
   /** The data directory of the node. */
@@ -39,11 +39,19 @@ export interface FileErasureParts {
   readonly signal: AbortSignal;
 }
 
+interface Outcome {
+  /** The version of the file and the fingerprint of the keys; absent if another try may succeed. */
+  readonly stamp?: string;
+  readonly remainder?: Remainder;
+}
+
+type Rewriter = (deleted: DeletedKeys) => Promise<void>;
+
 export class FileErasure {
   readonly #parts: FileErasureParts;
   readonly #search: KeySearch;
-  /** For each file: its version and the fingerprint of the keys when it was last found free of them. */
-  #erased = new Map<string, string>();
+  /** By path. A file is not read again while it and the keys stay the same. */
+  #outcomes = new Map<string, Outcome>();
 
   constructor(parts: FileErasureParts) {
     this.#parts = parts;
@@ -51,29 +59,40 @@ export class FileErasure {
   }
 
   async erase(deleted: DeletedKeys): Promise<readonly Remainder[]> {
-    const remainders: Remainder[] = [];
-    const erased = new Map<string, string>();
-    const stampOf = async (path: string): Promise<string> =>
-      `${await versionOfFile(path)} ${deleted.fingerprint}`;
+    const outcomes = new Map<string, Outcome>();
     const others: string[] = [];
     for (const path of [...(await this.#oldBackups(deleted)), ...(await this.#filesSetAside())]) {
       const rewrite = this.#rewriterOf(path);
-      try {
-        if (rewrite === undefined) others.push(path);
-        else if (this.#erased.get(path) !== (await stampOf(path))) await rewrite(deleted);
-        erased.set(path, await stampOf(path));
-      } catch (error) {
-        this.#parts.signal.throwIfAborted();
-        remainders.push({ text: `${path} cannot be rewritten (${messageOf(error)}). ${REMEDY}` });
-      }
+      if (rewrite === undefined) others.push(path);
+      else outcomes.set(path, await this.#rewrite(path, rewrite, deleted));
     }
-    this.#erased = erased;
+    this.#outcomes = outcomes;
+    const remainders = [...outcomes.values()].flatMap(({ remainder }) => remainder ?? []);
     for (const [path, ids] of await this.#search.search(others, deleted))
       remainders.push({ text: `${path} names the key and cannot be rewritten. ${REMEDY}`, ids });
     return [...remainders, ...(await this.#unfinishedBackups())];
   }
 
-  #rewriterOf(path: string): ((deleted: DeletedKeys) => Promise<void>) | undefined {
+  async #rewrite(path: string, rewrite: Rewriter, deleted: DeletedKeys): Promise<Outcome> {
+    const stampOf = async (): Promise<string> => `${await versionOfFile(path)} ${deleted.fingerprint}`;
+    const known = this.#outcomes.get(path);
+    if (known?.stamp === (await stampOf())) return known;
+    try {
+      await rewrite(deleted);
+      return { stamp: await stampOf() };
+    } catch (error) {
+      this.#parts.signal.throwIfAborted();
+      const reason = messageOf(error);
+      if (errorCodeOf(error) !== 'metadata-corrupt')
+        return { remainder: { text: `${path} is not rewritten yet: ${reason}.` } };
+      return {
+        stamp: await stampOf(),
+        remainder: { text: `${path} cannot be rewritten (${reason}). ${REMEDY}` },
+      };
+    }
+  }
+
+  #rewriterOf(path: string): Rewriter | undefined {
     const name = basename(path);
     if (name.endsWith('.copy')) return (deleted) => this.#rewriteBackup(path, deleted);
     const isView = name === 'replaced.lmdb' || name === basename(this.#parts.steps.viewPath);
