@@ -61,6 +61,19 @@ describe('a complete configuration', () => {
     expect(() => tokenOf('0123456789abcdef', 'metrics = false')).toThrow(/no effect/);
   });
 
+  test('takes a Vault behind a path, an AppRole mount, and only HTTPS addresses for redirects', () => {
+    const vaultOf = (lines) =>
+      parse(`${HEAD}${RS}${NODES}[vault]\naddress = "https://127.0.0.1/vault"\n${lines}`).vault;
+    const appRole = 'role_id = "r"\nsecret_id_file = "s"\n';
+    expect(vaultOf(appRole)).toMatchObject({
+      address: 'https://127.0.0.1/vault',
+      login: { mount: 'approle' },
+    });
+    expect(vaultOf(`${appRole}approle_mount = "edge"`).login.mount).toBe('edge');
+    expect(() => vaultOf('token_file = "t"\napprole_mount = "edge"')).toThrow(/beside an AppRole/);
+    expect(() => vaultOf(`${appRole}redirect_addresses = ["http://127.0.0.2"]`)).toThrow(/Use HTTPS/);
+  });
+
   test('joins the [[db]] and [[storage]] entries of one id to one node', () => {
     const config = parse(HEAD + RS + NODES);
     expect(nodeOf(config, 1).natsServer).toEqual({ host: '127.11.12.1', port: 4222, clusterPort: 6222 });
