@@ -42,6 +42,8 @@ interface HttpFacts {
   readonly tlsVersion: string | undefined;
 }
 
+const NO_SIGNER: Partial<StoreCall['context']> = {};
+
 /** `ended`: the status, and when the last byte left. */
 export function accessRecordOf(
   entry: InFlight,
@@ -50,7 +52,11 @@ export function accessRecordOf(
 ): AccessRecord {
   // A form names its signer and its key in its body, so only the call has them.
   const form = entry.operation === 'PostObject' ? entry.call : undefined;
-  const signer = form?.context;
+  const {
+    accountId = entry.account,
+    principalArn = entry.principal,
+    origin = entry.origin,
+  } = form?.context ?? NO_SIGNER;
   // Every member by its name: an object of this size that begins with the members of another one costs twenty
   // times as much.
   return {
@@ -59,8 +65,8 @@ export function accessRecordOf(
     elapsedMs: ended.elapsedMs,
     requestId: entry.requestId,
     remote: entry.from,
-    account: signer?.accountId ?? entry.account,
-    principal: signer?.principalArn ?? entry.principal,
+    account: accountId,
+    principal: principalArn,
     method: entry.method,
     operation: entry.operation,
     bucket: entry.bucket,
@@ -71,7 +77,7 @@ export function accessRecordOf(
     sentBytes: entry.sentBytes,
     referer: headers.referer ?? '',
     userAgent: headers['user-agent'] ?? '',
-    origin: signer === undefined ? entry.origin : signer.origin,
+    origin,
     call: entry.call,
     http: {
       target: url,

@@ -53,7 +53,7 @@ export class RateLimiter {
   }
 
   #mayApply({ context: { accountId = '', origin }, parameters }: OperationCall): boolean {
-    if (origin?.hostLookup === true || origin?.logSource !== undefined) return false;
+    if (isInternal(origin)) return false;
     const { table } = this.#parts;
     const { Bucket: name, CopySource: source } = parameters;
     const bucket = typeof name === 'string' ? table.bucket(name) : undefined;
@@ -105,4 +105,9 @@ async function withPacedReply(reply: OperationReply, meter: RequestMeter): Promi
     await body.bytes[Symbol.asyncIterator]().return?.();
     throw error;
   }
+}
+
+/** Calls that the cluster makes for itself, which no limit counts. */
+function isInternal(origin: OperationCall['context']['origin']): boolean {
+  return origin?.hostLookup === true || origin?.logSource !== undefined;
 }

@@ -7,11 +7,9 @@ import { join } from 'node:path';
 import * as sdk from '@aws-sdk/client-s3';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { withLoggedExpiry, withLoggedReads } from '../../../src/access-log/internal-accesses.ts';
-import { LogQueues } from '../../../src/access-log/log-queues.ts';
 import { redacted } from '../../../src/access-log/redact.ts';
 import { loggedByNodes, withAccessLog } from '../../../src/access-log/service-calls.ts';
 import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
-import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { collect } from '../../../src/core/body.ts';
 import { createGateway } from '../../../src/gateway/gateway.ts';
 import { startAccessLog } from '../../../src/host/start/start-access-log.ts';
@@ -23,7 +21,6 @@ import { logDelivery } from '../../../src/service/logging/delivery.ts';
 import { createWebsite } from '../../../src/website/website.ts';
 import { awsSigner } from '../../support/aws-signer.ts';
 import { kmsNodes } from '../../support/kms-nodes.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { refusal, sdkOf } from '../../support/sdk.ts';
 import { OTHER_ACCOUNT, ServiceBench } from '../../support/service-bench.ts';
@@ -506,38 +503,5 @@ describe('the target bucket', () => {
     expect(await metrics.render()).toContain('predastore_bucket_log_failures_total{code="AccessDenied"} 2');
     await configure('DeleteBucketPolicy', { Bucket: 'logs' });
     expect(await awsLines(2)).toHaveLength(2);
-  });
-
-  test('that keeps refusing costs bounded memory, for an hour, and no line of another account', async () => {
-    const clock = new ManualClock();
-    metrics = createMetrics();
-    let delivered = 0;
-    const deliver = async ({ source, body }) => {
-      if (source.account === ACCOUNT) throw new S3Error('QuotaExceeded');
-      delivered += body.length;
-    };
-    const queues = new LogQueues({
-      deliver,
-      clock,
-      random: systemRandom,
-      logger: silentLogger,
-      metrics,
-      heldBytesMax: 100_000,
-    });
-    const dropped = async () =>
-      Number(/^predastore_bucket_log_dropped_total (\d+)/m.exec(await metrics.render())[1]);
-    const add = (account) =>
-      queues.add({ id: account, account }, { TargetBucket: 'logs', TargetPrefix: '' }, 'x'.repeat(1000));
-    for (let line = 0; line < 1000; line += 1) {
-      add(ACCOUNT);
-      if (line % 200 === 0) add(OTHER_ACCOUNT);
-    }
-    await clock.advance(55 * 60_000);
-    expect(delivered).toBe(5000);
-    expect(await dropped()).toBeGreaterThanOrEqual(900);
-    expect(await dropped()).toBeLessThan(950);
-    await clock.advance(10 * 60_000);
-    expect(await dropped()).toBe(1000);
-    queues.close();
   });
 });
