@@ -12,7 +12,7 @@ import { createDigest } from '../platform/digests.ts';
 import type { OpenUpload, OpenUploads, Transfer } from './open-uploads.ts';
 import { planParts, type PartPlan, type PlannedPart } from './part-plan.ts';
 import type { RemoteBucket, SiteAnswer, SiteDone, SiteRefusal } from './remote-site.ts';
-import type { SitePace } from './site-pace.ts';
+import type { BandwidthLimit } from './bandwidth-limit.ts';
 import type { TransferGate } from './transfer-gate.ts';
 
 const PARTS_AT_ONCE = 4;
@@ -21,7 +21,7 @@ export interface PartSender {
   readonly objects: Pick<ObjectStore, 'get'>;
   readonly uploads: OpenUploads;
   readonly gate: TransferGate;
-  readonly pace: SitePace;
+  readonly bandwidth: BandwidthLimit;
 }
 
 export interface PartedVersion {
@@ -154,7 +154,7 @@ async function sendMissing(
   let failure: Error | undefined;
   const sendSome = async (): Promise<void> => {
     for (const part of missing) {
-      await sender.pace.begin(signal);
+      await sender.bandwidth.begin(signal);
       const answer = await sender.gate.pass(async () => {
         if (signal.aborted) throw new PredastoreError('cancelled', 'the node is stopping');
         return ending === undefined && failure === undefined
@@ -187,7 +187,7 @@ interface PartWork extends Pick<Work, 'plan' | 'upload'> {
 }
 
 async function sendPart(
-  { objects, pace }: PartSender,
+  { objects, bandwidth }: PartSender,
   { to, source }: PartedVersion,
   { part, plan, upload }: PartWork,
 ): Promise<{ readonly kind: 'done'; readonly part: ArrivedPart } | SiteRefusal | { readonly kind: 'gone' }> {
@@ -199,7 +199,13 @@ async function sendPart(
   const name = checksum === undefined ? 'content-md5' : `x-amz-checksum-${checksum.algorithm}`;
   const query = { partNumber: String(part.number), uploadId: upload.uploadId };
   const headers = { [name]: digest };
-  const answer = await to.send({ method: 'PUT', key: upload.key, query, headers, body: pace.paced(body) });
+  const answer = await to.send({
+    method: 'PUT',
+    key: upload.key,
+    query,
+    headers,
+    body: bandwidth.throttle(body),
+  });
   if (answer.kind === 'refused') return answer;
   return { kind: 'done', part: { etag: bare(answer.headers.etag), checksum: checksum && digest } };
 }

@@ -34,7 +34,7 @@ export async function sendVersion(
     // The replication rule authorizes the decryption.
     const found = await parts.objects.get({ ...source, permitKms: () => Promise.resolve() });
     if (found.kind !== 'found') return undefined;
-    const body = parts.pace.paced(found.body);
+    const body = parts.bandwidth.throttle(found.body);
     return remote.send({
       method: 'PUT',
       key,

@@ -121,8 +121,10 @@ export class SiteReplicator {
   }
 
   get #siteProblem(): string | undefined {
-    const { pace, site } = this.#parts;
-    return pace.isResting ? `${site.config.name} is outside its full_speed hours` : this.#outage?.reason;
+    const { bandwidth, site } = this.#parts;
+    return bandwidth.isSuspended
+      ? `${site.config.name} is outside its full_speed hours`
+      : this.#outage?.reason;
   }
 
   #enqueue(entry: QueuedKey, lane: Lane): void {
@@ -187,7 +189,7 @@ export class SiteReplicator {
     /** The destinations that still lack an older version of the key. */
     const incomplete = new Set<string>();
     for (const version of await this.#versionsToCopy(entry)) {
-      await this.#parts.pace.begin(this.#signal);
+      await this.#parts.bandwidth.begin(this.#signal);
       if (this.#signal.aborted) break;
       if (incomplete.has(version.to) && !(await this.#acceptsAnyOrder(version))) continue;
       const outcome = await this.#copyIfDue(lane, entry, version);

@@ -9,7 +9,7 @@ import type { Clock } from '../platform/clock.ts';
 import type { Destination, Destinations } from './destination.ts';
 import type { OpenUploads } from './open-uploads.ts';
 import type { RemoteBucket, RemoteSite } from './remote-site.ts';
-import type { SitePace } from './site-pace.ts';
+import type { BandwidthLimit } from './bandwidth-limit.ts';
 import type { TransferGate } from './transfer-gate.ts';
 
 export interface CopyParts {
@@ -22,7 +22,7 @@ export interface CopyParts {
   readonly destinations: Destinations;
   readonly uploads: OpenUploads;
   readonly gate: TransferGate;
-  readonly pace: SitePace;
+  readonly bandwidth: BandwidthLimit;
   readonly clock: Clock;
 }
 

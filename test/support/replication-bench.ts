@@ -10,7 +10,7 @@ import { Controls } from '../../src/replication/controls.ts';
 import { Destinations } from '../../src/replication/destination.ts';
 import { OpenUploads } from '../../src/replication/open-uploads.ts';
 import { Replicator } from '../../src/replication/replicator.ts';
-import { SitePace } from '../../src/replication/site-pace.ts';
+import { BandwidthLimit } from '../../src/replication/bandwidth-limit.ts';
 import { SiteReplicator } from '../../src/replication/site-replicator.ts';
 import { SavedCounts } from '../../src/replication/status/saved-counts.ts';
 import { StatusReport } from '../../src/replication/status/status-report.ts';
@@ -118,7 +118,11 @@ export class ReplicationBench {
       openFeed: async (listener, signal) => this.#feed(listener, signal),
       newSiteReplicator: (access, signal) => {
         const uploads = new OpenUploads({ values, prefix: 'upload', places: 1, abort: async () => {} });
-        const transfers = { uploads, gate: new TransferGate(clock), pace: new SitePace({}, clock) };
+        const transfers = {
+          uploads,
+          gate: new TransferGate(clock),
+          bandwidth: new BandwidthLimit({}, clock),
+        };
         const rest = {
           metadata,
           destinations: new Destinations(clock),

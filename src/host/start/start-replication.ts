@@ -16,7 +16,7 @@ import { OpenUploads } from '../../replication/open-uploads.ts';
 import type { RemoteSite } from '../../replication/remote-site.ts';
 import { Replicator } from '../../replication/replicator.ts';
 import { abortUpload } from '../../replication/send-parts.ts';
-import { SitePace } from '../../replication/site-pace.ts';
+import { BandwidthLimit } from '../../replication/bandwidth-limit.ts';
 import { OPEN_UPLOADS, SiteReplicator } from '../../replication/site-replicator.ts';
 import type { ReplicationSites } from '../../replication/sites/replication-sites.ts';
 import { SavedCounts } from '../../replication/status/saved-counts.ts';
@@ -69,7 +69,7 @@ export function startReplication(plan: ReplicationPlan, runtime: Runtime): Repli
         destinations: new Destinations(clock),
         uploads: openUploadsAt(site, values),
         gate: new TransferGate(clock),
-        pace: new SitePace(site.config, clock),
+        bandwidth: new BandwidthLimit(site.config, clock),
       };
       const onResult = report.count.bind(report, site.config.name);
       return new SiteReplicator({ ...common, ...access, ...transfers, onResult }, signal);

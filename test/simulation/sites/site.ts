@@ -9,7 +9,7 @@ import { parseXml } from '../../../src/gateway/xml-parser.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { Destinations } from '../../../src/replication/destination.ts';
 import { OpenUploads } from '../../../src/replication/open-uploads.ts';
-import { SitePace } from '../../../src/replication/site-pace.ts';
+import { BandwidthLimit } from '../../../src/replication/bandwidth-limit.ts';
 import { SiteReplicator } from '../../../src/replication/site-replicator.ts';
 import { statesOf } from '../../../src/replication/status/version-state.ts';
 import { TransferGate } from '../../../src/replication/transfer-gate.ts';
@@ -136,7 +136,7 @@ export class Site {
         destinations: new Destinations(clock),
         uploads: new OpenUploads({ values, prefix: name, places: 4, abort: async () => {} }),
         gate: new TransferGate(clock),
-        pace: new SitePace({}, clock),
+        bandwidth: new BandwidthLimit({}, clock),
         onResult: () => {},
         newRequestId: () => this.#bench.requestId(),
         clock,

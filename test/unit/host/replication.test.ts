@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { describe, expect, test } from '@jest/globals';
 import { OpenUploads } from '../../../src/replication/open-uploads.ts';
 import { planParts } from '../../../src/replication/part-plan.ts';
-import { SitePace } from '../../../src/replication/site-pace.ts';
+import { BandwidthLimit } from '../../../src/replication/bandwidth-limit.ts';
 import { TransferGate } from '../../../src/replication/transfer-gate.ts';
 import { owedTo, withCopy } from '../../../src/objects/copy-state.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -68,7 +68,7 @@ test('a line that is slow carries one large body at a time, a quick one several'
   expect(most).toBe(1);
 });
 
-describe('the pace of a site', () => {
+describe('the bandwidth limit of a site', () => {
   const MIB_PER_SECOND = { bytesPerSecondMax: MIB };
   const fullSpeed = { start: 22 * 60, end: 6 * 60 };
 
@@ -76,13 +76,13 @@ describe('the pace of a site', () => {
   async function at(hour, minute, config) {
     const clock = new ManualClock();
     await clock.advance(new Date(2026, 0, 5, hour, minute).getTime());
-    return { clock, pace: new SitePace(config, clock) };
+    return { clock, bandwidth: new BandwidthLimit(config, clock) };
   }
 
   /** Seconds until all of it has gone. */
-  async function secondsOf({ clock, pace }, mib) {
+  async function secondsOf({ clock, bandwidth }, mib) {
     const pieces = Array.from({ length: mib * 4 }, () => new Uint8Array(MIB / 4));
-    const body = pace.paced({ lengthBytes: mib * MIB, bytes: Readable.from(pieces) });
+    const body = bandwidth.throttle({ lengthBytes: mib * MIB, bytes: Readable.from(pieces) });
     const beganMs = clock.nowMs();
     let endedMs;
     void (async () => {
@@ -113,13 +113,13 @@ describe('the pace of a site', () => {
 
   test('can be none by day: what has begun ends, and the next one waits for the evening', async () => {
     const site = await at(5, 59, { bytesPerSecondMax: 0, fullSpeed });
-    const { clock, pace } = site;
-    await pace.begin(new AbortController().signal);
+    const { clock, bandwidth } = site;
+    await bandwidth.begin(new AbortController().signal);
     await clock.advance(60_000);
-    expect(pace.isResting).toBe(true);
+    expect(bandwidth.isSuspended).toBe(true);
     expect(await secondsOf(site, 20)).toBe(0);
     let begun;
-    void pace.begin(new AbortController().signal).then(() => (begun = new Date(clock.nowMs())));
+    void bandwidth.begin(new AbortController().signal).then(() => (begun = new Date(clock.nowMs())));
     for (let hour = 6; hour < 23; hour += 1) await clock.advance(3_600_000);
     expect([begun.getHours(), begun.getMinutes()]).toEqual([22, 0]);
   });

@@ -1,44 +1,44 @@
-// How fast bodies go to a site: all of them together at the rate of its configuration, or at full speed in its hours.
+// Limits the rate of all bodies that are sent to one site, except during its `full_speed` hours.
 
 import type { DailyHours, SiteConfig } from '../config/config.ts';
 import type { OutgoingBody } from '../core/body.ts';
 import { Pace } from '../maintenance/pace.ts';
 import type { Clock } from '../platform/clock.ts';
 
-/** Clocks are set, and zones change them: the hour is looked at again. */
-const LOOK_AGAIN_MS = 30_000;
+/** The wall clock can jump, so a wait for the `full_speed` hours polls it. */
+const POLL_MS = 30_000;
 
-export class SitePace {
+export class BandwidthLimit {
   readonly #clock: Clock;
   readonly #fullSpeed: DailyHours | undefined;
-  /** Undefined: there is no limit, or nothing goes outside of the hours. */
-  readonly #pace: Pace | undefined;
-  readonly #rests: boolean;
+  /** Undefined if the rate is unlimited or 0. */
+  readonly #limiter: Pace | undefined;
+  readonly #isRateZero: boolean;
 
   constructor({ bytesPerSecondMax, fullSpeed }: Partial<SiteConfig>, clock: Clock) {
     this.#clock = clock;
     this.#fullSpeed = fullSpeed;
-    this.#rests = bytesPerSecondMax === 0;
-    this.#pace = bytesPerSecondMax ? new Pace(clock, bytesPerSecondMax) : undefined;
+    this.#isRateZero = bytesPerSecondMax === 0;
+    this.#limiter = bytesPerSecondMax ? new Pace(clock, bytesPerSecondMax) : undefined;
   }
 
-  /** Whether nothing new goes there now. */
-  get isResting(): boolean {
-    return this.#rests && !this.#isFullSpeed();
+  /** Whether no transfer may begin now. */
+  get isSuspended(): boolean {
+    return this.#isRateZero && !this.#isFullSpeed();
   }
 
-  /** Resolves when something may begin, or when `signal` fires. */
+  /** Resolves when a transfer may begin, or when `signal` fires. */
   async begin(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted && this.isResting) await this.#clock.sleep(LOOK_AGAIN_MS, signal);
+    while (!signal.aborted && this.isSuspended) await this.#clock.sleep(POLL_MS, signal);
   }
 
-  /** What has begun goes on when the hours end. */
-  paced({ lengthBytes, bytes }: OutgoingBody): OutgoingBody {
+  /** With a rate of 0, a transfer that has begun finishes even after the `full_speed` hours. */
+  throttle({ lengthBytes, bytes }: OutgoingBody): OutgoingBody {
     const source = bytes[Symbol.asyncIterator]();
     const iterator: AsyncIterator<Uint8Array> = {
       next: async () => {
         const step = await source.next();
-        if (step.done !== true && !this.#isFullSpeed()) await this.#pace?.take(step.value.length);
+        if (step.done !== true && !this.#isFullSpeed()) await this.#limiter?.take(step.value.length);
         return step;
       },
       return: async () => {
