@@ -123,7 +123,10 @@ groups:
           summary: 'Replication has been paused for six hours.'
           action: 'Run predastore replication resume.'
       - alert: PredastoreReplicationStopped
-        expr: max(predastore_replication_leader) == 0
+        # A node of an earlier release does not say whether it replicates.
+        expr: >-
+          max(predastore_replication_leader) == 0 unless on ()
+          (predastore_replication_waiting_keys unless on (instance) predastore_replication_leader)
         for: 10m
         labels: { severity: warning }
         annotations:

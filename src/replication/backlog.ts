@@ -49,7 +49,8 @@ export class Backlog {
     const queue = this.#lanes[lane].get(queueName(entry)) ?? new Map<string, QueuedKey>();
     const known = queue.get(keyName(entry));
     if (known === undefined) {
-      if (queue.size >= (this.#queued < KEYS_MAX ? QUEUE_KEYS_MAX : QUEUE_KEYS_RESERVED)) return false;
+      // `push` limits the keys of a scan, so that none of them is dropped on its way to the large lane.
+      if (queue.size >= (entry.origin === 'scan' ? 2 * QUEUE_KEYS_MAX : this.#queueLimit)) return false;
       this.#queued += 1;
     } else if (known.verify || !entry.verify) return true;
     if (entry.verify) this.#verifying += 1;
@@ -59,10 +60,11 @@ export class Backlog {
     return true;
   }
 
-  /** Adds a key as soon as its queue is short, unless `signal` fires first. */
+  /** Adds a key as soon as its queues have room, unless `signal` fires first. */
   async push(entry: QueuedKey, signal: AbortSignal): Promise<void> {
     const name = queueName(entry);
-    while ((this.#lanes.small.get(name)?.size ?? 0) >= QUEUE_KEYS_RESERVED) {
+    const sizeIn = (lane: Lane): number => this.#lanes[lane].get(name)?.size ?? 0;
+    while (sizeIn('small') >= QUEUE_KEYS_RESERVED || sizeIn('large') >= this.#queueLimit) {
       if (signal.aborted) return;
       const waiting = this.#scans.get(name) ?? new Set();
       this.#scans.set(name, waiting);
@@ -85,6 +87,10 @@ export class Backlog {
     this.#inProgress.delete(keyName(entry));
     if (entry.verify) this.#verifying -= 1;
     wakeAll(this.#workers);
+  }
+
+  get #queueLimit(): number {
+    return this.#queued < KEYS_MAX ? QUEUE_KEYS_MAX : QUEUE_KEYS_RESERVED;
   }
 
   #next(lane: Lane): QueuedKey | undefined {

@@ -59,6 +59,7 @@ export class LeaderTerm {
   /** By site name: why some rule may not use the site. */
   readonly #refusals = new Map<string, string>();
   #feed: ChangeFeed | undefined;
+  #hasBuckets = false;
   #isPaused = false;
   #verifyRequest: number;
   #verifiedRequest: number;
@@ -81,6 +82,11 @@ export class LeaderTerm {
 
   get isPaused(): boolean {
     return this.#isPaused;
+  }
+
+  /** Whether the inventory has counted every record at least once. */
+  get isCounted(): boolean {
+    return this.#hasBuckets && this.inventory.isComplete;
   }
 
   get verifiedRequest(): number {
@@ -112,6 +118,7 @@ export class LeaderTerm {
   /** Returns true if the inventory includes every commit that was acknowledged before the call. It waits only briefly. */
   async catchUp(): Promise<boolean> {
     await this.refresh();
+    if (this.signal.aborted) return false;
     if (this.#feed === undefined) return true;
     const sequence = await this.#feed.catchUp();
     return sequence !== undefined && this.inventory.catchUp(sequence);
@@ -135,11 +142,10 @@ export class LeaderTerm {
 
   async #refresh(): Promise<void> {
     const { controls, sites, buckets, clock } = this.#parts;
-    const [{ isPaused, verifyRequest, refill }, current, all] = await Promise.all([
-      controls.read(),
-      sites.refresh(),
-      buckets.list(),
-    ]);
+    // In this order, a verification covers every rule and site that was added before it was requested.
+    const { isPaused, verifyRequest, refill } = await controls.read();
+    const all = await buckets.list();
+    const current = await sites.refresh();
     const replicated = all.filter(({ record }) => record.settings?.replication !== undefined);
     if (replicated.length > 0 && !this.signal.aborted) this.#feed ??= await this.#openFeed();
     if (this.signal.aborted) return;
@@ -148,6 +154,7 @@ export class LeaderTerm {
     this.#verifyRequest = verifyRequest;
     this.#refill = refill;
     this.#updateBuckets(replicated);
+    this.#hasBuckets = true;
     if (isNewRequest) this.#scanAll(true);
     this.#updateSites(isPaused ? [] : current);
     if (clock.monotonicMs() >= this.#fullScanDueMs) this.#fullScan();

@@ -9,6 +9,7 @@ import type { Clock, Timer } from '../platform/clock.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
 import type { QueuedKey } from './backlog.ts';
 import type { CopyFailure } from './copy-failure.ts';
+import { earlierKey, type ScanScope } from './scan-scheduler.ts';
 import type { VersionToCopy } from './version-to-copy.ts';
 
 const TICK_MS = 1_000;
@@ -28,8 +29,8 @@ interface Entry {
   readonly bucketId: string;
   /** The keys to queue again, in the order in which they serve as probes. */
   readonly keys: Set<string>;
-  /** Whether more keys wait than `keys` holds. */
-  needsScan: boolean;
+  /** The first of the keys that did not fit into `keys`. A scan from there finds the others. */
+  firstOverflow: string | undefined;
   verify: boolean;
   reason: string;
   failures: number;
@@ -40,7 +41,7 @@ interface Entry {
 export interface RetryScheduleParts {
   readonly requeue: (entry: QueuedKey) => void;
   /** `when`: `later` if the versions are likely to fail again. */
-  readonly rescan: (bucketId: string, verify: boolean, when: 'now' | 'later') => void;
+  readonly rescan: (bucketId: string, scope: ScanScope, when: 'now' | 'later') => void;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -87,13 +88,13 @@ export class RetrySchedule {
     group.dueMs = this.#parts.clock.monotonicMs() + GROUP_RETRY_MAX_MS;
   }
 
-  /** `wasSent` is false if nothing had to be sent, which says nothing about the group. */
+  /** `wasSent` is false if nothing had to be sent. Such a probe closes the breaker too, or a verification would never end. */
   succeeded(version: ScheduledVersion, wasSent: boolean): void {
     this.#versions.delete(versionEntryName(version));
     const group = this.#groups.get(groupName(version));
-    if (group === undefined || !wasSent) return this.abandoned(version);
+    if (group === undefined || !(wasSent || group.isProbing)) return;
     this.#groups.delete(groupName(version));
-    this.#release(group);
+    this.#release(group, wasSent ? 'now' : 'later');
   }
 
   /** The attempt ended without a result for its group, so another version may be the probe. */
@@ -131,7 +132,7 @@ export class RetrySchedule {
       for (const [name, entry] of entries) {
         if (entry.bucketId !== bucketId) continue;
         entries.delete(name);
-        this.#release(entry);
+        this.#release(entry, 'now');
       }
   }
 
@@ -142,7 +143,7 @@ export class RetrySchedule {
   #addVersion(name: string, { bucketId, key, verify }: Omit<QueuedKey, 'origin'>, reason: string): boolean {
     const known = this.#versions.get(name);
     if (known === undefined && this.#versions.size >= VERSIONS_MAX) {
-      this.#parts.rescan(bucketId, verify, 'later');
+      this.#parts.rescan(bucketId, { verify }, 'later');
       return false;
     }
     const entry = known ?? newEntry(bucketId);
@@ -167,20 +168,26 @@ export class RetrySchedule {
     for (const entries of [this.#groups, this.#versions])
       for (const [name, entry] of entries) {
         if (nowMs < entry.dueMs) continue;
-        if (isWaiting(entry)) this.#release(entry, PROBES_PER_TICK);
+        if (entry.keys.size > 0) this.#requeue(entry, PROBES_PER_TICK);
+        else if (isWaiting(entry)) this.#release(entry, 'now');
         else if (nowMs >= entry.dueMs + FORGET_AFTER_MS) entries.delete(name);
       }
     const isEmpty = this.#groups.size + this.#versions.size === 0;
     this.#timer = isEmpty ? undefined : clock.after(TICK_MS, () => this.#tick());
   }
 
-  /** Queues up to `keysMax` keys of the entry. Once it has none left, a scan finds the rest. */
-  #release(entry: Entry, keysMax = Infinity): void {
-    const { bucketId, keys, verify } = entry;
-    if (entry.needsScan && (keys.size === 0 || keysMax === Infinity)) {
-      entry.needsScan = false;
-      this.#parts.rescan(bucketId, verify, 'now');
+  /** Queues all keys of the entry, and requests a scan for those that did not fit. */
+  #release(entry: Entry, when: 'now' | 'later'): void {
+    const { bucketId, verify, firstOverflow } = entry;
+    if (firstOverflow !== undefined) {
+      entry.keys.add(firstOverflow);
+      entry.firstOverflow = undefined;
+      this.#parts.rescan(bucketId, { verify, after: firstOverflow }, when);
     }
+    this.#requeue(entry, Infinity);
+  }
+
+  #requeue({ bucketId, keys, verify }: Entry, keysMax: number): void {
     for (const key of [...keys].slice(0, keysMax)) {
       keys.delete(key);
       this.#parts.requeue({ bucketId, key, origin: 'scan', verify });
@@ -193,18 +200,25 @@ export class RetrySchedule {
 }
 
 function newEntry(bucketId: string): Entry {
-  const unset = { needsScan: false, verify: false, reason: '', failures: 0, dueMs: 0, isProbing: false };
+  const unset = {
+    firstOverflow: undefined,
+    verify: false,
+    reason: '',
+    failures: 0,
+    dueMs: 0,
+    isProbing: false,
+  };
   return { bucketId, keys: new Set(), ...unset };
 }
 
 function remember(entry: Entry, key: string, verify: boolean): void {
   entry.verify ||= verify;
   if (entry.keys.size < KEYS_PER_GROUP_MAX) entry.keys.add(key);
-  else entry.needsScan ||= !entry.keys.has(key);
+  else if (!entry.keys.has(key)) entry.firstOverflow = earlierKey(entry.firstOverflow ?? key, key);
 }
 
-function isWaiting({ keys, needsScan }: Entry): boolean {
-  return keys.size > 0 || needsScan;
+function isWaiting({ keys, firstOverflow }: Entry): boolean {
+  return keys.size > 0 || firstOverflow !== undefined;
 }
 
 function groupName({ bucket, rule, record }: ScheduledVersion): string {

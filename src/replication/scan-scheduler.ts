@@ -7,14 +7,19 @@ import type { Logger } from '../platform/log.ts';
 const LATER_MS = 60_000;
 const AFTER_FAILURE_MS = 5_000;
 
+export interface ScanScope {
+  readonly verify: boolean;
+  /** The scan begins after this key; absent: at the first key. */
+  readonly after?: string;
+}
+
 export interface ScanSchedulerParts {
-  readonly scan: (bucketId: string, verify: boolean) => Promise<void>;
+  readonly scan: (bucketId: string, scope: ScanScope) => Promise<void>;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
-interface Request {
-  readonly verify: boolean;
+interface Request extends ScanScope {
   readonly delayMs: number;
 }
 
@@ -41,9 +46,9 @@ export class ScanScheduler {
   }
 
   /** Requests that arrive before the scan begins are merged into one. */
-  request(bucketId: string, verify: boolean, when: 'now' | 'later'): void {
+  request(bucketId: string, scope: ScanScope, when: 'now' | 'later'): void {
     if (this.#isClosed) return;
-    const request = { verify, delayMs: when === 'now' ? 0 : LATER_MS };
+    const request = { ...scope, delayMs: when === 'now' ? 0 : LATER_MS };
     const known = this.#buckets.get(bucketId);
     if (known !== undefined) {
       known.next = merged(known.next, request);
@@ -72,21 +77,27 @@ export class ScanScheduler {
   }
 
   async #scan(bucketId: string, scans: BucketScans): Promise<void> {
-    if (this.#isClosed) return;
-    const verify = scans.next?.verify === true;
+    const request = scans.next;
+    if (this.#isClosed || request === undefined) return;
     scans.next = undefined;
-    scans.isVerifying = verify;
+    scans.isVerifying = request.verify;
     try {
-      await this.#parts.scan(bucketId, verify);
+      await this.#parts.scan(bucketId, request);
     } catch (error) {
       this.#parts.log.warn('a replication scan failed and will be repeated', { reason: messageOf(error) });
-      scans.next = merged(scans.next, { verify, delayMs: AFTER_FAILURE_MS });
+      scans.next = merged(scans.next, { ...request, delayMs: AFTER_FAILURE_MS });
     }
     scans.isVerifying = false;
   }
 }
 
+/** In the order of scans, which is that of UTF-8. */
+export function earlierKey(one: string, other: string): string {
+  return Buffer.from(one).compare(Buffer.from(other)) <= 0 ? one : other;
+}
+
 function merged(known: Request | undefined, request: Request): Request {
   if (known === undefined) return request;
-  return { verify: known.verify || request.verify, delayMs: Math.min(known.delayMs, request.delayMs) };
+  const after = earlierKey(known.after ?? '', request.after ?? '');
+  return { after, verify: known.verify || request.verify, delayMs: Math.min(known.delayMs, request.delayMs) };
 }

@@ -17,7 +17,7 @@ import { ownerHeadersOf } from './copy-headers.ts';
 import { copyVersion, type CopyEnding } from './copy-version.ts';
 import { travelsInParts } from './part-plan.ts';
 import { RetrySchedule, type ScheduledVersion } from './retry-schedule.ts';
-import { ScanScheduler } from './scan-scheduler.ts';
+import { ScanScheduler, type ScanScope } from './scan-scheduler.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
 import type { ScanOptions, VersionReader } from './version-reader.ts';
 import type { CopyParts, VersionToCopy } from './version-to-copy.ts';
@@ -63,10 +63,10 @@ export class SiteReplicator {
     const { clock, random, log } = parts;
     this.#parts = parts;
     this.#signal = signal;
-    this.#scans = new ScanScheduler({ scan: (bucketId, verify) => this.#scan(bucketId, verify), clock, log });
+    this.#scans = new ScanScheduler({ scan: (bucketId, scope) => this.#scan(bucketId, scope), clock, log });
     this.#retries = new RetrySchedule({
       requeue: (entry) => this.#enqueue(entry, 'small'),
-      rescan: (bucketId, verify, when) => this.#scans.request(bucketId, verify, when),
+      rescan: (bucketId, scope, when) => this.#scans.request(bucketId, scope, when),
       clock,
       random,
     });
@@ -112,7 +112,7 @@ export class SiteReplicator {
     const { sites, site } = this.#parts;
     const routes = rules.map((rule) => sites.route(bucket, rule));
     if (routes.some(({ kind, siteName }) => kind === 'allowed' && siteName === site.config.name))
-      this.#scans.request(bucket.id, verify, 'now');
+      this.#scans.request(bucket.id, { verify }, 'now');
   }
 
   /** Ends the delays of all versions of a bucket that wait for a retry. */
@@ -128,13 +128,15 @@ export class SiteReplicator {
   }
 
   #enqueue(entry: QueuedKey, lane: Lane): void {
-    if (!this.#backlog.add(entry, lane)) this.#scans.request(entry.bucketId, entry.verify, 'later');
+    if (!this.#backlog.add(entry, lane))
+      this.#scans.request(entry.bucketId, { verify: entry.verify }, 'later');
   }
 
-  async #scan(bucketId: string, verify: boolean): Promise<void> {
+  async #scan(bucketId: string, { verify, after = '' }: ScanScope): Promise<void> {
     const { reader, bucketOf, pendingOnly } = this.#parts;
     let queuedKey: string | undefined;
-    for await (const version of reader.scan(bucketId, verify ? {} : pendingOnly(bucketId))) {
+    const options = { after: { key: after, version: '' }, ...(!verify && pendingOnly(bucketId)) };
+    for await (const version of reader.scan(bucketId, options)) {
       const bucket = bucketOf(bucketId);
       if (bucket === undefined || this.#signal.aborted) return;
       if (version.key === queuedKey || !this.#needsWork(bucket, version, verify)) continue;

@@ -45,7 +45,7 @@ export class ReplicationBench {
   controls = new Controls(this.values, this.clock);
   /** `bucket/key` of every object that the destination stored, in order. */
   received = [];
-  /** May throw, or return a refusal, in place of the destination. */
+  /** May throw, or return an answer (by default a refusal), in place of the destination. */
   onRequest = (_bucket, _request) => undefined;
   /** May throw, or return a body, in place of the local object store. */
   onRead = (_request) => undefined;

@@ -6,8 +6,10 @@
 //   3. Until a scan has counted every record, no count falls below the last complete one, of whichever leader.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { messageOf } from '../../core/errors.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/log.ts';
 import type { Metrics } from '../../platform/metrics.ts';
 import type { CopyEnding } from '../copy-version.ts';
 import type { LeaderTerm } from '../leader-term.ts';
@@ -28,6 +30,7 @@ export interface StatusReportParts {
   readonly saved: SavedCounts;
   readonly metrics: Metrics;
   readonly clock: Clock;
+  readonly log: Logger;
 }
 
 export class StatusReport {
@@ -43,7 +46,10 @@ export class StatusReport {
 
   /** Call when this node becomes the leader. */
   async restore(): Promise<void> {
-    this.#lastComplete = await this.#parts.saved.load();
+    this.#lastComplete = await this.#parts.saved.load().catch((error: unknown) => {
+      this.#warn(error);
+      return this.#lastComplete;
+    });
   }
 
   /** Call while this node is not the leader. */
@@ -67,10 +73,10 @@ export class StatusReport {
     const counts = this.#countsOf(term);
     for (const name of names) {
       this.#metrics.addSite(name);
-      if (!term.inventory.isComplete) mergeCounts(counts, new Map([[name, ONE_KEY]]), Math.max);
+      if (!term.isCounted) mergeCounts(counts, new Map([[name, ONE_KEY]]), Math.max);
     }
     this.#metrics.set({ state: stateOf(term), sites: counts, nowMs: clock.nowMs() });
-    await saved.save(this.#lastComplete);
+    await saved.save(this.#lastComplete).catch((error: unknown) => this.#warn(error));
   }
 
   /** `term` is undefined if this node is not the leader. */
@@ -108,9 +114,16 @@ export class StatusReport {
       : status;
   }
 
-  #countsOf({ inventory }: LeaderTerm): SiteCounts {
+  /** Replication goes on without the saved counts. */
+  #warn(error: unknown): void {
+    this.#parts.log.warn('the saved replication counts cannot be read or written', {
+      reason: messageOf(error),
+    });
+  }
+
+  #countsOf({ inventory, isCounted }: LeaderTerm): SiteCounts {
     const counts = inventory.totals();
-    if (inventory.isComplete) this.#lastComplete = structuredClone(counts);
+    if (isCounted) this.#lastComplete = structuredClone(counts);
     else mergeCounts(counts, this.#lastComplete, Math.max);
     return counts;
   }

@@ -288,6 +288,38 @@ test('objects under keys leave only where a rule says so, and lie under a key th
   expect(await head(centre, 'leaves')).toMatchObject({ ...secret, ETag, SSEKMSKeyId: ReplicaKmsKeyID });
 }, 60_000);
 
+test('a missing destination bucket makes versions fail, until an operator lists and retries them', async () => {
+  const at = { Bucket: 'orphan' };
+  const create = async (cluster) => {
+    await cluster.s3(1).send(new CreateBucketCommand(at));
+    await cluster
+      .s3(1)
+      .send(new PutBucketVersioningCommand({ ...at, VersioningConfiguration: { Status: 'Enabled' } }));
+  };
+  await create(edge);
+  await replicate({ Destination: { Bucket: 'arn:aws:s3:centre::orphan' } }, at);
+  const stateOf = async (Key) =>
+    (await edge.s3(1).send(new HeadObjectCommand({ ...at, Key }))).ReplicationStatus;
+  const untilAll = (state) =>
+    until(async () => (await stateOf('a')) === state && (await stateOf('b')) === state);
+  for (const key of ['a', 'b']) await put(key, key, at);
+  await untilAll('FAILED');
+  const status = await edge.predastore('replication', '--caught-up');
+  expect(status).toMatchObject({ code: 1, text: expect.stringContaining('2 versions failed') });
+  const listed = await edge.predastore('replication', 'list', '--bucket', 'orphan', '--limit', '1', '--json');
+  const { versions: first, next: after } = JSON.parse(listed.text);
+  // A node that does not replicate can list too.
+  for (const node of [1, 2]) {
+    const { versions: rest } = await edge.ask(node, 'AdminReplicationList', { bucket: 'orphan', after });
+    const failure = { site: 'centre', state: 'failed', reason: 'NoSuchBucket' };
+    expect([...first, ...rest]).toMatchObject(['a', 'b'].map((key) => ({ key, ...failure })));
+  }
+  await create(centre);
+  const retried = await edge.predastore('replication', 'retry', '--bucket', 'orphan');
+  expect(retried).toEqual({ code: 0, text: '2 failed versions are pending again\n' });
+  await untilAll('COMPLETED');
+}, 90_000);
+
 test('a second tenant replicates only through its own site, which is added and withdrawn at run time', async () => {
   const account = '444455556666';
   const at = { Bucket: 'tenant' };

@@ -206,6 +206,34 @@ describe('with a replicating node', () => {
     expect(await bench.status()).toMatchObject({ verifying: false, waiting_keys: 0 });
   });
 
+  test('a verification ends although the destination asks for fewer requests now and then', async () => {
+    for (const key of range(MANY)) await bench.put('good', `k${key}`, { replication: 'COMPLETED' });
+    const asked = [];
+    bench.onRequest = (_bucket, { method, key, query }) => {
+      if (method !== 'HEAD') return undefined;
+      if (asked.push(key) % 100 === 1) throw new SiteResponseError('far', 503, 'SlowDown');
+      return { kind: 'done', headers: { 'x-amz-version-id': query.versionId } };
+    };
+    await bench.controls.request({ action: 'verify' });
+    await bench.start();
+    await bench.clock.advance(70_000);
+    expect(await bench.status()).toMatchObject({ verifying: false, copied: 0 });
+    expect(new Set(asked).size).toBe(MANY);
+    expect(asked.length).toBeLessThan(MANY + FEW);
+  });
+
+  test('a refill sends replicas only of the bucket that it names, and only once', async () => {
+    for (const name of ['bad', 'good']) await bench.put(name, 'first', { replication: 'REPLICA' });
+    await bench.start();
+    await bench.controls.request({ action: 'verify', refill: { site: 'far', bucket: 'good' } });
+    await bench.clock.advance(10_000);
+    expect(bench.received).toEqual(['good/first']);
+    await bench.put('good', 'second', { replication: 'REPLICA' });
+    await bench.controls.request({ action: 'verify' });
+    await bench.clock.advance(10_000);
+    expect(bench.received).not.toContain('good/second');
+  });
+
   test('what a rule leaves out is counted by cause, and goes when the cause is removed', async () => {
     bench.addBucket('tenant');
     bench.addBucket('off', { Status: 'Disabled' });
