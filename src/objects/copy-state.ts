@@ -11,6 +11,8 @@ type States = Pick<ObjectRecord, 'replication' | 'copies'>;
 /** `bytes`: the whole version. `changes`: its tags, ACL or lock. */
 export type Owed = 'bytes' | 'changes';
 
+const OWED_IN_STATE: Partial<Record<CopyRecord['state'], Owed>> = { PENDING: 'bytes', CHANGED: 'changes' };
+
 /** What a destination is owed of a version, if anything. `rules`: those that replicate it, one for each destination. */
 export function owedTo(
   { replication, copies }: States,
@@ -18,8 +20,7 @@ export function owedTo(
   rules: readonly ReplicationRule[],
 ): Owed | undefined {
   const copy = copies?.[rule.Destination.Bucket];
-  if (copy?.state === 'PENDING') return 'bytes';
-  if (copy !== undefined) return copy.state === 'CHANGED' ? 'changes' : undefined;
+  if (copy !== undefined) return OWED_IN_STATE[copy.state];
   if (replication === 'PENDING') return 'bytes';
   // A record of an earlier release does not name its only destination.
   const isSettled = replication === 'COMPLETED' || replication === 'FAILED';

@@ -132,8 +132,7 @@ async function commitVersion(
   const current = basis.expected === 'any' ? await metadata.objects.get(address) : basis.current;
   const placed =
     target.isReplica === true ? await placeReplica(context, address, record, current) : undefined;
-  if (placed?.kind === 'known') return { kind: 'committed', record: placed.record };
-  if (placed?.kind === 'raced') return placed;
+  if (placed !== undefined && placed.kind !== 'new') return placed;
   const change =
     placed?.change ?? (await nextVersion(context, { object: target, versioning, record, current }));
   const outcome = await metadata.objects.change(address, {

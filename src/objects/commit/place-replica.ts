@@ -13,7 +13,7 @@ import { withVersionId } from './null-version-id.ts';
 export type ReplicaPlace =
   | { readonly kind: 'new'; readonly change: NextVersion }
   /** The key already has this version. */
-  | { readonly kind: 'known'; readonly record: ObjectRecord }
+  | { readonly kind: 'committed'; readonly record: ObjectRecord }
   | { readonly kind: 'raced' };
 
 export async function placeReplica(
@@ -26,7 +26,7 @@ export async function placeReplica(
   const head = await withVersionId(context, address, { ...current, isCurrent: true });
   const expected = { revision: current.revision };
   const order = compareVersionIds(replica.versionId ?? '', head.versionId);
-  if (order === 0) return { kind: 'known', record: head };
+  if (order === 0) return { kind: 'committed', record: head };
   if (order > 0) return { kind: 'new', change: { head: replica, expected, archived: head } };
   // The current record is written again, so that the commit fails unless it is still current.
   const change = { head, expected, archived: replica, note: REVISED };
@@ -41,7 +41,7 @@ async function checkArchive(
 ): Promise<ReplicaPlace | undefined> {
   const { versions } = context.metadata;
   const known = await versions.get({ ...address, version: versionName(replica) });
-  if (known !== undefined) return { kind: 'known', record: known.record };
+  if (known !== undefined) return { kind: 'committed', record: known.record };
   const nullAddress = { ...address, version: NULL_VERSION };
   const found = await versions.get(nullAddress);
   if (found === undefined) return undefined;
@@ -50,5 +50,5 @@ async function checkArchive(
     const outcome = await versions.put(nullAddress, record, { revision: found.revision });
     if (outcome.kind === 'conflict') return { kind: 'raced' };
   }
-  return record.versionId === replica.versionId ? { kind: 'known', record } : undefined;
+  return record.versionId === replica.versionId ? { kind: 'committed', record } : undefined;
 }
