@@ -78,7 +78,8 @@ async function refetch(parts: ResumeParts, received: number, cause: unknown): Pr
   const { first, fetch, retry } = parts;
   const start = startOf(first.result) + received;
   const end = startOf(first.result) + first.body.lengthBytes - 1;
-  const rest = { Range: `bytes=${start}-${end}`, IfMatch: first.result['ETag'] };
+  // A request may name a part or a range, but not both.
+  const rest = { PartNumber: undefined, Range: `bytes=${start}-${end}`, IfMatch: first.result['ETag'] };
   let version = {};
   for (;;) {
     try {

@@ -168,6 +168,12 @@ describe('a body that breaks off', () => {
     expect(calls.at(-1)?.parameters['Range']).toBe(`bytes=${100_000 + 2 * STREAM_CHUNK_BYTES_MAX}-799999`);
   });
 
+  test('goes on inside the part that was asked for', async () => {
+    interfere = breaking(1);
+    const { Body } = await store.getObject({ Bucket: 'photos', Key: 'big', PartNumber: 1 });
+    expect(bytes.equals(await Body.bytes())).toBe(true);
+  });
+
   test('is never joined with bytes of another version', async () => {
     const cut = breaking(1);
     interfere = async (call, handler) => {
