@@ -11,6 +11,9 @@ import type { Session, StoreCommandSpec } from './store-command.ts';
 
 type Bypass = Pick<RequestOf<'DeleteObjects'>, 'BypassGovernanceRetention'>;
 
+/** What HeadObject answers for a delete marker, and for an SSE-C object without its key. Both can be removed. */
+const EXISTS_UNREADABLE: ReadonlySet<string> = new Set(['MethodNotAllowed', 'InvalidRequest']);
+
 export const rm: StoreCommandSpec = {
   parameters: '[-r [--versions]] [--version-id ID] [--bypass-governance] BUCKET/KEY',
   summary:
@@ -42,10 +45,9 @@ async function removeOne(
   bypass: Bypass,
 ): Promise<void> {
   const asked = { Bucket: object.bucket, Key: object.key, ...version };
-  // AWS answers alike whether there was anything; a person who mistyped wants to know. A delete marker can
-  // only be removed.
+  // AWS answers alike whether there was anything; a person who mistyped wants to know.
   await store.headObject(asked).catch((error: unknown) => {
-    if (!isS3Error(error) || error.code !== 'MethodNotAllowed') throw error;
+    if (!isS3Error(error) || !EXISTS_UNREADABLE.has(error.code)) throw error;
   });
   await store.deleteObject({ ...asked, ...bypass }, { idempotencyKey: 'auto' });
   const { VersionId } = version;

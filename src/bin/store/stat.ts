@@ -14,7 +14,9 @@ export const stat: StoreCommandSpec = {
     const location = parseLocation(name, 'bucket or object');
     const { bucket: Bucket, key: Key } = location;
     const found: object =
-      Key === '' ? await store.headBucket({ Bucket }) : await store.headObject({ Bucket, Key, ...version });
+      Key === ''
+        ? await store.headBucket({ Bucket })
+        : await store.headObject({ Bucket, Key, ...version, ChecksumMode: 'ENABLED' });
     const document = { Bucket, ...(Key === '' ? {} : { Key }), ...found };
     if (output.json) {
       await output.write(`${JSON.stringify(document)}\n`);
