@@ -18,6 +18,9 @@ export const importCommand: Command = {
   --overwrite         take the object of the source where both sides have written
   --parallel N        objects at once, 16
   --state DIR         where it remembers what was copied
+
+  It copies current versions only, and no SSE-C objects. SSE-KMS objects get the default KMS key of the
+  bucket or the account. Retention and legal holds are kept if the bucket here has Object Lock.
 `,
   run: async (args) => {
     const { runImport } = await import('./run-import.ts');

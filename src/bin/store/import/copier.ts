@@ -10,10 +10,10 @@ import type { IncomingMessage } from 'node:http';
 import type { Store } from '../../../client/index.ts';
 import { S3Error, isS3Error } from '../../../contracts/s3-errors.ts';
 import { PredastoreError, isPredastoreError } from '../../../core/errors.ts';
-import { USER_METADATA_BYTES_MAX } from '../../../core/limits.ts';
-import { given, headerValue, receivedMetadata } from '../../../gateway/header-text.ts';
-import type { Copied, Journal } from './journal.ts';
+import { systemClock } from '../../../platform/clock.ts';
+import { localEtagOf, type Copied, type Journal } from './journal.ts';
 import type { ListedEntry } from './listed-entries.ts';
+import { checksumOf, contentOf, encryptionOf, lockOf, type Properties } from './object-properties.ts';
 import { SourceError, type S3Source } from './s3-source.ts';
 
 /**
@@ -21,14 +21,11 @@ import { SourceError, type S3Source } from './s3-source.ts';
  * changed.
  */
 const WHOLE_BYTES_MAX = 8 * 1024 * 1024;
-const METADATA_PREFIX = 'x-amz-meta-';
-/** Where rclone keeps it, and looks for it: seconds since 1970. */
-const TIME_NAME = 'mtime';
-const YEAR_1990_MS = Date.UTC(1990);
 
 /** `unchanged`: it was here already; `gone`: deleted there since it was listed. */
 export type Outcome =
-  { readonly kind: 'copied'; readonly sizeBytes: number } | { readonly kind: 'unchanged' | 'gone' };
+  | { readonly kind: 'copied'; readonly sizeBytes: number; readonly dropsLock: boolean }
+  | { readonly kind: 'unchanged' | 'gone' };
 
 export interface CopierParts {
   readonly source: S3Source;
@@ -42,21 +39,32 @@ export interface Target {
   readonly bucket: string;
   /** Asks as the account that the bucket belongs to. */
   readonly store: Store;
+  readonly hasObjectLock: boolean;
+  /** The default encryption of the bucket is SSE-KMS. */
+  readonly hasKmsDefault: boolean;
 }
 
 interface Found {
   readonly answer: IncomingMessage;
   readonly sizeBytes: number;
   readonly properties: Properties;
+  /** The object is locked at the source, and the bucket here has no Object Lock. */
+  readonly dropsLock: boolean;
 }
 
-/** What lies here: its tag, and what is remembered of it. */
+/** The object that this store has under the key. */
+interface Local {
+  readonly etag: string;
+  readonly sizeBytes: number;
+  /** False for multipart and SSE-KMS objects. */
+  readonly etagIsMd5: boolean;
+}
+
+/** The local object, and what the journal remembers of it. */
 interface State {
-  readonly here: string | undefined;
+  readonly here: Local | undefined;
   readonly known: Copied | undefined;
 }
-
-type Properties = Omit<Parameters<Store['putObject']>[0], 'Bucket' | 'Key' | 'Body' | 'ContentLength'>;
 
 export class Copier {
   readonly #parts: CopierParts;
@@ -68,10 +76,10 @@ export class Copier {
   async copy(target: Target, entry: ListedEntry): Promise<Outcome> {
     const { journal } = this.#parts;
     const { bucket, store } = target;
-    const here = await etagHere(store, bucket, entry.key);
+    const here = await localObject(store, bucket, entry.key);
     // What is remembered counts only for the object that lies here: it may be another one now, or none.
     const remembered = journal.get(bucket, entry.key);
-    const known = remembered?.md5 === here ? remembered : undefined;
+    const known = remembered && localEtagOf(remembered) === here?.etag ? remembered : undefined;
     if (known !== undefined && (journal.isDone(known) || this.#isSame(known, entry))) {
       await journal.note(bucket, entry.key, known);
       return { kind: 'unchanged' };
@@ -92,23 +100,23 @@ export class Copier {
   }
 
   async #copyRead(target: Target, entry: ListedEntry, { here, known }: State): Promise<Outcome> {
-    const { bucket } = target;
-    let found = await this.#find(bucket, entry.key);
+    let found = await this.#find(target, entry.key);
     try {
       const whole = found.sizeBytes <= WHOLE_BYTES_MAX ? await readWhole(found) : undefined;
       const properties = digestOf(JSON.stringify(found.properties));
       if (here !== undefined && (known === undefined || known.properties === properties)) {
         const md5 = whole === undefined ? await digestOfBody(bodyOf(found)) : digestOf(whole);
-        if (md5 === here) {
-          await this.#note(target, entry, { sizeBytes: found.sizeBytes, md5, properties });
+        const { sizeBytes } = found;
+        if (md5 === (known?.md5 ?? (await localMd5(target, entry.key, here, sizeBytes)))) {
+          await this.#note(target, entry, { sizeBytes, md5, localEtag: here.etag, properties });
           return { kind: 'unchanged' };
         }
         if (known === undefined && !this.#parts.overwrites) throw changedHere();
-        if (whole === undefined) found = await this.#find(bucket, entry.key);
+        if (whole === undefined) found = await this.#find(target, entry.key);
       }
-      const sent = await this.#send(target, entry.key, found, { whole, here });
+      const sent = await this.#send(target, entry.key, found, { whole, here: here?.etag });
       await this.#note(target, entry, { ...sent, properties: digestOf(JSON.stringify(found.properties)) });
-      return { kind: 'copied', sizeBytes: sent.sizeBytes };
+      return { kind: 'copied', sizeBytes: sent.sizeBytes, dropsLock: found.dropsLock };
     } finally {
       found.answer.destroy();
     }
@@ -117,13 +125,13 @@ export class Copier {
   #note(
     { bucket }: Target,
     { key, etag, modifiedMs }: ListedEntry,
-    copied: Pick<Copied, 'sizeBytes' | 'md5' | 'properties'>,
+    copied: Pick<Copied, 'sizeBytes' | 'md5' | 'localEtag' | 'properties'>,
   ): Promise<void> {
     const listed = { etag, ...(modifiedMs === undefined ? {} : { modifiedMs }) };
     return this.#parts.journal.note(bucket, key, { ...copied, ...listed });
   }
 
-  async #find(bucket: string, key: string): Promise<Found> {
+  async #find({ bucket, hasObjectLock, hasKmsDefault }: Target, key: string): Promise<Found> {
     const { source } = this.#parts;
     const answer = await source.object(bucket, key);
     const sizeBytes = Number(answer.headers['content-length'] ?? Number.NaN);
@@ -133,8 +141,14 @@ export class Copier {
     }
     const hasTags = Number(answer.headers['x-amz-tagging-count'] ?? 0) > 0;
     const tags = hasTags ? new URLSearchParams([...(await source.tags(bucket, key))]).toString() : undefined;
-    const properties = { ...propertiesOf(answer), ...(tags === undefined ? {} : { Tagging: tags }) };
-    return { answer, sizeBytes, properties };
+    const lock = lockOf(answer.headers, systemClock.nowMs());
+    const properties = {
+      ...contentOf(answer.headers),
+      ...(tags === undefined ? {} : { Tagging: tags }),
+      ...(hasKmsDefault ? {} : encryptionOf(answer.headers)),
+      ...(hasObjectLock ? lock : {}),
+    };
+    return { answer, sizeBytes, properties, dropsLock: !hasObjectLock && Object.keys(lock).length > 0 };
   }
 
   async #send(
@@ -142,7 +156,7 @@ export class Copier {
     key: string,
     found: Found,
     { whole, here }: { readonly whole: Buffer | undefined; readonly here: string | undefined },
-  ): Promise<{ readonly sizeBytes: number; readonly md5: string }> {
+  ): Promise<Pick<Copied, 'sizeBytes' | 'md5' | 'localEtag'>> {
     const { overwrites } = this.#parts;
     const hash = createHash('md5');
     const body = async function* (): AsyncGenerator<Uint8Array> {
@@ -156,6 +170,7 @@ export class Copier {
     try {
       const { ETag } = await store.putObject({
         ...request,
+        ...checksumOf(found.answer.headers),
         ...(overwrites ? {} : condition),
         Body: body(),
       });
@@ -164,7 +179,7 @@ export class Copier {
       const { Body } = await store.getObject({ Bucket: bucket, Key: key, IfMatch: ETag });
       if ((await digestOfBody(Body)) !== md5)
         throw new PredastoreError('shard-corrupt', 'what was read back differs from what was sent');
-      return { sizeBytes: found.sizeBytes, md5 };
+      return { sizeBytes: found.sizeBytes, md5, localEtag: ETag.replaceAll('"', '') };
     } catch (error) {
       if (isS3Error(error) && error.status === 412) throw changedHere();
       throw error;
@@ -183,14 +198,28 @@ function changedHere(): S3Error {
   return new S3Error('PreconditionFailed', message);
 }
 
-async function etagHere(store: Store, bucket: string, key: string): Promise<string | undefined> {
+async function localObject(store: Store, bucket: string, key: string): Promise<Local | undefined> {
   try {
-    const { ETag } = await store.headObject({ Bucket: bucket, Key: key });
-    return ETag.replaceAll('"', '');
+    const { ETag, ContentLength, SSEKMSKeyId } = await store.headObject({ Bucket: bucket, Key: key });
+    const etagIsMd5 = SSEKMSKeyId === undefined && !ETag.includes('-');
+    return { etag: ETag.replaceAll('"', ''), sizeBytes: ContentLength, etagIsMd5 };
   } catch (error) {
     if (isS3Error(error) && error.status === 404) return undefined;
     throw error;
   }
+}
+
+/** Reads the local object if its ETag is no MD5. Undefined if its size already differs from the source's. */
+async function localMd5(
+  { bucket, store }: Target,
+  key: string,
+  { etag, sizeBytes, etagIsMd5 }: Local,
+  sourceBytes: number,
+): Promise<string | undefined> {
+  if (etagIsMd5) return etag;
+  if (sizeBytes !== sourceBytes) return undefined;
+  const { Body } = await store.getObject({ Bucket: bucket, Key: key, IfMatch: `"${etag}"` });
+  return digestOfBody(Body);
 }
 
 async function readWhole(found: Found): Promise<Buffer> {
@@ -224,38 +253,4 @@ async function* bodyOf({ answer, sizeBytes }: Found): AsyncGenerator<Uint8Array>
 
 function digestOf(data: string | Uint8Array): string {
   return createHash('md5').update(data).digest('hex');
-}
-
-/**
- * Of an HTTP date; NaN for anything else. JavaScript by itself takes the year 0001, which some stores send,
- * for 2001.
- */
-function timeOf(date = ''): number {
-  const timeMs = Date.parse(date);
-  return Number.isFinite(timeMs) && new Date(timeMs).toUTCString() === date ? timeMs : Number.NaN;
-}
-
-/**
- * Type, metadata and the other headers that belong to an object; its time as metadata, because objects here
- * have that of their writing.
- */
-function propertiesOf({ headers }: IncomingMessage): Properties {
-  const metadata = Object.entries(headers)
-    .filter(([name]) => name.startsWith(METADATA_PREFIX))
-    .map(([name, value]) => [name.slice(METADATA_PREFIX.length), receivedMetadata(String(value))] as const);
-  const all = new Map(metadata);
-  const modifiedMs = timeOf(headers['last-modified']);
-  const length = metadata.reduce((sum, pair) => sum + Buffer.byteLength(pair.join('')), 0);
-  const hasRoom = length + TIME_NAME.length + String(modifiedMs).length <= USER_METADATA_BYTES_MAX;
-  if (modifiedMs > YEAR_1990_MS && hasRoom && !all.has(TIME_NAME))
-    all.set(TIME_NAME, String(modifiedMs / 1000));
-  return given({
-    ContentType: headerValue(headers, 'content-type'),
-    CacheControl: headerValue(headers, 'cache-control'),
-    ContentDisposition: headerValue(headers, 'content-disposition'),
-    ContentEncoding: headerValue(headers, 'content-encoding'),
-    ContentLanguage: headerValue(headers, 'content-language'),
-    Expires: headerValue(headers, 'expires'),
-    Metadata: all.size === 0 ? undefined : Object.fromEntries(all),
-  });
 }

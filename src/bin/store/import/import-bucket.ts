@@ -31,7 +31,7 @@ export async function importBucket({ name }: PlannedBucket, store: Store, parts:
   const { source, report, atOnce } = parts;
   try {
     await ensureBucket(store, name);
-    const target = { bucket: name, store };
+    const target = await targetOf(store, name);
     await inParallel(source.objects(name), (entry) => importObject(target, entry, parts), atOnce);
     await dealWithVanished(target, parts);
   } catch (error) {
@@ -46,6 +46,20 @@ async function ensureBucket(store: Store, name: string): Promise<void> {
     if (!isS3Error(error) || error.status !== 404) throw error;
     await store.createBucket({ Bucket: name }, { idempotencyKey: 'auto' });
   }
+}
+
+async function targetOf(store: Store, bucket: string): Promise<Target> {
+  const lock = await store.getObjectLockConfiguration({ Bucket: bucket }).catch(absentSetting);
+  const encryption = await store.getBucketEncryption({ Bucket: bucket }).catch(absentSetting);
+  const [rule] = encryption?.ServerSideEncryptionConfiguration.Rules ?? [];
+  const hasKmsDefault = rule?.ApplyServerSideEncryptionByDefault?.SSEAlgorithm.startsWith('aws:kms') === true;
+  return { bucket, store, hasObjectLock: lock !== undefined, hasKmsDefault };
+}
+
+/** A key that may write objects need not be allowed to read the settings of the bucket. */
+function absentSetting(error: unknown): undefined {
+  if (isS3Error(error) && (error.status === 404 || error.status === 403)) return undefined;
+  throw error;
 }
 
 async function importObject(target: Target, entry: ListedEntry, parts: ImportParts): Promise<void> {
@@ -69,13 +83,13 @@ async function importObject(target: Target, entry: ListedEntry, parts: ImportPar
 /** Only after a listing that came to its end; only what was copied and has not been written here since. */
 async function dealWithVanished({ bucket, store }: Target, parts: ImportParts): Promise<void> {
   const { journal, report, deletes } = parts;
-  for (const { key, md5 } of journal.vanished(bucket)) {
+  for (const { key, etag } of journal.vanished(bucket)) {
     if (deletes) {
       const here = await store.headObject({ Bucket: bucket, Key: key }).catch((error: unknown) => {
         if (isS3Error(error) && error.status === 404) return undefined;
         throw error;
       });
-      if (here?.ETag === `"${md5}"`) await store.deleteObject({ Bucket: bucket, Key: key });
+      if (here?.ETag === `"${etag}"`) await store.deleteObject({ Bucket: bucket, Key: key });
       await journal.forget(bucket, key);
     }
     report.countVanished(deletes);

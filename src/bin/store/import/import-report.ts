@@ -12,6 +12,8 @@ const DRAWN_EVERY_MS = 200;
 const TOLD_EVERY_MS = 30_000;
 /** More of them are in the file. */
 const SHOWN_FAILURES_MAX = 20;
+const LOCKS_DROPPED =
+  'are locked at the source but NOT here: to keep locks, import into a bucket that has Object Lock';
 
 export class ImportReport {
   readonly #output: Output;
@@ -21,6 +23,7 @@ export class ImportReport {
   readonly #counts = { copied: 0, unchanged: 0, gone: 0, removed: 0, vanished: 0, failed: 0, bytes: 0 };
   #saidMs = systemClock.monotonicMs();
   #isUnfinished = false;
+  #droppedLocks = 0;
 
   private constructor(output: Output, failures: FileHandle, failureFile: string) {
     this.#output = output;
@@ -48,6 +51,7 @@ export class ImportReport {
   count(outcome: Outcome, bucket: string): void {
     this.#counts[outcome.kind] += 1;
     if (outcome.kind === 'copied') this.#counts.bytes += outcome.sizeBytes;
+    if (outcome.kind === 'copied' && outcome.dropsLock) this.#droppedLocks += 1;
     this.#show(bucket);
   }
 
@@ -78,6 +82,7 @@ export class ImportReport {
       Removed: removed,
       LeftHere: vanished,
       NotCopied: failed,
+      LocksNotCopied: this.#droppedLocks,
     };
     const parts = [
       `${copied} objects copied (${bytesText(bytes)})`,
@@ -85,6 +90,7 @@ export class ImportReport {
       ...(gone > 0 ? [`${gone} were deleted there meanwhile`] : []),
       ...(removed > 0 ? [`${removed} removed here, as there`] : []),
       ...(vanished > 0 ? [`${vanished} are gone there and stay here (--delete removes them)`] : []),
+      ...(this.#droppedLocks > 0 ? [`${this.#droppedLocks} ${LOCKS_DROPPED}`] : []),
       ...(failed > 0 ? [`${failed} NOT copied: ${this.#failureFile}`] : []),
     ];
     const text = this.#output.json ? JSON.stringify(document) : parts.join('\n');

@@ -13,9 +13,11 @@ export interface Copied {
   /** As the source listed it. */
   readonly etag: string;
   readonly modifiedMs?: number;
-  /** Hex; of the bytes that were sent. Also the entity tag here. */
+  /** Hex; of the bytes that were sent. */
   readonly md5: string;
-  /** Hex; of its type, metadata and tags. */
+  /** The ETag in this store, without quotes. Absent in journals of earlier versions, which assumed the MD5. */
+  readonly localEtag?: string;
+  /** Hex; of its type, metadata, tags, encryption and lock. */
   readonly properties: string;
 }
 
@@ -78,11 +80,11 @@ export class Journal {
   }
 
   /** What was copied once and is not listed any more. */
-  *vanished(bucket: string): Generator<{ readonly key: string; readonly md5: string }> {
+  *vanished(bucket: string): Generator<{ readonly key: string; readonly etag: string }> {
     const start = nameOf(bucket, '');
     // `0` is the character behind `/`.
     for (const { key, value } of this.#objects.getRange({ start, end: `${bucket}0` })) {
-      if (value.listedPass !== this.pass) yield { key: key.slice(start.length), md5: value.md5 };
+      if (value.listedPass !== this.pass) yield { key: key.slice(start.length), etag: localEtagOf(value) };
     }
   }
 
@@ -99,6 +101,10 @@ export class Journal {
     await this.#root.flushed;
     await this.#root.close();
   }
+}
+
+export function localEtagOf({ localEtag, md5 }: Copied): string {
+  return localEtag ?? md5;
 }
 
 function nameOf(bucket: string, key: string): string {

@@ -97,7 +97,7 @@ export class S3Source {
 
   /** An object as it comes: headers, and a body that must be read or destroyed. */
   object(bucket: string, key: string): Promise<IncomingMessage> {
-    return this.#get(pathOf(bucket, key), {});
+    return this.#get(pathOf(bucket, key), {}, { 'x-amz-checksum-mode': 'ENABLED' });
   }
 
   async tags(bucket: string, key: string): Promise<ReadonlyMap<string, string>> {
