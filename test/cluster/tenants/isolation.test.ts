@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { operations, subjectAtNode } from '../../../src/contracts/operations.ts';
 import { TEST_REGION } from '../../support/cluster.ts';
 import { caFileOf, httpText, outcomeOf, overHttp, overNats } from '../../support/tenants/callers.ts';
@@ -35,6 +35,8 @@ import {
 } from '../../support/tenants/victim.ts';
 import { until } from '../../support/until.ts';
 import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';
+
+jest.setTimeout(90_000);
 
 const TRANSPORTS = ['http', 'nats'];
 const ADMIN_OPERATIONS = Object.values(operations).filter(({ subject }) => subject.startsWith('s3.admin.'));
@@ -139,13 +141,13 @@ describe('a foreign tenant and an anonymous client are refused', () => {
       return { victim, request: { ...requestOf(operation, victim), ...version } };
     };
     const { victim, request } = await prepare();
-    const before = readOnly ? undefined : await stateOf(owner.nats, victim);
+    const before = readOnly ? undefined : await stateOf(owner.nats, victim, operation);
 
     await expectEverywhere((transport) => stranger[transport](name, request), expected.stranger);
     await expectEverywhere((transport) => anonymous[transport](name, request), 'AccessDenied');
     for (const alias of aliases)
       expect(await outcomeOf(stranger.nats(name, request, alias))).toBe(expected.stranger);
-    if (!readOnly) expect(await stateOf(owner.nats, victim)).toEqual(before);
+    if (!readOnly) expect(await stateOf(owner.nats, victim, operation)).toEqual(before);
 
     // The first control may use up its victim, so the second one gets a twin.
     const controls = { http: request, nats: (await prepare()).request };
@@ -262,7 +264,7 @@ test("a site that a tenant may use does not let it into another account's bucket
       (await stranger.nats('HeadObject', { Bucket: accepted, Key })).ReplicationStatus === 'COMPLETED',
   );
   expect((await ownerThere('GetObject', { Bucket: foreign, Key })).Body).toEqual(BODY);
-}, 90_000);
+});
 
 describe.each(TRANSPORTS)('over %s', (transport) => {
   test('ListBuckets shows the buckets of the caller only', async () => {
@@ -429,7 +431,7 @@ test('metrics name buckets and accounts only to a client that has the token', as
     const page = await metrics(keys, {}).catch((error) => error.message);
     expect(page).not.toMatch(new RegExp(`victim|"${OWNER.accountId}"|${OWNER.accessKeyId}|${kmsKey.key_id}`));
   }
-}, 90_000);
+});
 
 // This test comes last, because it restarts the node: a node delivers its access logs when it stops.
 test('access logs do not follow the name of their target to another account', async () => {

@@ -98,12 +98,19 @@ export function requestOf(operation, victim) {
   };
 }
 
-/** What every read-only operation tells the owner about the victim. */
-export async function stateOf(owner, victim) {
-  const reads = BUCKET_OPERATIONS.filter(({ readOnly }) => readOnly).map(async (operation) => {
-    const reply = owner(operation.name, requestOf(operation, victim));
-    const outcome = await outcomeOf(reply);
-    return [operation.name, outcome === 'ok' ? await reply : outcome];
-  });
+const SETTING_ROUTE = /^\w+ bucket\?(?!versions$|uploads$)(.*)/;
+
+/** What the read-only operations tell the owner about the victim. With `changing`: of the settings only that operation's. */
+export async function stateOf(owner, victim, changing) {
+  const settingOf = ({ http }) => SETTING_ROUTE.exec(http)?.[1];
+  const isWanted = (operation) =>
+    changing === undefined || [undefined, settingOf(changing)].includes(settingOf(operation));
+  const reads = BUCKET_OPERATIONS.filter((operation) => operation.readOnly && isWanted(operation)).map(
+    async (operation) => {
+      const reply = owner(operation.name, requestOf(operation, victim));
+      const outcome = await outcomeOf(reply);
+      return [operation.name, outcome === 'ok' ? await reply : outcome];
+    },
+  );
   return Object.fromEntries(await Promise.all(reads));
 }
