@@ -24,6 +24,7 @@ import {
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
 import { presigned } from '../../../src/console/sign.ts';
+import { ACTIVE_OBJECTS, XHTML } from '../../support/active-objects.ts';
 import { findBrowser, findFirefox, openBrowser } from '../../support/browser.ts';
 import { Firefox } from '../../support/firefox.ts';
 import { underLoad } from '../../support/load.ts';
@@ -42,22 +43,6 @@ const PIXEL = Buffer.from(
 const LOCK = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>
 <Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>7</Days></DefaultRetention></Rule></ObjectLockConfiguration>`;
 const HOSTILE = '<img src=x onerror=alert(1)>';
-
-const TAKE_ADDRESS = "history.replaceState(null, '', '/-/console')";
-const XHTML = `<html xmlns="http://www.w3.org/1999/xhtml"><body>stored<script>${TAKE_ADDRESS}</script></body></html>`;
-/** Types and bodies that run a script in a browser unless they are sandboxed. */
-const ACTIVE_OBJECTS = [
-  ['text/html', XHTML],
-  ['application/xml', XHTML],
-  ['image/png;a=b, text/html', XHTML],
-  ['unknown/unknown', XHTML],
-  ['image/svg+xml', `<svg xmlns="http://www.w3.org/2000/svg"><script>${TAKE_ADDRESS}</script></svg>`],
-  [
-    'text/xml',
-    `<?xml-stylesheet type="text/xsl" href=""?><xsl:stylesheet version="1.0"
-     xmlns:xsl="http://www.w3.org/1999/XSL/Transform"><xsl:template match="/">${XHTML}</xsl:template></xsl:stylesheet>`,
-  ],
-];
 
 const widthOf = (picture): number => picture.naturalWidth;
 

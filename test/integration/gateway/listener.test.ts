@@ -359,15 +359,15 @@ describe('probes', () => {
   });
 
   test.each([
-    ['no token', 'the-right-token', undefined, 200, false],
-    ['the token', 'the-right-token', 'Bearer the-right-token', 200, true],
-    ['a part of the token', 'the-right-token', 'Bearer the-right', 401, false],
-    ['an empty token', 'the-right-token', 'Bearer', 401, false],
-    ['the login of a proxy', 'the-right-token', 'Basic the-right-token', 200, false],
-    ['a token where none is configured', undefined, 'Bearer undefined', 200, false],
+    ['no token', 'the-right-token', undefined, [200, false]],
+    ['the token', 'the-right-token', 'Bearer the-right-token', [200, true]],
+    ['a part of the token', 'the-right-token', 'Bearer the-right', [401, false]],
+    ['an empty token', 'the-right-token', 'Bearer', [401, false]],
+    ['the login of a proxy', 'the-right-token', 'Basic the-right-token', [200, false]],
+    ['a token where none is configured', undefined, 'Bearer undefined', [200, false]],
   ])(
     'metrics that identify tenants, asked with %s',
-    async (_what, metricsToken, authorization, status, shown) => {
+    async (_what, metricsToken, authorization, [status, shown]) => {
       const metrics = createMetrics();
       metrics.gauge('of_bucket', 'Help', ['bucket']).set(1, { bucket: 'private' });
       metrics.counter('of_account', 'Help', ['unit', 'account']).add(1, { unit: 'x', account: 'private' });
