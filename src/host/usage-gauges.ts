@@ -2,6 +2,7 @@
 
 import type { Quota } from '../contracts/bucket-settings.ts';
 import type { UsageTable } from '../contracts/usage.ts';
+import { bucketCharge } from '../metadata/quota/charge.ts';
 import type { GaugeMetric, Labels, Metrics } from '../platform/metrics.ts';
 import type { Runtime } from './node-settings.ts';
 
@@ -61,8 +62,7 @@ function gaugesOf(metrics: Metrics): Gauges {
 
 function update(gauges: Gauges, usage: UsageTable): void {
   const buckets = usage.buckets().map(({ id, name, account, settings }) => {
-    const { objects, versions, bytes, versionBytes, partBytes } = usage.of(id);
-    const used = { objects: objects + versions, bytes: bytes + versionBytes + partBytes };
+    const used = bucketCharge(usage.of(id));
     return { labels: { bucket: name }, account, used, quota: settings?.quota };
   });
   const accounts = new Map<string, Used>();
