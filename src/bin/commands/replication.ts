@@ -6,7 +6,7 @@ import type { NodeId } from '../../core/ids.ts';
 import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
 import { parseLine, say, type Command } from './command.ts';
 import { NodeCalls } from './node-calls.ts';
-import { isCaughtUp, statusLines, versionLine, type Status } from './replication-text.ts';
+import { isCaughtUp, listLines, statusLines, type Status } from './replication-text.ts';
 
 const OPTIONS = {
   json: { type: 'boolean' },
@@ -52,9 +52,7 @@ ${ACCESS_HELP}`,
     const { values, positionals } = parseLine(args, { ...ACCESS_OPTIONS, ...OPTIONS });
     const [first = 'status', ...rest] = positionals;
     const [action, names] = ACTION_FLAGS.has(first) ? [first, rest] : ['status', positionals];
-    const allowed = ['json', ...(ACTION_FLAGS.get(action) ?? [])];
-    const stray = Object.keys(OPTIONS).find((flag) => flag in values && !allowed.includes(flag));
-    if (stray !== undefined) throw usageError(`replication ${action} has no flag --${stray}`);
+    checkFlags(action, values);
     const calls = await NodeCalls.connect(clusterAccess(values, names));
     try {
       if (action === 'list') return await list(calls, values);
@@ -69,6 +67,12 @@ ${ACCESS_HELP}`,
     }
   },
 };
+
+function checkFlags(action: string, flags: Flags): void {
+  const allowed = ['json', ...(ACTION_FLAGS.get(action) ?? [])];
+  const stray = Object.keys(OPTIONS).find((flag) => flag in flags && !allowed.includes(flag));
+  if (stray !== undefined) throw usageError(`replication ${action} has no flag --${stray}`);
+}
 
 /** `leader` is absent during a failover, and if the leader runs a release that cannot list or retry. */
 async function findStatus(calls: NodeCalls): Promise<{ readonly status: Status; readonly leader?: NodeId }> {
@@ -113,11 +117,7 @@ async function list(calls: NodeCalls, flags: Flags): Promise<number> {
     next = page.next;
   } while (next !== '' && versions.length < limit);
   if (flags.json === true) say(JSON.stringify({ versions, next }, undefined, 2));
-  else {
-    for (const version of versions) say(versionLine(version));
-    if (next !== '') say(`For the next page add --after ${next}`);
-    else if (versions.length === 0) say('no versions found');
-  }
+  else say(listLines({ versions, next }).join('\n'));
   return 0;
 }
 
