@@ -46,11 +46,11 @@ export class ReplicationBench {
   /** `bucket/key` of every object that the destination stored, in order. */
   received = [];
   /** May throw, or return an answer (by default a refusal), in place of the destination. */
-  onRequest = (_bucket, _request) => undefined;
+  onRequest = async (_bucket, _request) => undefined;
   /** May throw, or return a body, in place of the local object store. */
-  onRead = (_request) => undefined;
+  onRead = async (_request) => undefined;
   /** Holds up every listing of versions. */
-  onList = () => undefined;
+  onList = async () => undefined;
   /** The source buckets that may not use the site. */
   forbidden = new Set();
   #store = new ObjectBench(this.clock);
