@@ -69,9 +69,11 @@ class History {
       expect(this.#violations).toEqual([]);
     }
     await this.#converge();
-    const before = world.writes;
+    const before = world.writes.length;
     await world.settle({ verify: true });
-    expect({ sentAgain: world.writes - before }).toEqual({ sentAgain: 0 });
+    // A deletion by id can make a skipped version current, and then `verify` rightly sends it.
+    const sentAgain = world.writes.slice(before).filter((key) => key !== PURGED_KEY);
+    expect({ sentAgain }).toEqual({ sentAgain: [] });
     const lost = this.#chance.pick(world.routes.map(([, to]) => to).filter((to) => to !== 'x'));
     this.log.push(`${lost} is rebuilt`);
     for (const key of KEYS) this.#seen.delete(lost + key);

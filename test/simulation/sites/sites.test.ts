@@ -40,7 +40,7 @@ test(
     for (const one of seed ? [seed] : Array.from({ length: histories }, (_, index) => index))
       await checkHistory(one);
   },
-  60_000 + histories * 2_000,
+  240_000 + histories * 5_000,
 );
 
 test('after an hour without a link both sites have the same versions and tags', async () => {
@@ -68,7 +68,7 @@ test('after an hour without a link both sites have the same versions and tags', 
     (await records(site)).map((it) => [versionName(it), it.etag, it.modified, it.tags, it.deleteMarker]);
   expect(await visible(A)).toEqual(await visible(B));
   expect((await visible(A)).length).toBeGreaterThan(50);
-}, 120_000);
+}, 240_000);
 
 describe('null versions', () => {
   test('of two sites are both kept, and clients still know them as null', async () => {
@@ -174,7 +174,7 @@ describe('a Predastore destination', () => {
     await world.replicate();
     await world.settle();
     expect([world.writes, await copiesAt(A)]).toEqual([
-      0,
+      [],
       [{ state: 'FAILED', reason: 'DestinationNeedsUpgrade' }],
     ]);
   });

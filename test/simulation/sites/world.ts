@@ -18,8 +18,8 @@ export class World {
   other;
   /** The routes whose destination refuses writes. */
   refusing = new Set();
-  /** How many versions were sent. */
-  writes = 0;
+  /** The key of each version that was sent. */
+  writes = [];
   /** Called after each write that arrived at a destination. */
   afterWrite = async () => {};
 
@@ -64,7 +64,7 @@ export class World {
     if (isWrite && this.refusing.has(route)) return { kind: 'refused', status: 403, reason: 'AccessDenied' };
     const answer = await (this.sites[route[1]] ?? this.other).answer(request);
     if (isWrite) {
-      this.writes += 1;
+      this.writes.push(request.key);
       await this.afterWrite();
     }
     return answer;
