@@ -1,9 +1,11 @@
-// The truth about buckets and objects: what `objects/` and `buckets/` may ask of the metadata plane.
+// Declares the interface through which `objects/` and `buckets/` read and change metadata.
 //
 // Invariants:
-//   M1. A commit that resolved is on a quorum of disks (JetStream replicas, sync_interval always).
-//   M2. `get` and `list` answer from the local view, once that holds every commit that resolved anywhere before the call.
-//   M3. Whatever cannot be answered truthfully is `metadata-unavailable` or `metadata-fenced`, never "absent".
+//   M1. A commit that has resolved is on a quorum of disks (JetStream replicas with `sync_interval: always`).
+//   M2. `get` and `list` answer from the local view, once it contains every commit that resolved on any node
+//       before the call.
+//   M3. A read that cannot be proven correct fails with `metadata-unavailable` or `metadata-fenced`. It never
+//       reports a record as absent.
 
 import type { StreamMetadata } from './stream-metadata.ts';
 

@@ -1,4 +1,5 @@
-// Opens the metadata plane of a node: checks the server, makes or verifies the streams, opens the view, starts its feed.
+// Starts the metadata plane of a node: checks the NATS server, opens the view, creates or verifies the
+// streams, and starts the feed of the view.
 
 import type { BusConnection } from '../bus/connection.ts';
 import { accountOf, LeaderProof } from '../bus/leader-proof.ts';

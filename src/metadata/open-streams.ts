@@ -1,5 +1,9 @@
-// The streams of the metadata plane at the start of a node: made where the cluster is new, verified where it is not, and followed by their
-// successors where they were lost.
+// Prepares the metadata stream and the repair journal when a node starts.
+//
+// The node creates the streams if the cluster is new, and verifies them otherwise. If the metadata stream was
+// lost, the node restores it on the operator's request, or follows the stream that another node has restored
+// (recovery/stream-succession.ts). It does not create an empty stream in place of a lost one, because that
+// would hide the loss.
 
 import type { BusConnection } from '../bus/connection.ts';
 import {

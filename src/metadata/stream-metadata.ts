@@ -1,4 +1,5 @@
-// The metadata plane of one node: tables over the log and the view, and all that goes on beside requests.
+// The metadata plane of one node. It provides the tables, which commit to the stream and read from the view,
+// and runs the background tasks that feed, verify and repair the view and truncate the stream.
 
 import type { StreamAdmin, StreamState } from '../bus/stream-admin.ts';
 import type { BusConnection } from '../bus/connection.ts';

@@ -1,13 +1,18 @@
-// Names of records as NATS subjects, and back.
+// Maps the names of metadata records to NATS subjects, and back. Every subject begins with `$KV.s3.`:
 //
-//   $KV.s3.b.<bucket name>                      $KV.s3.n.<node id>     $KV.s3._b.<node id>   $KV.s3._m.floor   $KV.s3._m.succession   $KV.s3._m.lifecycle   $KV.s3._w.<store id>   $KV.s3.k.<access key id>
-//   $KV.s3._m.truncation                        $KV.s3._g.<node id>.<number>
-//   $KV.s3.o.<bucket id>.<key>                  $KV.s3.v.<bucket id>.<version id or `null`>.<key>
-//   $KV.s3.u.<bucket id>.<upload id>.<key>      $KV.s3.p.<bucket id>.<upload id>.<part number>     $KV.s3._x.<write id>
+//   b.<bucket name>                              n.<node id>
+//   o.<bucket id>.<key>                          c.ring
+//   v.<bucket id>.<version id or `null`>.<key>   k.<access key id>, k.kms.<KMS key id>
+//   u.<bucket id>.<upload id>.<key>              _b.<node id>, _b.padding (barriers)
+//   p.<bucket id>.<upload id>.<part number>      _g.<node id>.<number> (guards)
+//   _x.<write id> (orphan marks)                 _w.<store id> (earlier versions only)
+//   _m.floor, _m.succession, _m.truncation, _m.lifecycle
+//   _m.quota.<account>, _m.rate.<account>, _m.site.<name>
 //
-// Names are encoded: '/' becomes '.', `[A-Za-z0-9_-]` stand for themselves, every other UTF-8 byte is `=HH`, an empty
-// segment is `=`. The encoding is injective, keeps directories as subject prefixes, and turns 1024 bytes into at most 3072
-// characters: below the 4096-byte control line, past which a server drops the whole connection.
+// In a name, '/' becomes '.', `[A-Za-z0-9_-]` stay as they are, every other UTF-8 byte becomes `=HH`, and an
+// empty segment becomes `=`. The encoding is injective and keeps directories as subject prefixes. It turns
+// 1024 bytes into at most 3072 characters, which is below the 4096-byte limit of a NATS control line. A
+// server drops the whole connection for a longer line.
 
 import { isUtf8 } from 'node:buffer';
 import type { ObjectRecord } from '../contracts/records.ts';

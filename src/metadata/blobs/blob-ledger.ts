@@ -1,12 +1,12 @@
-// Every blob of the cluster and the records that name it: for those who repair, move and collect shards.
+// Gives repair, rebalancing and orphan collection access to every blob and to the records that reference it.
 //
 // Invariants:
-//   B1. What is said of blobs is as of the view; after `catchUp` that is everything committed before.
-//   B2. `revise` changes records by compare-and-set, each only where it still names the blob: it never brings an object back,
-//       undoes a write, or makes a record say what `change` has not seen.
-//   B3. After `condemn`, a commit that names the condemned shards is either in the view after the next `catchUp`, or is never
-//       stored (log/guards.ts).
-//   B4. Nothing may be concluded from the absence of a name while `complete` is false.
+//   B1. Lookups answer from the local view. After `catchUp`, the view contains every earlier commit.
+//   B2. `revise` changes a record by compare-and-set, and only while it still references the blob. It never
+//       restores a deleted object, undoes a write, or stores a blob that `change` has not seen.
+//   B3. `condemn` marks writes as orphans. A commit that references their shards is then either in the view
+//       after the next `catchUp`, or is never stored (log/guards.ts).
+//   B4. While `complete` is false, callers must not conclude that a blob is unreferenced.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';

@@ -1,4 +1,5 @@
-// Reads from the view which records name a blob, and which blobs a record names. Each call does a bounded amount of work.
+// Reads from the view which records reference a blob, and which blobs a record references. Each call does a
+// bounded amount of work.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../core/errors.ts';

@@ -1,17 +1,20 @@
-// Which records name each blob, how many they are, and what happens when the last one stops.
+// Counts the references to each blob, and queues a blob for reclaim when its last reference goes.
 //
-// Blobs are shared: a copy names the blobs of its source, a completed object those of its parts until the upload is removed. So
-// each is counted, over object records and part records, and queued for reclaim when nothing names it any more.
+// Blobs are shared: a copy references the blobs of its source, and a completed multipart object shares the
+// blobs of its part records until the upload is removed. Three tables of the view hold the counts:
 //
-//   references  write id (16 bytes) → subject of the one record that names it; or a count (4); or the key of its row in the reclaim queue
-//               (20, beginning with 0). So a blob that the view has seen and that is not reclaimed yet is either named or queued, never both.
-//   holders     write id ‖ first 16 bytes of SHA-256(subject) → subject, for each record that names a blob with a count
-//   reclaim     queued at (ms, 8 bytes) ‖ revision that let go of the blob (8) ‖ place in the batch (4) → blob, JSON
+//   references  write id (16 bytes) → the subject of the only referencing record; or a count (4); or the key
+//               of the blob's row in `reclaim` (20, beginning with 0). A blob that the view has seen and
+//               that is not reclaimed yet is therefore either referenced or queued, never both.
+//   holders     write id ‖ first 16 bytes of SHA-256(subject) → subject, for each reference to a blob that
+//               has a count
+//   reclaim     time queued (ms, 8 bytes) ‖ revision that released the blob (8) ‖ position in the batch (4)
+//               → the blob as JSON
 //
 // Invariants:
-//   1. All this and the records change in one transaction: a blob has a holder for each record of the view that names it.
-//   2. A blob that is named again leaves the queue.
-//   3. A record that cannot be read may name anything: while there is one, nothing is reclaimed.
+//   1. These tables change in the same transaction as the records, so they list every reference in the view.
+//   2. A blob that is referenced again leaves the queue.
+//   3. An unreadable record may reference any blob, so nothing is reclaimed while one exists.
 
 import { hash } from 'node:crypto';
 import type { BlobRecord } from '../../contracts/records.ts';

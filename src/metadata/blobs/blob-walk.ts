@@ -1,11 +1,12 @@
-// Walks over blobs in the order of their writes, and decodes each large record once.
+// Iterates over blobs in write id order, and decodes each large record only once.
 //
-// Neighbours in that order often belong to different records, because uploads are sent side by side and copies share
-// their blobs. So the walk reports all blobs of a large record when it meets the first one, and skips the record from
-// then on. It remembers the subject only, and forgets it when the record begins to name other blobs.
+// Adjacent blobs often belong to different records, because uploads run concurrently and copies share their
+// blobs. The walk therefore reports all blobs of a large record when it meets the first one, and skips that
+// record afterwards. It remembers only the subject, and forgets it when the record references other blobs.
 //
-// Invariant: a blob that is named for the whole walk is reported, even if it moves to another record meanwhile. It is
-// reported more than once if records that differ share it, or if its record is replaced or copied during the walk.
+// Invariant: a blob that is referenced throughout the walk is reported, even if it moves to another record.
+// It is reported more than once if different records share it, or if its record is replaced or copied
+// meanwhile.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { WriteId } from '../../core/ids.ts';

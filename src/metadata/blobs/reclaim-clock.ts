@@ -1,9 +1,11 @@
-// Since when something must have waited to have waited for a grace: on a wall clock that may be set at any time.
+// Computes the cutoff time of the reclaim grace period, and protects it against jumps of the wall clock.
 //
-// What waits is stamped with wall time, which outlives the process. A wall clock that is set forward would make everything ripe at once; so
-// a jump is noticed against the monotonic clock, and nothing is ripe for one grace after it. The beginning of a process counts as a jump.
+// Queue entries carry wall time, because they must survive a restart. A forward jump would expire all of them
+// at once. This class detects a jump by comparison with the monotonic clock, and lets no entry expire for one
+// grace period after it. The start of the process counts as a jump.
 //
-// Invariant: whatever was stamped by this process, or before it began, waits for at least one grace on the monotonic clock from then on.
+// Invariant: an entry waits at least one grace period on the monotonic clock, counted from when it was
+// queued, or from the start of the process if that is later.
 
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';

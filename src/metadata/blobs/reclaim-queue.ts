@@ -1,10 +1,12 @@
-// Blobs that no record names any more, waiting for their grace.
+// Reads and removes entries of the reclaim queue, where unreferenced blobs wait for their grace period to
+// end.
 //
-// Rows are written by blob-references.ts in the transaction that lets go of the blob, so a crash neither loses nor invents one.
+// blob-references.ts adds an entry in the transaction that removes the last reference, so a crash can neither
+// lose an entry nor leave a wrong one.
 //
 // Invariants:
-//   1. A blob that a record of the view names is not handed out.
-//   2. A row that cannot be decoded blocks no other; its blob stays on disk.
+//   1. The queue never returns a blob that a record of the view references.
+//   2. A row that cannot be decoded does not block other rows. Its blob stays on disk.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../core/errors.ts';

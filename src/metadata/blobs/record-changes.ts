@@ -1,7 +1,7 @@
-// Tells watchers which records change in the view, and which blobs those records name.
+// Notifies watchers when a record of the view changes, with the blobs that it references before and after.
 //
-// Invariant: a watcher hears of every change that becomes readable while it watches, before it becomes readable.
-// A change is announced again if its transaction fails and is repeated.
+// Invariant: a watcher is notified of every change that becomes readable during the watch, before it becomes
+// readable. A change is announced again if its transaction fails and is retried.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 

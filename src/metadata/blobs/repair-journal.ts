@@ -1,7 +1,9 @@
-// What is owed to nodes that were away: one message per blob and owing node, in a work-queue stream.
+// The repair journal is a work-queue stream with one message for each blob and node that has a shard to
+// rebuild.
 //
-// The journal is a reminder; the truth is `missing` in the object record. A journal that is full refuses, and the caller may
-// go on: nothing is lost, the debt is found again by looking at the records.
+// The journal only speeds up repair. The authority on missing shards is the field `missing` of the record. If
+// the journal is full, the append fails and the caller may continue, because the repair sweep finds the same
+// shards.
 
 import type { StreamSettings } from '../../bus/stream-admin.ts';
 import type { StreamClient } from '../../bus/stream-client.ts';

@@ -1,9 +1,10 @@
-// What the view knows of blobs: the way from a shard on a disk back to the records that must change when it moves.
+// Looks up blobs in the view: whether a shard on disk is in use, and which records must change when it moves.
 //
-// Records that name one blob may differ for a moment in where its shards lie: a repair changes them one after the other.
+// Records that share a blob may briefly disagree on where its shards are, because a repair updates them one
+// at a time.
 //
-// Invariant: a lookup may take many turns of the event loop, but "unused" and "not found" are true at the moment at which
-// it ends. Whatever changed meanwhile is looked up again.
+// Invariant: a lookup may yield to the event loop many times, but "unused" and "not found" are true at the
+// moment it ends. If the records of the blob changed meanwhile, the lookup is repeated.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../core/errors.ts';

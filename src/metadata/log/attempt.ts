@@ -1,4 +1,4 @@
-// One operation on the metadata stream and its tries: patience, in the end.
+// Retries one operation on the metadata stream with backoff until its deadline (METADATA_PATIENCE_MS).
 
 import type { AppendOutcome } from '../../bus/stream-client.ts';
 import { PredastoreError } from '../../core/errors.ts';

@@ -1,7 +1,9 @@
-// The coalesced read barrier: one question to the stream in flight (a few where it is far), one waiting, however many callers there are.
+// Coalesces concurrent read barriers, so that any number of callers share one query to the stream.
 //
-// A caller that arrives while a question is in flight must not share it (it may have been answered before a commit that the
-// caller already knows of); everybody who arrives meanwhile shares the next one.
+// A caller must not share a query that is already in flight, because the answer may predate a commit that the
+// caller knows of. All callers that arrive meanwhile share the next query. Normally one query is in flight;
+// `headStart` allows several where latency is high. View comparisons and capacity checks are coalesced
+// likewise.
 
 /** `Answer`: what the stream says of itself, usually a sequence. */
 export class Barrier<Answer = number> {

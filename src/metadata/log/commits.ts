@@ -1,4 +1,4 @@
-// What every table of the metadata plane says of a record and of its commit.
+// Declares the types that all metadata tables share: revisions, commits, their conditions and their outcomes.
 
 import type { EventNote } from './event-note.ts';
 

@@ -1,5 +1,5 @@
-// What a commit of an object tells those who turn commits into events, where the record alone does not say it. A header of the
-// message, so that it stands or falls with the commit.
+// Encodes the note that tells the publisher of bucket events what caused a commit, where the record alone
+// does not show it. The note is a header of the commit's message, so both are stored atomically.
 
 /** Header value, written into the stream: published once, its meanings stay. */
 const NONE = 'none';

@@ -1,15 +1,19 @@
-// The metadata stream as the tables use it: commit records, ask how far it goes, set a barrier.
+// Commits records to the metadata stream, determines the outcome of each commit, and provides read barriers.
 //
-// Owns: the fate of a commit. Every operation is tried again, unchanged, until it is answered or patience is over (attempt.ts).
+// Every operation is retried until the stream answers or its deadline passes (attempt.ts).
 //
 // Invariants:
-//   1. A commit is sent under one message id however often it is tried; the stream stores it once, and no try of it comes later than that.
-//   2. `committed` was acknowledged by the leader, or came by in the feed of our view.
-//   3. A refusal alone means nothing: a leader that was cut off refuses what the next one takes. `conflict` is said when our view has passed
-//      what the commit expects, and did not meet the commit on the way: it is not stored, and never can be.
-//      A commit with a guard (guards.ts) has at most one try that can still be stored: its guard is renewed before the next.
-//   4. A fenced stream decides nothing: reads and commits are refused.
-//   5. Commits ask for room first (metadata-room.ts); barriers need none: where nothing can be appended a purge proves as much.
+//   1. All tries of a commit carry the same message id, so the stream stores the commit once. No try is sent
+//      after the deadline, which ends before the stream forgets the id.
+//   2. `committed` means that the leader acknowledged the commit, or that the feed of the local view
+//      delivered it.
+//   3. A refusal alone decides nothing, because a partitioned leader refuses what its successor accepts. The
+//      outcome is `conflict` only when the local view has moved past what the commit expects without
+//      receiving the commit: then it is not stored and never can be. A commit with a guard (guards.ts) has at
+//      most one try that can still be stored, because the guard is renewed before the next try.
+//   4. While the node is fenced, reads and commits are refused.
+//   5. A commit checks the capacity first (space/metadata-room.ts). A barrier needs no space: if the stream
+//      is full, a purge proves the leader's quorum as well as an append does.
 
 import { setMaxListeners } from 'node:events';
 import type {

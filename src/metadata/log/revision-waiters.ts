@@ -1,4 +1,5 @@
-// Callers that wait until something is safe at a revision. Bounded in number; every wait is bounded in time.
+// Lets callers wait until the view has reached a revision. The number of waiters is bounded, and every wait
+// has a timeout.
 
 import { PredastoreError } from '../../core/errors.ts';
 import { VIEW_WAITERS_MAX } from '../../core/limits.ts';

@@ -1,9 +1,12 @@
-// How far the metadata stream goes, as its leader says while a quorum follows it.
+// Queries the extent of the metadata stream, that is, its last sequence. A linearizable read waits until the
+// local view has reached the extent.
 //
 // Invariants:
-//   1. An answer is believed only of a leader that a quorum follows at that moment (bus/leader-proof.ts), and that knows what our own view
-//      holds.
-//   2. What the stream said while its leader's log stood still holds for as long as that log stands still: then the quorum alone is asked.
+//   1. An answer counts only if a quorum follows the answering leader at that moment (bus/leader-proof.ts),
+//      and if it is not behind the local view. Without that proof the node appends a barrier message instead,
+//      unless `believesLeader` is set.
+//   2. An answer that was given while the leader's Raft log did not grow stays valid until that log grows.
+//      Until then, only the quorum is queried.
 
 import type { Leadership, LeaderProof } from '../../bus/leader-proof.ts';
 import type { ExtentOutcome, StreamClient } from '../../bus/stream-client.ts';

@@ -1,8 +1,9 @@
-// Whether the stream still is the one whose history we know.
+// Fences the node when the metadata stream no longer has the history that the view has applied.
 //
-// A stream that was made anew, or that acknowledges a sequence which our view has already passed, has lost acknowledged
-// records. Nothing it says may decide anything then: a put could bury the only trace of an object, an "absent" could
-// license a deletion. The fence is written into the view and holds over restarts; an operator lifts it (docs/operate.md).
+// A stream that was recreated, or that assigns a sequence which the view has already passed, has lost
+// acknowledged records. Its answers must not decide anything: a PUT could overwrite the last trace of an
+// object, and "absent" could permit a deletion. The fence is stored in the view and survives restarts. An
+// operator lifts it by restoring the stream or replacing the view (docs/operate.md).
 
 import type { StreamState } from '../../bus/stream-admin.ts';
 import { PredastoreError } from '../../core/errors.ts';

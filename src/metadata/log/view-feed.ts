@@ -1,6 +1,8 @@
-// What the stream has brought to the view of this node: how far that is, the record of any subject as of now, and commits that came by.
+// Passes the messages of the stream to the local view, and lets callers wait for a revision, read the latest
+// delivered record of a subject, and watch for a commit.
 //
-// Owns: the way from the tail into the view, and who waits for it. Refuses: asking the stream how far it goes (metadata-log.ts).
+// A message is first "delivered" (readable by subject, from memory) and later "written" (in LMDB, and visible
+// to listings). The feed never queries the stream; metadata-log.ts does.
 
 import type { TailMessage } from '../../bus/stream-session.ts';
 import type { TailBatch, TailPosition } from '../../bus/stream-tail.ts';

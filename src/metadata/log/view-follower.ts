@@ -1,7 +1,8 @@
 // Decides where the view of this node continues in the stream, and replaces a view that cannot continue.
 //
 // Invariants:
-//   1. A view never continues across messages that were truncated or purged. It is replaced by that of another node.
+//   1. A view never continues across messages that were truncated or purged. It is replaced by the view of
+//      another node. Only if the stream was never truncated is it emptied and filled from the stream instead.
 //   2. A view never continues in another history of its stream. The node is fenced instead.
 
 import type { BusConnection } from '../../bus/connection.ts';

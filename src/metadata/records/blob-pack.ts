@@ -1,9 +1,10 @@
-// Blobs as records keep them: plain, or, of a large object, packed together with its parts into one text, the only part of a record
-// that is not meant to be read by eye.
+// Validates the blobs of a record, and packs the blobs and parts of a large object into one compressed
+// string. That string is the only part of a record that is not readable JSON.
 //
-// A record must fit one NATS message, and an object of 10 000 parts has 10 000 blobs: 2 MB of plain JSON. They are kept by
-// column, with what most blobs share (k, m, cell, epoch, nodes, missing) once: base64(deflateRaw(JSON)). Measured with SHA-256
-// of every part, the worst case: 0.68 MB; without checksums 0.23 MB.
+// A record must fit into one NATS message, but an object of 10,000 parts has 10,000 blobs, or 2 MB of plain
+// JSON. A pack stores them by column, and stores each distinct layout (k, m, cell, epoch, nodes, missing)
+// once, as base64(deflateRaw(JSON)). The measured worst case is 0.68 MB with a SHA-256 for every part, and
+// 0.23 MB without checksums.
 
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { BlobRecord, PartSummary } from '../../contracts/records.ts';

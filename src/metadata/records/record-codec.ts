@@ -1,10 +1,11 @@
-// Records as bytes: JSON out, strictly checked JSON in.
+// Encodes metadata records as JSON, and validates them strictly when it decodes them.
 //
-// A record that lacks a field or has one of another type is `metadata-corrupt`: guessing would turn damage into data.
-// Fields that are not known here are ignored, so that an older node can read what a newer one wrote within a version.
+// A record with a missing field or a field of the wrong type is `metadata-corrupt`, because guessing would
+// turn corruption into data. Unknown fields are ignored, so that an older node can read what a newer one
+// wrote in the same record version.
 //
-// An object record above RECORD_PLAIN_BYTES_MAX keeps `blobs` and `parts` in one field `packed` (blob-pack.ts); the rest stays
-// readable, and a listing reads nothing else.
+// An object record larger than RECORD_PLAIN_BYTES_MAX stores `blobs` and `parts` in the field `packed`
+// (blob-pack.ts). The other fields stay plain, so a listing unpacks nothing.
 
 import { quota, rateLimit, settings } from '../../contracts/bucket-settings.ts';
 import type {

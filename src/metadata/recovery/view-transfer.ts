@@ -1,11 +1,14 @@
-// Hands the view of one node to another that lacks records which have left the stream: an empty disk, or too long an absence.
+// Copies the view of one node to another node that lacks records which were truncated from the stream, for
+// example after a disk replacement or a long outage. It also supplies the replacement for a damaged view.
 //
-// Asked on `s3.view.<node id>` and, to find a node, on `s3.view.any`. The view is handed over piece by piece as it was at one moment, until nobody
-// has asked for it for a while. Who asks is a node: nobody else may publish there. The pieces go past NATS where both nodes have a line for them.
+// The receiver finds a sender on `s3.view.any`, and then sends requests to `s3.view.<node id>`. Only nodes
+// may publish there. The sender serves a snapshot in chunks, and releases it when no request has come for
+// IDLE_MS. The chunks bypass NATS if both nodes have a direct connection (`ViewLines`).
 //
 // Invariants:
-//   1. When `fetchOnce` resolves, the file at `path` is complete and durable. The caller verifies its contents.
-//   2. A view that is damaged, fenced, outdated or not compared with the other nodes is never handed over.
+//   1. When `fetchOnce` resolves, the file at `path` is complete and durable. The caller verifies its
+//      contents.
+//   2. A node never sends a view that is damaged, fenced, outdated or not yet compared with the other nodes.
 
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';

@@ -1,13 +1,16 @@
-// How much room there is for metadata, and what the last of it is kept for.
+// Monitors the storage capacity for metadata, warns operators, and refuses writes before JetStream is full.
 //
-// A JetStream without room refuses every append, including the note that truncation needs and the barriers of reads. nats-servers
-// of a cluster whose file store is full do not even elect a leader, so that nothing can be purged or read. What adds is stopped before that.
+// A full JetStream refuses every append, including read barriers and the note that truncation needs in order
+// to free space (stream-truncation.ts). Clustered NATS servers with a full file store do not even elect a
+// leader, so nothing can be purged or read. A reserve above the limit prevents that state.
 //
-// Owns: the looks, the marks, and what operators are told of them. Truncation makes room (stream-truncation.ts).
 // Invariants:
-//   R1. New objects go up to the limit. What changes records goes on into the reserve behind it, deletions almost to its end.
-//   R2. What reads need and what nodes note of themselves is never refused: each such record takes the place of an older one.
-//   R3. Growth that the view sees brings the next look forward: marks are not passed unseen between two looks.
+//   R1. New objects are accepted up to the limit. Changes to records may use part of the reserve, and
+//       deletions almost all of it.
+//   R2. Read barriers and the cluster's own bookkeeping records are never refused, because each replaces an
+//       older message.
+//   R3. Growth that the view observes triggers an early check, so that no threshold is passed unnoticed
+//       between two periodic checks.
 
 import { PredastoreError, messageOf } from '../../core/errors.ts';
 import { METADATA_LOW_FRACTION as LOW } from '../../core/limits.ts';

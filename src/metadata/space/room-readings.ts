@@ -1,7 +1,7 @@
-// Every limit of the metadata that can be seen from here, and what is used of it.
+// Reads every storage limit on metadata that this node can see, and the usage against it.
 //
-// JetStream tells clients of their account and of the stream. What a server allows is known where we wrote its configuration, or
-// where the operator named its monitoring port.
+// JetStream reports the limits of the account and of the stream to clients. The limit of a server is known
+// only if the node wrote that server's configuration, or if the operator configured its monitoring port.
 
 import type { AccountStorage, StreamAdmin } from '../../bus/stream-admin.ts';
 import { readingOf, reserveOf, type RoomReading } from './metadata-room.ts';

@@ -1,7 +1,8 @@
-// The disks under the NATS servers that nodes run for themselves. On a full one nats-server switches JetStream off until it is started
-// again. A cluster can do without one server, not without its quorum: the room that counts is that of the server which completes it.
+// Exchanges disk usage between the nodes that run an embedded NATS server. The host supplies the measurement.
 //
-// Owns: telling the other nodes of our disk, and hearing of theirs. Refuses: measuring (the host knows where the server writes).
+// When its disk is full, nats-server disables JetStream until it is restarted. The cluster tolerates the loss
+// of a server but not of its quorum, so the reading that counts is that of the fullest disk among the
+// emptiest majority of the servers.
 
 import type { BusConnection } from '../../bus/connection.ts';
 import { nodeId, type NodeId } from '../../core/ids.ts';

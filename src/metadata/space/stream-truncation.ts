@@ -1,16 +1,19 @@
-// Keeps the stream small: it holds the newest records, and the view of every node holds all.
+// Truncates the metadata stream to its newest `keep` messages. Older records then exist only in the views.
 //
-// A nats-server keeps every subject in memory and reads every message again after a crash. So what lies further back than `keep` messages leaves
-// the stream, once it is on the disks of the nodes. A node that lacks it gets the view of another one (recovery/view-transfer.ts).
+// The stream must stay small because nats-server keeps every subject in memory and reads every message again
+// after a crash. A node that lacks truncated records fetches the view of another node
+// (recovery/view-transfer.ts). log/metadata-log.ts handles commits that replace a truncated record.
 //
-// Owns: when and how far. Refuses: reading and writing records that have left (log/metadata-log.ts).
+// The node with the lowest id among those that make progress truncates. Two nodes at once do no harm.
+//
 // Invariants:
-//   T1. A record leaves only when a majority of the nodes has it on disk, in views with equal digests.
-//   T2. Before the first one leaves, the stream has a setting that earlier versions refuse.
-//   T3. The note how far records may have left comes first. The oldest leave first: commits rely on it (`Guard` in log/metadata-log.ts).
-//   T4. Truncation waits for nodes that make progress, and for VIEW_GIVEN_UP_MS for a silent one. For a node that is stalled or
-//       was given up, and for unpublished events, the stream keeps more messages, up to a limit.
-// The node with the lowest id among those that make progress truncates; two at once do no harm.
+//   T1. A record is truncated only when a majority of the nodes has it on disk, in views with equal digests.
+//   T2. Before the first truncation, the stream gets a setting that earlier versions refuse.
+//   T3. The note that says how far the stream may be truncated is committed first. The oldest messages are
+//       removed first, which guards rely on (log/guards.ts).
+//   T4. Truncation waits for nodes that make progress, and up to VIEW_GIVEN_UP_MS for a node that does not
+//       answer. For a node that is stalled or timed out, and for unpublished events, the stream keeps more
+//       messages, up to a limit. When capacity is low, it waits only for nodes that make progress.
 
 import type { BusConnection } from '../../bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../bus/stream-admin.ts';

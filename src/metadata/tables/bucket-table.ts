@@ -1,4 +1,4 @@
-// Buckets: few, so the view keeps them decoded in memory.
+// Reads and commits bucket records. Buckets are few, so the view keeps them decoded in memory.
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';

@@ -1,6 +1,7 @@
-// Access keys, and keys of the key service (SSE-KMS), that were made while the cluster ran: written by compare-and-set, read from the view.
+// Stores the access keys and KMS keys (SSE-KMS) that were created at run time. They are written by
+// compare-and-set and read from the view.
 //
-// Invariant: an id is never given to a second record, not even at the same moment.
+// Invariant: two records never get the same id, even if they are created concurrently.
 
 import type { StreamAdmin } from '../../bus/stream-admin.ts';
 import type { AccessKeyRecord, KmsKeyRecord } from '../../contracts/records.ts';

@@ -1,7 +1,8 @@
-// Members of the cluster: every node introduces itself with its address and the fingerprint of its key.
+// Stores the members of the cluster and the placement ring. Every node registers its address and the
+// fingerprint of its key.
 //
-// Invariant: the key of a node never changes behind the cluster's back. A process that claims the id of a member with
-// another key is refused, whoever it is.
+// Invariant: the key of a member never changes unnoticed. A process that claims a member's id with another
+// key is refused until an operator removes the member's record.
 
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../core/errors.ts';

@@ -1,4 +1,5 @@
-// What the cluster notes of itself: who carries out lifecycle rules, and the quotas and rate limits of accounts.
+// Provides the tables for the cluster's own records ("notes"): the lease for running lifecycle rules, and the
+// quotas and rate limits of accounts. The usage table also reports the usage of buckets.
 
 import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';

@@ -1,4 +1,4 @@
-// Objects: one record per key, the current version.
+// Reads, lists and commits object records. Each key has one, which describes its current version.
 
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';

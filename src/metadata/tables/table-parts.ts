@@ -1,4 +1,5 @@
-// What every table of the metadata plane stands on. A table is what its function returns: callers know its type by that.
+// Declares the dependencies that all metadata tables share. Each table is an object that a factory function
+// returns, and most take their type from that function.
 
 import { METADATA_PATIENCE_MS } from '../../core/limits.ts';
 import type { Commit, CommitOutcome, Versioned } from '../log/commits.ts';

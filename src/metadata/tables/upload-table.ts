@@ -1,13 +1,14 @@
-// Multipart uploads and their parts.
+// Reads, lists and commits multipart uploads and their parts.
 //
 // Invariants:
-//   U1. Uploads and parts live in the metadata stream like everything else: its sequence orders a part against the completion
-//       or abort of its upload. A part that comes after the end of its upload is garbage: never listed, its blob reclaimed.
-//   U2. Removing an upload removes its parts from every view in the same step; blobs of theirs that no object references any more
-//       (nor any other part) enter the reclaim queue, the others live on in the object that was completed from them.
-//   U3. Lists come after a barrier, in the order AWS gives them.
+//   U1. Uploads and parts are committed to the metadata stream, whose sequence orders a part against the
+//       completion or abort of its upload. A part that comes after the end of its upload is never listed, and
+//       its blob is reclaimed.
+//   U2. Every view removes the parts of an upload in the same transaction as the upload. Their blobs enter
+//       the reclaim queue, unless the completed object or another record references them.
+//   U3. A listing waits for a read barrier, and has the same order as in AWS S3.
 //
-// A text that cannot be an upload id names no upload: it never reaches a subject.
+// A malformed upload id is treated as an unknown upload, and never becomes part of a subject.
 
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';

@@ -1,19 +1,20 @@
-// Versions: the archive behind the current records.
+// Reads, lists and commits the archived (noncurrent) versions of objects.
 //
 // Invariants:
-//   V1. A version is either current (object-table.ts) or archived, at every sequence of the stream: what moves it is one atomic batch.
-//       A view that has applied half of a batch sees it twice, and shows it once.
-//   V2. Ids of one key ascend in the order in which its versions became current (composeVersionId).
-//       The exception is a forged replica with the highest possible id: it stays first among the archived versions.
-//   V3. A key has at most one version named `null`, and its archived form one subject: writing a new one drops the old one in the
-//       same step.
-//   V4. Lists come after a barrier; newest version first.
+//   V1. At every sequence of the stream, a version is either current (object-table.ts) or archived, because
+//       one atomic batch moves it. A view that has applied half of the batch has it twice and lists it once.
+//   V2. The version ids of a key ascend in the order in which the versions became current (composeVersionId).
+//       The exception is a forged replica with the highest possible id: it stays first among the archived
+//       versions.
+//   V3. A key has at most one version named `null`, which has a single subject when it is archived. The batch
+//       that writes a new one removes the old one.
+//   V4. A listing waits for a read barrier, and returns the newest version first.
 //
-// What is written, with a condition on the head that the step was made from:
-//   a new version or marker                          old head → `v.<its id>`; new head → `o.`
-//   a new `null` version, an older one archived      old head → `v.<its id>`; new head → `o.`; tombstone on `v.null`
-//   the current version deleted                      newest archived version → `o.`; tombstone on its `v.`
-//   an archived version deleted or tagged            one compare-and-set on its `v.`
+// The operations write these messages. The first three expect the current record ("head") to be unchanged.
+//   a new version or delete marker         old head → `v.<its id>`; new head → `o.`
+//   a new `null` version, one archived     old head → `v.<its id>`; new head → `o.`; tombstone on `v.null`
+//   the current version deleted            newest archived version → `o.`; tombstone on its `v.`
+//   an archived version deleted or tagged  one compare-and-set on its `v.`
 
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { CommitOutcome, Versioned, ViewCondition } from '../log/commits.ts';

@@ -1,4 +1,4 @@
-// Records of a small table as the view has them, decoded: they are asked for with every request.
+// Keeps the records of a small table of the view decoded in memory, because every request reads them.
 
 import type { Versioned } from '../log/commits.ts';
 import { decodedRow } from './view-rows.ts';

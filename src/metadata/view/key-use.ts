@@ -1,4 +1,7 @@
-// What is encrypted under a key of the key service. Every record is looked at, in pages: nobody asks but before a key is deleted.
+// Counts the objects, versions and uploads that are encrypted under a KMS key.
+//
+// The view has no index for this, because the count is needed only before a key is deleted. The scan reads
+// every record, in pages.
 
 import type { Usage } from '../../contracts/usage.ts';
 import { nextTurn } from '../../platform/clock.ts';

@@ -1,12 +1,14 @@
-// One page of a listing: a synchronous scan over one ordered table, or several at once, in UTF-8 byte order of keys.
+// Produces one page of a listing by scanning one or several ordered tables, in UTF-8 byte order of the keys.
 //
-// Keys that share a common prefix are rolled up by seeking past the whole group, so a page costs the page, also over a
-// directory of a million children. Nothing here awaits: the page is one snapshot and no LMDB cursor outlives it.
+// The scan rolls up keys with a common prefix by seeking past the whole group, so the cost depends on the
+// size of the page, even in a directory of a million entries. The scan is synchronous, so a page comes from
+// one snapshot and no LMDB cursor outlives it.
 //
-// What a marker means, as AWS does it:
-//   - a common prefix of this very query ("photos/", as a page ends with it): the whole group is behind us;
-//   - anything else is a key: entries are made of keys strictly after it, so with after "photos/b" the group "photos/" is
-//     listed (again) if and only if it has a key after "photos/b".
+// A marker has the same meaning as in AWS S3:
+//   - If it is a common prefix of this query (such as "photos/" at the end of a page), the whole group is
+//     skipped.
+//   - Any other marker is a key, and the page is built from the keys strictly after it. After "photos/b", the
+//     group "photos/" is listed again if and only if it has a later key.
 
 import type { Versioned } from '../log/commits.ts';
 import { decodeSummary, type ObjectSummary } from '../records/record-codec.ts';

@@ -1,13 +1,15 @@
-// Records as they lie in the view: about a third as long, and the same bytes again when they are read.
+// Compresses records losslessly for storage in the view, to about a third of their size.
 //
-// Most of a record is names of fields and hexadecimal digits. With millions of objects that is most of the view, and decides how much of it
-// memory holds and how soon another node has a copy.
+// A record consists mostly of field names and hexadecimal digits. With millions of objects, records make up
+// most of the view, so their size decides how much of it fits in memory and how fast another node can fetch
+// it.
 //
-// A packed record begins with the number of its list of phrases and its length (3 bytes); what earlier versions wrote begins with a brace, as JSON
-// does. Bytes from 0x20 on stand for themselves. Those below, which JSON does not have, are codes:
+// A packed record begins with the number of its phrase list and its unpacked length (3 bytes). A record that
+// an earlier version stored is plain JSON and begins with a brace. Bytes from 0x20 on are literals. Lower
+// bytes do not occur in the JSON, and are codes:
 //
-//   02 n (1 byte) bytes   2n hexadecimal digits in lower case, and the quote behind them; 03: in upper case
-//   04 number (6 bytes)   a moment as ISO 8601 with milliseconds, and the quote behind it
+//   02 n (1 byte) bytes   2n lower-case hexadecimal digits and the closing quote; 03: the same in upper case
+//   04 number (6 bytes)   an ISO 8601 timestamp with milliseconds, and the closing quote
 //   05 byte               that byte
 //   06 to 1F              a phrase of the list
 

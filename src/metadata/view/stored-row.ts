@@ -1,4 +1,4 @@
-// Where the view keeps what a subject of the stream names, and the way back.
+// Maps a subject of the stream to its table and row key in the view, and a row back to its subject.
 
 import type { Transaction } from 'lmdb';
 import { messageOf, PredastoreError } from '../../core/errors.ts';

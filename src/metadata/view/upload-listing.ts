@@ -1,7 +1,7 @@
-// Pages of open uploads and of the parts of one: synchronous range scans over the view.
+// Lists open multipart uploads and the parts of an upload, by synchronous range scans of the view.
 //
-// A key marker is passed strictly, with all uploads of its key; with an upload id marker the later uploads of that very key
-// are still ahead. A key marker that is a common prefix of the query skips its group, as in a listing of objects.
+// A key marker skips all uploads of that key. Together with an upload id marker, it skips only the uploads up
+// to that id. A key marker that is a common prefix of the query skips its group, as in a listing of objects.
 
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../log/commits.ts';

@@ -1,7 +1,9 @@
-// How much is in each bucket: counted in the transaction that changes a record, so that asking costs nothing.
+// Maintains the usage counters of each bucket. They change in the same transaction as the records, so reading
+// them takes no scan.
 //
-// Row: bucket id → doubles (big-endian) in the order of `Usage`; the last one only if it is not 0. An empty bucket has no row.
-// Copies and versions that share bytes on the disks count in full: what a client sees, not what the disks hold.
+// A row maps a bucket id to big-endian doubles in the order of NUMBERS. The last one is stored only if it is
+// positive, and an empty bucket has no row. Usage is logical: copies and versions that share bytes on disk
+// each count in full.
 
 import type { Usage } from '../../contracts/usage.ts';
 import type { Naming } from '../records/record-codec.ts';

@@ -1,10 +1,11 @@
-// One page of versions: a scan over three ordered tables at once, newest version first.
+// Produces one page of object versions by scanning three ordered tables together, newest version first.
 //
-// The current record of a key (an object, or a delete marker) comes before its archived versions.
+// The current record of a key (an object or a delete marker) comes before its archived versions.
 //
 // Invariants:
-//   1. A version that a half-applied batch shows as current and as archived is listed once, as current.
-//   2. `isLatest` is the first version that the view has of a key, also where a page begins in the middle of that key.
+//   1. If a half-applied batch shows a version as both current and archived, it is listed once, as current.
+//   2. `isLatest` marks the first version of a key in the view, even if the page begins in the middle of that
+//      key.
 
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { NULL_VERSION, versionIdBytes } from '../../core/ids.ts';

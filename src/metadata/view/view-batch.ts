@@ -1,9 +1,10 @@
-// What a batch of messages does to the view: gathered over the tables as they are, then written in one transaction.
+// Turns messages of the stream into the row changes of one transaction of the view.
 //
 // Invariants:
-//   1. Messages are taken in the order of the stream, each once: what is at or below the view's position is left out.
-//   2. What a record names, and the one that replaces it as well, never looks unused.
-//   3. A part is kept only while its upload is open (U1); the end of an upload drops its parts (U2).
+//   1. The caller passes each message once, in stream order. view-apply.ts skips those that the view has
+//      already.
+//   2. A blob that both a record and its replacement reference never appears unreferenced.
+//   3. A part is kept only while its upload is open (U1), and the end of an upload removes its parts (U2).
 
 import type { TailMessage } from '../../bus/stream-session.ts';
 import { messageOf } from '../../core/errors.ts';

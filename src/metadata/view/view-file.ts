@@ -1,10 +1,12 @@
 // Names the file of a view and checks whether LMDB can open it without crashing.
 //
-// LMDB maps its file and believes what it reads: a file that is not one, or that lost its end, kills the process with a
-// signal instead of an error. So the two meta pages are looked at before, and the length they promise.
+// LMDB maps its file and trusts the contents, so a foreign or truncated file kills the process with a signal
+// instead of causing an error. This module therefore first checks the two meta pages and the length they
+// declare.
 //
-// Page header 24 bytes; then magic (4), version (4), address (8), map size (8), two tables of 48 bytes, of which the first
-// begins with the page size, last page (8), transaction (8). Native byte order; all our machines are little-endian.
+// A meta page has a page header (24 bytes), magic (4), version (4), address (8), map size (8), two tables of
+// 48 bytes (the first begins with the page size), the last page number (8) and the transaction id (8). LMDB
+// uses native byte order, and all supported platforms are little-endian.
 
 import { truncate } from 'node:fs/promises';
 import { systemCodeOf } from '../../core/errors.ts';

@@ -1,8 +1,9 @@
-// The file of a view as it is at one moment, read while others write to it.
+// Reads a consistent image of the view's file while the node continues to write to it.
 //
-// LMDB writes what changes to other pages, and uses a page anew only when no reader needs it. So while a snapshot is open, everything that the
-// newest meta page leads to stays as it is: only the meta pages are copied at once. A copy of the file takes as much disk again, and writing it
-// makes every sync of the others wait. But for as long as a snapshot is open the file grows by all that changes, so who reads slowly gets one.
+// LMDB is copy-on-write and reuses a page only when no reader needs it. While a snapshot is open, every page
+// that the newest meta page reaches stays unchanged, so only the meta pages have to be copied at once. A copy
+// of the whole file would double the disk space and delay every other fsync. An open snapshot makes the file
+// grow with every change, however, so a slow reader is switched to such a copy (`copyAway`).
 
 import { PredastoreError } from '../../core/errors.ts';
 import { systemFiles, type OpenFile } from '../../platform/files.ts';

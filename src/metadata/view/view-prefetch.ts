@@ -1,6 +1,7 @@
-// Brings the pages that a batch will change into memory, many at once and beside the thread of JavaScript.
+// Prefetches the pages that a batch will change, concurrently and off the JavaScript thread.
 //
-// LMDB waits for the disk page by page: an overwrite in a view that is not in memory takes four such waits, on the thread that requests have.
+// LMDB faults pages in one at a time. If the view is not in memory, each overwrite would otherwise block the
+// thread that serves requests for four disk reads.
 
 import type { TailMessage } from '../../bus/stream-session.ts';
 import { writeIdBytes } from '../../core/ids.ts';

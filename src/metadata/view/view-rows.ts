@@ -1,15 +1,16 @@
-// Rows of the view: how keys and values lie in LMDB.
+// Defines the layout of keys and values in the tables of the view, and the errors that report corruption.
 //
-//   objects      bucket id ‖ 00 ‖ key                                    → revision (6 bytes) ‖ record (packed-record.ts)
-//   markers      as objects, for keys whose current version is a delete marker
-//   versions     bucket id ‖ 00 ‖ key, 00 as 00 FF ‖ 00 01 ‖ version id, inverted → likewise; archived versions, newest first
-//   nullVersions bucket id ‖ 00 ‖ key                                    → row key in `versions` of the version named `null`
-//   uploads      bucket id ‖ 00 ‖ key, 00 as 00 FF ‖ 00 ‖ upload id      → likewise
-//   openUploads  bucket id ‖ 00 ‖ upload id                              → row key in `uploads`
-//   parts        bucket id ‖ 00 ‖ upload id ‖ number (2 bytes)           → as objects
+//   objects      bucket id ‖ 00 ‖ key → revision (6 bytes) ‖ record (packed-record.ts)
+//   markers      as in `objects`, for keys whose current version is a delete marker
+//   versions     bucket id ‖ 00 ‖ escaped key ‖ 00 01 ‖ inverted version id (newest first) → as in `objects`
+//   nullVersions bucket id ‖ 00 ‖ key → row key in `versions` of the version named `null`
+//   uploads      bucket id ‖ 00 ‖ escaped key ‖ 00 ‖ upload id → as in `objects`
+//   openUploads  bucket id ‖ 00 ‖ upload id → row key in `uploads`
+//   parts        bucket id ‖ 00 ‖ upload id ‖ part number (2 bytes) → as in `objects`
 //
-// Rows are stored in checksummed groups (row-groups.ts). Numbers are big-endian.
-// FF occurs in no UTF-8 text, so the order of uploads and versions is by key bytes and then by id, also where a key holds a 00.
+// Rows are stored in checksummed groups (row-groups.ts). Numbers are big-endian. An escaped key has 00 FF for
+// each 00. FF does not occur in UTF-8, so uploads and versions sort by key bytes and then by id, even if a
+// key contains 00.
 
 import { PredastoreError } from '../../core/errors.ts';
 import { versionIdBytes } from '../../core/ids.ts';

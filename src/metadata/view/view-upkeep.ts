@@ -1,4 +1,4 @@
-// Looks after the file of the view while the node runs: verifies it, and keeps disk space reserved for it.
+// Verifies the file of the view at startup and daily, and keeps disk space reserved for its growth.
 
 import { dirname } from 'node:path';
 import { messageOf } from '../../core/errors.ts';

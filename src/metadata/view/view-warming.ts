@@ -1,7 +1,7 @@
-// Reads the view once after a start, so that the first reads of each object meet memory and not the disk.
+// Reads the file of the view once after startup to warm the page cache.
 //
-// A cold read waits for several pages, one after the other; reading them all takes seconds. Where the view would take more than
-// three quarters of the free memory it stays where it is.
+// A cold lookup waits for several disk reads in sequence, while reading the whole file takes seconds. The
+// file is not read if it is larger than three quarters of the free memory.
 
 import { freemem } from 'node:os';
 import { messageOf } from '../../core/errors.ts';

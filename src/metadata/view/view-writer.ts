@@ -1,12 +1,13 @@
-// Between the tail and LMDB: gathers what was delivered and writes it in few transactions.
+// Buffers the messages that the stream delivers and writes them to the view in few transactions (group
+// commit).
 //
-// A transaction costs a sync and about a third of a millisecond of CPU however little it carries. So a batch waits for
-// company, unless somebody waits for it: a listing makes everything gathered go out at once.
+// A transaction costs an fsync and about a third of a millisecond of CPU, however small it is. The writer
+// therefore delays a batch until more messages arrive, unless a caller such as a listing waits for it.
 //
 // Invariants:
-//   1. Batches reach the view in the order they came; a failed one is tried again and none overtakes it.
-//   2. What `gathered` does not have is in the view as it was delivered.
-//   3. At most GATHERED_MESSAGES_MAX messages are held; past that `add` makes the tail wait.
+//   1. Batches reach the view in order. A failed batch is retried, and no later one overtakes it.
+//   2. If `gathered` has no message for a subject, the view has the last one that was delivered.
+//   3. While more than GATHERED_MESSAGES_MAX messages are buffered, `add` applies backpressure to the tail.
 //   4. No write moves the position of the view back, and none begins during a reset.
 
 import type { TailBatch, TailPosition } from '../../bus/stream-tail.ts';
