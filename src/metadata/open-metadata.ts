@@ -33,9 +33,9 @@ export interface MetadataOptions
     StreamsOptions,
     Pick<TruncationOptions, 'keepForStragglers' | 'publishedTo'>,
     Pick<UpkeepParts, 'viewReserveBytes'> {
-  /** To the same servers, for their system account; absent: there is none for us. */
+  /** A connection to the system account of the same servers; absent if none is configured. */
   readonly system?: BusConnection;
-  /** Answers reads by the word of a leader that may have been cut off. Default false. */
+  /** Serves reads without proof that the leader has a quorum, so they may be stale. Default false. */
   readonly believesLeader?: boolean;
   /** Directory of the view; belongs to this process alone. */
   readonly directory: string;
@@ -152,7 +152,7 @@ async function proofOfLeader({
   if (servers === 1) return undefined;
   if (system !== undefined) return new LeaderProof(system, await accountOf(connection), clock);
   logger.warn(
-    'without the system account of NATS every read of metadata waits for its disks (docs/configuration.md, nats)',
+    'no NATS system account is configured, so every metadata read waits for a disk sync (docs/configuration.md, nats)',
   );
   return undefined;
 }
@@ -162,12 +162,12 @@ function judgeServer({ nats }: BusConnection, logger: Logger): void {
   requireSuitableServer(version);
   const better = newerPatchOf(version);
   if (better === undefined) return;
-  logger.warn('a newer patch of nats-server mends known faults: run that', { running: version, better });
+  logger.warn('a newer patch release of nats-server fixes known bugs: upgrade it', { running: version, better });
 }
 
 function reportDurability(options: MetadataOptions): void {
   if (options.durability !== 'unsafe') return;
   options.logger.error(
-    'metadata is UNSAFE: nobody vouches for "sync_interval: always" of the NATS servers; a power failure can lose acknowledged writes',
+    'metadata is UNSAFE: "sync_interval: always" is not confirmed for the NATS servers; a power failure can lose acknowledged writes',
   );
 }

@@ -61,7 +61,7 @@ export interface StreamsOptions {
   readonly replicas?: number;
   /** How long metadata may seem to be lost before that is believed. */
   readonly startPatienceMs?: number;
-  /** Makes the lost stream anew from this node's view. An operator says so, once. Default false. */
+  /** Restores the lost stream from this node's view. An operator requests this for one start. Default false. */
   readonly restores?: boolean;
   /** Called during a restore, before any node follows the new stream, which begins after `upTo`. */
   readonly onRestore?: (upTo: number) => Promise<void>;
@@ -133,7 +133,7 @@ function ensureJournalBeside(options: StreamsOptions, admin: StreamAdmin): Promi
   return Promise.race([ensured, clock.sleep(JOURNAL_PATIENCE_MS)]);
 }
 
-/** Where the stream that the view pictures was lost: restores it, or waits for the node that does, and follows the new one. */
+/** If the stream that the view follows was lost: restores it, or waits for the node that does, and follows the new one. */
 async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
   const { clock, logger, connection } = options;
   const settings = streamSettings(replicasOf(options));
@@ -179,7 +179,7 @@ async function judge(
   return seen === 'underway' && options.restores !== true ? seen : 'lost';
 }
 
-/** What a node without a view may do: follow what is there, or begin where nothing was; never see a loss as a beginning. */
+/** A node without a view follows an existing stream, or starts a new cluster if no node has data. */
 async function begin(
   options: StreamsOptions,
   parts: SuccessionParts,
@@ -245,7 +245,7 @@ class MetadataLoss extends PredastoreError {
 
 function lostMetadata(): PredastoreError {
   return new MetadataLoss(
-    'this node holds shards, and the cluster has no metadata and this node no view of it',
+    'this node holds shards, but the cluster has no metadata and this node has no view',
   );
 }
 

@@ -153,7 +153,7 @@ export class StreamMetadata {
       try {
         return feed.recordAt(subject);
       } catch (error) {
-        // A rotten row: as long as the record has not left the stream, that has it as well.
+        // The row is corrupt. The stream still has the record, unless it was truncated.
         const last = await log.last(subject);
         if (last === undefined) throw error;
         return last.payload.length === 0 ? undefined : { record: last.payload, revision: last.sequence };
@@ -237,7 +237,7 @@ export class StreamMetadata {
     });
     while (!(await feed.delivered.reached(upTo, METADATA_PATIENCE_MS))) {
       if (trust.fenced || signal.aborted) return;
-      logger.info('the metadata view is being filled', { at: feed.position, upTo });
+      logger.info('the metadata view is catching up with the stream', { at: feed.position, upTo });
     }
     if (!trust.fenced) await comparison.compareQuietly();
     while (view.unusable !== undefined && !trust.fenced && !signal.aborted)
@@ -277,7 +277,7 @@ export class StreamMetadata {
 
   /** Durable once resolved. */
   async oweRepair(entry: RepairEntry): Promise<void> {
-    // The journal lies in the same store, and only reminds of what the records say.
+    // The journal uses the same storage, and the sweep finds in the records whatever it lacks.
     this.room.require('change');
     await this.#parts.journal.owe(entry);
   }
@@ -287,7 +287,7 @@ export class StreamMetadata {
     return this.#parts.journal.owedBy(this.#parts.self);
   }
 
-  /** The next debt of this node, or `undefined` when the journal had none within `limitMs`. */
+  /** The next pending repair of this node, or `undefined` when the journal had none within `limitMs`. */
   nextRepair(limitMs: number): Promise<QueuedRepair | undefined> {
     return this.#parts.journal.next(limitMs);
   }
@@ -298,7 +298,7 @@ export class StreamMetadata {
    */
   async reclaimable(graceMs: number, limit: number): Promise<readonly ReclaimEntry[]> {
     const { trust, view } = this.#parts;
-    // A stream that lost records may have "replaced" what is the last copy.
+    // After the stream has lost records, a queued blob may be the last copy of an object.
     if (trust.fenced) return [];
     const beforeMs = this.#reclaimClock.ripeBeforeMs(graceMs);
     const ripe = view.read(() => view.reclaim.ripe(beforeMs, limit));
@@ -369,13 +369,13 @@ export class StreamMetadata {
       await this.#catchUpWritten();
       const snapshot = this.#parts.view.snapshot();
       const { applied, safe } = snapshot.state.position;
-      // A view that skipped superseded messages may miss what replaced them: for a moment, unless it is being filled anew.
+      // A view that skipped superseded messages may miss what replaced them: for a moment, unless it is still catching up.
       if (safe >= applied) return snapshot;
       snapshot.close();
       if (attempt === SNAPSHOT_ATTEMPTS)
         throw new PredastoreError(
           'metadata-unavailable',
-          `the view is at ${applied}, and whole only up to ${safe}`,
+          `the view is at ${applied}, but complete only up to ${safe}`,
         );
     }
   }

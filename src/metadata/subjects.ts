@@ -101,7 +101,7 @@ export type RecordName =
   | { readonly kind: 'ring' }
   /** A write whose shards are given up because no record named it: a mark, which ends like a tombstone. */
   | { readonly kind: 'condemned' }
-  /** What the cluster notes of itself: witnesses of stores, the floor, the succession, the lifecycle. No record of a user. */
+  /** The cluster's own records: everything under `_m.`, and the `_w.` records of earlier versions. */
   | { readonly kind: 'note' }
   /** Barriers and guards: their sequence is all that matters. */
   | { readonly kind: 'mark' }
@@ -147,12 +147,12 @@ export function partSubject(bucketId: string, uploadId: string, number: number):
   return `${PARTS}${uploadTokens(bucketId, uploadId)}.${number}`;
 }
 
-/** Whether a text can be the id of an upload: whatever else a client sends names no upload. */
 /** The upload id in the subject of a part; undefined for other subjects. */
 export function uploadIdOfPart(subject: string): string | undefined {
   return subject.startsWith(PARTS) ? subject.split('.').at(-2) : undefined;
 }
 
+/** Whether a text is a well-formed upload id. */
 export function isUploadId(text: string): boolean {
   return UPLOAD_ID_PATTERN.test(text);
 }

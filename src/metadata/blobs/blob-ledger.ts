@@ -23,7 +23,7 @@ import { withBlobs } from '../records/record-codec.ts';
 
 /** How often a record that others keep changing is tried. */
 const REVISE_TRIES_MAX = 8;
-/** Writes condemned at once: the stream belongs to the requests. */
+/** Limits concurrent orphan marks, so that they do not delay the commits of requests. */
 const CONDEMN_AT_ONCE = 16;
 
 export interface LedgerParts extends TableParts {
@@ -47,7 +47,7 @@ export class BlobLedger extends ViewBlobs {
     return !this.#parts.trust.fenced && this.#parts.view.damage === undefined && !this.hasUnreadable;
   }
 
-  /** When the stream was made that the view pictures: its identity. Empty before it was seen. */
+  /** The creation time of the stream that the view follows, which identifies it. Empty until it is known. */
   get stream(): string {
     return this.#parts.view.stream;
   }

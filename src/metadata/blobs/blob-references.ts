@@ -53,7 +53,7 @@ export function referenceIn(row: Buffer | undefined): Reference {
   if (row.length === QUEUE_KEY_BYTES && row[0] === 0) return { count: 0, queued: row };
   if (row.length > COUNT_BYTES) return { count: 1, holder: row.toString('latin1') };
   if (row.length < COUNT_BYTES)
-    throw new PredastoreError('metadata-corrupt', 'a count of references is cut short');
+    throw new PredastoreError('metadata-corrupt', 'a reference count in the metadata view is truncated');
   return { count: row.readUInt32BE() };
 }
 
@@ -130,7 +130,7 @@ export class ReferenceChanges {
     };
   }
 
-  /** Queues what a record names that nobody keeps. */
+  /** Queues the blobs of a record that the view does not store. */
   *discard(subject: string, naming: Naming, revision: number): Steps {
     yield* this.#add(subject, naming);
     yield* this.#drop(subject, naming, revision);
@@ -189,7 +189,7 @@ export class ReferenceChanges {
   }
 }
 
-/** So it is after a change of tags or a repair, of an object that may have 10 000 blobs. */
+/** A fast path for a change of tags or a repair, which keeps all of up to 10,000 blobs. */
 function nameTheSame(were: readonly BlobRecord[], are: readonly BlobRecord[]): boolean {
   return (
     were.length > 0 && were.length === are.length && were.every(({ write }, at) => write === are[at]?.write)

@@ -10,7 +10,7 @@
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 
-/** What two clocks differ by over a pause between two looks is less than this. */
+/** A smaller drift between the two clocks from one call to the next does not count as a jump. */
 const TOLERANCE_MS = 1_000;
 
 export class ReclaimClock {
@@ -28,14 +28,14 @@ export class ReclaimClock {
     this.#setAtMs = clock.monotonicMs();
   }
 
-  /** Wall time: what is stamped with it, or earlier, has waited for the grace. Zero: nothing has. */
+  /** Entries queued at or before this wall time have passed the grace period. Zero if none has. */
   ripeBeforeMs(graceMs: number): number {
     const monotonicMs = this.#clock.monotonicMs();
     const offsetMs = this.#clock.nowMs() - monotonicMs;
     const byMs = Math.round(offsetMs - this.#offsetMs);
     if (Math.abs(byMs) > TOLERANCE_MS) {
       this.#setAtMs = monotonicMs;
-      this.#logger.warn('the clock of this machine has jumped: replaced shards wait for one more grace', {
+      this.#logger.warn('the clock of this machine has jumped: reclaim pauses for one grace period', {
         byMs,
       });
     }

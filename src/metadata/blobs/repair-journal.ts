@@ -25,9 +25,9 @@ import { blob } from '../records/blob-pack.ts';
 import { decode } from '../records/record-codec.ts';
 import { REPAIR_STREAM, REPAIR_SUBJECTS, repairSubject } from '../subjects.ts';
 
-/** A debt is written when a node has just gone: its NATS server may have led the journal, and a new leader takes its time. */
+/** Entries are written just after a node failed. Its NATS server may have led the journal, so allow for an election. */
 const PATIENCE_MS = 60_000;
-/** Debts waiting for an answer at once; the next one is left to the sweep. */
+/** The limit on concurrent writes. Further repairs are left to the sweep. */
 const WAITING_MAX = 1_000;
 /** The status of a node waits for it. */
 const COUNT_PATIENCE_MS = 1_000;
@@ -35,14 +35,14 @@ const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 2_000;
 const DUPLICATE_WINDOW_MS = 120_000;
 
-/** Something owed: shards that were not written, to be rebuilt when their node is back; or shards that a reader could not use. */
+/** A pending repair: shards that were not written, to be rebuilt when their node is back; or shards that a reader could not use. */
 export interface RepairEntry {
   readonly v: 1;
   /** Where the blob was written, for a person who reads the journal. */
   readonly bucketId?: string;
   readonly key?: string;
   readonly blob: BlobRecord;
-  /** Indices of shards that a reader found absent or rotten. Absent: the journal is about `missing` of the blob. */
+  /** Indices of shards that a reader found absent or corrupt. Absent: the journal is about `missing` of the blob. */
   readonly damaged?: readonly number[];
 }
 
@@ -93,10 +93,10 @@ export class RepairJournal {
     this.#parts = parts;
   }
 
-  /** Durable once resolved. Writing the same debt twice within two minutes stores it once. */
+  /** Durable once resolved. Writing the same entry twice within two minutes stores it once. */
   async owe(entry: RepairEntry): Promise<void> {
     if (this.#waiting >= WAITING_MAX)
-      throw new PredastoreError('metadata-unavailable', 'the repair journal does not keep up');
+      throw new PredastoreError('metadata-unavailable', 'too many writes to the repair journal are pending');
     this.#waiting += 1;
     try {
       await this.#write(entry);

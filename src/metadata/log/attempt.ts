@@ -9,7 +9,7 @@ import { backoffMs, type Random } from '../../platform/random.ts';
 import type { MetadataRoom } from '../space/metadata-room.ts';
 
 const RETRY_BASE_MS = 20;
-/** An election takes up most of the patience: a long pause would sleep through its end. */
+/** A leader election takes most of the time until the deadline, and a longer backoff would miss its end. */
 const RETRY_MAX_MS = 250;
 
 interface AttemptOptions {
@@ -40,11 +40,11 @@ export class Attempt {
   timeoutMs(): number {
     const { clock } = this.#options;
     const leftMs = this.#deadlineMs - clock.monotonicMs();
-    // By either clock: after a pause of the whole machine the stream has forgotten the message id, and would store an old write anew.
+    // Both clocks count: after a suspend the stream has forgotten the message id, and would store a retry twice.
     return Math.min(METADATA_REQUEST_TIMEOUT_MS, leftMs, this.#wallDeadlineMs - clock.nowMs());
   }
 
-  /** After a commit that was not stored, or not answered. Only deletions wait for room, and what may have been stored by an earlier try. */
+  /** Backs off after a failed commit. If the stream is full, only deletions and possibly stored commits are retried. */
   async commitAgain(
     { kind, reason }: Exclude<AppendOutcome, { readonly kind: 'stored' | 'conflict' }>,
     commits: readonly { readonly record: Uint8Array | undefined }[],
@@ -57,7 +57,7 @@ export class Attempt {
     await this.again(reason);
   }
 
-  /** Waits a little before the next try; throws when patience is over. */
+  /** Waits a little before the next try; throws once the deadline has passed. */
   async again(reason: string): Promise<void> {
     const { clock, random, logger, operation, retry, closing } = this.#options;
     retry();
@@ -67,6 +67,6 @@ export class Attempt {
       throw new PredastoreError('store-closed', `metadata ${operation}: the node is closing`);
     if (this.timeoutMs() > 0) return;
     logger.error('metadata is unavailable', { operation, tries: this.#tries, reason });
-    throw new PredastoreError('metadata-unavailable', `metadata ${operation} was given up: ${reason}`);
+    throw new PredastoreError('metadata-unavailable', `metadata ${operation} timed out: ${reason}`);
   }
 }

@@ -176,7 +176,7 @@ export class MetadataLog {
       if ('kind' in verdict) return verdict;
       pending.places = verdict;
       if (!mayBeStored)
-        await attempt.again('a commit or a tombstone is in the way, or the guard was revoked');
+        await attempt.again('a concurrent commit or a tombstone conflicts, or the guard was revoked');
     }
   }
 
@@ -243,7 +243,7 @@ export class MetadataLog {
     return { kind: 'committed', revision: outcome.sequence };
   }
 
-  /** What a refusal means, as far as the stream goes now: an outcome, or where the records may be written when nothing is in the way. */
+  /** Interprets a refusal. Returns the outcome, or the expectations for the next try if there is no conflict. */
   async #judge({ places, watch, attempt, guard }: Pending): Promise<CommitOutcome | readonly Place[]> {
     if (watch === undefined) return CONFLICT;
     const gapsBefore = watch.gaps;
@@ -262,7 +262,7 @@ export class MetadataLog {
     return next;
   }
 
-  /** Where commits are that came by in the feed of our view; `open`: they did not, and still may. */
+  /** The revision at which the feed delivered the commits. `open`: they can still be stored. `nowhere`: they cannot. */
   async #find(
     commits: readonly Commit[],
     { own }: CommitWatch,
@@ -272,7 +272,7 @@ export class MetadataLog {
     await feed?.reach(upTo);
     const [first] = own;
     if (first === undefined) return this.#areAsExpected(commits) ? 'open' : 'nowhere';
-    // The others follow at once. A server of one replica that lost power may have kept the first ones only: whoever reads them mends that.
+    // The others follow at once. A server of one replica that lost power may have kept the first ones only: the reader repairs that.
     await feed?.reach(first + commits.length - 1);
     return own.length === commits.length ? first : 'nowhere';
   }
@@ -343,7 +343,7 @@ export class MetadataLog {
     return extent.lastSequence >= appliedBefore ? extent.lastSequence : undefined;
   }
 
-  /** Ends the patience of everything under way. */
+  /** Stops the retries of all running operations. */
   close(): void {
     this.#closing.abort();
   }
@@ -397,8 +397,8 @@ function newSequenceOf(outcome: AppendOutcome): number | undefined {
 }
 
 /**
- * Whether a commit that was not met did not take place; false: that shows later. What the feed leaves out was written over by then, and what did
- * so comes after it.
+ * Whether it is certain that a commit which the feed did not deliver was not stored. False if only a later try
+ * can tell: the feed skips only overwritten messages, and delivers the ones that overwrote them afterwards.
  */
 function isWhole({ own, gaps, others }: CommitWatch, gapsBefore: number, attempt: Attempt): boolean {
   if (gaps === 0) return true;
@@ -408,7 +408,7 @@ function isWhole({ own, gaps, others }: CommitWatch, gapsBefore: number, attempt
 }
 
 function unknownOutcome(): PredastoreError {
-  return new PredastoreError('metadata-unavailable', 'nobody can say whether the commit took place');
+  return new PredastoreError('metadata-unavailable', 'the outcome of the metadata commit is unknown');
 }
 
 /**
@@ -434,7 +434,7 @@ function messageFor({ subject, record, note, over, asOf }: Place): OutgoingMessa
   };
 }
 
-/** Deletions make room, and what nodes note of themselves takes the place of what they noted before. */
+/** Deletions free space, and the cluster's bookkeeping records replace older ones (R1, R2 in metadata-room.ts). */
 function requireRoom(room: LogOptions['room'], commits: readonly Omit<Commit, 'expected'>[]): void {
   const use = commits.some(({ record }) => record === undefined) ? 'deletion' : 'change';
   if (room.refuses(use) && !commits.every(({ subject }) => isOwnNote(subject))) room.require(use);

@@ -29,7 +29,7 @@ export class RevisionWaiters {
   reached(revision: number, limitMs: number): Promise<boolean> {
     if (this.#safe >= revision) return Promise.resolve(true);
     if (this.#waiters.size >= VIEW_WAITERS_MAX) {
-      return Promise.reject(new PredastoreError('overloaded', 'too many callers wait for the metadata view'));
+      return Promise.reject(new PredastoreError('overloaded', 'too many requests are waiting for the metadata view'));
     }
     return new Promise((resolve) => {
       const finish = (reached: boolean): void => {
@@ -51,12 +51,12 @@ export class RevisionWaiters {
     for (const waiter of this.#waiters) if (waiter.revision <= safe) waiter.finish(true);
   }
 
-  /** Begins again at nothing; those who wait go on waiting. */
+  /** Resets the revision to zero. Waiters keep waiting. */
   restart(): void {
     this.#safe = 0;
   }
 
-  /** Lets everybody go unsatisfied. */
+  /** Resolves every wait with false. */
   dismiss(): void {
     for (const waiter of this.#waiters) waiter.finish(false);
   }

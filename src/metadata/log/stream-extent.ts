@@ -16,13 +16,13 @@ import type { Attempt } from './attempt.ts';
 import { Barrier } from './barrier.ts';
 import type { StreamTrust } from './stream-trust.ts';
 
-/** So many reads that wait for the same answer let others join them: each question costs the servers as much as a small read costs us. */
+/** From this many waiters on, a query is delayed so that more can share it. It costs as much CPU as a small read. */
 const CROWD = 4;
 const GATHER_MS = 1;
-/** Where even the quickest answers take this long the servers are far, not busy: a read does not wait for the question before its own. */
+/** If even the fastest answer takes this long, the cause is network latency and not load, so queries may overlap. */
 const FAR_MS = 4;
 const QUESTIONS_AT_ONCE = 4;
-/** The quickest answer counts as so much slower with each further one: routes change. */
+/** The minimum latency is multiplied by this with each answer, so that it adapts when routes change. */
 const FORGETTING = 1.001;
 
 export interface ExtentOptions {
@@ -30,13 +30,13 @@ export interface ExtentOptions {
   readonly trust: Pick<StreamTrust, 'applied' | 'pictures'>;
   /** Who leads the stream; absent: nobody can be asked. */
   readonly leadership?: Pick<LeaderProof, 'ask'> | undefined;
-  /** Without `leadership`: the word of whoever leads is enough, because the stream has one server, or by the will of the operator. */
+  /** Without `leadership`, accepts the leader's answer unproven: there is one server, or the operator chose this. */
   readonly believesLeader?: boolean;
   readonly clock: Clock;
   readonly metrics: Metrics;
 }
 
-/** What the log lends: its patience, its refusal, and its barrier. */
+/** Supplied by MetadataLog: its retries, its check for a closed or fenced node, and its barrier message. */
 export interface ExtentTries {
   readonly begin: () => Attempt;
   readonly refuse: () => void;
@@ -133,7 +133,7 @@ export class StreamExtent {
       return extent.lastSequence;
     }
     this.#contradictions.add(1);
-    return { reason: 'the leader of the metadata stream knows less than our view', isFinal: true };
+    return { reason: 'the leader of the metadata stream is behind the view of this node', isFinal: true };
   }
 
   /** Undefined: something was appended since, or may have been. */

@@ -32,7 +32,7 @@ export class StreamTrust {
     return this.#view.position.applied;
   }
 
-  /** Whether a stream made then is the one that the view is of. */
+  /** Whether the view follows the stream with this creation time. */
   pictures(created: string): boolean {
     return this.#view.stream === created;
   }
@@ -44,16 +44,16 @@ export class StreamTrust {
   /** After an append: a new message cannot have a sequence that the view had passed before it was sent. */
   async check(sequence: number, appliedBefore: number): Promise<void> {
     if (sequence > appliedBefore) return;
-    await this.fence(`the stream went backwards: it gave out ${sequence}, the view is at ${appliedBefore}`);
+    await this.fence(`the stream went backwards: it assigned sequence ${sequence}, but the view is at ${appliedBefore}`);
     this.refuseFenced();
   }
 
-  /** At the beginning of a session: is it the stream that the view pictures? */
+  /** At the beginning of a session: is it the stream that the view follows? Fences the node if not. */
   async isSame(state: StreamState): Promise<boolean> {
     if (this.fenced) return false;
     if (this.#view.stream === '') await this.#view.adopt(state.created);
     if (this.#view.stream === state.created) return true;
-    await this.fence(`the stream was made anew at ${state.created}, the view pictures ${this.#view.stream}`);
+    await this.fence(`the stream was recreated at ${state.created}, but the view follows the one created at ${this.#view.stream}`);
     return false;
   }
 

@@ -21,7 +21,7 @@ import { RevisionWaiters } from './revision-waiters.ts';
 const RECENT_BYTES_MIN = 1_024;
 const TRACKED_UPLOADS_MAX = 10_000;
 
-/** What came by of the subjects of a commit, since before it was sent. */
+/** The messages that were delivered on the subjects of a commit since before it was sent. */
 export interface CommitWatch {
   readonly messageId: string;
   /** Where its messages are. */
@@ -52,7 +52,7 @@ export class ViewFeed {
   #untrackedTo = 0;
   readonly #writer: ViewWriter;
   readonly #watches = new Map<string, Set<CommitWatch>>();
-  /** Objects that were read lately, and of which nothing was delivered since: a guest reads one range by range. */
+  /** Caches recently read object records until they change, for clients that read an object range by range. */
   readonly #recent = new Map<string, Versioned<Buffer>>();
   #recentBytes = 0;
   readonly #appliedGauge: GaugeMetric;
@@ -78,7 +78,7 @@ export class ViewFeed {
     );
     this.#reclaimGauge = metrics.gauge(
       'predastore_metadata_reclaim_queue',
-      'Replaced blobs waiting for their grace',
+      'Unreferenced blobs waiting for the reclaim grace period to end',
     );
   }
 
@@ -195,7 +195,7 @@ export class ViewFeed {
     await added;
   }
 
-  /** Has the view be another one: `replace` empties or exchanges it. */
+  /** Switches to another view: `replace` empties or exchanges the file. */
   async replace(replace: () => Promise<void>): Promise<TailPosition> {
     // What was read from the old view says nothing about the new one, even at the same position.
     this.#forgetPartChanges(this.position + 1);

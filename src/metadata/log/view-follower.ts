@@ -124,7 +124,7 @@ export class ViewFollower implements TailFollower {
   /** Replaces the view by that of another node. Tries until that succeeds or the node closes. */
   async #fetchView(stream: string, upTo: number): Promise<TailPosition> {
     const { self, clock, logger, signal } = this.#parts;
-    logger.warn('the metadata view lacks records that have left the stream: fetching that of another node', {
+    logger.warn('the metadata view lacks records that were truncated from the stream: copying a view from a peer', {
       upTo,
     });
     const not = [self];
@@ -134,7 +134,7 @@ export class ViewFollower implements TailFollower {
         try {
           return await this.#fetchOnce(stream, upTo, not);
         } catch (error) {
-          logger.warn('no other node hands over its metadata view yet', { reason: messageOf(error) });
+          logger.warn('cannot fetch the metadata view from another node yet: retrying', { reason: messageOf(error) });
           // No other node offered a view. Those that sent a damaged one may have been repaired since.
           if (not.length === asked) not.length = 1;
           await clock.sleep(FETCH_RETRY_MS, signal);
@@ -172,7 +172,7 @@ export class ViewFollower implements TailFollower {
     return position;
   }
 
-  /** What a view never heard of, and never will by following on; undefined: nothing. */
+  /** What the view has missed and cannot get by continuing in the stream; undefined if nothing. */
   async #missingIn(applied: number, purgedTo: number): Promise<string | undefined> {
     const { log, view } = this.#parts;
     if (applied === 0) return undefined;

@@ -34,7 +34,7 @@ export const viewSubject = (node: NodeId): string => `s3.view.${node}`;
 /** Earlier versions wrote the view into this file first, and left it behind when they died. */
 const COPY_FILE = 'view.sent.lmdb';
 const IDLE_MS = 30_000;
-/** The view grows meanwhile by all that changes: who is not done by then reads on from a copy. */
+/** An open snapshot makes the file grow, so a transfer that takes longer continues from a copy. */
 const COPIED_AFTER_MS = 3 * 60_000;
 /** Pieces on their way at once: more gain nothing, and make others wait. */
 const PIECES_AT_ONCE = 2;
@@ -49,12 +49,12 @@ const PROGRESS_BYTES = 1024 ** 3;
 export const PIECE_ANSWER_BYTES_MAX = 4 + VIEW_PIECE_BYTES;
 const pieceQuestion = fields({ offset: count, applied: count }, {});
 
-/** Where a node lets guests read its view. */
+/** The address at which a node serves its view directly. */
 export type ViewDoor = Pick<NodeRecord, 'id' | 'host' | 'port' | 'peerId'>;
 
-/** The way of pieces past NATS. */
+/** Transfers chunks over a direct connection instead of NATS. */
 export interface ViewLines {
-  /** Until `dismiss`, `read` answers who has this key. */
+  /** Until `dismiss`, `read` serves the client that authenticates with the key `guest`. */
   invite(guest: string, read: (question: Buffer) => Promise<Uint8Array>): ViewDoor | undefined;
   dismiss(): void;
   visit(): ViewVisit;
@@ -62,15 +62,15 @@ export interface ViewLines {
 
 export interface ViewVisit {
   readonly guest: string;
-  /** Undefined: the line does not work. */
+  /** Undefined if the direct connection does not work. */
   ask(door: ViewDoor, question: string): Promise<Buffer | undefined>;
   close(): Promise<void>;
 }
 
 /**
- * `position`: how far it is; `holding`: only who has a stream up to there answers, in a format that the other one
- * `reads` (absent: an earlier version asks). `write`: as it is now, for who
- * asks to read it. `read`: a piece of that, behind four bytes of CRC-32.
+ * `position` asks how far the view is. `holding` is answered only by nodes whose view of `stream` reaches `upTo`
+ * and has a format listed in `reads` (which earlier versions omit). `write` opens a snapshot for the transfer.
+ * `read` returns a chunk of that snapshot, preceded by four bytes of CRC-32.
  */
 export type ViewQuestion =
   | { readonly ask: 'position' }
@@ -87,7 +87,7 @@ export type ViewQuestion =
 
 export interface ViewPosition {
   readonly node: NodeId;
-  /** Which stream it pictures, by the moment that was made. */
+  /** The creation time of the stream that the view follows. */
   readonly stream: string;
   /** Durable, and whole up to here. */
   readonly applied: number;
@@ -143,7 +143,7 @@ export class ViewSender {
       const answer = this.#answer(JSON.parse(Buffer.from(message.data).toString('utf8')) as ViewQuestion);
       answer.then(
         (payload) => payload !== undefined && message.respond(payload),
-        (error: unknown) => options.logger.warn('a view was not sent', { reason: messageOf(error) }),
+        (error: unknown) => options.logger.warn('failed to answer a request for the metadata view', { reason: messageOf(error) }),
       );
     };
     this.#subscriptions = [ANY_VIEW, viewSubject(options.self)].map((subject) =>
@@ -223,7 +223,7 @@ export class ViewSender {
       const handed = { generation: view.generation, ...(await view.image()) };
       const { applied, image } = handed;
       this.#copying = clock.after(COPIED_AFTER_MS, () => void this.#copyAway(image));
-      logger.info('the metadata view is handed to another node', { applied, bytes: image.bytes });
+      logger.info('sending the metadata view to another node', { applied, bytes: image.bytes });
       return handed;
     } catch (error) {
       this.#handed = undefined;
@@ -236,7 +236,7 @@ export class ViewSender {
     this.#stay();
     const handed = await this.#handed;
     if (handed?.applied !== applied)
-      throw new PredastoreError('peer-protocol', 'this view is not there any more');
+      throw new PredastoreError('peer-protocol', 'the requested snapshot of the view was released');
     const isLast = offset + VIEW_PIECE_BYTES * PIECES_AT_ONCE >= handed.image.bytes;
     this.#readMs = isLast ? -Infinity : this.#options.clock.monotonicMs();
     const piece = bodyBuffers.take(PIECE_ANSWER_BYTES_MAX);
@@ -254,7 +254,7 @@ export class ViewSender {
     try {
       await image.copyAway(this.#copyPath);
     } catch (error) {
-      this.#options.logger.warn('a view that is read slowly cannot be copied: its reader begins again', {
+      this.#options.logger.warn('failed to copy the view for a slow transfer: the receiver must start again', {
         reason: messageOf(error),
       });
       await this.#forget();
@@ -357,7 +357,7 @@ async function fetchPieces(
   ask: (offset: number, timeoutMs: number) => Promise<Buffer>,
 ): Promise<void> {
   let timeoutMs = METADATA_REQUEST_TIMEOUT_MS;
-  // A lost message is asked for again, with more patience: the link may be slow.
+  // A lost message is asked for again, with a longer timeout: the link may be slow.
   const pieceAt = async (offset: number, tries = 1): Promise<Uint8Array> => {
     signal.throwIfAborted();
     const askedMs = clock.monotonicMs();
@@ -368,7 +368,7 @@ async function fetchPieces(
         piece.length !== Math.min(VIEW_PIECE_BYTES, bytes - offset) ||
         crc32(piece) !== answer.readUInt32BE(0)
       )
-        throw new PredastoreError('peer-protocol', 'a piece of a view came damaged');
+        throw new PredastoreError('peer-protocol', 'received a corrupt chunk of the metadata view');
       return piece;
     } catch (error) {
       if (tries === PIECE_TRIES_MAX) throw error;

@@ -22,9 +22,9 @@ import { Barrier } from '../log/barrier.ts';
 
 const MIB = 1024 * 1024;
 const LOOK_INTERVAL_MS = 10_000;
-/** What began at a mark ends this far below it. */
+/** Hysteresis: the states "low" and "full" end this far below their thresholds. */
 const SLACK = 0.01;
-/** How long a refusal of the stream counts that no reading explains: not every limit of somebody else's servers can be seen. */
+/** How long the stream counts as full after it refused an append. Not every limit of external servers is visible. */
 const REFUSAL_MS = 30_000;
 /** What a message takes beside its subject and payload: headers and frame. */
 const MESSAGE_OVERHEAD_BYTES = 160;
@@ -33,7 +33,7 @@ const LOOK_AFTER_BYTES_MIN = 256 * 1024;
 /** What room is asked for: a new record, another version of one, the removal of one. */
 export type RoomUse = 'object' | 'change' | 'deletion';
 
-/** How full it may be for what new objects (1) leave: at 1 the limit is reached, at 2 the reserve behind it is used up. */
+/** The fullness at which changes and deletions are refused. At 1 the limit is reached; at 2 the reserve is used up. */
 const FULLNESS_MAX = { change: 1.6, deletion: 1.9 } as const;
 
 /** One of the limits there are. */
@@ -93,7 +93,7 @@ export class MetadataRoom {
     this.#options = options;
     this.#gauge = options.metrics.gauge(
       'predastore_metadata_used_fraction',
-      'Used part of what limits the metadata; at 1 new objects are refused (507)',
+      'Fraction of each metadata storage limit in use; at 1 new objects are refused (507)',
       ['limit'],
     );
   }
@@ -124,7 +124,7 @@ export class MetadataRoom {
     return this.#fullness >= FULLNESS_MAX[use] || (use === 'change' && this.#wasRefused);
   }
 
-  /** Throws where it is. */
+  /** Throws if `refuses(use)`. */
   require(use: RoomUse): void {
     if (!this.refuses(use)) return;
     if (use === 'deletion')

@@ -73,7 +73,7 @@ export class StreamTruncation {
     this.#startedMs = options.clock.monotonicMs();
     this.#gauge = options.metrics.gauge(
       'predastore_metadata_truncated_revision',
-      'Records up to here are in the views of the nodes only',
+      'Revision up to which the stream is truncated; older records exist only in the views',
     );
   }
 
@@ -153,7 +153,7 @@ export class StreamTruncation {
       expected: 'absent',
     });
     logger.info(
-      'old metadata records leave the stream from now on; earlier versions of this program refuse it',
+      'truncation of the metadata stream begins; earlier versions of Predastore cannot use the stream from now on',
     );
   }
 
@@ -193,7 +193,7 @@ export class StreamTruncation {
     return Math.min(upTo, Math.max(unneededTo, surplusTo));
   }
 
-  /** Nodes that were away when the stream was restored ask for it, however much later they come: it goes to the end. */
+  /** Rewrites the succession record at the end of the stream, because nodes that missed a restore may need it any time. */
   async #keepSuccession(upTo: number): Promise<void> {
     const { log } = this.#options;
     const last = await log.last(SUCCESSION_SUBJECT);

@@ -80,7 +80,7 @@ function refuseStranger(record: NodeRecord, known: NodeRecord): void {
   throw new PredastoreError(
     'peer-rejected',
     `node ${record.id} is a member with key ${known.peerId} (at ${known.host}:${known.port}), this process has key ` +
-      `${record.peerId}. If the data directory was restored, restore its key too. If the machine was replaced for good, ` +
-      `say so with "predastore node accept ${record.id}" and start this node again.`,
+      `${record.peerId}. If the data directory was restored, restore its key too. If the machine was replaced, ` +
+      `run "predastore node accept ${record.id}" and start this node again.`,
   );
 }

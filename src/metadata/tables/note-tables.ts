@@ -20,7 +20,7 @@ export interface KeptLifecycle extends Versioned<LifecycleRecord> {
 
 export type LifecycleTable = ReturnType<typeof lifecycleTable>;
 
-/** Who carries out lifecycle rules. What the record means is maintenance/lifecycle-lease.ts's business. */
+/** Who carries out lifecycle rules. maintenance/lifecycle-lease.ts interprets the record. */
 export function lifecycleTable({ log, read }: TableParts) {
   return {
     /** Undefined: nobody has had the lease yet. */

@@ -107,7 +107,7 @@ export function* allRecordsOf(tables: ViewTables, transaction?: Transaction): Ge
       try {
         subject = subjectOf(key, payload);
       } catch (error) {
-        throw new PredastoreError('metadata-corrupt', `a row without a name: ${messageOf(error)}`, error);
+        throw new PredastoreError('metadata-corrupt', `a row of the view has an invalid key: ${messageOf(error)}`, error);
       }
       yield { subject, payload, sequence };
     }

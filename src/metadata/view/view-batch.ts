@@ -112,7 +112,7 @@ export class ViewBatch {
     const rowKey = this.#versionRowKey(name, message) ?? nullBefore;
     if (rowKey === undefined) return;
     if (rowKey.length > ROW_KEY_BYTES_MAX) {
-      this.#logger.warn('a version of an impossible key is left out', { subject: message.subject });
+      this.#logger.warn('skipped an object version whose key is too long for the view', { subject: message.subject });
       return;
     }
     const keyBefore = nullBefore ?? rowKey;
@@ -136,7 +136,7 @@ export class ViewBatch {
     const { uploads, openUploads, parts, usage } = this.tables;
     const rowKey = uploadRowKey(bucketId, key, uploadId);
     if (rowKey.length > ROW_KEY_BYTES_MAX) {
-      this.#logger.warn('an upload with an impossible key is left out', { subject: message.subject });
+      this.#logger.warn('skipped an upload whose key is too long for the view', { subject: message.subject });
       return;
     }
     const isEnd = message.payload.length === 0;

@@ -83,5 +83,5 @@ async function steadyMetaPages(file: OpenFile): Promise<Buffer> {
     if (pages.equals(before)) return pages;
     before = pages;
   }
-  throw new PredastoreError('metadata-unavailable', 'the metadata view is written too often to be copied');
+  throw new PredastoreError('metadata-unavailable', 'the metadata view changes too fast to take a snapshot');
 }

@@ -28,7 +28,7 @@ export const RECORD_TABLES = [
   'notes',
 ] as const;
 
-/** The other tables are derived from the records. */
+/** The other tables are derived from the records, except `reclaim`, which also depends on their history. */
 export const TABLES = [
   ...RECORD_TABLES,
   'nullVersions',

@@ -42,7 +42,7 @@ export async function warmView(options: WarmingOptions): Promise<number> {
       await file.close();
     }
   } catch (error) {
-    logger.warn('the metadata view was not read ahead', { reason: messageOf(error) });
+    logger.warn('failed to preload the metadata view into the page cache', { reason: messageOf(error) });
   }
   return read;
 }

@@ -18,9 +18,9 @@ import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { View } from './view.ts';
 
-/** How long a message may wait for company. A crash repeats at most this much of the stream. */
+/** How long a message is buffered so that others can share its transaction. After a crash it is delivered again. */
 const COMPANY_MS = 250;
-/** While somebody copies the view no page is used anew, and a transaction writes dozens however little it carries. */
+/** The delay while a snapshot is open: no page is reused then, and even a small transaction writes dozens. */
 const COMPANY_BESIDE_COPY_MS = 5_000;
 const RETRY_MS = 500;
 /** A transaction that has taken this long, or has failed this often in a row, counts as stalled. */
@@ -97,7 +97,7 @@ export class ViewWriter {
     return this.#lastMessage === undefined ? this.#options.view.appliedMs : this.#lastMessage.storedMs;
   }
 
-  /** Has one `add` end without room: a view that cannot be written never makes any. */
+  /** Lifts backpressure for one `add`, which would otherwise wait forever if the view cannot be written. */
   release(): void {
     this.#isReleased = true;
   }
@@ -124,12 +124,12 @@ export class ViewWriter {
     this.#company = undefined;
     this.#writing ??= this.#write().finally(() => {
       this.#writing = undefined;
-      // What came meanwhile was told that somebody is at it.
+      // A flush that was requested during the transaction did nothing.
       if (this.#isBehind() && !this.#closing.signal.aborted) this.#writeInTime();
     });
   }
 
-  /** At once where somebody waits or much is gathered, else when there was time for company. */
+  /** Writes at once if a caller waits or a full batch is buffered, and otherwise after the batching delay. */
   #writeInTime(): void {
     const { awaited, clock, view } = this.#options;
     if (awaited() || this.#messages.length >= TAIL_BATCH_MESSAGES) this.flush();
@@ -139,7 +139,7 @@ export class ViewWriter {
       );
   }
 
-  /** Forgets what is gathered and has the view be another one: `replace` empties or exchanges it. */
+  /** Discards the buffered messages and switches to another view: `replace` empties or exchanges the file. */
   async reset(replace: () => Promise<void>): Promise<void> {
     this.#resets += 1;
     try {

@@ -69,7 +69,7 @@ import type { ViewTables } from './view-tables.ts';
 
 /** Formats of views that another node may hand over. */
 export const FETCHED_FORMATS: readonly string[] = [VIEW_FORMAT, ...LEGACY_FORMATS];
-/** Waits for the disk in a batch, at least, and for each of its messages, from which on the next batch has its pages read ahead. */
+/** The next batch is prefetched if this one waited for the disk more often than both: in total, and per message. */
 const COLD_WAITS_MIN = 16;
 const COLD_WAITS_PER_MESSAGE = 0.5;
 /** Ends of uploads that are kept in memory: more than the tail can deliver before LMDB has it (view-writer.ts). */
@@ -234,7 +234,7 @@ export class View {
     return this.#store.tables;
   }
 
-  /** What `look` finds in the tables. The view learns of rot that it meets. */
+  /** Runs `look` on the tables, and records any corruption that it meets. */
   read<T>(look: (tables: ViewTables) => T): T {
     this.refuseUnusable();
     try {
@@ -307,7 +307,7 @@ export class View {
     return this.#rings.get(RING_ROW.toString());
   }
 
-  /** The record of a subject, whatever it names. Throws `metadata-corrupt` where it rotted. */
+  /** The record of a subject, whatever it names. Throws `metadata-corrupt` if its row is corrupt. */
   recordAt(subject: string): Versioned<Buffer> | undefined {
     return this.read((tables) => {
       const row = storedRow(tables, subject);
@@ -379,12 +379,12 @@ export class View {
     return this.#store.reserve(this.path, bytes);
   }
 
-  /** Empties the view, to be filled from the beginning of the same stream. */
+  /** Empties the view, to be filled from the same stream. Valid only if that was never truncated. The old file is kept. */
   reset(): Promise<void> {
     return this.#replaceByEmpty({ ...BLANK_STATE, stream: this.stream, fence: this.fence });
   }
 
-  /** Empties the view, to be filled from another stream. The old file is kept. */
+  /** Empties the view, to be filled from a restored stream that has every record (succession version 1). The old file is kept. */
   beginAnew(): Promise<void> {
     return this.#replaceByEmpty(BLANK_STATE);
   }

@@ -76,7 +76,7 @@ describe('a fence', () => {
     await refusesEverything(one);
     await planes.close(one);
     const again = await planes.open(nats.urls, 1, one.directory);
-    expect((await again.plane.status()).fenceReason).toContain('made anew');
+    expect((await again.plane.status()).fenceReason).toContain('recreated');
     await refusesEverything(again);
   });
 
@@ -128,7 +128,7 @@ test('an older copy of the stream, put back, decides nothing: the node is fenced
     .put(address, someObject(), 'any')
     .catch((error: unknown) => error);
   expect(put).toMatchObject({ code: 'metadata-fenced' });
-  expect((await one.plane.status()).fenceReason).toMatch(/went backwards|made anew/);
+  expect((await one.plane.status()).fenceReason).toMatch(/went backwards|recreated/);
   await refusesEverything(one);
   // Fenced for good, also for a process that begins.
   await planes.close(one);
