@@ -9,14 +9,7 @@ import { isLoopback } from './address.ts';
 import { checkTopology } from './check-topology.ts';
 import { type Config, natsNodes } from './config.ts';
 import { refuseUnknownSettings } from './known-settings.ts';
-import {
-  parseBuckets,
-  parseCredentials,
-  parseIam,
-  parseVault,
-  parseSites,
-  type SecretReader,
-} from './parse-access.ts';
+import { parseBuckets, parseCredentials, parseIam, parseVault, parseSites } from './parse-access.ts';
 import { noEffectNotices } from './no-effect-notices.ts';
 import { noticesOfMaintenance, parseMaintenance } from './parse-maintenance.ts';
 import { parseRateLimit } from './parse-rate-limit.ts';
@@ -31,6 +24,7 @@ import {
   parseSegments,
   parseWatermark,
   pathIn,
+  type SecretReader,
 } from './parse-services.ts';
 import { parseErasure, parseNodes } from './parse-topology.ts';
 import { parseWebsite } from './parse-website.ts';

@@ -13,11 +13,8 @@ import type {
   PolicyGrant,
   SiteConfig,
 } from './config.ts';
-import { NATS_URL, pathIn } from './parse-services.ts';
+import { NATS_URL, pathIn, type SecretReader } from './parse-services.ts';
 import { ACCOUNT_ID, OPTIONAL_PORT_BOUNDS, Section, type Table } from './section.ts';
-
-/** Reads the file that a setting names; the path may be relative to the configuration. */
-export type SecretReader = (path: string) => string;
 
 const ACCESS_KEY_ID = /^[A-Za-z0-9._@+-]{3,128}$/;
 const SITE_NAME = /^[A-Za-z0-9-]{1,64}$/;

@@ -14,9 +14,11 @@ import type {
   SegmentsConfig,
   WatermarkConfig,
 } from './config.ts';
-import type { SecretReader } from './parse-access.ts';
 import type { EndpointDefaults } from './parse-topology.ts';
 import { ACCOUNT_ID, OPTIONAL_PORT_BOUNDS, PORT_BOUNDS, type Section } from './section.ts';
+
+/** Reads the file that a setting names; the path may be relative to the configuration. */
+export type SecretReader = (path: string) => string;
 
 const INBOX_PREFIX = /^[A-Za-z0-9_-]{1,64}$/;
 const OBJECT_OWNERSHIPS: readonly ObjectOwnership[] = [
