@@ -79,6 +79,9 @@ function namedSourceOf(text: string): NamedSource | undefined {
   }
 }
 
+/** Of one request. Otherwise a caller without any permission could fill the bucket's log. */
+const DENIED_KEYS_MAX = 3;
+
 /**
  * The keys of DeleteObjects. They come from the request, because a quiet reply omits the deleted ones. Without a
  * reply each key has the outcome of the request: if the client disconnected, it may have been deleted.
@@ -90,7 +93,7 @@ export function batchDeletionsOf({ call, status, error }: AccessRecord): readonl
   // A request may name a key twice, so each failure counts once: it must not hide the deletion that succeeded.
   const codes = new Map<string, (string | undefined)[]>(failures.map((failure) => [nameOf(failure), []]));
   for (const failure of failures) codes.get(nameOf(failure))?.push(failure.Code);
-  return targets.map((target) => {
+  const deletions = targets.map((target) => {
     const outcome =
       call.reply === undefined ? { status, error } : outcomeOf(codes.get(nameOf(target))?.shift());
     return {
@@ -100,6 +103,8 @@ export function batchDeletionsOf({ call, status, error }: AccessRecord): readonl
       ...outcome,
     };
   });
+  let denied = 0;
+  return deletions.filter(({ status: code }) => code !== 403 || (denied += 1) <= DENIED_KEYS_MAX);
 }
 
 function nameOf({ Key, VersionId = '' }: { readonly Key?: string; readonly VersionId?: string }): string {

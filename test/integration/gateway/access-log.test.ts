@@ -338,6 +338,19 @@ describe('every read and deletion is logged', () => {
     ]);
   });
 
+  test('only a few of the denied keys of a batch deletion', async () => {
+    await policyOn(Bucket, {
+      Effect: 'Deny',
+      Action: 's3:DeleteObject',
+      Resource: 'arn:aws:s3:::photos/kept*',
+    });
+    const denied = Array.from({ length: 500 }, (_, n) => ({ Key: `kept${n}` }));
+    await send('DeleteObjects', { Delete: { Objects: [...denied, { Key: 'k' }] } });
+    await access.stop();
+    const keys = (await jsonLines())[0].delete_keys.map(({ key }) => key);
+    expect(keys).toEqual(['kept0', 'kept1', 'kept2', 'k']);
+  });
+
   test('calls over NATS and through a gateway without a view, once each', async () => {
     const remote = await startGateway({ client: loggedByNodes(client) });
     await rawGet(remote.port, '/photos/k');
