@@ -16,6 +16,7 @@ const UNLIMITED: KeyScope = { buckets: [], read_only: false, replication: false 
 const READ_ACTIONS = ['s3:Get*', 's3:List*'];
 const REPLICA_ACTIONS = ['s3:ReplicateObject', 's3:ReplicateDelete'];
 const KMS_ACTIONS = ['kms:Decrypt', 'kms:Encrypt', 'kms:GenerateDataKey', 'kms:ReEncrypt*'];
+const LIST_BUCKETS = { Effect: 'Allow', Action: 's3:ListAllMyBuckets', Resource: '*' };
 const OBJECTS_OF_BUCKET = /"arn:aws:s3:::([^"]+)\/\*"/g;
 
 /**
@@ -52,15 +53,15 @@ export function scopeOf(policy: string): KeyScope | undefined {
     { buckets, read_only: true, replication: false },
     { buckets, read_only: false, replication: false },
     { buckets, read_only: false, replication: true },
-  ].find((scope) => policy === policyOf(scope) || policy === earlierPolicyOf(scope));
+  ].find((scope) => [policyOf(scope), policyOf(scope, []), earlierPolicyOf(scope)].includes(policy));
 }
 
 // Stored policies are recognized by their exact text. If this text changes, scopeOf must still accept the old one.
-function policyOf(scope: KeyScope): string {
+function policyOf(scope: KeyScope, listing = scope.buckets.includes('*') ? [LIST_BUCKETS] : []): string {
   const kms = { Effect: 'Allow', Action: scope.read_only ? 'kms:Decrypt' : KMS_ACTIONS, Resource: '*' };
   const access = bucketStatement(scope);
   const replicas = scope.replication ? [{ ...access, Action: REPLICA_ACTIONS }] : [];
-  return JSON.stringify({ Version: '2012-10-17', Statement: [access, kms, ...replicas] });
+  return JSON.stringify({ Version: '2012-10-17', Statement: [access, kms, ...replicas, ...listing] });
 }
 
 /** What the console of earlier versions stored: it lacks the statement for SSE-KMS. */

@@ -132,6 +132,7 @@ test('a read-only key of all buckets keeps a policy when it may write again', as
     limited: true,
     scope: { buckets: ['*'], read_only: false },
   });
+  expect(table.get(access_key_id).policy).toContain('s3:ListAllMyBuckets');
 });
 
 test.each([READ_PHOTOS, OF_EARLIER_CLI.replace('"Allow","Action":"kms', '"Deny","Action":"kms')])(
