@@ -26,7 +26,7 @@ export function reportNativeCore(log: Logger, metrics: Metrics): () => void {
   const panics = metrics.counter(
     'predastore_native_core_panics_total',
     'Panics that the native core recovered from, by where they happened',
-    ['site'],
+    ['place'],
   );
   if (nativeCore === null) {
     const message =
@@ -39,7 +39,7 @@ export function reportNativeCore(log: Logger, metrics: Metrics): () => void {
   }
   log.info('the native core is loaded');
   const listener: PanicListener = (site, message) => {
-    panics.add(1, { site });
+    panics.add(1, { place: site });
     log.error('the native core recovered from a panic; please report this bug', { site, panic: message });
   };
   const all = (listeners ??= watchPanics(nativeCore)).add(listener);

@@ -1,6 +1,8 @@
 // Metrics in Prometheus form. Those that identify tenants are kept in a registry of their own.
+//
+// A replication site can belong to one tenant, so the public page has only the totals over all sites.
 
-import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
+import { AggregatorRegistry, Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
 import type { CounterMetric, GaugeMetric, HistogramMetric, Metrics } from './metrics.ts';
 
 const TENANT_LABEL = /bucket|account|tenant|owner|principal|user|key|prefix|rule/;
@@ -8,6 +10,7 @@ const TENANT_LABEL = /bucket|account|tenant|owner|principal|user|key|prefix|rule
 class PrometheusMetrics implements Metrics {
   readonly #public = new Registry();
   readonly #ofTenants = new Registry();
+  readonly #ofSites = new Registry();
 
   constructor(prefix: string) {
     collectDefaultMetrics({ register: this.#public, prefix });
@@ -27,6 +30,7 @@ class PrometheusMetrics implements Metrics {
     const metric = new Gauge({
       name,
       help,
+      aggregator: name.endsWith('_seconds') ? 'max' : 'sum',
       labelNames: [...labelNames],
       registers: [this.#registryFor(labelNames)],
     });
@@ -51,13 +55,23 @@ class PrometheusMetrics implements Metrics {
   }
 
   async render({ withTenants } = { withTenants: false }): Promise<string> {
-    const text = await this.#public.metrics();
-    return withTenants ? text + (await this.#ofTenants.metrics()) : text;
+    const others = withTenants ? [this.#ofSites, this.#ofTenants] : [await totalsOverSites(this.#ofSites)];
+    const pages = await Promise.all([this.#public, ...others].map((registry) => registry.metrics()));
+    return pages.join('');
   }
 
   #registryFor(labelNames: readonly string[]): Registry {
-    return labelNames.some((name) => TENANT_LABEL.test(name)) ? this.#ofTenants : this.#public;
+    if (labelNames.some((name) => TENANT_LABEL.test(name))) return this.#ofTenants;
+    return labelNames.includes('site') ? this.#ofSites : this.#public;
   }
+}
+
+async function totalsOverSites(registry: Registry): Promise<Registry> {
+  const metrics = (await registry.getMetricsAsJSON()).map((metric) => ({
+    ...metric,
+    values: metric.values.map(({ value, labels: { site: _site, ...labels } }) => ({ value, labels })),
+  }));
+  return AggregatorRegistry.aggregate([metrics]);
 }
 
 export function createMetrics(): Metrics {

@@ -154,7 +154,7 @@ export class ReplicationBench {
   }
 
   async metrics() {
-    const lines = (await this.#node.metrics.render()).split('\n');
+    const lines = (await this.#node.metrics.render({ withTenants: true })).split('\n');
     return lines.filter((line) => line.startsWith('predastore_replication_'));
   }
 

@@ -26,7 +26,7 @@ const inject = (site) => nativeCore.injectPanic(PANIC_SITES.indexOf(site));
 async function expectReported(site) {
   await until(async () => logged.length > 0);
   expect(logged.splice(0)).toEqual([{ site, panic: 'injected by a test' }]);
-  expect(await metrics.render()).toContain(`predastore_native_core_panics_total{site="${site}"}`);
+  expect(await metrics.render()).toContain(`predastore_native_core_panics_total{place="${site}"}`);
 }
 
 async function echoingFront(connectionsMax) {
