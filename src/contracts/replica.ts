@@ -6,7 +6,7 @@ export const BUCKET_CREATED_HEADER = 'x-predastore-bucket-created';
 /** The longest list of buckets that a replica carries. */
 export const REPLICA_SOURCES_MAX = 8;
 
-const DESTINATION = /^arn:aws[a-z-]*:s3:([^:]*)::([^/:]+)$/;
+const DESTINATION = /^arn:aws[a-z-]*:s3:([^:]*)::([A-Za-z0-9][\w.-]*)$/;
 
 export interface Destination {
   /** Of the configuration; empty: the only one. */

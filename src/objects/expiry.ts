@@ -145,16 +145,24 @@ function afterDays(sinceMs: number, days: number, { dayMs, roundsToMidnight }: C
   return roundsToMidnight ? (utcDay(atMs) + 1) * DAY_MS : atMs;
 }
 
-function prefixOf({ Prefix: prefix, Filter: filter }: Pick<LifecycleRule, 'Prefix' | 'Filter'>): string {
+/** The key prefix that the filter of a rule requires. */
+export function prefixOf({
+  Prefix: prefix,
+  Filter: filter,
+}: Pick<LifecycleRule, 'Prefix' | 'Filter'>): string {
   return prefix ?? filter?.And?.Prefix ?? filter?.Prefix ?? '';
 }
 
 /** Whether the filter of a rule takes an object; rules of replication have the same. */
 export function isAbout(rule: Pick<LifecycleRule, 'Prefix' | 'Filter'>, candidate: Candidate): boolean {
   if (!candidate.key.startsWith(prefixOf(rule))) return false;
-  const { And: all, Tag: tag, ...alone } = rule.Filter ?? {};
-  const tags = all?.Tags ?? (tag === undefined ? [] : [tag]);
-  return hasTags(candidate, tags) && hasSize(candidate, all ?? alone);
+  const { And: all, ...alone } = rule.Filter ?? {};
+  return hasTags(candidate, tagsOf(rule)) && hasSize(candidate, all ?? alone);
+}
+
+/** The tags that the filter of a rule requires. */
+export function tagsOf({ Filter: filter }: Pick<LifecycleRule, 'Filter'>): readonly Tag[] {
+  return filter?.And?.Tags ?? (filter?.Tag === undefined ? [] : [filter.Tag]);
 }
 
 function hasTags({ tags }: Candidate, wanted: readonly Tag[]): boolean {

@@ -51,8 +51,8 @@ export class SiteAccess {
   }
 
   /**
-   * Throws unless both the bucket and the installer's account may use every destination. Returns the rules to store. In
-   * them an ARN names its site unless that is the first `[[site]]`, so that adding or removing sites never redirects one.
+   * Throws unless both the bucket and the installer's account may use every destination. Returns the
+   * rules to store, in which an ARN names its site unless that is the first `[[site]]`.
    */
   async admit(
     bucket: BucketRecord,
@@ -80,14 +80,16 @@ export class SiteAccess {
 
   /** Handles rules that an earlier version accepted for a `[[site]]` without `accounts`. */
   async assignToExistingRules(): Promise<void> {
-    const unassigned = this.#catalog.list().filter(({ accounts }) => accounts === undefined);
-    for (const { name } of unassigned) {
+    const sites = this.#catalog.list();
+    for (const { name } of sites.filter(({ accounts }) => accounts === undefined)) {
+      // An ARN without a site was meant for the site that already serves its account, not for a new first one.
+      const isForSite = (arn: string, account: string): boolean =>
+        this.#catalog.nameIn(arn) === name &&
+        (destinationOf(arn)?.site === name || !sites.some(({ accounts }) => accounts?.includes(account)));
       const users = this.#table
         .buckets()
-        .filter(({ settings }) =>
-          settings?.replication?.Rules.some(
-            ({ Destination }) => this.#catalog.nameIn(Destination.Bucket) === name,
-          ),
+        .filter(({ account, settings }) =>
+          settings?.replication?.Rules.some(({ Destination }) => isForSite(Destination.Bucket, account)),
         );
       if (users.length > 0) await this.#assign(name, [...new Set(users.map(({ account }) => account))]);
     }

@@ -12,6 +12,7 @@ import type { OperationCall } from '../../bus/operation.ts';
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import { prefixOf, tagsOf } from '../../objects/expiry.ts';
 import { accessOf } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { callerIn } from './caller.ts';
@@ -59,7 +60,7 @@ function requireRole({ identity, values, bucket }: Installer, role: string): voi
 
 function requireRead(parts: ServiceParts, installer: Installer, rule: ReplicationRule): void {
   const { bucket, values } = installer;
-  const key = rule.Prefix ?? rule.Filter?.Prefix ?? rule.Filter?.And?.Prefix ?? '';
+  const key = prefixOf(rule);
   const tags = tagsRequiredBy(rule);
   const scope: ResourcePrefix = {
     prefix: `arn:aws:s3:::${bucket.name}/${key}`,
@@ -79,9 +80,8 @@ function requireRead(parts: ServiceParts, installer: Installer, rule: Replicatio
 }
 
 /** By condition key. Every object that the rule copies has these tags. */
-function tagsRequiredBy({ Filter: filter }: ReplicationRule): ReadonlyMap<string, string> {
-  const tags = filter?.Tag === undefined ? (filter?.And?.Tags ?? []) : [filter.Tag];
-  return new Map(tags.map(({ Key, Value }) => [EXISTING_TAG + Key.toLowerCase(), Value]));
+function tagsRequiredBy(rule: ReplicationRule): ReadonlyMap<string, string> {
+  return new Map(tagsOf(rule).map(({ Key, Value }) => [EXISTING_TAG + Key.toLowerCase(), Value]));
 }
 
 function requireDecrypt(installer: Installer, region: string): void {

@@ -148,6 +148,13 @@ describe('a [[site]] without accounts', () => {
     expect((await route('photos')).kind).toBe('allowed');
   });
 
+  test('does not take over the rules of a site that it precedes in the file', async () => {
+    const { installUnchecked, route, listed } = await start([{ name: 'added' }, FAR]);
+    await installUnchecked('photos', ruleTo(''));
+    expect((await route('photos')).kind).toBe('refused');
+    expect((await listed()).find(({ name }) => name === 'added').accounts).toEqual([]);
+  });
+
   test('serves nobody if several have such rules, even after one of them gives up', async () => {
     const { bench, create, installUnchecked, route, listed } = await start(FILE);
     await create('theirs');
@@ -277,6 +284,21 @@ describe('the installer of a rule', () => {
       { Filter: { Tag: { Key: 'class', Value: 'open' } } },
       'ok',
     ],
+    [
+      'can read only the prefix that And overrides',
+      [allow('s3:Get*', 'arn:aws:s3:::photos/a/*')],
+      { Filter: { Prefix: 'a/', And: { Prefix: 'secret/' } } },
+      'AccessDenied',
+    ],
+    [
+      'can read only the tag that And overrides',
+      [allow('s3:Get*', '*', tagged)],
+      {
+        Filter: { Tag: { Key: 'class', Value: 'open' }, And: { Tags: [{ Key: 'class', Value: 'secret' }] } },
+      },
+      'AccessDenied',
+    ],
+    ['names no bucket', [ALL], { Destination: { Bucket: 'arn:aws:s3:::-' } }, 'InvalidArgument'],
     ['is denied by tag', [ALL, deny('s3:Get*', '*', tagged)], {}, 'AccessDenied'],
     ['can decrypt', [ALL], KMS, 'ok'],
     ['cannot decrypt', [allow('s3:*')], KMS, 'AccessDenied'],
