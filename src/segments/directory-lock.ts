@@ -1,8 +1,9 @@
-// One process per data directory: two would remove each other's segments.
+// Locks a data directory for one process, because two processes would remove each other's segments.
 //
-// The owner's name lies in the index, because LMDB's writer lock makes "look, then take" one step across processes and is let
-// go when its holder dies. The owner is a process: its id, when it started, and since which boot; a restart therefore never
-// finds a stale owner alive. Not covered: two hosts, or two containers with process ids of their own, that mount one directory.
+// The owner is recorded in the index: LMDB's writer lock makes check-and-set atomic across processes and is
+// released when its holder dies. An owner is identified by process id, start time and boot id, so a stale
+// record is never mistaken for a live process after a restart. The lock does not protect a directory that is
+// mounted by two hosts, or by two containers with separate PID namespaces.
 
 import { readFileSync } from 'node:fs';
 import { pid } from 'node:process';
@@ -21,7 +22,9 @@ interface Owner {
 }
 
 export interface DirectoryLock {
-  /** Lets the directory go. When that fails the row stays behind; it holds nobody up. */
+  /**
+   * Releases the lock. If that fails, the owner row remains, but it is ignored once this process has exited.
+   */
   release(): Promise<void>;
 }
 
@@ -69,7 +72,7 @@ function inUse(directory: string, holder: string): PredastoreError {
   return new PredastoreError('store-failed', `the data directory ${directory} is in use by ${holder}`);
 }
 
-/** A row that cannot be understood was written by nobody who lives: it rotted. */
+/** A row that cannot be parsed is corrupt and is treated as having no live owner. */
 function parseOwner(bytes: Buffer): Owner | undefined {
   try {
     return JSON.parse(bytes.toString()) as Owner;
@@ -87,7 +90,7 @@ function ownerOf(directory: string): Owner {
 
 function lives(owner: Owner, mine: Owner): boolean {
   if (owner.boot !== mine.boot || owner.directory !== mine.directory) return false;
-  // This process took the directory a moment ago; a row of its own is of a close that failed.
+  // `held` has ruled out a lock of this process, so its own row was left by a failed release.
   if (owner.pid === mine.pid) return false;
   return startOf(owner.pid) === owner.started;
 }

@@ -1,4 +1,4 @@
-// What a disk error means to the callers of a store.
+// Maps file system errors to the store's error codes, `store-full` and `store-failed`.
 
 import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../core/errors.ts';
 

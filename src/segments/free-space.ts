@@ -1,6 +1,5 @@
-// How much room the disk has left, and what that means for writers.
-//
-// Owns: asking the file system, not too often. Refuses: freeing anything.
+// Tracks the free disk space and compares it with the near-full and full watermarks. To avoid a system call
+// for each write, it caches the result of `statfs` and subtracts the bytes written since.
 
 import { messageOf } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -19,7 +18,7 @@ export const DEFAULT_WATERMARKS: Watermarks = { nearFull: 0.15, full: 0.05 };
 
 export type Pressure = 'none' | 'nearfull' | 'full';
 
-/** A look at the file system is good for this long … */
+/** A `statfs` result is valid for this long … */
 const LOOK_INTERVAL_MS = 1000;
 /** … or for this many bytes, whichever ends first. */
 const LOOK_INTERVAL_BYTES = 64 * 1024 * 1024;
@@ -34,7 +33,7 @@ export interface FreeSpaceParts {
 
 export class FreeSpace {
   readonly #parts: FreeSpaceParts;
-  /** `undefined` while the file system does not tell: then writers are let through. */
+  /** `undefined` while `statfs` fails; writes are then allowed. */
   #last: SpaceStat | undefined;
   #lookedAtMs = -Infinity;
   #bytesSince = 0;
@@ -62,7 +61,7 @@ export class FreeSpace {
     return this.#fractionAfter(this.#bytesSince);
   }
 
-  /** Looks now; several callers share one look. */
+  /** Calls `statfs` now. Concurrent callers share one call. */
   async refresh(): Promise<void> {
     this.#looking ??= this.#look().finally(() => (this.#looking = undefined));
     await this.#looking;
@@ -77,7 +76,7 @@ export class FreeSpace {
     } catch (error) {
       this.#last = undefined;
       if (!this.#complained) {
-        logger.warn('free space is unknown, writes are not limited by it', { reason: messageOf(error) });
+        logger.warn('free space is unknown: the disk watermarks are not enforced', { reason: messageOf(error) });
       }
       this.#complained = true;
     }

@@ -1,4 +1,4 @@
-// Whether a data directory has held shards, told from outside: before its store is opened.
+// Checks whether a data directory contains segment files, without opening the store.
 
 import { join } from 'node:path';
 import { systemCodeOf } from '../core/errors.ts';

@@ -1,4 +1,5 @@
-// Changing the master key of a data directory that no process has open.
+// Rotates the master key of a data directory that no process has open, and checks which master key a
+// directory needs.
 
 import type { Files } from '../platform/files.ts';
 import type { Random } from '../platform/random.ts';
@@ -29,8 +30,9 @@ export async function rotateState(options: RotateOptions): Promise<RotateOutcome
 }
 
 /**
- * Throws `invalid-key-file` where none of the master keys opens the directory; one without a store takes any. Before anything else is
- * started: with a key that is not the cluster's, a node would wait for NATS servers that do not know it, and never say why.
+ * Throws `invalid-key-file` if none of the master keys opens the directory; a directory without a store
+ * accepts any. Call it before starting anything else: with a wrong key, a node would wait for NATS servers
+ * that reject it, without reporting the cause.
  */
 export async function requireKeysOf(options: Omit<RotateOptions, 'random'>): Promise<void> {
   const state = await StateFile.load(options.files, options.directory);

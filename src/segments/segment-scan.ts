@@ -1,6 +1,8 @@
-// What lies in the segments of a data directory, counted from outside: for operators, and for tests that ask where space went.
+// Counts the live, dead and orphaned bytes in each segment of a data directory, for `s3d segscan` and for
+// tests of space usage.
 //
-// Owns: the counts. Refuses: changing anything; it may run beside a store that is in use, and then describes a moment or two.
+// The scan is read-only. It may run while the store is in use, but its result is then not a consistent
+// snapshot.
 
 import { isPredastoreError, systemCodeOf } from '../core/errors.ts';
 import type { Files } from '../platform/files.ts';

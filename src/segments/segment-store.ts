@@ -1,7 +1,8 @@
-// The storage engine of one data directory: shards in sealed, append-only segments, found through an index.
+// The storage engine of one data directory. It stores shards in encrypted, append-only segments and finds
+// them through an index. This module opens, recovers and closes the directory, and connects the read path,
+// the write path and compaction. The engine does not interpret objects and does not use the network.
 //
-// Owns: putting the parts together, the life of the directory. Refuses: knowing what an object is; anything about the network.
-// The promises are S1–S4 of shard-store.ts; docs/formats.md has every byte on disk.
+// It guarantees S1–S4 of shard-store.ts. docs/formats.md specifies the files.
 
 import { dirname, join } from 'node:path';
 import { assert } from '../core/assert.ts';
@@ -101,16 +102,18 @@ export async function openSegmentStore(options: SegmentStoreOptions): Promise<Sh
   }
 }
 
-/** A row that stays behind is harmless: it names a process that does not hold the directory. */
+/** A leftover owner row is harmless: it is ignored once this process has exited. */
 async function letGo(lock: DirectoryLock, logger: Logger): Promise<void> {
   try {
     await lock.release();
   } catch (error) {
-    logger.warn('the data directory was not signed off', { reason: messageOf(error) });
+    logger.warn('failed to release the data directory lock', { reason: messageOf(error) });
   }
 }
 
-/** LMDB syncs its file, not the name of it; and a directory that was just made has a name in its parent. */
+/**
+ * Syncs the directory entries. LMDB syncs only its file, and a new data directory has an entry in its parent.
+ */
 async function syncNames({ files, directory, logger }: CheckedOptions): Promise<void> {
   for (const path of [join(directory, INDEX_DIRECTORY), directory]) {
     await onDisk('syncing the data directory', files.syncDirectory(path));
@@ -143,7 +146,7 @@ async function assemble(
   if (index.marks.size > 0) {
     const shards = await findLateRows({ files, directory: segmentsDirectory, keys, index, syncs: true });
     await index.apply(NO_CHANGE);
-    logger.info('the store was not closed: the index has taken the last shards from the sidecars', {
+    logger.info('unclean shutdown: recovered the newest index rows from the sidecars', {
       shards,
     });
   }
@@ -177,7 +180,10 @@ async function wrapAnew(
   logger.info('the data keys were wrapped with a new master key', { keys: keySlots.length });
 }
 
-/** The sidecar that was being written last may end in half a row. It is never appended to again, so telling is enough. */
+/**
+ * Logs a torn row at the end of the newest sidecar. No repair is needed, because the file is never appended
+ * to again.
+ */
 async function reportTornTail(options: CheckedOptions, keys: KeyRing, segments: SegmentSet): Promise<void> {
   const newest = [...segments.all()].reduce<Segment | undefined>(
     (best, segment) => (best === undefined || segment.number > best.number ? segment : best),
@@ -204,7 +210,7 @@ async function loadOrCreateState(options: CheckedOptions, index: ShardIndex): Pr
   if (loaded !== undefined) {
     // An empty index would declare every segment dead.
     if (index.stateSequence === 0 && names.length > 0) {
-      const mend = 'Make it anew with `s3d rebuild-index`.';
+      const mend = 'Rebuild it with `s3d rebuild-index`.';
       throw new PredastoreError(
         'index-missing',
         `${directory} holds segments but its index is missing. ${mend}`,
@@ -310,7 +316,7 @@ class SegmentStore implements ShardStore {
     const pressure = await this.#space.pressureAfter(extentBytes({ format: 2, lengthBytes }));
     if (pressure !== 'none') this.#compactor.kick();
     if (pressure === 'full') {
-      throw new PredastoreError('store-full', 'the disk is below its full watermark');
+      throw new PredastoreError('store-full', 'the disk is full: free space is below the full watermark');
     }
     const identity = { key, objectHash: Buffer.from(request.objectHash) };
     const shardNumber = await this.#numbers.take();

@@ -1,10 +1,13 @@
-// What a storage engine promises, whatever its insides. The one implementation is `segment-store.ts`.
+// The interface of the storage engine, implemented by segment-store.ts.
 //
-// Invariants every implementation keeps:
-//   S1. Before `commit` resolves nothing of a shard is visible; after it resolves, all of it survives power loss.
-//   S2. Bytes are handed out only after their fragment was authenticated; a flipped bit is an error, never data.
-//   S3. A shard is immutable: a second commit of a key is refused, unless it says that it replaces (with the same bytes).
-//   S4. A reader that has started is served to its end, whatever is deleted or compacted meanwhile.
+// Invariants of every implementation:
+//   S1. A shard is not visible until it is committed. Once `commit` has resolved, all of it survives power
+//       loss.
+//   S2. Bytes are returned only after their fragment has been authenticated, so corruption causes an error
+//       and never wrong data.
+//   S3. A shard is immutable. A second commit of a key is rejected, unless it sets `replaces` (and has the
+//       same bytes).
+//   S4. A read that has started runs to its end, even if the shard is deleted or compacted meanwhile.
 
 import type { ByteRange } from '../core/body.ts';
 import type { ShardKey } from '../core/shard-key.ts';

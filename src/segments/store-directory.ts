@@ -1,4 +1,4 @@
-// What lies where in the data directory of a store; its state file (state-file.ts) is beside these two.
+// The names of the subdirectories of a store. The state file (state-file.ts) is next to them.
 
 export const SEGMENTS_DIRECTORY = 'segments';
 export const INDEX_DIRECTORY = 'index';

@@ -1,7 +1,5 @@
-// A data directory looked at from outside: by commands for operators, beside a store that runs or after it has stopped.
-//
-// Owns: its keys and its index while they are open. Refuses: changing anything; what the index stands on decides whether the directory
-// may be in use.
+// Opens the keys and the index of a data directory for operator commands, without taking its lock or changing
+// its contents. The store may be running only if the caller passes read-only index tables.
 
 import { join } from 'node:path';
 import { PredastoreError } from '../core/errors.ts';

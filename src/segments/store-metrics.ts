@@ -1,4 +1,4 @@
-// What a store tells about itself.
+// The metrics of the storage engine and of compaction.
 
 import {
   LATENCY_BUCKETS_S,
@@ -22,33 +22,33 @@ export interface StoreMetrics {
 const BATCH_BUCKETS = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024];
 
 export function storeMetrics(metrics: Metrics): StoreMetrics {
-  // Dashboards ask for it since there were workers.
-  metrics.counter('predastore_segments_lost_seal_workers_total', 'Always 0: the thread pool seals');
+  // The seal workers no longer exist, but dashboards still query this metric.
+  metrics.counter('predastore_segments_lost_seal_workers_total', 'Always 0; kept for existing dashboards');
   return {
     writtenBytes: metrics.counter('predastore_segments_written_bytes_total', 'Bytes of committed shards'),
-    corruptReads: metrics.counter('predastore_segments_corrupt_reads_total', 'Reads that met damage'),
+    corruptReads: metrics.counter('predastore_segments_corrupt_reads_total', 'Shard reads that detected corruption'),
     movedShards: metrics.counter('predastore_compaction_moved_shards_total', 'Shards moved by compaction'),
     movedBytes: metrics.counter('predastore_compaction_moved_bytes_total', 'Bytes moved by compaction'),
     reclaimedBytes: metrics.counter(
       'predastore_compaction_reclaimed_bytes_total',
-      'Dead bytes in segments that compaction emptied',
+      'Bytes reclaimed by compaction',
     ),
     failedCompactions: metrics.counter(
       'predastore_compaction_failures_total',
-      'Segments that compaction had to leave because of an error',
+      'Segment compactions that failed with an error',
     ),
     abandonedWriters: metrics.counter(
       'predastore_segments_abandoned_writers_total',
-      'Writers that were ended because they made no progress',
+      'Shard writers aborted because they made no progress',
     ),
     commitSeconds: metrics.histogram(
       'predastore_segments_commit_seconds',
-      'From the last byte of a shard to its visibility',
+      'Shard commit latency, from the last byte until the shard is durable and readable',
       LATENCY_BUCKETS_S,
     ),
     batch: metrics.histogram(
       'predastore_segments_commit_batch',
-      'Commits and deletes that shared their fsyncs',
+      'Shard commits and deletes per group commit',
       BATCH_BUCKETS,
     ),
   };

@@ -1,4 +1,4 @@
-// What a store is opened with, checked.
+// The options of the storage engine, with their defaults and validation.
 
 import { assert } from '../core/assert.ts';
 import { PredastoreError } from '../core/errors.ts';
@@ -21,7 +21,7 @@ export interface SegmentStoreOptions {
   readonly directory: string;
   /** 32 bytes. */
   readonly masterKey: Uint8Array;
-  /** The one before, while the master key is being changed: what it wraps is wrapped anew at the start. */
+  /** The previous master key during a rotation. Data keys that it wraps are rewrapped at startup. */
   readonly previousMasterKey?: Uint8Array | undefined;
   readonly clock?: Clock;
   /** The source of keys, salts and nonces. */
@@ -29,7 +29,7 @@ export interface SegmentStoreOptions {
   readonly logger?: Logger;
   readonly metrics?: Metrics;
   readonly files?: Files;
-  /** What the index stands on: LMDB unless a test brings its own. */
+  /** The storage of the index. Default: LMDB. */
   readonly openIndexTables?: OpenIndexTables;
   /** A segment rolls before it grows past this. */
   readonly segmentBytesMax?: number;
@@ -40,16 +40,22 @@ export interface SegmentStoreOptions {
   readonly openFilesMax?: number;
   /** Disk reads up to this size may block the thread while the page cache answers (read-pace.ts); zero: never. */
   readonly blockingReadBytesMax?: number;
-  /** Threads that seal and open large shards; zero: this thread does it (decision 0008). */
+  /**
+   * Above zero, large shards are encrypted and decrypted on Node's thread pool; the number itself is not used
+   * (decision 0008).
+   */
   readonly sealWorkers?: number;
-  /** Shards from this length on are written past the page cache, where the system is suited to that; Infinity: none. */
+  /** Shards of at least this length use direct I/O where it is supported. Infinity disables it. */
   readonly directBytesMin?: number;
-  /** So much of those goes through the cache all the same, at once or in five minutes. Default: none. */
+  /** How many bytes of such shards use the page cache anyway, per five minutes. Default: none. */
   readonly cachedBurstBytes?: number;
-  /** How busy the processors are: commits wait for company then (platform/company.ts), and no burst is cached. Absent: they idle. */
+  /**
+   * CPU utilization from 0 to 1. When it is high, group commit waits for more commits (platform/company.ts)
+   * and no burst is cached. Default: 0.
+   */
   readonly busyShare?: () => number;
   readonly lateness?: Lateness;
-  /** Reclaiming by itself; absent: only when `compact` is called. */
+  /** Background compaction. If absent, compaction runs only when `compact` is called. */
   readonly compaction?: CompactionSettings;
 }
 

@@ -1,4 +1,4 @@
-// What the state file of a data directory says.
+// The contents of the state file of a data directory (state-file.ts).
 
 import type { KeySlot } from './format/data-key.ts';
 

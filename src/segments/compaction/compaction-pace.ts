@@ -1,16 +1,17 @@
-// How fast compaction goes: steps of moving, and a rest after each.
+// Throttles compaction by pausing after each step. The length of a pause follows from a duty cycle and from
+// the configured rate limit.
 //
-// Owns: the length of the rests. Refuses: what is moved.
 // Invariants:
-//   D1. It never stands still: under any load a step is followed by a rest in proportion to what the step took, and then by the
-//       next step.
-//   D2. A disk that runs full comes before its users: the fuller, the less rest; one that refuses writes is emptied without any.
+//   D1. Compaction never starves. Under any load, the pause is proportional to the duration or size of the
+//       step, and the next step follows it.
+//   D2. Free space has priority over foreground latency. The pauses shrink when the disk is nearly full, and
+//       there are none when it is full.
 
 import type { Clock } from '../../platform/clock.ts';
 import type { Pressure } from '../free-space.ts';
 
 export interface CompactionSettings {
-  /** Pause between two passes; a disk that runs full does not wait for it. Zero: only then. */
+  /** The interval between passes. Disk pressure starts a pass early; with zero, only disk pressure does. */
   readonly intervalMs: number;
   /** Bytes of extents moved per second at most, unless the disk is full. */
   readonly bytesPerS: number;
@@ -21,16 +22,16 @@ export interface PaceParts {
   readonly pressure: () => Pressure;
   /** Appends and reads that were begun so far. */
   readonly foreground: () => number;
-  /** Absent: never a rest. */
+  /** If absent, compaction is not throttled. */
   readonly settings: CompactionSettings | undefined;
 }
 
 /**
- * The part of the time that is spent moving. Beside others a step takes longer, so that the rests grow with the load too: what is
- * moved costs the appends about as much as this part (docs/benchmarks.md).
+ * The share of time spent moving shards. Steps take longer under load, so the pauses grow with the load too.
+ * Compaction slows appends by about this share (docs/benchmarks.md).
  */
 const DUTY_BESIDE_OTHERS = 0.08;
-/** Nobody else asked for anything since the step before; and under pressure, whoever asks. */
+/** The duty cycle under disk pressure, or when there was no append or read since the previous step. */
 const DUTY_ALONE = 0.5;
 
 export class CompactionPace {
@@ -38,20 +39,20 @@ export class CompactionPace {
   #begunMs = 0;
   #foregroundBefore = 0;
   #isHurried = false;
-  /** Ends the rest that is under way. */
+  /** Aborts the current pause. */
   #resting: AbortController | undefined;
 
   constructor(parts: PaceParts) {
     this.#parts = parts;
   }
 
-  /** No rest from now on, and the end of a running one. */
+  /** Disables throttling and ends the current pause. */
   hurry(): void {
     this.#isHurried = true;
     this.#resting?.abort();
   }
 
-  /** Back to the usual pace. */
+  /** Enables throttling again. */
   calm(): void {
     this.#isHurried = false;
   }
@@ -61,7 +62,7 @@ export class CompactionPace {
     this.#begunMs = this.#parts.clock.monotonicMs();
   }
 
-  /** Rests after a step that wrote `bytes`; the next one begins when it resolves. */
+  /** Pauses after a step that wrote `bytes`. The next step begins when it resolves. */
   async rest(bytes: number): Promise<void> {
     const { clock, foreground } = this.#parts;
     const restMs = this.#restMs(bytes);

@@ -1,10 +1,11 @@
-// Gives the space of dead shards back: what is alive in a mostly dead segment moves elsewhere, then the segment goes.
+// Reclaims the space of dead shards. The compactor schedules passes and picks mostly dead segments;
+// shard-mover.ts copies their live shards elsewhere, and segment-set.ts then removes the files.
 //
-// Owns: when to look, which segments, how fast. Refuses: how shards move (shard-mover.ts), unlinking (segment-set.ts).
 // Invariants:
-//   P1. Candidates are below LIVE_FRACTION_MIN, take no more extents and have no writer. The active ones are never among them.
-//   P2. A pass that is interrupted anywhere leaves dead copies at worst; the next pass begins from what the index says.
-//   P3. A segment that cannot be emptied is set aside for a while and never keeps the others from their turn.
+//   P1. A segment is compacted only if it is retired, has no writer and is less than LIVE_FRACTION_MIN live.
+//       An active segment must be retired first.
+//   P2. An interrupted pass leaves at worst dead copies. The next pass starts from the state of the index.
+//   P3. A segment that cannot be emptied is skipped for an hour, so it never blocks the others.
 
 import { PredastoreError, messageOf } from '../../core/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -35,9 +36,12 @@ export interface CompactorParts {
 
 /** A segment is worth emptying when less of it than this is alive: moving 70 % frees 30 %. */
 const LIVE_FRACTION_MIN = 0.7;
-/** Under pressure an active segment is given up for a dead part of this size. */
+/** Under disk pressure, a mostly dead active segment is retired once it has reached this size. */
 const ROLL_UNDER_PRESSURE_BYTES = 1024 * 1024;
-/** Between two passes that pressure asks for: each look costs little, but a full disk asks with every write. */
+/**
+ * The minimum time between passes triggered by disk pressure, because a full disk triggers one on every
+ * write.
+ */
 const KICK_PAUSE_MS = 10_000;
 /** A segment with shards that cannot be moved is tried again after this long: repair may have replaced them. */
 const SET_ASIDE_MS = 3_600_000;
@@ -58,7 +62,7 @@ export class Compactor {
     this.#pace = new CompactionPace(parts);
   }
 
-  /** Begins looking by itself, when the settings say so. */
+  /** Starts background compaction, if it is configured. */
   start(): void {
     const { settings, logger } = this.#parts;
     if (settings === undefined) return;
@@ -66,7 +70,7 @@ export class Compactor {
     supervise(this.#loop, logger, 'compaction');
   }
 
-  /** The disk runs full: look now, unless that was done a moment ago. */
+  /** Starts a pass because of disk pressure, at most once per KICK_PAUSE_MS. */
   kick(): void {
     const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs < this.#kickableAtMs) return;
@@ -74,7 +78,10 @@ export class Compactor {
     this.#wake.abort();
   }
 
-  /** One pass over all candidates without a rest; concurrent callers share it, and a pass that is under way does not rest any more. */
+  /**
+   * Runs one unthrottled pass. Concurrent callers share it, and a pass that is already running stops
+   * throttling.
+   */
   run(): Promise<CompactionReport> {
     this.#pace.hurry();
     return this.#sharedPass();
@@ -107,7 +114,7 @@ export class Compactor {
         await this.#sharedPass();
       } catch (error) {
         if (this.#isStopping()) return;
-        logger.error('a pass of compaction failed', { reason: messageOf(error) });
+        logger.error('compaction pass failed', { reason: messageOf(error) });
       }
     }
   }
@@ -128,7 +135,7 @@ export class Compactor {
     this.#forgetSetAside();
     for (const name of await writers.abandonIdle(clock.monotonicMs())) {
       metrics.abandonedWriters.add(1);
-      logger.warn('a writer without progress was ended', { shard: name });
+      logger.warn('aborted a shard writer that made no progress', { shard: name });
     }
     const rollBytes = this.#parts.pressure() === 'none' ? undefined : ROLL_UNDER_PRESSURE_BYTES;
     segments.retireWasteful(LIVE_FRACTION_MIN, rollBytes);
@@ -141,7 +148,7 @@ export class Compactor {
     return report;
   }
 
-  /** Of segments that are gone, or may be tried again. */
+  /** Removes segments from the skip list if they no longer exist or may be retried. */
   #forgetSetAside(): void {
     const nowMs = this.#parts.clock.monotonicMs();
     for (const [number, untilMs] of this.#setAside) {
@@ -162,26 +169,26 @@ export class Compactor {
   async #empty(segment: Segment, report: Writable<CompactionReport>): Promise<void> {
     const { mover, logger, metrics, clock } = this.#parts;
     const { number, extentBytes } = segment;
-    // Whatever comes of it, it is not looked at twice in a pass.
+    // Whatever the outcome, a segment is tried only once per pass.
     this.#setAside.set(number, clock.monotonicMs() + SET_ASIDE_MS);
     try {
       this.#pace.begin();
       const moved = await mover.empty(segment, (step) => this.#afterStep(step, report));
       if (segment.totals.liveShards > 0) {
         const left = segment.totals.liveShards;
-        logger.warn('a segment keeps shards that cannot be moved', { segment: number, shards: left });
+        logger.warn('compaction skipped a segment: some of its shards cannot be moved', { segment: number, shards: left });
         report.failedSegments += 1;
         return;
       }
       report.segments += 1;
       metrics.reclaimedBytes.add(extentBytes - moved.bytes);
       this.#setAside.delete(number);
-      logger.info('a segment was emptied', { segment: number, ...moved, extentBytes });
+      logger.info('compacted a segment', { segment: number, ...moved, extentBytes });
     } catch (error) {
       if (this.#isStopping()) return;
       report.failedSegments += 1;
       metrics.failedCompactions.add(1);
-      logger.error('a segment cannot be compacted', { segment: number, reason: messageOf(error) });
+      logger.error('failed to compact a segment', { segment: number, reason: messageOf(error) });
     }
   }
 

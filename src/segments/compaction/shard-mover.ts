@@ -1,11 +1,13 @@
-// Moves the live shards of one segment into another one.
+// Copies the live shards of one segment into another and passes the copies to the committer. compactor.ts
+// chooses the segment and throttles the work.
 //
-// Owns: copying shards and handing the copies to the committer. Refuses: choosing segments, pace.
 // Invariants:
-//   M1. Every shard is decrypted and sealed again under the key of its new segment, which also converts format 1 to format 2. A shard
-//       that fails authentication stays where it is and keeps its segment.
-//   M2. A shard is in one place at every moment: the copy becomes the shard in the transaction that compares the old row.
-//       Until then, and for ever if the comparison fails, the copy is dead space.
+//   M1. Every shard is decrypted and re-encrypted under the key of its new segment, which also converts
+//       format 1 to format 2. A shard that fails authentication stays in place and keeps its segment from
+//       being removed.
+//   M2. The index names exactly one location of a shard at any time. It switches to the copy only if the old
+//       row is unchanged (compare-and-set). Until then, or permanently if the comparison fails, the copy is
+//       dead space.
 
 import { PredastoreError, isPredastoreError, messageOf } from '../../core/errors.ts';
 import { shardKeyText } from '../../core/shard-key.ts';
@@ -57,7 +59,7 @@ interface Copy extends Live {
   readonly writer: SegmentShardWriter<CommitOutcome>;
 }
 
-/** One step: what is copied before it is committed together and the disk gets a rest. */
+/** The size of a step. Its shards are committed together, and then compaction pauses. */
 const STEP_BYTES = 4 * 1024 * 1024;
 const STEP_SHARDS = 256;
 /** Inline shards count this many times towards STEP_BYTES: they are written inside a commit batch, and other commits wait for it. */
@@ -108,7 +110,7 @@ export class ShardMover {
     return total;
   }
 
-  /** The index row that says that this sidecar row is the shard; a damaged one says nothing. */
+  /** The index entry that refers to this sidecar row; `undefined` if there is none or it is corrupt. */
   #liveAt(source: Segment, rowOffset: number, row: SidecarRow): IndexEntry | undefined {
     try {
       const entry = this.#parts.index.get(row.identity.key);
@@ -168,7 +170,7 @@ export class ShardMover {
       await writer.abort();
       if (!isPredastoreError(error) || error.code !== 'shard-corrupt') throw error;
       const shard = shardKeyText(entry.key);
-      logger.error('a damaged shard stays where it is', {
+      logger.error('compaction cannot move a damaged shard; it stays in place until it is repaired', {
         shard,
         segment: source.number,
         reason: messageOf(error),
@@ -182,7 +184,7 @@ export class ShardMover {
       yield* this.#parts.access.openInBackground(entry).bytes();
     } catch (error) {
       if (!isPredastoreError(error) || error.code !== 'store-failed') throw error;
-      // Only this shard is concerned: the next one may lie on sound sectors.
+      // Only this shard is affected: the next one may be on intact sectors.
       throw new PredastoreError('shard-corrupt', 'the segment cannot be read', error);
     }
   }

@@ -1,9 +1,11 @@
-// Data keys of one data directory and how the master key protects them.
+// Manages the encryption keys of a data directory: wraps and unwraps data keys with a key derived from the
+// master key, and derives segment keys from data keys. The state file and the file headers store the wrapped
+// keys. In this module and its callers, "seal" and "open" mean AES-256-GCM encryption and decryption.
 //
-// Owns: deriving the wrapping key, wrapping and unwrapping data keys, deriving segment keys. Refuses: where the wrapped keys are kept.
 // Invariants:
-//   K1. A data key never touches the disk in the clear; new data is sealed only under segment keys derived from it.
-//   K2. A wrapped key opens only under the same master key, store id and epoch.
+//   K1. A data key is never written to disk in plaintext. New data is encrypted only with segment keys
+//       derived from it.
+//   K2. A wrapped key can be unwrapped only with the same master key, store id and epoch.
 
 import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject } from 'node:crypto';
 import { present } from '../../core/assert.ts';
@@ -146,7 +148,7 @@ export function unwrapWith(
       isCurrent &&= at === 0;
       return { epoch: slot.epoch, storeId, key };
     }
-    const mend = 'If the master key was changed, give the one before as --previous-encryption-key-file.';
+    const mend = 'If the master key was changed, pass the old key with --previous-encryption-key-file.';
     throw new PredastoreError(
       'invalid-key-file',
       `the data directory was made with a different master key. ${mend}`,

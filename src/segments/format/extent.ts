@@ -1,4 +1,5 @@
-// Where a shard lies: one contiguous run of fragments in one file of a segment.
+// Defines the extent and its size calculations. An extent is the location of a shard: one contiguous run of
+// fragments in one of the two files of a segment.
 
 import { FRAGMENT_BODY_BYTES } from '../../core/limits.ts';
 import type { ShardKey } from '../../core/shard-key.ts';

@@ -1,5 +1,5 @@
-// The first page of a segment and of its sidecar. It names the store and carries the wrapped data key, so that a segment can be
-// read with the master key alone, should everything else of the directory be lost.
+// Encodes and decodes the first page of a segment file or sidecar. The header holds the store id and the
+// wrapped data key, so that the master key alone can decrypt a segment if the rest of the directory is lost.
 
 import { createHash } from 'node:crypto';
 import { PredastoreError } from '../../core/errors.ts';

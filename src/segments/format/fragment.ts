@@ -1,9 +1,10 @@
-// Fragments of one shard, sealed and opened.
+// Encrypts and decrypts single fragments of a shard. This module defines the layout of a fragment and its
+// additional authenticated data; it does no I/O.
 //
-// Owns: the fragment's bytes and what its seal is bound to. Refuses: files, windows, ranges.
 // Invariants:
-//   F1. A fragment opens only as the very fragment asked for: same write, object, shard, number, ordinal, size, end flag.
-//   F2. Bytes leave `open` only after the tag was verified.
+//   F1. A fragment passes authentication only if it is the one requested: the write id, object hash, shard
+//       index, shard number, ordinal, size and end flag must all match.
+//   F2. `open` returns plaintext only after it has verified the tag.
 
 import { assert } from '../../core/assert.ts';
 import { zeros } from '../../core/buffer-pool.ts';

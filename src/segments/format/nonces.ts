@@ -1,8 +1,9 @@
-// Nonces of format 2. They are random, so their uniqueness does not depend on anything that a backup or a snapshot can restore.
+// Generates the nonces of format 2. They are random, so their uniqueness does not depend on any state that a
+// backup or a snapshot can restore.
 //
 // Invariant:
-//   N1. A nonce is drawn only after its plaintext is final. A process that is resumed twice from a memory snapshot can therefore reuse
-//       an already drawn nonce only for the same plaintext.
+//   N1. A nonce is drawn only after its plaintext is final. A process that is resumed twice from a memory
+//       snapshot can therefore reuse an already drawn nonce only for the same plaintext.
 
 import type { Clock } from '../../platform/clock.ts';
 import type { Random } from '../../platform/random.ts';

@@ -1,10 +1,11 @@
-// One entry of a sidecar: a sealed row that describes a shard, followed by the shard's fragments if it is stored inline.
+// Encodes and decodes one sidecar entry: an encrypted row that describes a shard, followed by the shard's
+// fragments if it is stored inline. Format 1 rows are only read. sidecar.ts scans whole files.
 //
-// Owns: the bytes of a row in both formats. Refuses: files (sidecar.ts), sealing fragments.
 // Invariants:
-//   R1. A format 2 row opens only in its own store and segment, at the offset where it was written. Neither user data nor a copy of
-//       a row can pass for an entry.
-//   R2. A row opens with the data key alone: it carries the salt of its segment, so a damaged file header costs no shard.
+//   R1. A format 2 row passes authentication only in its own store and segment, at the offset where it was
+//       written. Neither user data nor a copy of a row can be mistaken for an entry.
+//   R2. The data key is enough to decrypt a row, because the row contains the salt of its segment. A corrupt
+//       file header therefore loses no shard.
 
 import { crc32 } from 'node:zlib';
 import { zeros } from '../../core/buffer-pool.ts';

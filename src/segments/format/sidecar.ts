@@ -1,8 +1,9 @@
-// Reads the entries of a sidecar in order, for everything that cannot rely on the index.
+// Scans the entries of a sidecar in order, for compaction, recovery and inspection. A sidecar is the `.idx`
+// file of a segment: an append-only log with one entry for each shard.
 //
 // Invariant:
-//   E1. A damaged entry never hides a later one. Only an authenticated row is trusted for its length; otherwise the scan tries every
-//       following multiple of ENTRY_STEP_BYTES.
+//   E1. A corrupt entry never hides a later one. The scan trusts the length of a row only after
+//       authenticating it; otherwise it tries every following multiple of ENTRY_STEP_BYTES.
 
 import { assert } from '../../core/assert.ts';
 import { isPredastoreError } from '../../core/errors.ts';

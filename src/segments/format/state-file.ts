@@ -1,9 +1,10 @@
-// The state of a data directory: who it is, its wrapped data keys, and how far its counters may have gone.
+// Reads and writes the file `state` of a data directory, which holds the store id, the wrapped data keys, and
+// the high-water marks of shard and segment numbers. Each update replaces the file atomically (temporary
+// file, fsync, rename, directory fsync).
 //
-// Owns: the file `state`, replaced whole (temporary file, fsync, rename, directory fsync). Refuses: giving out numbers.
 // Invariants:
-//   T1. `update` resolves only when the new state survives power loss; until then the old one is in force.
-//   T2. Counters never go backwards.
+//   T1. `update` resolves only when the new state is durable. Until then the old state applies.
+//   T2. Counters never decrease.
 
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';

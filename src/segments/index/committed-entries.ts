@@ -1,7 +1,8 @@
-// The complete shards that a sidecar describes, acknowledged or not: what may be added to the index.
+// Lists the complete shards in a sidecar, acknowledged or not. Recovery may add these to the index.
 //
-// The row of a shard in the `.seg` file is written after its fragments are durable, so an intact row proves the shard. An inline shard
-// shares one sync with its row, so its fragments are authenticated here.
+// The row of a shard in the `.seg` file is written after its fragments are durable, so an intact row proves
+// that the shard is complete. An inline shard shares one sync with its row, so its fragments are
+// authenticated here.
 
 import { join } from 'node:path';
 import type { Files } from '../../platform/files.ts';

@@ -1,6 +1,5 @@
-// What a batch is about to do to the index, seen by the operations of the batch one after the other.
-//
-// Owns: the difference to the index as it is, and the totals of every segment it touches. Refuses: applying it.
+// Collects the index changes of one batch in memory, with the resulting totals of each affected segment. Each
+// operation sees the changes of the earlier ones in its batch. The caller applies the result to the index.
 
 import { isPredastoreError } from '../../core/errors.ts';
 import { shardKeyText, type ShardKey } from '../../core/shard-key.ts';
@@ -20,7 +19,7 @@ export class IndexPlan {
   readonly #parts: IndexPlanParts;
   readonly #rows = new Map<string, { readonly key: ShardKey; readonly entry: IndexEntry | undefined }>();
   readonly #totals = new Map<number, SegmentTotals>();
-  /** A damaged row went: nobody knows from which segment its bytes have to be taken. */
+  /** A corrupt row was removed, so it is unknown which segment's totals must be reduced. */
   #lostCount = false;
 
   constructor(parts: IndexPlanParts) {
@@ -35,7 +34,7 @@ export class IndexPlan {
     return this.#totals;
   }
 
-  /** The totals of some segment are too high now and have to be counted anew. */
+  /** The totals of some segment are too high and must be recomputed. */
   get lostCount(): boolean {
     return this.#lostCount;
   }

@@ -1,11 +1,11 @@
-// What the index stands on: ordered tables of bytes, changed by transactions. LMDB is one (lmdb-tables.ts); a simulated disk is
-// another, so that a test can lose what was not synced.
+// The storage interface of the index: ordered key-value tables with transactions. lmdb-tables.ts implements
+// it for production. Tests implement it on a simulated disk that can lose unsynced writes.
 //
-// Invariants every implementation keeps:
-//   B1. `transact` is all or nothing, survives power loss once it has resolved, and its order is the order of the calls. What was
-//       lost of a transaction that did not resolve is lost of all later ones too.
-//   B2. Reads see every transaction that has resolved, and none that is still running, except from inside it.
-//   B3. The owner of a table is one process at a time: transactions of several processes follow one another.
+// Invariants of every implementation:
+//   B1. Transactions are atomic, run in call order, and are durable once they have resolved. If an unresolved
+//       transaction is lost, all later ones are lost too.
+//   B2. Reads see every resolved transaction. A running transaction is visible only to its own reads.
+//   B3. Transactions are serialized across processes.
 
 /** Keys sort as bytes, without regard to length: a prefix comes before what it begins. */
 export interface IndexTable {

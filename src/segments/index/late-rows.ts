@@ -1,4 +1,6 @@
-// The new shards that a process had not put into the index when it ended: the rows behind the marks of the sidecars.
+// Crash recovery for the index. New shards are acknowledged before their index rows are on disk ("late rows",
+// see write/publisher.ts). This module finds them by scanning each sidecar from the offset, or mark, that the
+// index has recorded for it.
 
 import { diskError } from '../disk-errors.ts';
 import { committedEntries, type SidecarSource } from './committed-entries.ts';
@@ -9,7 +11,7 @@ export interface LateRowsParts extends SidecarSource {
   readonly index: ShardIndex;
 }
 
-/** Has the index know them, as late rows. Returns how many there are. */
+/** Adds the missing rows to the index as late rows, and returns their number. */
 export async function findLateRows(parts: LateRowsParts): Promise<number> {
   const { index } = parts;
   const { marks } = index;

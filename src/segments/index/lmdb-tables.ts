@@ -1,7 +1,6 @@
-// The tables of an index in LMDB.
+// Implements the index tables in LMDB, with the invariants of index-tables.ts.
 //
-// Owns: the environment and its options. Invariants: those of index-tables.ts, and no cursor or read transaction outlives a call: an
-// open one would keep old pages from being reused.
+// No cursor or read transaction outlives a call, because an open one would keep LMDB from reusing old pages.
 
 import { open, type Database, type RangeOptions, type RootDatabase } from 'lmdb';
 import { FREE_PAGES_AT_HAND, lmdbCommit } from '../../platform/lmdb-commit.ts';
@@ -103,8 +102,8 @@ function openTables(directory: string, readOnly: boolean): IndexTables {
     maxReaders: READERS_MAX,
     // In the overlapping mode an error of the last meta write is dropped; here it is reported.
     overlappingSync: false,
-    // Our transactions say where they begin and end. The library's own batch around each turn of the event loop has a promise of its
-    // own, which nobody can hear: when a commit fails, it would end the process.
+    // Transactions are explicit here. The library's automatic batch for each event loop turn has a promise
+    // that cannot be handled, so a failed commit would crash the process.
     eventTurnBatching: false,
     readOnly,
     ...FREE_PAGES_AT_HAND,

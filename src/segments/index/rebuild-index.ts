@@ -1,17 +1,17 @@
-// Makes the index of a closed data directory anew, from its sidecars.
+// Rebuilds the index of a data directory from its sidecars. The caller must make sure that no process uses
+// the directory. The rebuild does not read the `.seg` files; scrubbing detects corruption in them.
 //
-// Owns: deciding which row of a key counts, putting the new index in the place of the old one. Refuses: reading `.seg` files (a scrub
-// finds their damage), data directories in use (the caller sees to that).
+// The old index is renamed, never removed. A delete changes only the index, so deleted shards reappear if
+// their segment still exists. No metadata record refers to them, and they are collected as orphans.
 //
-// The old index is moved aside, never removed. What comes back besides the shards it had are deleted ones whose segment is still
-// there: a delete is a change of the index only. No record of the metadata names them, so they are orphans for a sweep to collect.
 // Invariants:
-//   B1. Of several rows of one key the highest shard number counts: it was committed last. Rows of one shard number are copies that
-//       compaction made, all of them whole; the one in the highest segment counts.
-//   B2. The new index takes its place by a rename, after it is durable. A crash before leaves the old one, a crash in the middle none,
-//       which a start refuses.
-//   B3. A state file that is older than the segments is advanced past them, but only after the new index is in place: until then a
-//       start must keep refusing the old index, which would declare the newer segments dead.
+//   B1. Among the rows of one key, the highest shard number wins, because it is the latest write. Rows with
+//       the same shard number are complete copies made by compaction; the one in the highest segment wins.
+//   B2. The new index is renamed into place after it is durable. An earlier crash leaves the old index. A
+//       crash between the two renames leaves none, and the store then refuses to open.
+//   B3. A state file that is older than the segments is advanced past them, but only after the new index is
+//       in place. Until then the store must keep rejecting the old index, which would declare the newer
+//       segments dead.
 
 import { join } from 'node:path';
 import { PredastoreError } from '../../core/errors.ts';

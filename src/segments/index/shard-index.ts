@@ -1,11 +1,12 @@
-// The index of a data directory: which shard lies where. What it does not name is not readable.
+// The index of a data directory, which maps shard keys to extents. A shard is readable only if the index has
+// it. This module defines the rows and index-tables.ts stores them. The committer must make a shard durable
+// before its row is added.
 //
-// Owns: the rows and what changes together. Refuses: knowing whether the bytes a row points to are durable (the committer sees to
-// that first); how tables keep their rows (index-tables.ts).
 // Invariants:
-//   X1. `apply` is all or nothing, and durable when it resolves.
+//   X1. `apply` is atomic, and durable when it resolves.
 //   X2. The totals of a segment change in the same transaction as its rows.
-//   X3. Late rows are new ones that are in memory only. Lookups and lists have them, counts do not; every `apply` writes them.
+//   X3. Late rows are rows of new shards that exist only in memory so far. Lookups and listings include them,
+//       counts do not, and every `apply` writes them to disk.
 
 import { crc32 } from 'node:zlib';
 import { assert } from '../../core/assert.ts';
@@ -43,7 +44,7 @@ export interface LiveCount {
   readonly damagedRows: number;
 }
 
-/** Never too low: a shard whose row is damaged may lie in this segment as in any other, so it counts in each. */
+/** An upper bound: a shard with a corrupt row may be in any segment, so it is counted in each. */
 export function totalsIn({ totals, damagedRows }: LiveCount, segment: number): SegmentTotals {
   const { liveShards, liveBytes } = totals.get(segment) ?? NOTHING_ALIVE;
   return { liveShards: liveShards + damagedRows, liveBytes };
@@ -138,7 +139,7 @@ export class ShardIndex {
     return [...this.#late.values()].filter(({ key }) => after === undefined || compareKeys(key, after) > 0);
   }
 
-  /** By the totals; where those are damaged, by every row. */
+  /** Uses the stored totals, or scans every row if they are corrupt. */
   count(): LiveCount {
     const totals = this.totals();
     return totals === undefined ? this.recount() : { totals, damagedRows: 0 };
@@ -162,7 +163,7 @@ export class ShardIndex {
     return row === undefined ? undefined : decodeTotals(key, row);
   }
 
-  /** Counted anew from every row: about three seconds for a million. */
+  /** Recomputes the totals from every row, which takes about three seconds per million. */
   recount(): LiveCount {
     const totals = new Map<number, SegmentTotals>();
     let damagedRows = 0;
@@ -197,7 +198,7 @@ export class ShardIndex {
     return row === undefined ? new Map() : decodeMarks(row);
   }
 
-  /** The late rows, then `change`; `marks` take the place of those there were. Nothing else is applied meanwhile. */
+  /** Writes the late rows and then `change`, and replaces the marks. Calls must not overlap. */
   async apply(change: IndexChange, marks: SidecarMarks = new Map()): Promise<void> {
     const { shards, segments, about } = this.#tables;
     // What could throw comes first: the work of a write may not.
@@ -296,7 +297,10 @@ function compareKeys(one: ShardKey, other: ShardKey): number {
   return one.writeId < other.writeId ? -1 : 1;
 }
 
-/** The first of both in key order. A row is in both while its transaction ends, and after one that failed. */
+/**
+ * Merges both lists in key order, up to `limit`. A row is in both while its transaction ends, and after one
+ * that failed.
+ */
 function joined<T>(
   written: readonly T[],
   late: readonly T[],
@@ -358,7 +362,10 @@ function isWhole(key: Buffer, row: Buffer): boolean {
   return row.readUInt32BE(row.length - 4) === rowChecksum(key, row);
 }
 
-/** Tables have no checksums of their own: a row that rotted must not send a reader to somebody else's bytes. */
+/**
+ * Verifies the row's checksum, because the tables have none: a corrupt row must not point a reader at another
+ * shard.
+ */
 function decodeEntry(keyBytes: Buffer, row: Buffer): IndexEntry {
   const key = decodeKey(keyBytes);
   if (!isWhole(keyBytes, row)) {
@@ -427,7 +434,7 @@ function decodeMarks(row: Buffer): SidecarMarks {
   const end = row.length - 4;
   const whole = end % MARK_BYTES === 4 && row.readUInt32BE(end) === crc32(row.subarray(0, end));
   if (!whole || row.readUInt32BE(0) !== MARKS_VERSION)
-    throw new PredastoreError('store-damaged', 'the marks of the sidecars in the index are damaged');
+    throw new PredastoreError('store-damaged', 'the sidecar marks in the index are damaged. Run `s3d rebuild-index`.');
   const marks = new Map<number, number>();
   for (let at = 4; at < end; at += MARK_BYTES) marks.set(readUint64(row, at), readUint64(row, at + 8));
   return marks;

@@ -1,4 +1,4 @@
-// Files open for reading, a bounded number of them: the least recently used one that nobody reads is closed first.
+// An LRU cache of files that are open for reading. A file is never evicted while it is being read.
 
 import { messageOf } from '../../core/errors.ts';
 import type { Files, OpenFile } from '../../platform/files.ts';
@@ -62,7 +62,7 @@ export class FileCache {
     await Promise.all(this.#closing);
   }
 
-  /** Whoever opened one file too many neither waits for the closing of another nor fails with it. */
+  /** Evicts files in the background, so the caller neither waits for a close nor sees its failure. */
   #trim(): void {
     for (const [path, entry] of this.#entries) {
       if (this.#entries.size <= this.#filesMax) return;
@@ -78,7 +78,7 @@ export class FileCache {
     try {
       await (await file).close();
     } catch (error) {
-      this.#logger.warn('a file was not closed', { reason: messageOf(error) });
+      this.#logger.warn('failed to close a segment file', { reason: messageOf(error) });
     }
   }
 }

@@ -1,7 +1,7 @@
-// The sidecar rows of all shards that a closed data directory has: what each of them was written as.
+// Lists the object records stored with the live shards of a closed data directory, for metadata recovery.
 //
-// Owns: reading them one after the other, in the order they lie on disk. Refuses: shards whose row the index does not name (deleted,
-// replaced, moved), reading fragments, changing anything.
+// The sidecars are read in disk order. Rows that the index does not refer to (deleted, replaced or moved
+// shards) are skipped. Nothing is modified, and no fragment is decrypted.
 
 import { PredastoreError, isPredastoreError, systemCodeOf } from '../../core/errors.ts';
 import type { ShardKey } from '../../core/shard-key.ts';
@@ -16,13 +16,16 @@ export type LiveItem =
   /** Bytes of a sidecar in which no row can be read: some shard may be unnamed by this. */
   | { readonly kind: 'damage'; readonly bytes: number };
 
-/** Throws `store-damaged` where the directory has no state file or no index (`s3d rebuild-index` makes that anew). */
+/**
+ * Throws `store-damaged` if the directory has no state file or no index (`s3d rebuild-index` recreates the
+ * index).
+ */
 export async function* liveRows(options: InspectionOptions): AsyncGenerator<LiveItem> {
   const store = await StoreInspection.open(options);
   try {
     const segments = await store.segments();
     if (store.index.stateSequence === 0 && segments.length > 0) {
-      const mend = 'Make it anew with `s3d rebuild-index`.';
+      const mend = 'Rebuild it with `s3d rebuild-index`.';
       throw new PredastoreError('store-damaged', `${options.directory} holds segments but no index. ${mend}`);
     }
     for (const segment of segments) yield* rowsOf(store, segment);

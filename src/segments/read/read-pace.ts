@@ -1,9 +1,10 @@
-// Decides whether a read may be done on this thread.
+// Decides whether a read runs synchronously on the event loop or on Node's thread pool.
 //
-// Reading one fragment through Node's pool costs three to five times the CPU of reading it from the page cache on this thread
-// (scripts/bench/segments.ts: 147 against 35 µs a read, all included, on a busy machine). A cold read, though, would hold up every
-// request of the node. Where the kernel says what it has in memory, that is read here. Elsewhere small reads block while they are
-// answered at once; after one that was not, all reads go through the pool for a while: at worst one slow read per pause blocks.
+// Reading a cached fragment through the pool costs three to five times as much CPU (147 µs against 35 µs in
+// total on a busy machine, scripts/bench/segments.ts), but a synchronous read that misses the page cache
+// delays every request of the node. If the kernel can read cached data without blocking, that is used.
+// Otherwise small reads are synchronous as long as they are fast. After a slow one, all reads use the pool
+// for PAUSE_MS, so at most one slow read blocks the event loop in that time.
 
 import type { Clock } from '../../platform/clock.ts';
 import type { OpenFile } from '../../platform/files.ts';

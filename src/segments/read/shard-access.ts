@@ -1,8 +1,9 @@
-// What can be read of committed shards: their bytes, their object records, and whether both are sound.
+// The read path of the store: looks up committed shards, and reads or verifies their data and object records.
+// The segment of a shard is pinned while it is read.
 //
-// Owns: looking a shard up and holding its segment while something of it is read. Refuses: changing anything.
-// Invariants:
-//   A1. Lookup and hold are one synchronous step: between them a delete or a compaction could remove the segment.
+// Invariant:
+//   A1. The lookup and the pin are one synchronous step. Otherwise a delete or a compaction could remove the
+//       segment between them.
 
 import type { ByteRange } from '../../core/body.ts';
 import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../../core/errors.ts';
@@ -37,7 +38,7 @@ export interface ShardAccessParts {
 export class ShardAccess {
   readonly #parts: ShardAccessParts;
   readonly #pace: ReadPace;
-  /** Verifying is never urgent: it leaves the thread to others. */
+  /** For background reads, which must never block the event loop. */
   readonly #unhurried: ReadPace;
 
   constructor(parts: ShardAccessParts) {
@@ -85,7 +86,7 @@ export class ShardAccess {
       });
       return { kind: 'whole', stat };
     } catch (error) {
-      // The disk that refuses a sector and the sector that rotted call for the same repair.
+      // An I/O error and corrupt data need the same repair.
       const isDamage = isPredastoreError(error) && ['shard-corrupt', 'store-failed'].includes(error.code);
       if (isDamage) return { kind: 'damaged', reason: messageOf(error) };
       throw error;

@@ -1,7 +1,10 @@
-// Reads a range of one shard: only the fragments it touches, each authenticated before a byte of it is handed out.
+// Reads a byte range of one shard. It reads only the fragments that overlap the range, and authenticates each
+// before returning any of its bytes.
 //
-// Owns: windows, reading one window ahead of a disk. Holds its segment from birth to end, so that nothing deleted meanwhile disturbs it.
-// Windows are used again: fresh ones lie outside the JavaScript heap and drive the collector.
+// Fragments are read in batches called windows, with one window of read-ahead when another thread does the
+// I/O or the decryption. The reader pins its segment for its whole lifetime, so concurrent deletes do not
+// affect it. Window buffers are pooled, because allocating them outside the JavaScript heap triggers garbage
+// collection.
 
 import { assert } from '../../core/assert.ts';
 import type { ByteRange } from '../../core/body.ts';
@@ -18,9 +21,9 @@ import type { ReadPace } from './read-pace.ts';
 import { OPEN, type FragmentRuns } from '../sealing/fragment-runs.ts';
 import type { ShardReader, ShardStat } from '../shard-store.ts';
 
-/** Each window wakes threads on its way to the reader, whatever its length. */
+/** Twice the write window, because each window costs thread wake-ups regardless of its size. */
 const READ_FRAGMENTS = 2 * WINDOW_FRAGMENTS;
-/** Then one goes through the pool, and others get the thread. */
+/** After this many synchronous reads, one uses the thread pool, which yields the event loop. */
 const WINDOWS_AT_ONCE_MAX = 4;
 
 export interface ReaderParts {
@@ -33,7 +36,7 @@ export interface ReaderParts {
   /** Large runs are opened on the thread pool. */
   readonly opensBeside: boolean;
   readonly pace: ReadPace;
-  /** Damage is told to the operator where it is found; the reader's caller only repairs. */
+  /** Reports corruption to the operator where it is detected; the caller of the reader only repairs it. */
   readonly onCorrupt: (error: PredastoreError) => void;
   /** Called once, when the segment is no longer needed. */
   readonly release: () => void;
@@ -119,7 +122,7 @@ export class SegmentShardReader implements ShardReader {
     try {
       return await this.#parts.cache.acquire(this.#parts.path);
     } catch (error) {
-      if (systemCodeOf(error) === 'ENOENT') throw this.#corrupt('has lost its segment', error);
+      if (systemCodeOf(error) === 'ENOENT') throw this.#corrupt('cannot be read: its segment file is missing', error);
       throw diskError('opening a segment', error);
     }
   }

@@ -1,6 +1,7 @@
-// Runs of fragments of one shard, sealed and opened where they lie: at the beginning of a window.
+// Encrypts or decrypts consecutive fragments of one shard in place, starting at the beginning of a buffer.
 //
-// Owns: who does it. The native core where there is one; else FragmentCodec, one fragment after the other, with the same result.
+// The native core does the work if it is loaded. Otherwise FragmentCodec processes one fragment at a time,
+// with the same result.
 
 import { assert } from '../../core/assert.ts';
 import { zeros } from '../../core/buffer-pool.ts';

@@ -1,11 +1,12 @@
-// How much of large new shards may still go through the page cache: a burst is read again from memory, a flood would only push everything else out.
-// Fresh pages cost CPU, so there are none while the processors are what writers wait for.
+// A token bucket that limits how many bytes of large new shards are written through the page cache; the rest
+// use direct I/O. A cached burst can be read back from memory, whereas sustained writes would only evict
+// everything else. Allocating pages costs CPU, so nothing is granted while the CPUs are the bottleneck.
 
 import type { Clock } from '../../platform/clock.ts';
 
-/** All of it is there again after so long. */
+/** The time in which an empty bucket refills completely. */
 const REFILL_MS = 5 * 60_000;
-/** Of the processors' time: from here on writers wait for them. */
+/** Above this CPU utilization, the CPUs are the bottleneck for writers. */
 const BUSY_SHARE_MAX = 0.7;
 
 export class CacheAllowance {
@@ -23,7 +24,7 @@ export class CacheAllowance {
     this.#countedMs = clock.monotonicMs();
   }
 
-  /** False: there is not that much or no time for it, and nothing is taken. */
+  /** Returns false, and takes nothing, if the budget is too small or the CPUs are busy. */
   take(bytes: number): boolean {
     const nowMs = this.#clock.monotonicMs();
     const refilled = (this.#bytesMax * (nowMs - this.#countedMs)) / REFILL_MS;

@@ -1,11 +1,14 @@
-// Group commit: the one way by which shards become visible, move or vanish.
+// Group commit. Every shard that is added, moved or deleted passes through this pipeline, in which concurrent
+// callers share fsyncs. shard-writer.ts has written the `.seg` file before, and publisher.ts updates the
+// index in the last step.
 //
-// Owns: the order of the steps, sharing them between concurrent callers. Refuses: writing to the `.seg` file, and the index (publisher.ts).
 // Invariants:
-//   C1. Per shard: fsync of the `.seg` file, then its sidecar entry and fsync, then its publication. No step begins before
-//       the one before it is durable. An inline shard is part of its sidecar entry and skips the first step.
-//   C2. Batches keep their order. The steps may run side by side, each for one batch at a time.
-//   C3. A failed fsync is never asked again on the same file: its segment is poisoned, the commits in it fail.
+//   C1. A shard takes three steps: fsync of the `.seg` file, write and fsync of its sidecar entry, and
+//       publication in the index. A step begins only when the previous one is durable. An inline shard is
+//       part of its sidecar entry and skips the first step.
+//   C2. Batches stay in order. The steps may run concurrently, each on one batch at a time.
+//   C3. A failed fsync is never retried, because the kernel may have dropped the dirty pages. The segment is
+//       poisoned and its pending commits fail.
 
 import { present } from '../../core/assert.ts';
 import { bodyBuffers } from '../../core/buffer-pool.ts';
@@ -29,7 +32,7 @@ import { encodeEntry, entryBytes, rowBytes } from '../format/sidecar-row.ts';
 
 /** Operations in one batch; bounds the time the first of them waits for the last. */
 const BATCH_MAX = 1024;
-/** So many wait for nobody else: what their batch costs is little for each of them. */
+/** With this many commits queued, the batch is not delayed: its cost per commit is already small. */
 const CROWD = 8;
 
 export interface CommitRequest {
@@ -122,17 +125,18 @@ export class Committer {
   }
 
   async #run(): Promise<void> {
-    // Whoever is answered by one batch comes back in the same turn: all of them share the next one.
+    // The callers of one batch all return in the same event loop turn. Waiting for its end lets them share
+    // the next batch.
     await endOfTurn();
     while (this.#commits.length + this.#deletes.length > 0) {
-      // A batch that would wait after its first step waits before it, and grows meanwhile.
+      // Wait for the second step before forming the batch, so that the batch grows meanwhile.
       await this.#rowsFree;
       const waitMs = this.#commits.length < CROWD ? this.#parts.company.waitMs() : 0;
       if (waitMs > 0) await this.#parts.clock.sleep(waitMs);
       await this.#batch(this.#commits.splice(0, BATCH_MAX), this.#deletes.splice(0, BATCH_MAX));
       await endOfTurn();
     }
-    // In the same step as the last look at the queues: a later caller finds the loop at rest and starts it.
+    // Cleared synchronously with the last check of the queues, so a later caller restarts the loop.
     this.#busy = false;
   }
 
@@ -152,7 +156,7 @@ export class Committer {
     this.#indexFree = this.#publish(persisted, deletes);
   }
 
-  /** Spares hopeless commits the trouble; the publication decides. */
+  /** Rejects commits of existing keys early to save their I/O. The publisher makes the final decision. */
   #refuseKnown(commits: readonly CommitTask[]): readonly CommitTask[] {
     return commits.filter((task) => {
       const { expects, identity } = task.request;
@@ -271,7 +275,7 @@ function placedExtent({ extent, record }: CommitRequest, entryOffset: number): F
   return { format, segment, offset, isInline, shardNumber, lengthBytes, keyEpoch, salt };
 }
 
-/** Looked at before every step: another batch may have lost the segment meanwhile. */
+/** Checked before every step, because another batch may have poisoned the segment. */
 function handlesOf({ handles, poison }: Segment): SegmentHandles {
   if (poison !== undefined) throw poison;
   if (handles === undefined) throw new PredastoreError('store-closed', 'the store is closed');

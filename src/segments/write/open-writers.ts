@@ -1,6 +1,5 @@
-// Writers that were begun and have not ended. One whose owner forgot it would hold its extent, and with it a segment, for ever.
-//
-// Owns: finding those without progress. Refuses: timers (compaction asks at every pass).
+// Tracks open shard writers and aborts those that make no progress. A leaked writer would otherwise pin its
+// extent, and with it a segment, forever. There is no timer: the compactor runs the check at every pass.
 
 import { WRITER_IDLE_TIMEOUT_MS } from '../../core/limits.ts';
 

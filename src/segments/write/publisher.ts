@@ -1,13 +1,19 @@
-// The last step of a commit: shards become visible, move or vanish in the index (docs/decisions/0015-late-index.md).
+// The last step of a commit, which adds, moves or removes shards in the index. committer.ts has made their
+// fragments and sidecar rows durable before.
 //
-// Owns: when the index is written, and the marks of the sidecars. Refuses: making fragments and rows durable (committer.ts).
+// To save syncs, the index rows of new shards are kept in memory and written in batches
+// (docs/decisions/0015-late-index.md). For each sidecar that takes new shards the index stores a mark: the
+// offset from which crash recovery scans for rows that the index lacks.
+//
 // Invariants:
-//   U1. One publication at a time, in the order of the calls: what it looks up in the index is still true when it is applied.
-//   U2. Only a new shard is acknowledged before the index on the disk has it, and only when its row lies behind a mark that is
-//       on the disk: a start finds it there (index/late-rows.ts).
-//   U3. Every other change waits until those shards are in the index, and moves the marks behind all rows that were published: no
-//       start brings back what was deleted.
-//   U4. A move takes the place of exactly the row it was read from; a shard that was deleted, replaced or moved meanwhile stays so.
+//   U1. Publications run one at a time, in call order, so their index lookups are still valid when they are
+//       applied.
+//   U2. Only a new shard is acknowledged before the index on disk has it, and only if its row comes after a
+//       durable mark. Recovery finds it there (index/late-rows.ts).
+//   U3. Every other change waits until those shards are in the index, and moves the marks past all published
+//       rows, so recovery never restores a deleted shard.
+//   U4. A move replaces only the row that it was read from. It has no effect on a shard that was deleted,
+//       replaced or moved meanwhile.
 
 import { messageOf } from '../../core/errors.ts';
 import type { ShardKey } from '../../core/shard-key.ts';
@@ -26,13 +32,18 @@ import {
 } from '../index/shard-index.ts';
 import type { SegmentSet } from './segment-set.ts';
 
-/** The index is written when new shards have waited so long for it, or so many of them: a start reads that much of the sidecars. */
+/**
+ * Late rows are written to the index at this age or count. This bounds how much of the sidecars recovery must
+ * scan.
+ */
 export interface Lateness {
   readonly msMax: number;
   readonly rowsMax: number;
 }
 
-/** What the index has to say of a key for its new row to be put: nothing, whatever it says, or exactly this extent. */
+/**
+ * The precondition for writing a row: the key is absent, no condition, or the key has exactly this extent.
+ */
 export type Expectation =
   | { readonly kind: 'absent' }
   | { readonly kind: 'anything' }
@@ -68,7 +79,7 @@ export class Publisher {
   readonly #marks = new Map<number, number>();
   /** Segments that surely have a mark on the disk. */
   #marked: ReadonlySet<number> = new Set();
-  /** The line is short: the committer hands in one batch at a time. */
+  /** The queue stays short, because the committer submits one batch at a time. */
   readonly #turns = new Limiter(1, Infinity);
   #timer: Timer | undefined;
 
@@ -76,7 +87,7 @@ export class Publisher {
     this.#parts = parts;
   }
 
-  /** The shards first, then the deletes. Where it rejects, nobody knows what became of them. */
+  /** Applies the shards and then the deletes. If it rejects, their outcome is unknown. */
   publish(shards: readonly DurableShard[], deletes: readonly (readonly ShardKey[])[]): Promise<Publication> {
     return this.#turns.run(() => this.#publish(shards, deletes));
   }
@@ -95,7 +106,7 @@ export class Publisher {
     deletes: readonly (readonly ShardKey[])[],
   ): Promise<Publication> {
     const { index, segments, lateness } = this.#parts;
-    // Before anything is decided: it takes the marks of full segments away.
+    // Must run before planning, because it removes the marks of retired segments.
     if (index.lateRows >= lateness.rowsMax) await this.#catchUp();
     const plan = new IndexPlan({
       find: (key) => index.get(key),
@@ -137,7 +148,7 @@ export class Publisher {
     try {
       await this.#write(change);
     } catch (error) {
-      // Nobody knows how it ended; the index does.
+      // The outcome is unknown, so reload the totals from the index.
       segments.adopt(index.count());
       throw error;
     }
@@ -154,7 +165,7 @@ export class Publisher {
     try {
       await this.#catchUp();
     } catch (error) {
-      this.#parts.logger.error('the index lacks new shards: the next commit or start puts them in', {
+      this.#parts.logger.error('failed to write new shards to the index; a later commit or the next start will add them', {
         reason: messageOf(error),
       });
     }
@@ -179,17 +190,20 @@ export class Publisher {
     }
   }
 
-  /** A damaged row did not say whose bytes died with it: without a new count its segment would be kept for ever. */
+  /**
+   * Recomputes all totals after a corrupt row was removed. Its segment is unknown and would otherwise never
+   * be removed.
+   */
   async #recount(): Promise<void> {
     const { index, segments, logger } = this.#parts;
-    logger.warn('a damaged index row was removed, the segments are counted anew');
+    logger.warn('removed a damaged index row; recomputing the segment totals');
     try {
       const counted = index.recount();
       const totals = new Map([...segments.all()].map(({ number }) => [number, totalsIn(counted, number)]));
       await this.#write({ ...NO_CHANGE, totals });
       this.#adopt(totals);
     } catch (error) {
-      logger.error('the segments cannot be counted', { reason: messageOf(error) });
+      logger.error('failed to recompute the segment totals', { reason: messageOf(error) });
     }
   }
 }

@@ -1,15 +1,18 @@
-// All segments of a data directory.
+// Manages the segments of a data directory: creates and removes their files, reserves extents in the active
+// segments, and counts the readers and writers that pin each segment.
 //
-// Owns: birth and death of segment files, the active segment and its write position, who holds on to a segment.
-// Refuses: what is written into an extent, when an extent becomes readable.
 // Invariants:
-//   G1. Extents do not overlap: a reservation is one synchronous step of the position.
-//   G2. A segment number is durable in the state and in the index before its file exists, and never used again.
-//   G3. A segment is unlinked only when no row of the index, no reader and no writer needs it. Nobody waits for readers.
-//   G4. Every process begins a new segment; it never appends to a file that another process wrote. What lies behind the last
-//       synced byte of an old file is unknown, and 6 fsyncs per start are cheaper than finding out.
+//   G1. Extents never overlap, because a reservation advances the write position in one synchronous step.
+//   G2. A segment number is durable in the state file and in the index before its files exist, and is never
+//       reused.
+//   G3. A segment is removed only when no index row, reader or writer needs it. No operation waits for
+//       readers.
+//   G4. A process never appends to a file that another process wrote; it starts a new segment. The contents
+//       of an old file after its last synced byte are unknown, and 6 fsyncs per start cost less than checking
+//       them.
 //   G5. Every segment has its own key, derived from a random salt.
-//   G6. A start removes a segment only if the rows of the index, and not just its totals, say that nothing in it is alive.
+//   G6. At startup a segment is removed only if the index rows, not just the totals, show that it has no live
+//       shard.
 
 import { join } from 'node:path';
 import { present } from '../../core/assert.ts';
@@ -51,9 +54,9 @@ export interface SegmentSetParts {
 }
 
 /**
- * What is written side by side in one segment: new shards, or shards that compaction moves. What survived a compaction tends to
- * survive the next one; among new shards it would be moved again and again. New shards that go past the page cache are
- * apart, too: Linux does not keep both ways into one file in order.
+ * The kinds of shards that get separate active segments. Shards moved by compaction tend to live long, and
+ * would be moved repeatedly if mixed with new ones. Direct I/O is separate too, because Linux does not order
+ * direct and buffered writes to one file.
  */
 export type Lane = 'new' | 'direct' | 'moved';
 
@@ -138,7 +141,7 @@ export class SegmentSet {
     return segment;
   }
 
-  /** Takes room for a shard of `lengthBytes`; paid back with `releaseWriter`. */
+  /** Reserves space for a shard of `lengthBytes`. The caller must call `releaseWriter`. */
   async reserve(lengthBytes: number, wanted: Lane): Promise<Reservation> {
     const { segmentBytesMax, inlineBytesMax } = this.#parts;
     const bytes = extentBytes({ format: 2, lengthBytes });
@@ -160,7 +163,9 @@ export class SegmentSet {
     }
   }
 
-  /** Gives an extent back that was never offered to a commit: the position returns when nothing follows it. */
+  /**
+   * Returns an extent that was never submitted for commit. Its space is reused only if no extent follows it.
+   */
   giveBack({ segment, isInline, offset, bytes }: Reservation): void {
     if (isInline) return;
     if (segment.end === offset + bytes && !segment.retired) segment.end = offset;
@@ -198,14 +203,14 @@ export class SegmentSet {
   /** After a failed fsync: what was not synced before may be gone, although later syncs would succeed. */
   poison(segment: Segment, cause: PredastoreError): void {
     segment.poison ??= cause;
-    this.#parts.logger.error('a segment failed to sync and is given up', {
+    this.#parts.logger.error('a segment failed to sync and accepts no more writes; check the disk', {
       segment: segment.number,
       reason: cause.message,
     });
     this.retire(segment);
   }
 
-  /** Closes or removes a segment when its time has come. Called whenever something about it changed. */
+  /** Closes or removes a segment that is no longer needed. Called after every change of its state. */
   settle(segment: Segment): void {
     if (segment.writers > 0) return;
     if (segment.isDead && segment.extentBytes >= this.#activeReclaimBytes()) this.#shut(segment);
@@ -217,7 +222,7 @@ export class SegmentSet {
     }
   }
 
-  /** Takes over what the index says, after a commit of which nobody knows how it ended. */
+  /** Reloads the totals from the index, at startup or after a commit with an unknown outcome. */
   adopt(count: LiveCount): void {
     for (const segment of this.#segments.values()) segment.totals = totalsIn(count, segment.number);
   }
@@ -274,7 +279,7 @@ export class SegmentSet {
       await onDisk('syncing the segment directory', files.syncDirectory(directory));
     } catch (error) {
       await Promise.all(opened.map((file) => file.close()));
-      this.#inBackground('removing a stillborn segment', this.#unlink(number));
+      this.#inBackground('removing a partly created segment', this.#unlink(number));
       throw error;
     }
     const data = present(opened[0], 'segment');
@@ -307,7 +312,7 @@ export class SegmentSet {
     const names = await onDisk('listing segments', files.readdir(directory));
     for (const name of names) {
       if (parseSegmentFileName(name) === undefined)
-        logger.warn('a foreign file lies among the segments', { name });
+        logger.warn('ignoring an unknown file in the segment directory', { name });
     }
     for (const number of segmentNumbersIn(names)) {
       if (number >= state.current.nextSegment)
@@ -344,7 +349,7 @@ export class SegmentSet {
         header !== undefined &&
         (header.segment !== segment || !header.storeId.equals(state.current.storeId))
       ) {
-        logger.warn('a segment file belongs somewhere else', { segment });
+        logger.warn('a segment file header names another segment or store', { segment });
       }
       return { end, header };
     } finally {

@@ -1,4 +1,5 @@
-// One segment: a file of extents and its sidecar, as the process sees them.
+// The file names and the in-memory state of one segment, which consists of a `.seg` file of extents and a
+// sidecar.
 
 import { join } from 'node:path';
 import { systemCodeOf, type PredastoreError } from '../../core/errors.ts';

@@ -1,7 +1,9 @@
-// Shard numbers order the writes of one shard key, so that a rebuild of the index can tell which one is the latest.
+// Allocates shard numbers. They order the writes of one shard key, so that an index rebuild can find the
+// latest.
 //
-// A number is handed out only after a high-water mark above it is durable, and a start continues at that mark. Numbers repeat after
-// a restore from a backup. That is harmless, because no nonce or key depends on them.
+// A number is issued only after a high-water mark above it is durable, and a restart continues from that
+// mark. Numbers can repeat after a restore from a backup. That is harmless, because no nonce or key depends
+// on them.
 
 import type { StateFile } from '../format/state-file.ts';
 

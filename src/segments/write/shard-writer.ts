@@ -1,7 +1,9 @@
-// Seals one shard and writes it into its extent. An inline shard stays in memory, and the committer writes it with its row.
+// Splits one shard into fragments, encrypts them and writes them to the shard's extent. An inline shard stays
+// in memory until the committer writes it with its row. The committer makes the shard durable and visible.
 //
-// Owns: cutting bytes into fragments; one window being filled and at most one being sealed and on its way to the disk.
-// Refuses: durability and visibility (the committer). A writer is used by one caller, one call at a time.
+// Fragments are written in batches called windows. While one window is being filled, at most one other is
+// being encrypted and written, which bounds memory and provides backpressure. Calls to a writer must not
+// overlap.
 
 import { assert } from '../../core/assert.ts';
 import { bodyBuffers } from '../../core/buffer-pool.ts';
@@ -125,7 +127,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   async #write(chunk: Uint8Array): Promise<void> {
     const { lengthBytes } = this.#extent;
     if (this.#received + chunk.length > lengthBytes) {
-      throw new PredastoreError('body-too-long', `${this.name} goes on past its ${lengthBytes} bytes`);
+      throw new PredastoreError('body-too-long', `${this.name} is longer than its declared ${lengthBytes} bytes`);
     }
     this.#received += chunk.length;
     let at = 0;
@@ -188,7 +190,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   }
 
   async abandon(): Promise<void> {
-    this.#failure ??= new PredastoreError('cancelled', `${this.name} was given up: it made no progress`);
+    this.#failure ??= new PredastoreError('cancelled', `writing ${this.name} was aborted: it made no progress`);
     await this.abort();
   }
 

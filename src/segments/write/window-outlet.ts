@@ -1,8 +1,10 @@
-// How the sealed windows of one shard get into its extent: through the page cache, or past it (docs/decisions/0013-direct-io.md).
+// Writes the encrypted windows of one shard to its extent, through the page cache or with direct I/O
+// (docs/decisions/0013-direct-io.md).
 //
-// Invariants of the way past the cache:
-//   O1. Only whole pages are written, each once, and none that another extent has a part of.
-//   O2. What lies behind the last fragment in its page is zeros: the memory of a window held other people's data before.
+// Invariants of direct I/O:
+//   O1. Only whole pages are written, each once, and no page is shared with another extent.
+//   O2. The rest of the page after the last fragment is zeroed, because a pooled buffer may contain the data
+//       of other requests.
 
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -10,7 +12,10 @@ import { PAGE_BYTES, type DirectWrites } from '../../platform/files.ts';
 import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, extentBytes, runBytes, type Extent } from '../format/extent.ts';
 import type { Segment, SegmentHandles } from './segment.ts';
 
-/** Room is taken so far ahead of the bytes: a sender that announces much and sends little holds no more of the disk. */
+/**
+ * Space is preallocated only this far ahead, so a sender that announces much and sends little holds no more
+ * disk.
+ */
 const ALLOCATION_BYTES = 8 * 1024 * 1024;
 
 export interface WindowOutlet {
@@ -37,7 +42,7 @@ export function wholePages(bytes: number): number {
 }
 
 class DirectOutlet implements WindowOutlet {
-  /** Each write is a journey to the disk. */
+  /** Larger than usual, because every direct write waits for the disk. */
   readonly fragments = 4 * WINDOW_FRAGMENTS;
   readonly #segment: Segment;
   readonly #direct: DirectWrites;
@@ -54,7 +59,7 @@ class DirectOutlet implements WindowOutlet {
     this.#bytes = extentBytes(extent);
   }
 
-  /** The window lies in its pages of memory as it will in those of the file. */
+  /** Returns a window that has the same page alignment in memory as it will have in the file. */
   take(first: number): Buffer {
     const bytes = Math.min(this.fragments * FRAGMENT_BYTES, this.#bytes - first * FRAGMENT_BYTES);
     const memory = bodyBuffers.take(bytes + 3 * PAGE_BYTES);
