@@ -1,12 +1,14 @@
-// Whether a node is worth a call: a state machine without clock or I/O.
+// The circuit breaker of one remote node: a state machine without clock or I/O that decides whether
+// operations may be sent to the node.
 //
-//   up ──(cannot be opened, or two stalls in a row)──▶ down ──(probe answered)──▶ suspect ──(probe or operation answered)──▶ up
-//                                                       ▲                              │
-//                                                       └──(cannot be opened, stall)───┘
+//   up ──(open fails, or two stalls in a row)──▶ down ──(probe answered)──▶ suspect ──(any answer)──▶ up
+//                                                 ▲                            │
+//                                                 └───(open fails, or stall)───┘
 //
 // Invariants:
-//   B1. `down`: no operation is admitted. `suspect`: one at a time. `up`: all.
-//   B2. Only a probe or an orderly restart leads out of `down`: a late answer to an old operation does not.
+//   B1. `down` admits no operation, `suspect` one at a time, and `up` all.
+//   B2. Only an answered probe or a restart after a graceful shutdown ends `down`. A late reply to an old
+//       operation does not.
 
 import type { NodeCondition } from './shard-client.ts';
 
@@ -55,7 +57,7 @@ export class CircuitBreaker {
     this.#become(this.#condition === 'down' ? 'suspect' : 'up');
   }
 
-  /** It was down by its own word, and is back by its own word. */
+  /** The node announced its shutdown earlier and has now announced its restart. */
   restarted(): void {
     this.#stalls = 0;
     this.#become('up');
@@ -66,7 +68,7 @@ export class CircuitBreaker {
     this.#become('down');
   }
 
-  /** An operation made no progress. Says whether the node is now given up. */
+  /** An operation made no progress. Returns whether the node is now `down`. */
   stalled(): boolean {
     this.#stalls += 1;
     if (this.#condition !== 'up' || this.#stalls >= STALLS_MAX) this.#become('down');

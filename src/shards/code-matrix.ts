@@ -1,7 +1,8 @@
-// The matrices of the code: which combination of shards gives which shard.
+// Builds the Reed–Solomon matrices for encoding and for reconstruction.
 //
-// `V[r][c] = r^c`, `E = V · inverse(V[0..K-1])`: systematic Vandermonde, byte-compatible with Backblaze JavaReedSolomon and
-// klauspost/reedsolomon `New(k, m)`. Part of the disk format; parity rows do not depend on M, so M may be raised later.
+// The code is systematic Vandermonde: `V[r][c] = r^c`, `E = V · inverse(V[0..K-1])`. It is byte-compatible
+// with Backblaze JavaReedSolomon and with `New(k, m)` of klauspost/reedsolomon, and it is part of the disk
+// format. The parity rows do not depend on M, so M may be raised later.
 
 import { assert, present } from '../core/assert.ts';
 import { invertMatrix, multiplyMatrices, power, type Matrix } from './galois-field.ts';

@@ -1,4 +1,4 @@
-// What the rest of the store knows of Reed–Solomon. The codec behind it is WASM-SIMD with a pure-JS fallback.
+// The interface of the erasure code, implemented by reed-solomon.ts.
 
 export interface ErasureCode {
   readonly k: number;

@@ -1,12 +1,12 @@
-// Multiplies a matrix with cells: the one loop over bytes of the erasure code.
+// The inner loop of the erasure code, which multiplies a matrix by cells in GF(2^8). There are three kernels,
+// in order of preference: the native core, WASM SIMD, and plain JavaScript. reed-solomon.ts supplies the
+// matrices.
 //
-// Owns: the WASM-SIMD instance of this thread and its fixed memory, the calls of the native core, and the plain JavaScript loop for engines
-// without SIMD.
-// Refuses: knowing what the matrix means (reed-solomon.ts).
 // Invariants:
-//   E1. All kernels give the same bytes (test/property/shards).
-//   E2. Memory is fixed: cells are worked off in slices of SLICE_BYTES, however long they are.
-//   E3. A call is synchronous and leaves nothing in the memory that a later call relies on, except `#loaded`.
+//   E1. All kernels produce the same bytes (test/property/shards).
+//   E2. Memory use is constant: the WASM kernel processes cells of any length in slices of SLICE_BYTES.
+//   E3. Calls are synchronous. No call relies on what an earlier one left in WASM memory, except for the
+//       tables of `#loaded`.
 
 import { assert, present } from '../core/assert.ts';
 import { SHARDS_MAX } from '../core/limits.ts';

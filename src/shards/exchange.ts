@@ -1,10 +1,11 @@
-// One conversation over one stream: sending and exact reading, every wait bounded by progress. Used by both ends.
+// Sends and receives the bytes of one request and its reply on a stream, with an idle timeout on the waits.
+// Both the client and the server use it. wire-format.ts defines what the bytes mean.
 //
-// Owns: the stream and the unread rest of its last portion. Refuses: what the bytes mean (wire-format.ts).
 // Invariants:
-//   X1. A body that is shorter or longer than announced is `peer-protocol`; nothing is ever padded or dropped.
-//   X2. Memory is one portion of the stream plus what `take` was asked for.
-//   X3. After `close` the stream is settled: both directions have ended, or it was aborted.
+//   X1. A body that is shorter or longer than announced fails with `peer-protocol`. It is never padded or
+//       truncated.
+//   X2. An exchange buffers at most one chunk of the stream, plus the bytes requested from `take`.
+//   X3. After `close`, either both directions of the stream have ended or the stream has been aborted.
 
 import { bodyBuffers } from '../core/buffer-pool.ts';
 import { PredastoreError, wrapError } from '../core/errors.ts';
@@ -18,7 +19,7 @@ export class Exchange {
   readonly #watch: IdleWatch;
   readonly #watchReads: boolean;
   #rest: Uint8Array = NOTHING;
-  /** What the last portion was cut from. */
+  /** The pooled buffer that contains the last chunk. */
   #lent: Uint8Array | undefined;
   #spoken = false;
   #sendingEnded = false;
@@ -91,14 +92,14 @@ export class Exchange {
     return rest.subarray(0, limitBytes);
   }
 
-  /** Makes sure that the other end has said all it was to say. */
+  /** Waits for the end of the stream, and throws `peer-protocol` if more bytes arrive. */
   async expectEnd(): Promise<void> {
     while (this.#rest.length === 0 && !this.#receivingEnded) {
       const chunk = await this.#read();
       if (chunk === null) this.#receivingEnded = true;
       else this.#rest = chunk;
     }
-    if (this.#rest.length > 0) throw new PredastoreError('peer-protocol', 'bytes after the end');
+    if (this.#rest.length > 0) throw new PredastoreError('peer-protocol', 'unexpected bytes after the end of the message');
   }
 
   /** Reads and forgets until the other end stops: at most `limitBytes`, and no longer than the watch allows in one go. */
@@ -124,7 +125,7 @@ export class Exchange {
     }
   }
 
-  /** Lets go: silently when both directions have ended, by aborting with `reason` otherwise. */
+  /** Stops the timeout, and aborts the stream with `reason` unless both directions have ended cleanly. */
   close(reason: Error): void {
     this.#watch.close();
     if (!this.#sendingEnded || !this.#receivingEnded || this.#broken) this.#stream.abort(reason);

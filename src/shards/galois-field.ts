@@ -1,7 +1,7 @@
-// Arithmetic in GF(2^8) with polynomial 0x11D and generator 2, and small matrices over it.
+// Arithmetic in GF(2^8) with polynomial 0x11D and generator 2, and on small matrices over that field.
+// erasure-kernel.ts handles bulk data.
 //
-// Owns: the field and its linear algebra. Refuses: bytes in bulk (erasure-kernel.ts).
-// These numbers are part of the disk format: parity written with another polynomial cannot be read back.
+// These parameters are part of the disk format: parity written with another polynomial cannot be decoded.
 
 import { assert, present } from '../core/assert.ts';
 

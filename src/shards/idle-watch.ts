@@ -1,9 +1,11 @@
-// Bounds how long we wait for the other end, by progress.
+// The idle timeout of one operation. It calls `onStall` when the peer has made no progress for too long, and
+// uses a single timer that is armed on demand.
 //
-// Owns: one lazily armed timer per operation. Refuses: what a stall means (its `onStall` says).
 // Invariants:
-//   I1. Only time spent waiting counts: neither a slow caller of ours nor a late event loop makes a peer look stalled.
-//   I2. Waiting is forgiven when SHARD_PROGRESS_BYTES have moved or a step is complete, so that dripping does not help.
+//   I1. Only time spent waiting for the peer counts. Neither a slow local caller nor event loop lag makes a
+//       peer appear stalled.
+//   I2. The timeout is reset only when SHARD_PROGRESS_BYTES have been transferred or a protocol step is
+//       complete, so a peer cannot avoid it by trickling bytes.
 //   I3. `onStall` is called at most once, and never after `close`.
 
 import { SHARD_PROGRESS_BYTES } from '../core/limits.ts';
@@ -59,7 +61,7 @@ export class IdleWatch {
     if (this.#movedBytes >= SHARD_PROGRESS_BYTES) this.step();
   }
 
-  /** A step of the protocol is complete: what was waited so far is forgiven, and from now on `limitMs` holds. */
+  /** A protocol step is complete: resets the timeout and sets it to `limitMs`. */
   step(limitMs = this.#limitMs): void {
     this.#limitMs = limitMs;
     this.#waitedMs = 0;

@@ -1,9 +1,11 @@
-// The one pooled connection to a node: dialled on first use, dialled again when it is gone.
+// The shared connection to one node. It is established on first use and again after it was lost. Connecting
+// and opening a stream both have a timeout. node-link.ts decides what a failure means for the health of the
+// node.
 //
-// Owns: dialling (single-flight, bounded) and opening streams (bounded). Refuses: judging the node (node-link.ts).
 // Invariants:
-//   C1. At most one connection per node is kept and at most one is being dialled.
-//   C2. A connection or stream that opens after its time limit is closed at once.
+//   C1. For each node there is at most one connection, and at most one connection attempt that callers wait
+//       for.
+//   C2. A connection or stream that opens after its timeout is closed immediately.
 
 import { PredastoreError, wrapError } from '../core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS } from '../core/limits.ts';
@@ -14,7 +16,7 @@ import type { Logger } from '../platform/log.ts';
 import type { PeerAddress, PeerId, Transport } from '../transport/transport.ts';
 import type { TransportConnection, TransportStream } from '../transport/transport.ts';
 
-/** A process takes longer to die and come back. */
+/** Shorter than any process restart. */
 const RESTART_MS = 500;
 
 /** Where a node is, and who it must prove to be. */
@@ -37,7 +39,7 @@ export class NodeConnection {
   readonly #settings: NodeConnectionSettings;
   #connection: TransportConnection | undefined;
   #dialling: Promise<TransportConnection> | undefined;
-  /** Has the dial under way begin again. */
+  /** Restarts the current connection attempt. */
   #dialAgain: (() => void) | undefined;
   #failDial: ((reason: Error) => void) | undefined;
   #heardMs = -Infinity;
@@ -86,7 +88,10 @@ export class NodeConnection {
     this.#heardMs = this.#settings.clock.monotonicMs();
   }
 
-  /** The node has just started. UDP tells nobody of that: what went to its last process, or to none, would be waited for to the end. */
+  /**
+   * The node has just started. UDP does not signal that, so requests sent to its previous process would wait
+   * until they time out.
+   */
   returned(): void {
     this.#wasLost = false;
     if (this.#settings.clock.monotonicMs() - this.#heardMs > RESTART_MS) this.drop();
@@ -109,7 +114,7 @@ export class NodeConnection {
   async #openOn(connection: TransportConnection): Promise<TransportStream> {
     const opening = connection.openStream();
     const timeout = (): Error =>
-      new PredastoreError('peer-stalled', `node ${this.#settings.node} opens no stream`);
+      new PredastoreError('peer-stalled', `timed out opening a stream to node ${this.#settings.node}`);
     try {
       return await within(this.#settings.clock, PEER_OPEN_TIMEOUT_MS, opening, timeout);
     } catch (error) {
@@ -138,7 +143,7 @@ export class NodeConnection {
     if (location === undefined) throw new PredastoreError('peer-unreachable', `node ${node} has no address`);
     const connecting = transport.connect(location.address, location.peerId);
     const timeout = (): Error =>
-      new PredastoreError('peer-unreachable', `node ${node} takes too long to connect`);
+      new PredastoreError('peer-unreachable', `timed out connecting to node ${node}`);
     const outdated = new Promise<undefined>((resolve, reject) => {
       this.#failDial = reject;
       this.#dialAgain = () => resolve(undefined);

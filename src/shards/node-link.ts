@@ -1,12 +1,13 @@
-// Everything we know of one node as a peer: its connection, whether it is worth a call, and the probes that find out.
+// Tracks the health of one remote node and admits operations to it. A link combines the connection, the
+// circuit breaker and the health probes. remote-peer.ts implements the operations.
 //
-// Owns: admission of operations, the circuit breaker, the probe loop. Refuses: the protocol of operations (remote-peer.ts).
 // Invariants:
-//   L1. At most SHARD_OPERATIONS_PER_NODE_MAX operations run; the next one is `overloaded` at once. There is no line: an
-//       operation that waits here while it holds streams of other nodes could lock up with its mirror image.
-//   L2. While the node is not `up` exactly one probe loop runs; it stops with `close`.
-//   L3. A busy connection that opens no more streams while bytes still move is not down: opening is tried again, for at
-//       most SHARD_IDLE_TIMEOUT_MS, and then `overloaded`.
+//   L1. At most SHARD_OPERATIONS_PER_NODE_MAX operations run at once; any more fail with `overloaded`. There
+//       is no queue, because two operations that each waited for one node while holding streams to the other
+//       could deadlock.
+//   L2. While the node is not `up`, exactly one probe loop runs. `close` stops it.
+//   L3. A connection that cannot open a stream but still transfers data is busy, not down. Opening is retried
+//       until SHARD_IDLE_TIMEOUT_MS has passed, and then fails with `overloaded`.
 
 import { PredastoreError, wrapError } from '../core/errors.ts';
 import {
@@ -116,7 +117,7 @@ export class NodeLink {
       } catch (error) {
         if (this.#isClosing() || this.pulse.lastMs <= startedMs) throw this.#notOpened(error);
         if (lagFree(this.clock).monotonicMs() >= deadlineMs) {
-          throw new PredastoreError('overloaded', `node ${this.node} opens no more streams`, error);
+          throw new PredastoreError('overloaded', `node ${this.node} is too busy to accept more streams`, error);
         }
       }
     }
@@ -128,7 +129,7 @@ export class NodeLink {
     this.#breaker.answered();
   }
 
-  /** An operation stalled. The second in a row costs the connection, the first one a quick check. */
+  /** An operation stalled. The first stall triggers a probe; a second in a row also drops the connection. */
   stalled(): void {
     if (this.#breaker.stalled()) this.#connection.drop();
     this.#probe();
@@ -142,7 +143,10 @@ export class NodeLink {
     this.#probe();
   }
 
-  /** The node says that it has just started: one that was given up is asked at once, and one that stopped in order is believed. */
+  /**
+   * The node announced its start. After a graceful shutdown it is `up` immediately; otherwise the next probe
+   * runs now.
+   */
   returned(): void {
     if (this.#hasStopped) this.#breaker.restarted();
     this.#hasStopped = false;
@@ -213,7 +217,8 @@ export class NodeLink {
       await this.#exchangePing(await this.#connection.openStream());
       return true;
     } catch (error) {
-      // A connection too busy for a ping is alive all the same. Of a node that is down, readers may still take what came before.
+      // A connection that is too busy for a ping is still alive. That does not hold for a `down` node:
+      // readers may be consuming buffered data.
       if (this.condition !== 'down' && this.pulse.lastMs > startedMs) return true;
       this.#logger.debug('probe failed', { error });
       this.#connection.drop();
@@ -222,7 +227,7 @@ export class NodeLink {
   }
 
   async #exchangePing(stream: TransportStream): Promise<void> {
-    const silent = new PredastoreError('peer-stalled', `node ${this.node} answers no ping`);
+    const silent = new PredastoreError('peer-stalled', `node ${this.node} did not answer a ping`);
     const watch = new IdleWatch({
       clock: this.clock,
       limitMs: PEER_OPEN_TIMEOUT_MS,

@@ -1,6 +1,6 @@
-// The shard client of a node: every other node over the transport, this very process without it.
-//
-// Owns: one link per node, made on first use. Refuses: knowing who is a member (the caller's `resolve` does).
+// Implements ShardClient. Operations on the local node are direct calls. Those on other nodes use the
+// transport, through one link per node that is created on first use. The caller's `resolve` defines the
+// cluster membership.
 
 import { createShardClientMetrics, type ShardClientMetrics } from './operation-metrics.ts';
 import { NodeLink } from './node-link.ts';
@@ -136,8 +136,8 @@ class NodeShardClient implements ShardClient {
       node,
       onCondition: (condition) => this.#metrics.condition(node, condition),
     });
-    // Whoever comes late is refused as by every other link, and dials nobody.
-    if (this.#closed) supervise(link.close(), this.#options.logger, 'closing a link that came late');
+    // A link created after `close` rejects operations like all others, and never connects.
+    if (this.#closed) supervise(link.close(), this.#options.logger, 'closing a link created after shutdown');
     this.#metrics.condition(node, 'up');
     const remote = { link, peer: new RemotePeer(link, this.#metrics.recorder(node)) };
     this.#nodes.set(node, remote);

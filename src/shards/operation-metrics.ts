@@ -1,4 +1,5 @@
-// What the shard client tells the metrics registry: operations by node, kind and outcome, their latency, node conditions.
+// The metrics of the shard client: operations by node, kind and outcome, their latency, and the health of
+// nodes.
 
 import { LATENCY_BUCKETS_S, type Metrics } from '../platform/metrics.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -26,11 +27,11 @@ export function createShardClientMetrics(metrics: Metrics): ShardClientMetrics {
   );
   const seconds = metrics.histogram(
     'predastore_shard_operation_seconds',
-    'Time from the start of a remote shard operation to its end',
+    'Duration of shard operations on remote nodes',
     LATENCY_BUCKETS_S,
     ['node', 'operation'],
   );
-  const up = metrics.gauge('predastore_shard_node_up', '1 up, 0.5 suspect, 0 down', ['node']);
+  const up = metrics.gauge('predastore_shard_node_up', 'Health of a remote node as seen by the shard client: 1 up, 0.5 suspect, 0 down', ['node']);
   const inFlight = metrics.gauge(
     'predastore_shard_operations_in_flight',
     'Running shard operations on remote nodes',

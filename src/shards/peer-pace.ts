@@ -1,19 +1,20 @@
-// How fast a node answers reads, and when it is time to ask another one as well. Slow is not dead: this decides preferences,
-// the circuit breaker decides admission.
+// Tracks the read latency of one node and decides when to send a hedged read to another node. Latency only
+// affects which nodes are preferred; the circuit breaker decides which are usable. Callers supply all times.
 //
-// Owns: the latest latencies of one node. Refuses: time (callers measure) and asking anybody.
 // Invariants:
-//   A1. The hedge delay follows the live 95th percentile and stays between HEDGE_MIN_MS and HEDGE_MAX_MS.
-//   A2. Hedges are at most a tenth of the answers, plus one a second: when everything is slow, asking twice does not help.
-//   A3. A slow node is tried again every TRIAL_MS; one answer makes it an ordinary one.
-//   A4. That a node is late is forgotten FORGET_MS after its last answer: a node that is avoided for it gives no new ones.
+//   A1. The hedge delay follows the recent 95th percentile and stays between HEDGE_MIN_MS and HEDGE_MAX_MS.
+//   A2. Hedged reads are limited to a tenth of the replies plus one per second, with bursts of BUDGET_MAX.
+//       When all nodes are slow, duplicate requests do not help.
+//   A3. A slow node is tried again every TRIAL_MS, and one reply clears its slow status.
+//   A4. The median latency of a node expires FORGET_MS after its last reply, because a node that is avoided
+//       produces no new samples.
 
 import { SHARD_READ_STALL_MS } from '../core/limits.ts';
 
 const SAMPLES = 128;
 /** The percentile is computed anew after so many answers. */
 const REFRESH = 16;
-/** Below this a hedge would chase the scheduler. */
+/** Shorter delays would trigger hedged reads on scheduling jitter. */
 const HEDGE_MIN_MS = 25;
 const HEDGE_MAX_MS = SHARD_READ_STALL_MS;
 /** Before anything is known of a node. */
@@ -70,7 +71,10 @@ export class PeerPace {
     return this.#isForgotten(nowMs) ? undefined : this.#p50Ms;
   }
 
-  /** Others are to be asked first. Says no once in a while, so that somebody finds out whether it still is. */
+  /**
+   * Whether other nodes should be preferred. Returns false once per TRIAL_MS, so that the node is measured
+   * again.
+   */
   isSlow(nowMs: number): boolean {
     if (this.#unanswered < SLOW_AFTER) return false;
     if (nowMs - this.#triedMs < TRIAL_MS) return true;

@@ -1,4 +1,4 @@
-// The bytes of a download as its reader pulls them.
+// Adapts a pull-based source of shard data to an async iterable.
 
 /** What a source answers when it has no more. */
 export const NO_MORE_BYTES: IteratorResult<Uint8Array, undefined> = { done: true, value: undefined };

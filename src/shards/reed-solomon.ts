@@ -1,7 +1,9 @@
-// The erasure code of the store: systematic Reed–Solomon over GF(2^8), any K ≥ 1, M ≥ 0, K + M ≤ SHARDS_MAX.
+// The erasure code of the store: systematic Reed–Solomon over GF(2^8), for any K ≥ 1 and M ≥ 0 with K + M ≤
+// SHARDS_MAX. There is one instance for each (K, M), with a bounded cache of reconstruction matrices.
+// objects/layout.ts divides objects into stripes and cells.
 //
-// Owns: one code per (K, M) and its bounded cache of rebuild matrices. Refuses: layout (objects/layout.ts) and I/O.
-// It is inline, synchronous arithmetic: a stripe takes less time than waking another thread (scripts/bench/erasure.ts).
+// The arithmetic runs synchronously on the calling thread, because a stripe takes less time than waking
+// another thread (scripts/bench/erasure.ts).
 
 import { assert, present } from '../core/assert.ts';
 import { SHARDS_MAX } from '../core/limits.ts';

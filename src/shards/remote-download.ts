@@ -1,9 +1,10 @@
-// A range of a shard on its way from a remote node, pulled by its reader.
+// Streams a byte range of a shard from a remote node, at the speed of its reader.
 //
 // Invariants:
-//   D1. Exactly the range, or a throw: the end is checked before the last portion is handed out.
-//   D2. One portion is in our hands at a time; everything else waits behind the credit of the stream.
-//   D3. Cancelled, failed or complete, the stream is let go of at once.
+//   D1. The reader gets exactly the range or an error. The end of the stream is verified before the last
+//       chunk is returned.
+//   D2. Only one chunk is buffered here. The flow control of the stream holds back the rest.
+//   D3. The stream is released as soon as the download completes, fails or is cancelled.
 
 import { PredastoreError } from '../core/errors.ts';
 import type { Exchange } from './exchange.ts';
@@ -33,7 +34,7 @@ export class RemoteDownload implements ShardDownload {
 
   cancel(): void {
     if (this.#operation.ended) return;
-    this.#failure = this.#operation.fail(new PredastoreError('cancelled', 'the download was given up'));
+    this.#failure = this.#operation.fail(new PredastoreError('cancelled', 'the download was cancelled'));
   }
 
   async #next(): Promise<IteratorResult<Uint8Array, undefined>> {

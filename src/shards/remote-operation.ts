@@ -1,10 +1,11 @@
-// One operation on a remote node, from admission to its single end: what all kinds have in common.
+// The life cycle that all operations on a remote node share: admission, stream, idle timeout, reply status
+// and metrics. remote-peer.ts, remote-upload.ts and remote-download.ts implement the individual operations.
 //
-// Owns: the admission, the stream's exchange, the measurement. Refuses: what is said (remote-peer.ts and its kin).
 // Invariants:
-//   O1. However an operation ends, it ends once: admission given back, watch stopped, stream settled, outcome counted.
-//   O2. An answer, even a refusal, is good news about the node; a stall is bad news; a lost stream is no news (the
-//       connection itself tells).
+//   O1. An operation ends exactly once, whatever the outcome. It then releases its admission, stops its
+//       timeout, closes its stream and records its metrics.
+//   O2. The circuit breaker counts any reply as a success, even an error reply, and a stall as a failure. A
+//       broken stream counts as neither, because the connection reports its own loss.
 
 import { PredastoreError, errorCodeOf, isPredastoreError, wrapError } from '../core/errors.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../core/limits.ts';
@@ -23,7 +24,10 @@ import type { Admission } from './circuit-breaker.ts';
 import type { NodeLink } from './node-link.ts';
 import type { OperationRecorder } from './operation-metrics.ts';
 
-/** The end of a conversation that went well; never seen by anybody, a stream that has ended is not aborted. */
+/**
+ * The close reason of a successful operation. It is never reported, because a stream that has ended is not
+ * aborted.
+ */
 const FINISHED = new PredastoreError('cancelled', 'finished');
 
 export class RemoteOperation {
@@ -63,7 +67,9 @@ export class RemoteOperation {
     return this.#converse(await this.#link.openStream(), watchReads);
   }
 
-  /** Where a stream is at hand, a request leaves before its caller goes on: the other end works meanwhile. */
+  /**
+   * Opens a stream synchronously if one is available, so that the peer can work while the caller continues.
+   */
   openAtOnce(): Exchange | undefined {
     const stream = this.#link.streamAtHand();
     return stream && this.#converse(stream, true);
@@ -78,7 +84,7 @@ export class RemoteOperation {
     });
     const exchange = new Exchange(stream, watch, watchReads);
     this.#exchange = exchange;
-    if (this.#ended) exchange.close(new PredastoreError('cancelled', 'given up while the stream was opened'));
+    if (this.#ended) exchange.close(new PredastoreError('cancelled', 'cancelled while the stream was being opened'));
     return exchange;
   }
 
@@ -134,7 +140,7 @@ export class RemoteOperation {
   }
 }
 
-/** The other end's own reason, where it gave one with its abort, is worth more than the fact of the abort. */
+/** Prefers the reason that the peer sent with its abort to the generic `stream-aborted`. */
 function explain(node: number, error: unknown): PredastoreError {
   if (isPredastoreError(error) && error.code === 'stream-aborted' && isPredastoreError(error.cause)) {
     return new PredastoreError(error.cause.code, `node ${node}: ${error.cause.message}`, error);

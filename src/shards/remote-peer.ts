@@ -1,4 +1,5 @@
-// A remote node as a ShardPeer: the client's side of shard protocol v1, one stream per operation.
+// The client side of shard protocol v1. It implements ShardPeer for a remote node, with one stream per
+// request.
 
 import { PredastoreError } from '../core/errors.ts';
 import { SHARD_KEYS_PER_REQUEST_MAX } from '../core/limits.ts';
@@ -55,7 +56,7 @@ export class RemotePeer implements ShardPeer {
       }
       const shardBytes = decodeShardLength(await exchange.take(GET_REPLY_BYTES - 1));
       if (shardBytes < range.end)
-        throw new PredastoreError('shard-corrupt', 'the shard is shorter than asked');
+        throw new PredastoreError('shard-corrupt', 'the shard is shorter than the requested range');
       const rangeBytes = range.end - range.start;
       const download = new RemoteDownload(operation, exchange, { shardBytes, rangeBytes });
       if (rangeBytes === 0) await download.complete();
@@ -117,7 +118,7 @@ export class RemotePeer implements ShardPeer {
 
   async #reply(operation: RemoteOperation, exchange: Exchange, replyBytes: number): Promise<Uint8Array> {
     if ((await operation.status(exchange)) === 'absent') {
-      throw new PredastoreError('peer-protocol', `a ${operation.kind} is answered with absent`);
+      throw new PredastoreError('peer-protocol', `unexpected status "absent" in the reply to a ${operation.kind}`);
     }
     const reply = await exchange.take(replyBytes);
     await exchange.expectEnd();

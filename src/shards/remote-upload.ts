@@ -1,10 +1,13 @@
-// A shard on its way to a remote node.
+// Uploads one shard to a remote node.
 //
-// A small shard is kept until its commit and leaves as one write: request, data, record and end. A large one is streamed,
-// with an ear on the reply, because a node that is full says so at once and not after a gigabyte.
+// A small shard is buffered until its commit and sent in one write: request, data, record and end of stream.
+// A large shard is streamed while the reply is already being read, so that an early error such as a full disk
+// stops the upload immediately.
+//
 // Invariants:
-//   U1. Nothing is opened before there is something to send, so that a slow body holds no stream.
-//   U2. The record is sent only after exactly the announced bytes; otherwise the node never commits.
+//   U1. No stream is opened until there is something to send, so waiting for a slow body holds no stream.
+//   U2. The record is sent only after exactly the announced number of bytes. Without the record the node
+//       never commits.
 
 import { assert } from '../core/assert.ts';
 import { PredastoreError } from '../core/errors.ts';
@@ -72,7 +75,7 @@ export class RemoteUpload implements ShardUpload {
   }
 
   abort(reason: Error): void {
-    const cancelled = new PredastoreError('cancelled', 'the upload was given up', reason);
+    const cancelled = new PredastoreError('cancelled', 'the upload was cancelled', reason);
     this.#failure ??= cancelled;
     this.#held = [];
     this.#operation.fail(cancelled);
@@ -100,7 +103,7 @@ export class RemoteUpload implements ShardUpload {
   #listenEarly(exchange: Exchange): void {
     const early = this.#listen(exchange).then(
       () => {
-        if (!this.#committing) this.#fail(new PredastoreError('peer-protocol', 'answered before the end'));
+        if (!this.#committing) this.#fail(new PredastoreError('peer-protocol', 'the node replied before the upload ended'));
       },
       (error: unknown) => this.#fail(error),
     );
@@ -109,7 +112,7 @@ export class RemoteUpload implements ShardUpload {
 
   async #readReply(exchange: Exchange): Promise<PutReceipt> {
     const status = await this.#operation.status(exchange);
-    if (status === 'absent') throw new PredastoreError('peer-protocol', 'an upload is answered with absent');
+    if (status === 'absent') throw new PredastoreError('peer-protocol', 'unexpected status "absent" in the reply to an upload');
     const [flags = 0] = await exchange.take(PUT_REPLY_BYTES - 1);
     await exchange.expectEnd();
     return decodePutFlags(flags);

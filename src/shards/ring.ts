@@ -1,12 +1,12 @@
-// The placement ring: which nodes an object prefers, in which order.
+// The placement ring, which gives each object an order of preferred nodes. It uses consistent hashing with
+// virtual nodes and spreads shards over failure domains. objects/write/placement.ts skips the nodes that are
+// down. Readers find shards through the object record, never through the ring.
 //
-// Owns: consistent hashing with virtual nodes, and spreading over failure domains. Refuses: knowing who is up
-// (objects/write/placement.ts) and finding what was written (readers use the object record, never the ring).
 // Invariants:
-//   R1. The order depends on epoch-independent input only: node ids, weights, domains and the object's hash.
-//   R2. Every node appears exactly once; no domain appears for the n-th time before every other domain had n-1 turns
-//       or ran out of nodes.
-//   R3. When a node joins or leaves, the other nodes keep their order among themselves, as far as domains permit.
+//   R1. The order depends only on node ids, weights, domains and the hash of the object, not on the epoch.
+//   R2. Every node appears exactly once. No domain appears for the n-th time until every other domain has
+//       appeared n-1 times or has no nodes left.
+//   R3. When a node joins or leaves, the other nodes keep their relative order as far as the domains permit.
 
 import { createHash } from 'node:crypto';
 import { assert, present } from '../core/assert.ts';

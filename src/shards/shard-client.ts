@@ -1,7 +1,8 @@
-// Moving one shard to or from a node, by the node's id. The contract that `objects/` builds on.
+// The interface through which `objects/` transfers shards to and from nodes, addressed by node id.
 //
-// Every failure is a PredastoreError: `peer-unreachable`, `peer-stalled`, `store-full`, `shard-corrupt`, … A node that
-// hangs, drips, lies or dies costs at most the bounds in core/limits.ts.
+// Every failure is a PredastoreError, such as `peer-unreachable`, `peer-stalled`, `store-full` or
+// `shard-corrupt`. The limits in core/limits.ts bound the cost of a node that hangs, trickles bytes, violates
+// the protocol or crashes.
 
 import type { ByteRange } from '../core/body.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -45,7 +46,10 @@ export interface ShardDescription {
   readonly record: Uint8Array;
 }
 
-/** `down`: the circuit breaker is open, calls fail at once; `suspect`: one probe at a time is let through. */
+/**
+ * `down`: the circuit breaker is open and calls fail immediately. `suspect`: one operation at a time is
+ * admitted.
+ */
 export type NodeCondition = 'up' | 'suspect' | 'down';
 
 export interface ShardClient {
@@ -61,7 +65,7 @@ export interface ShardClient {
   condition(node: NodeId): NodeCondition;
   /** Its connection was lost and is being dialled again: calls are let through, and wait for that. */
   isRedialled(node: NodeId): boolean;
-  /** How fast a node answers reads. Who reads tells it. */
+  /** The read latency of a node. Readers record their samples in it. */
   pace(node: NodeId): PeerPace;
   /** A write made no progress at a node within the bound of the caller: one step towards giving the node up. */
   stalled(node: NodeId): void;

@@ -1,5 +1,5 @@
-// One node as seen by whoever moves shards: the same operations whether it is far away (remote-peer.ts) or this
-// very process (storage/stored-shards.ts). The wire protocol is one implementation calling another.
+// The shard operations of one node. remote-peer.ts implements them for a remote node, and
+// storage/stored-shards.ts for the local one. The wire protocol forwards calls from the first to the second.
 
 import type { ByteRange } from '../core/body.ts';
 import type { ShardKey } from '../core/shard-key.ts';

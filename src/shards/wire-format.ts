@@ -1,9 +1,9 @@
-// The bytes of shard protocol v1: headers of requests and replies (docs/formats.md).
+// Encodes and decodes the requests and replies of shard protocol v1 (docs/formats.md), and enforces their
+// size limits. exchange.ts handles streams and timeouts.
 //
-// Owns: layout and static bounds, in both directions. Refuses: streams and time (exchange.ts).
 // Invariants:
-//   W1. Decoding bytes from outside throws `peer-protocol` or succeeds; nothing else, whatever the bytes.
-//   W2. Decoding allocates in proportion to bytes received, never to numbers read from them.
+//   W1. Whatever bytes a peer sends, decoding either succeeds or throws `peer-protocol`.
+//   W2. Decoding allocates memory in proportion to the bytes received, never to a length that they claim.
 
 import { assert } from '../core/assert.ts';
 import { ERROR_CATALOGUE, PredastoreError, type ErrorCode } from '../core/errors.ts';
