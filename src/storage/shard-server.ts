@@ -1,11 +1,13 @@
-// The QUIC face of a node: answers shard protocol v1 from the node's own shards.
+// The server side of shard protocol v1. It handles each stream that a peer opens, over QUIC or TLS, and
+// serves the request from the local shards (stored-shards.ts).
 //
-// Owns: every stream that peers open towards us, from its first byte to its end. Refuses: the engine (stored-shards.ts).
 // Invariants:
-//   V1. A request is answered exactly once: with its result, with an error reply, or, once bytes of a result have left, by
-//       aborting the stream with the reason.
-//   V2. A peer that hangs, drips, lies or dies costs one stream for a bounded time; nothing it began becomes visible.
-//   V3. A commit happens only after exactly the announced bytes, the record and the end of the request.
+//   V1. A request is answered exactly once, with its result or with an error reply. If part of the result has
+//       already been sent, an error aborts the stream instead.
+//   V2. A peer that hangs, trickles bytes, violates the protocol or crashes holds a stream for a bounded
+//       time, and its incomplete uploads never become visible.
+//   V3. A shard is committed only after exactly the announced bytes, the record and the end of the request
+//       have arrived.
 
 import { bodyBuffers } from '../core/buffer-pool.ts';
 import { errorCodeOf, errorOf, messageOf, PredastoreError } from '../core/errors.ts';
@@ -266,9 +268,12 @@ async function deliverLarge(download: ShardDownload, rangeBytes: number, exchang
 }
 
 const WRONG_LENGTH = (): Error =>
-  new PredastoreError('internal', 'the store read another length than asked for');
+  new PredastoreError('internal', 'the store returned a different number of bytes than requested');
 
-/** Tells the peer why, unless it is too late for words, and bears with what it is still sending for a while. */
+/**
+ * Sends an error reply if nothing was sent yet, and discards a bounded amount of further input. Otherwise
+ * aborts the stream.
+ */
 async function refuse(exchange: Exchange, error: unknown): Promise<void> {
   const reason = error instanceof PredastoreError ? error : new PredastoreError('internal', messageOf(error));
   try {
@@ -283,7 +288,7 @@ async function refuse(exchange: Exchange, error: unknown): Promise<void> {
   }
 }
 
-/** Creates the storage face of a node over its engine. The caller closes the engine, after this server. */
+/** Creates the shard server of a node. The caller closes the storage engine after this server. */
 export function createShardServer(options: ShardServerOptions): ShardServer {
   return new StreamShardServer(options);
 }

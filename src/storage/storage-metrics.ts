@@ -1,4 +1,4 @@
-// What a storage node tells the metrics registry of the requests of its peers.
+// The metrics of the shard server: requests from peers, their latency, and transfers in flight.
 
 import { LATENCY_BUCKETS_S, type GaugeMetric, type Metrics } from '../platform/metrics.ts';
 
@@ -9,13 +9,13 @@ export interface StorageMetrics {
 }
 
 export function createStorageMetrics(metrics: Metrics): StorageMetrics {
-  const requests = metrics.counter('predastore_storage_requests_total', 'Shard requests of peers answered', [
+  const requests = metrics.counter('predastore_storage_requests_total', 'Shard requests from peers that this node answered', [
     'operation',
     'outcome',
   ]);
   const seconds = metrics.histogram(
     'predastore_storage_request_seconds',
-    'Time from the first byte of a shard request of a peer to the end of its answer',
+    'Duration of shard requests from peers, from the first byte to the end of the reply',
     LATENCY_BUCKETS_S,
     ['operation'],
   );

@@ -1,10 +1,11 @@
-// The shards of this node as a ShardPeer: the storage engine behind bounded concurrency.
+// Implements ShardPeer for the local node by putting concurrency limits in front of the storage engine.
+// Requests from peers (shard-server.ts) and from this process share the limits.
 //
-// Owns: the places of running operations, from admission to their end. Refuses: the wire (shard-server.ts) and the disk.
 // Invariants:
-//   P1. An operation holds one place until it has ended; beyond the places and their line it is `overloaded`.
-//       A large transfer can last as long as its slow client does, so it takes no place that a small one needs.
-//   P2. Whatever goes wrong with an upload, its writer is aborted: no extent stays reserved for nobody.
+//   P1. An operation holds one slot until it ends. When the slots and their queue are full, it fails with
+//       `overloaded`. Large transfers have separate slots, because a slow client can hold one for a long
+//       time.
+//   P2. The writer of a failed upload is always aborted, so its extent is never leaked.
 
 import { PredastoreError, wrapError } from '../core/errors.ts';
 import { SHARD_COALESCE_BYTES } from '../core/limits.ts';
@@ -69,7 +70,7 @@ export class StoredShards implements ShardPeer {
       }
       if (range.end > reader.stat.lengthBytes) {
         reader.close();
-        throw new PredastoreError('shard-corrupt', 'the shard is shorter than the range asked for');
+        throw new PredastoreError('shard-corrupt', 'the shard is shorter than the requested range');
       }
       return { kind: 'found', download: new StoredDownload(reader, release, this.#logger) };
     } catch (error) {
@@ -135,7 +136,7 @@ class StoredUpload implements ShardUpload {
   }
 
   abort(reason: Error): void {
-    this.#giveUp(new PredastoreError('cancelled', 'the upload was given up', reason));
+    this.#giveUp(new PredastoreError('cancelled', 'the upload was cancelled', reason));
   }
 
   async #call<T>(work: () => Promise<T>): Promise<T> {
@@ -153,7 +154,7 @@ class StoredUpload implements ShardUpload {
   #giveUp(reason: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = reason;
-    supervise(this.#abortWriter(), this.#logger, 'giving back an extent');
+    supervise(this.#abortWriter(), this.#logger, 'releasing an extent');
   }
 
   async #abortWriter(): Promise<void> {
@@ -196,7 +197,7 @@ class StoredDownload implements ShardDownload {
 
   async #next(): Promise<IteratorResult<Uint8Array, undefined>> {
     if (this.#state === 'complete') return NO_MORE_BYTES;
-    if (this.#state === 'cancelled') throw new PredastoreError('cancelled', 'the download was given up');
+    if (this.#state === 'cancelled') throw new PredastoreError('cancelled', 'the download was cancelled');
     this.#chunks ??= this.#reader.bytes()[Symbol.asyncIterator]();
     try {
       const step = await this.#chunks.next();
