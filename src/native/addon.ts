@@ -1,13 +1,15 @@
-// The native core, where there is one for this machine: a Node-API addon made from `core/` (docs/decisions/0018-native-core.md).
+// Finds, verifies and loads the native core, and declares its types. The core is a Node-API addon built from
+// the Rust crate in `core/` (docs/decisions/0018-native-core.md).
 //
-// Owns: finding it, its types. Each entry point has a twin in TypeScript that gives the same bytes; whoever calls one has the other.
+// The core is optional. Callers must check `nativeCore` and fall back to an implementation that produces the
+// same bytes. Direct I/O and HTTP over QUIC have no fallback and are unavailable without the core.
 
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 
-/** A data key inside the core, with the end of its nonces. */
+/** A handle to an AES-256-GCM key inside the core. */
 export interface SealKey {
   readonly isSealKey: true;
 }
@@ -35,19 +37,19 @@ export interface QuicEndpoint {
   readonly isQuicEndpoint: true;
 }
 
-/** What an endpoint is to those at the other end. */
+/** The role of an endpoint towards its peers. */
 export const QuicRole = {
   /** A member of the cluster, which dials others. */
   MEMBER: 0,
-  /** One that others dial, too. */
+  /** A member that also accepts connections. */
   LISTENING_MEMBER: 1,
-  /** Dials whom the given authorities vouch for, as HTTPS does. */
+  /** A client that verifies servers against the given CA certificates, as HTTPS does. */
   VISITOR: 2,
-  /** Shows a certificate of HTTPS to anybody. */
+  /** A server that presents an HTTPS certificate to any client. */
   HOST: 3,
 } as const;
 
-/** What is asked of an endpoint. Each has a connection and a stream where it is about one, else 0. */
+/** Commands to an endpoint. The connection and stream arguments are 0 where they do not apply. */
 export const QuicOrder = {
   /** Ends everything; CLOSED follows. */
   CLOSE: 0,
@@ -61,9 +63,9 @@ export const QuicOrder = {
   /** The same; WRITTEN follows when QUIC has taken all that was written so far. */
   WRITE_AND_TELL: 5,
   FINISH: 6,
-  /** Gives up both directions. */
+  /** Aborts both directions. */
   RESET: 7,
-  /** Gives up reading; what was written still arrives. */
+  /** Stops reading; data already written is still delivered. */
   STOP: 8,
   /** Reads nothing more until READ. */
   PAUSE: 9,
@@ -100,12 +102,12 @@ export interface Md5Thread {
   readonly isMd5Thread: true;
 }
 
-/** An MD5 on its way. */
+/** A running MD5 hash. */
 export interface Md5 {
   readonly isMd5: true;
 }
 
-/** A TCP port where threads of the core end TLS. */
+/** A TCP listener whose TLS is terminated by threads of the core. */
 export interface Front {
   readonly isFront: true;
 }
@@ -113,11 +115,13 @@ export interface Front {
 export const FrontEvent = {
   /** The last one. */
   CLOSED: 0,
-  /** A client has shaken hands: the descriptor of a plain socket; address, port and version of TLS (12 or 13). */
+  /**
+   * A handshake completed: the descriptor of a plaintext socket; address, port and TLS version (12 or 13).
+   */
   ARRIVED: 1,
   /** A handshake failed: an index of HANDSHAKE_REASONS; the address and a description. */
   REFUSED: 2,
-  /** What was lent is free again: sent (1), or the connection is gone. */
+  /** The core has released the body buffer: it was sent (1), or the connection is gone. */
   WRITTEN: 3,
   /** Node.js has to do a handshake: the descriptor of the TCP socket; the bytes already read from it. */
   HANDED_OVER: 4,
@@ -165,7 +169,7 @@ export const FrontWrite = {
 
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
-/** Of the entry points below; `core/src/lib.rs` has the same. */
+/** The version of the interface below. It must equal the one in `core/src/lib.rs`. */
 const EDITION = 9;
 
 export interface NativeCore {
@@ -180,9 +184,12 @@ export interface NativeCore {
   limitUnsent(descriptor: number): void;
   /** 32 bytes of key. */
   sealKey(key: Uint8Array): SealKey;
-  /** -1, or twice the place in the run of the first corrupt fragment, and one more where its header was right. */
+  /**
+   * Returns -1 on success. Otherwise returns 2 × the position of the first corrupt fragment in the run, plus
+   * 1 if its header was intact.
+   */
   fragments(...run: FragmentArguments): number;
-  /** The same on Node's thread pool; nobody touches the window meanwhile. */
+  /** As `fragments`, on Node's thread pool. The caller must not touch the window until it resolves. */
   fragmentsBeside(...run: FragmentArguments): Promise<number>;
   newCrc64nvme(): Checksum;
   /** Takes bytes into a checksum, and writes what it is now into the 8 bytes of `sum`. */
@@ -194,10 +201,16 @@ export interface NativeCore {
    * source goes on with zeros.
    */
   multiply(result: Uint8Array, source: Uint8Array, products: Uint8Array, adds: 0 | 1): void;
-  /** Starts the thread; `listener` hears a ticket when its bytes are in their hash. The process may end meanwhile. */
+  /**
+   * Starts the thread, which does not keep the process alive. `listener` gets a ticket once its bytes are
+   * hashed.
+   */
   md5Start(listener: (ticket: number) => void): Md5Thread;
   md5New(): Md5;
-  /** Nobody changes the bytes until the listener hears the ticket. It never hears 0: a later one of the same hash stands for that. */
+  /**
+   * The bytes must not change until the listener gets the ticket. Ticket 0 is never reported; a later ticket
+   * of the same hash implies it.
+   */
   md5Update(thread: Md5Thread, hash: Md5, ticket: number, bytes: Uint8Array): void;
   /** Writes 16 bytes, once everything is in the hash. */
   md5Finish(hash: Md5, digest: Uint8Array): void;
@@ -211,7 +224,10 @@ export interface NativeCore {
     refusal: Uint8Array,
   ): Front;
   frontPort(front: Front): number;
-  /** What new connections are shown, in PEM; throws if rustls does not support it. Empty: Node.js gets them. */
+  /**
+   * Sets the certificates and key (PEM) for new connections; throws if rustls does not support them. Empty:
+   * Node.js gets the connections.
+   */
   frontSecure(front: Front, certificates: Uint8Array, key: Uint8Array, version: number): void;
   /** Sends 576 KiB at most to a client, one write at a time. One of FrontWrite. */
   frontWrite(front: Front, line: number, head: Uint8Array, body: Uint8Array): number;
@@ -235,7 +251,7 @@ export interface NativeCore {
   quicPort(endpoint: QuicEndpoint): number;
   /** The number of the new connection; CONNECTED or LOST follows. A visitor wants `name` in the certificate. */
   quicConnect(endpoint: QuicEndpoint, ip: string, port: number, name: string): number;
-  /** What a host shows to who comes from now on. Empty: their handshakes fail. */
+  /** Sets the certificates and key that a host presents to new clients. Empty: their handshakes fail. */
   quicSecure(endpoint: QuicEndpoint, certificates: Uint8Array, key: Uint8Array): void;
   /** Carried out by the next `quicFlush` at the latest. Four buffers at most. */
   quicOrder(
@@ -247,26 +263,29 @@ export interface NativeCore {
   ): void;
   /** Carries out the orders: on this thread, unless the endpoint has `heavy` work, or had some a moment ago. */
   quicFlush(endpoint: QuicEndpoint, heavy: 0 | 1): void;
-  /** Fills `into` with the next bytes of the DATA that is being told. */
+  /** Fills `into` with the next bytes of the current DATA event. */
   quicTake(endpoint: QuicEndpoint, into: Uint8Array): void;
   /** Reads from position `high` × 2³² + `low` as far as the file is in memory. -1: its file system does not say. */
   readCached(descriptor: number, into: Uint8Array, high: number, low: number): number;
   /** 1: the file is written past the page cache from now on. 0: its file system is not suited to that. */
   beginDirect(descriptor: number): 0 | 1;
-  /** Gives a file room on the disk. `range`: position and length, 8 bytes each, big-endian. Resolves with 0, or the system's error. */
+  /**
+   * Preallocates disk space. `range`: position and length, 8 bytes each, big-endian. Resolves with 0 or the
+   * system's error.
+   */
   allocate(descriptor: number, range: Uint8Array): Promise<number>;
-  /** How many bytes lie before the first one that begins a page of 4 KiB. */
+  /** The number of bytes before the first 4 KiB page boundary in the buffer. */
   toNextPage(bytes: Uint8Array): number;
 }
 
-/** The name by which binaries for this machine go: `linux-x64-gnu`. */
+/** The platform name of this machine's binary, for example `linux-x64-gnu`. */
 export function platformName(): string {
   return `${process.platform}-${process.arch}${libcSuffix()}`;
 }
 
 function libcSuffix(): string {
   if (process.platform !== 'linux') return '';
-  // Else it asks a name server about every connection. The types lack it.
+  // Otherwise the report does a DNS lookup for every connection. The type definitions lack this property.
   Reflect.set(process.report, 'excludeNetwork', true);
   const report = process.report.getReport() as { header?: { glibcVersionRuntime?: string } };
   return report.header?.glibcVersionRuntime === undefined ? '-musl' : '-gnu';
@@ -293,7 +312,7 @@ export interface NativeCoreAbsence {
 const REMEDY = 'Install the package again, or run `npm run build:native` in a clone';
 
 function load(): NativeCore | NativeCoreAbsence {
-  // For tests, and to leave it out where it is suspected.
+  // For tests, and to rule the core out as the cause of a problem.
   if (process.env['PREDASTORE_NATIVE'] === 'off')
     return { reason: 'disabled', detail: 'PREDASTORE_NATIVE=off is set' };
   const name = `${platformName()}.node`;
@@ -327,7 +346,7 @@ function loadFile(path: string): NativeCore | NativeCoreAbsence {
 
 const outcome = load();
 
-/** Null where there is none, or none is wanted: then the twins do its work. */
+/** Null if the core is unavailable or disabled. */
 export const nativeCore = 'reason' in outcome ? null : outcome;
 /** Undefined if the core is loaded. */
 export const nativeCoreAbsence = 'reason' in outcome ? outcome : undefined;
