@@ -1,4 +1,5 @@
-// Addresses as they appear in the configuration: which ones other machines can dial.
+// Validates and classifies the host addresses in the configuration: listen addresses, and addresses that
+// other nodes connect to.
 
 import { isIP, isIPv4 } from 'node:net';
 import type { Section } from './section.ts';
@@ -43,7 +44,7 @@ export function dialHost(section: Section, key: string): string {
     listenHost(section, key) ??
     section.refuse(key, 'is missing', `Add ${key} = "<address the other nodes dial>".`);
   if (isWildcard(host)) {
-    section.refuse(key, `"${host}" names every machine`, 'Name the one address that the other nodes dial.');
+    section.refuse(key, `"${host}" is a wildcard address`, 'Use the address that other nodes connect to.');
   }
   return host;
 }

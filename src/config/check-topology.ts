@@ -1,4 +1,5 @@
-// Does the cluster that the file describes make sense as a whole?
+// Validates the cluster as a whole: enough storage nodes, at least one NATS server, and no duplicate peer ids
+// or listener addresses.
 
 import type { Config, NodeConfig } from './config.ts';
 import { natsNodes, storageNodes } from './config.ts';

@@ -1,8 +1,7 @@
-// What the configuration says once it is checked: plain, complete, frozen values.
+// Defines the validated configuration, which is plain frozen data with defaults applied, and queries on it.
 //
-// Owns: the shape of the configuration and the questions asked of it. Not here: reading files
-// (load-config.ts) and judging them (the parse-*.ts files). One file serves the whole cluster; which node a
-// process is comes from its flags.
+// load-config.ts reads the file, and the parse-*.ts files validate it. One file describes the whole cluster;
+// the flags of a process select which node it runs.
 
 import type { ObjectOwnership } from '../contracts/bucket-settings.ts';
 import { PredastoreError } from '../core/errors.ts';
@@ -18,7 +17,7 @@ export interface Config {
   readonly erasure: ErasureConfig;
   /** Counts changes of the set of storage nodes; kept with every blob. */
   readonly ringEpoch: number;
-  /** The machines stand in `[[host]]` entries: Spinifex writes the file, and reads it too. */
+  /** The file uses `[[host]]` entries, as written and read by Spinifex. */
   readonly hostEntries: boolean;
   /** Every node of the cluster in the order of their ids. */
   readonly nodes: readonly NodeConfig[];
@@ -33,11 +32,11 @@ export interface Config {
   readonly compaction: CompactionConfig;
   readonly segments: SegmentsConfig;
   readonly maintenance: MaintenanceConfig;
-  /** Where requests over HTTP are written down, one line of JSON for each: a path, or `-`; absent: nowhere. */
+  /** The JSON access log of HTTP requests: a path, or `-` for standard output. Absent: disabled. */
   readonly accessLog: { readonly file?: string };
-  /** Absent: the cluster seals all keys itself. */
+  /** Absent: the cluster wraps all KMS keys itself. */
   readonly vault?: VaultConfig;
-  /** Other stores that buckets may be copied to. */
+  /** Replication destinations. */
   readonly sites: readonly SiteConfig[];
   /** UDP port at which every node takes bodies of NATS clients over QUIC; absent: bodies go over NATS. */
   readonly quicTickets?: { readonly port: number };
@@ -75,7 +74,7 @@ export interface SiteConfig {
   readonly region: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
-  /** Authorities of its certificate; absent: those of the system. */
+  /** CA certificate file of the site. Absent: the system trust store. */
   readonly caFile?: string;
   /** The same as PEM text, for a site that was added at run time. */
   readonly ca?: string;
@@ -85,13 +84,13 @@ export interface SiteConfig {
   readonly buckets?: readonly string[];
   /** UDP port for copies over QUIC; absent: that of the endpoint. 0: none. */
   readonly quicPort?: number;
-  /** Absent: as fast as the line is. 0: nothing goes there outside of `fullSpeed`. */
+  /** Bandwidth limit. Absent: unlimited. 0: send only during `fullSpeed`. */
   readonly bytesPerSecondMax?: number;
   /** When the limit does not count; absent: it always does. */
   readonly fullSpeed?: DailyHours;
 }
 
-/** Every day, by the clock of the node: minutes after midnight. `end` is the first one that is out, and may be of the next day. */
+/** A daily window, in minutes after local midnight. `end` is exclusive and may fall on the next day. */
 export interface DailyHours {
   readonly start: number;
   readonly end: number;
@@ -119,9 +118,9 @@ export interface VaultConfig {
 }
 
 export interface SegmentsConfig {
-  /** Threads that seal and open large shards; zero: the main thread does. */
+  /** Above zero, the thread pool encrypts and decrypts large shards. The number itself is not used. */
   readonly sealWorkers: number;
-  /** A flood of large shards is written past the page cache. */
+  /** Use direct I/O for large shards under heavy load. */
   readonly directWrites: boolean;
 }
 
@@ -191,8 +190,8 @@ export interface CredentialConfig {
    */
   readonly everyAccount?: true;
   /**
-   * The key of Spinifex itself: every account and no policy came from the kind of the file, not from its
-   * words.
+   * Spinifex's system key. Its access to every account, without a policy, is implied by the `[[host]]`
+   * format rather than configured.
    */
   readonly systemKey?: true;
 }
@@ -226,7 +225,7 @@ export interface NatsConfig {
   readonly login: NatsLogin;
   /** How to log in to the system account of somebody else's NATS. */
   readonly system?: NatsLogin;
-  /** Reads go by the word of the stream's leader, though it may have been cut off. */
+  /** Reads trust the stream leader without confirmation, although it may be partitioned. */
   readonly believesLeader: boolean;
   readonly tls?: { readonly caFile?: string; readonly certFile?: string; readonly keyFile?: string };
   /** Whether embedded servers encrypt; absent: where one of them is not on a loopback address. */
@@ -262,7 +261,7 @@ export interface IamConfig {
 }
 
 export interface S3Config {
-  /** HTTPS; `false` serves plain HTTP on the same port, which only loopback addresses may do. */
+  /** HTTPS. `false` serves plain HTTP on the same port, with a warning unless the address is loopback. */
   readonly tls: boolean;
   readonly minTlsVersion: 'TLSv1.2' | 'TLSv1.3';
   /** A second, plain listener; `plainListenerOf` says where a node has it. */
@@ -285,7 +284,7 @@ export interface S3Config {
   readonly directCalls: boolean;
   /** The memory budget of transfers. Absent: it is derived from the node's memory limit. */
   readonly transferMemoryBytes?: number;
-  /** Addresses and ranges of proxies that are believed about who sent a request, and whether over TLS. */
+  /** Addresses and ranges of proxies that are trusted to report the client address and protocol. */
   readonly trustedProxies: readonly string[];
   /** Take keys of clients (SSE-C) over connections without TLS, where they can be read on the way. */
   readonly plainCustomerKeys: boolean;
@@ -314,7 +313,7 @@ export interface S3Config {
 }
 
 export interface CompactionConfig {
-  /** Pause between two looks for mostly dead segments; zero: only when the disk runs full. */
+  /** Time between checks for mostly dead segments; zero: only when the disk runs full. */
   readonly intervalMs: number;
   /** Bytes moved per second at most. */
   readonly bytesPerS: number;
@@ -340,19 +339,19 @@ export interface MaintenanceConfig {
   readonly orphans: { readonly enabled: boolean; readonly graceMs: number; readonly intervalMs: number };
   readonly lifecycle: {
     readonly enabled: boolean;
-    /** Between two looks whether a pass is due. */
+    /** Time between checks for a due pass. */
     readonly intervalMs: number;
     readonly deletionsPerSecondMax: number;
     /** For tests: how long a day of a rule is, without rounding to midnight. */
     readonly debugDayMs?: number;
   };
-  /** Copies of the metadata that a node keeps beside its view. */
+  /** Periodic metadata backups on each node. */
   readonly copies: {
     readonly enabled: boolean;
     readonly intervalMs: number;
-    /** How many stay. */
+    /** Number of backups to retain. */
     readonly keep: number;
-    /** Of records, before they are compressed. */
+    /** Measured before compression. */
     readonly bytesPerSecondMax: number;
   };
 }

@@ -1,13 +1,13 @@
-// Every setting that a configuration may have, and what is said of one that it may not.
+// Declares every setting with its default and description, and rejects unknown keys.
 //
-// The whole file is looked through before anything of it is read: a file with `regoin` is refused for that
-// word, and not that `region` is missing. A setting that is listed here and read nowhere is refused as well,
-// by `Section.finish`.
+// The check covers the whole file before any value is parsed, so a file with `regoin` is rejected for that
+// typo rather than for the missing `region`. `Section.finish` rejects a key that is declared here but that no
+// parser reads. The defaults here are documentation only; the parsers apply the real ones.
 
 import { nearestWord } from '../core/nearest-word.ts';
 import { isTable, refuseConfig, type Table } from './section.ts';
 
-/** A value: what holds without it (`-`: it has to be there; empty: nothing), and what it says. */
+/** A setting's default (`-` if it is required, empty if it has none) and its description. */
 type Value = readonly [usual: string, about: string];
 
 interface SettingTable {
@@ -20,77 +20,77 @@ export type Known = Value | SettingTable;
 
 const LIMITS: Readonly<Record<string, Value>> = {
   rate: ['', 'Requests per second.'],
-  burst: ['', 'Requests at once.'],
+  burst: ['', 'Maximum burst, in requests.'],
 };
-const IGNORED = 'Of the Go version: checked, and without effect.';
+const IGNORED = 'Go version only: validated and ignored.';
 
-/** All of them, in the order of docs/configuration.md, which is written from this. */
+/** Every setting. `npm run generate` writes the reference in docs/configuration.md from this, in order. */
 export const SETTINGS: Readonly<Record<string, Known>> = {
-  version: ['-', 'Format of this file: 1.'],
-  region: ['-', 'S3 region; clients sign for it.'],
+  version: ['-', 'Format version of this file: 1.'],
+  region: ['-', 'S3 region that clients sign requests for.'],
   transport: [
     '"quic"',
-    'How shards travel between nodes: "quic", or "tls" where UDP does not get through or the native core is not there.',
+    'Shard transport between nodes: "quic", or "tls" if UDP is blocked or QUIC is unavailable.',
   ],
   ring_epoch: [
     '1',
-    'Raise it by one when the storage nodes of this file change. `predastore node` does without.',
+    'Increment it when you change the storage nodes in this file. Not needed with `predastore node`.',
   ],
   rs: {
     about:
-      'Reed-Solomon: how many shards an object has, and how many of them may be lost. Objects keep what they were written with.',
+      'Reed-Solomon erasure coding. Changes apply to new objects only.',
     settings: {
-      data: ['-', 'Shards that hold the object.'],
+      data: ['-', 'Data shards per object.'],
       parity: [
         '-',
-        'Shards beside them, each on a node of its own: so many nodes may be lost. Both together: at most 32.',
+        'Parity shards per object: the number of nodes that may fail. data + parity is at most 32.',
       ],
-      degraded_writes: ['true', 'Acknowledge writes while nodes are down; what is missing is repaired.'],
+      degraded_writes: ['true', 'Accept writes while nodes are down, and repair the missing shards later.'],
       write_floor: [
-        'data, or data + 1 with parity of 2 and more',
-        'Durable shards that acknowledge a write.',
+        'data, or data + 1 if parity is 2 or more',
+        'Write quorum: shards that must be durable before a write is acknowledged.',
       ],
     },
   },
   db: {
-    about: 'NATS servers with JetStream that nodes run, an entry each. Metadata is on three of them.',
+    about: 'Embedded NATS servers with JetStream, one entry each. `[nats] replicas` of them replicate the metadata.',
     settings: {
-      id: ['-', 'The node that runs it.'],
-      host: ['-', 'Its address.'],
-      port: ['-', 'Port for clients, TCP; usually 4222.'],
-      cluster_port: ['port + 2000', 'Port for the other servers, TCP.'],
-      monitor_port: ['', 'Port of the monitoring pages of nats-server, on a loopback address.'],
+      id: ['-', 'ID of the node that runs the server.'],
+      host: ['-', 'Server address.'],
+      port: ['-', 'TCP port for clients, usually 4222.'],
+      cluster_port: ['port + 2000', 'TCP port for routes between servers.'],
+      monitor_port: ['', 'HTTP monitoring port of nats-server, on a loopback address.'],
     },
   },
   storage: {
-    about: 'Storage nodes, an entry each.',
+    about: 'Storage nodes, one entry each.',
     settings: {
-      id: ['-', 'The node, 1 to 65535.'],
-      host: ['-', 'Its address, as other nodes reach it.'],
-      port: ['-', 'Port for shards: UDP with "quic", TCP with "tls".'],
+      id: ['-', 'Node ID, 1 to 65535.'],
+      host: ['-', 'Address that other nodes connect to.'],
+      port: ['-', 'Shard port: UDP with "quic", TCP with "tls".'],
       weight: ['1', 'Share of the data relative to the others, 0.01 to 64.'],
-      domain: ['', 'What fails together with it, such as a rack: shards of an object go to different ones.'],
-      peer_id: ['', 'Fingerprint of its key; a node with another key does not start.'],
+      domain: ['', "Failure domain, such as a rack. An object's shards are spread across domains."],
+      peer_id: ['', 'Pinned public key. The node refuses to start with a different key.'],
     },
   },
   host: {
     about:
-      'The same nodes as the Go version writes them, instead of `db` and `storage` (docs/from-go-predastore.md).',
+      'The node layout of the Go version, an alternative to `db` and `storage` (docs/from-go-predastore.md).',
     settings: {
-      id: ['-', 'The node.'],
-      addr: ['-', 'Its address, as others reach it.'],
-      bind_addr: ['addr', 'Where it listens.'],
-      data_dir: ['', 'Its data directory, an absolute path.'],
-      tls_cert: ['', 'Certificate chain of its S3 endpoint.'],
-      tls_key: ['', 'The private key of that.'],
-      encryption_key: ['', 'Its encryption key.'],
+      id: ['-', 'Node ID.'],
+      addr: ['-', 'Address that other nodes connect to.'],
+      bind_addr: ['addr', 'Listen address.'],
+      data_dir: ['', 'Data directory, as an absolute path.'],
+      tls_cert: ['', 'Certificate chain of the S3 endpoint.'],
+      tls_key: ['', 'Private key for `tls_cert`.'],
+      encryption_key: ['', 'Encryption key file.'],
       node: {
-        about: 'The parts that it runs, an entry each.',
+        about: 'The roles of the host, one entry each.',
         settings: {
-          id: ['-', 'A number of its own.'],
+          id: ['-', 'Unique ID.'],
           role: ['-', '"gate" (S3), "meta" (NATS) or "blob" (shards).'],
-          port: ['-', 'Its port.'],
-          bind_addr: ['that of the host', 'Where a gate listens.'],
+          port: ['-', 'Listen port.'],
+          bind_addr: ["the host's bind_addr", 'Listen address of a gate.'],
         },
       },
     },
@@ -98,35 +98,35 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
   s3: {
     about: 'The S3 endpoint of every node.',
     settings: {
-      host: ["the node's address", 'Where it listens.'],
-      port: ['8443', 'Its port.'],
-      tls: ['true', 'HTTPS. Plain HTTP is for loopback addresses and trusted networks.'],
-      min_tls_version: ['"1.2"', 'Or "1.3", the default in files with [[host]] entries.'],
-      domains: ['[]', 'Virtual-hosted style: buckets as first label of these domains.'],
+      host: ["the node's address", 'Listen address.'],
+      port: ['8443', 'Listen port.'],
+      tls: ['true', 'Serve HTTPS. Use plain HTTP only on loopback addresses and trusted networks.'],
+      min_tls_version: ['"1.2"', 'Minimum TLS version: "1.2" or "1.3", the default in files with [[host]] entries.'],
+      domains: ['[]', 'Base domains for virtual-hosted-style requests (BUCKET.DOMAIN).'],
       path_style_hosts: [
         '[]',
-        'Names that never begin with a bucket (docs/proxies.md). "*", the default in files with [[host]] entries: all outside `domains`.',
+        'Host names that always use path-style requests (docs/proxies.md). "*", the default in files with [[host]] entries, matches all outside `domains`.',
       ],
-      http_port: ['', 'A second listener without TLS, for a proxy.'],
+      http_port: ['', 'Additional plain HTTP port, for a reverse proxy.'],
       http_host: [
         '"127.0.0.1"',
-        "Where that one listens; nodes that share a machine: each node's own address.",
+        'Listen address for `http_port`. Nodes that share a machine default to their own addresses.',
       ],
       quic_port: [
-        'that of `port`',
-        'UDP port where other sites may send copies over QUIC (docs/replication.md). 0: none.',
+        '`port`',
+        'UDP port for incoming replication over QUIC (docs/replication.md). 0 disables it.',
       ],
       trusted_proxies: [
         '[]',
-        'Who is believed in X-Forwarded-For and -Proto: addresses and ranges (docs/proxies.md).',
+        'Addresses and CIDR ranges whose X-Forwarded-For and -Proto headers are trusted (docs/proxies.md).',
       ],
-      metrics: ['true', 'Prometheus metrics at /-/metrics (docs/monitoring.md).'],
-      metrics_token_file: ['', 'A file with the bearer token for metrics that name buckets and accounts.'],
-      console: ['true', 'The page at /-/console, and what operators ask over HTTP (docs/security.md).'],
-      block_public_access: ['false', 'New buckets begin with a public-access block, as at AWS.'],
+      metrics: ['true', 'Serve Prometheus metrics at /-/metrics (docs/monitoring.md).'],
+      metrics_token_file: ['', 'File with the bearer token for per-bucket and per-account metrics.'],
+      console: ['true', 'Serve the web console at /-/console and the operator API over HTTP (docs/security.md).'],
+      block_public_access: ['false', 'Enable Block Public Access on new buckets, as AWS does.'],
       block_customer_keys: [
         'false',
-        'New buckets refuse SSE-C until PutBucketEncryption allows it, as at AWS since 2026.',
+        'New buckets reject SSE-C until PutBucketEncryption allows it, as on AWS since 2026.',
       ],
       explicit_replica_permission: [
         'false',
@@ -134,196 +134,196 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
       ],
       object_ownership: [
         '"BucketOwnerEnforced"',
-        'Of new buckets; "ObjectWriter" takes ACLs, for software from before 2023.',
+        'Object Ownership of new buckets. "ObjectWriter" enables ACLs, for software from before 2023.',
       ],
       signature_v2: [
         '"all"',
-        'Where Signature V2 is taken: "none", "presigned" (URLs and forms only) or "all".',
+        'Where Signature V2 is accepted: "none", "presigned" (URLs and forms only) or "all".',
       ],
-      plain_customer_keys: ['only without tls', 'Take SSE-C keys over plain HTTP too.'],
-      unlimited_list_accounts: ['[]', 'Accounts whose programs cannot page: they get listings whole.'],
-      transfer_memory_mib: ['by the memory limit', 'Memory for uploads, downloads and copies on each node.'],
+      plain_customer_keys: ['true only if tls is false', 'Accept SSE-C keys over plain HTTP.'],
+      unlimited_list_accounts: ['[]', 'Accounts that get complete listings, for clients that cannot paginate.'],
+      transfer_memory_mib: ['derived from the memory limit', 'Memory budget per node for uploads, downloads and copies.'],
       direct_calls: [
         'true',
-        'GET, HEAD, PUT and listings reach the node in the same process without a NATS message.',
+        'Pass GET, HEAD, PUT and listings to the local node in-process, bypassing NATS.',
       ],
       enable_http2: ['', IGNORED],
     },
   },
   website: {
-    about: 'A listener of every gateway for static websites (docs/operate.md).',
+    about: 'Static website listener on every gateway (docs/operate.md).',
     settings: {
-      port: ['-', 'Not a port of `[s3]`.'],
-      host: ['that of `[s3]`', 'Where it listens.'],
-      domains: ['[]', 'Sites are BUCKET.DOMAIN; any other host name is taken as a bucket name.'],
-      tls: ['false', 'HTTPS, with the certificate of the S3 endpoint.'],
+      port: ['-', 'Listen port; must differ from the `[s3]` ports.'],
+      host: ['`[s3] host`', 'Listen address.'],
+      domains: ['[]', 'Sites are served at BUCKET.DOMAIN. Any other host name is treated as a bucket name.'],
+      tls: ['false', 'Serve HTTPS with the certificate of the S3 endpoint.'],
     },
   },
   auth: {
-    about: 'Access keys, an entry each. `predastore key` makes more while the cluster runs.',
+    about: 'Static access keys, one entry each. `predastore key` creates more at run time.',
     settings: {
-      access_key_id: ['-', 'The id.'],
-      secret_access_key: ['', 'The secret; either this, or the next one.'],
-      secret_access_key_file: ['', 'A file with it, mode 0600.'],
-      account_id: ['-', 'Twelve digits; accounts see their own buckets.'],
-      display_name: ['account_id', 'Shown as owner.'],
-      email: ['', 'By which access control lists may name the account.'],
-      unlimited_list: ['false', 'Listings whole, for a program that cannot page.'],
-      every_account: ['false', 'Acts in the buckets of every account.'],
+      access_key_id: ['-', 'Access key ID.'],
+      secret_access_key: ['', 'Secret key. Set this or `secret_access_key_file`.'],
+      secret_access_key_file: ['', 'File with the secret key, mode 0600.'],
+      account_id: ['-', 'Account ID, twelve digits. Each account sees its own buckets.'],
+      display_name: ['account_id', 'Owner name in S3 responses.'],
+      email: ['', 'Email address that identifies the account in ACL grants.'],
+      unlimited_list: ['false', 'Return complete listings, for a client that cannot paginate.'],
+      every_account: ['false', 'Allow access to the buckets of every account.'],
       policy: {
-        about: 'What the key may do. Without it: whatever its account may.',
+        about: 'Permissions of the key. Without a policy, it has those of its account.',
         settings: {
-          bucket: ['-', 'A bucket, or a pattern with `*` and `?`.'],
-          actions: ['-', 'Such as "s3:GetObject", "s3:Get*" or "*".'],
+          bucket: ['-', 'Bucket name, or a pattern with `*` and `?`.'],
+          actions: ['-', 'Allowed actions, such as "s3:GetObject", "s3:Get*" or "*".'],
         },
       },
     },
   },
   bucket: {
-    about: 'Buckets that are there from the start.',
+    about: 'Predefined buckets, one entry each.',
     settings: {
-      name: ['-', 'The name.'],
-      account_id: ['-', 'Who owns it: twelve digits.'],
-      public: ['false', 'Everybody may read it.'],
-      region: ['region', 'Shown for it.'],
+      name: ['-', 'Bucket name.'],
+      account_id: ['-', 'Owner account, twelve digits.'],
+      public: ['false', 'Allow anonymous reads.'],
+      region: ['region', 'Region reported for the bucket.'],
     },
   },
   nats: {
     about:
-      'The control plane. Left alone, nodes run the servers of `db` and derive their credentials; `urls` names servers of your own.',
+      'The control plane. By default, nodes run the `db` servers with derived credentials. Set `urls` to use external servers.',
     settings: {
-      urls: ['[]', 'Your servers, such as "tls://nats.example.org:4222".'],
-      nkey_seed_file: ['', 'How to log in there: one of this and the next four.'],
-      credentials_file: ['', 'A .creds file.'],
-      token_file: ['', 'A token.'],
-      user: ['', 'A user name.'],
-      password_file: ['', 'The password of that.'],
-      tls_ca: ['', 'Authority of their certificates.'],
-      tls_cert: ['', 'A certificate to show them.'],
-      tls_key: ['', 'The key of that.'],
+      urls: ['[]', 'External servers, such as "tls://nats.example.org:4222".'],
+      nkey_seed_file: ['', 'NKEY seed file. Use one login method: NKEY, credentials, token or password.'],
+      credentials_file: ['', 'NATS .creds file.'],
+      token_file: ['', 'Token file.'],
+      user: ['', 'User name.'],
+      password_file: ['', 'Password file for `user`.'],
+      tls_ca: ['', 'CA certificate of the external servers.'],
+      tls_cert: ['', 'Client certificate.'],
+      tls_key: ['', 'Private key for `tls_cert`.'],
       system: {
         about:
-          'How nodes log in to the system account of your servers. With several servers it makes reads quick: nodes ask them who leads. Without it each read waits for their disks.',
+          "Login to the system account of external servers. With several servers, nodes use it to confirm the stream leader. Without it, each read waits for the servers' disks.",
         settings: {
-          nkey_seed_file: ['', 'One of this and the next four.'],
-          credentials_file: ['', 'A .creds file.'],
-          token_file: ['', 'A token.'],
-          user: ['', 'A user name.'],
-          password_file: ['', 'The password of that.'],
+          nkey_seed_file: ['', 'NKEY seed file. Use one login method.'],
+          credentials_file: ['', 'NATS .creds file.'],
+          token_file: ['', 'Token file.'],
+          user: ['', 'User name.'],
+          password_file: ['', 'Password file for `user`.'],
         },
       },
       believe_leader: [
         'false',
-        'Quick reads without the system account. One that was cut off may answer with what was replaced, for up to ten seconds.',
+        'Trust the stream leader, for fast reads without the system account. A partitioned leader can cause stale reads for up to ten seconds.',
       ],
       replicas: [
         '2 × parity + 1, from 3 to 5',
-        'Replicas of the metadata. The default is at most the number of urls or [[db]] entries. Embedded servers keep at least 3 and at most one each. Existing streams gain replicas while they serve, and never lose any.',
+        'Metadata replicas. The default is at most the number of urls or [[db]] entries. Embedded servers keep at least 3, at most one each. Existing streams gain replicas online and never lose any.',
       ],
       sync_interval_always: [
         'true',
-        'With urls you have to say it: your servers sync before they acknowledge.',
+        'Servers fsync before they acknowledge. With `urls`, set it explicitly to confirm that yours do.',
       ],
-      monitor_url: ['', 'Where a node asks them whether that is true, such as "http://127.0.0.1:8222".'],
+      monitor_url: ['', 'Monitoring URL where nodes verify `sync_interval_always`, such as "http://127.0.0.1:8222".'],
       allow_unsafe_sync: ['false', 'Accept that a power failure may lose acknowledged writes.'],
       tls: [
-        'where an address is not loopback',
+        'true unless all addresses are loopback',
         'Encrypt connections to the embedded servers and between them.',
       ],
       trust: [
         '"header"',
-        'Who is believed on the bus: "header" (whoever may publish) or "signed" (who signs).',
+        'Authentication of NATS requests: "header" trusts any publisher, "signed" requires signatures.',
       ],
-      queue_group: ['"predastore"', 'Shares requests among nodes.'],
-      inbox_prefix: ['', 'Where nodes wait for replies on your servers (`predastore nats-users`).'],
-      max_file_store_bytes: ['10737418240', 'Disk for metadata on each server.'],
+      queue_group: ['"predastore"', 'Queue group that distributes requests among nodes.'],
+      inbox_prefix: ['', 'Reply inbox prefix of nodes on external servers (`predastore nats-users`).'],
+      max_file_store_bytes: ['10737418240', 'Disk limit for metadata on each embedded server.'],
       stream_messages: [
         '200000',
-        'Messages that the KV bucket `s3` keeps; five times as many while a node is away or events wait. Older records are on the disks of the nodes only.',
+        'Messages retained in the KV bucket `s3`; five times as many while a node is down or events are pending. Older records exist only in the views of the nodes.',
       ],
     },
   },
   access_log: {
-    about: 'One line of JSON for each request.',
-    settings: { file: ['', 'Where to: a file, or "-" for standard output. Without it there is none.'] },
+    about: 'Access log with one JSON line per request.',
+    settings: { file: ['', 'Log file, or "-" for standard output. Unset disables the log.'] },
   },
   vault: {
     about:
-      'A HashiCorp Vault or OpenBao whose transit engine wraps keys for SSE-KMS (`predastore kms create --vault-key`).',
+      'External KMS: a HashiCorp Vault or OpenBao whose transit engine wraps SSE-KMS keys (`predastore kms create --vault-key`).',
     settings: {
-      address: ['-', 'Such as "https://10.0.0.9:8200"; it may have a path.'],
+      address: ['-', 'Vault URL, such as "https://10.0.0.9:8200". It may include a path.'],
       redirect_addresses: ['[]', 'HTTPS addresses to which a standby may redirect.'],
-      token_file: ['', 'A token that may encrypt and decrypt there. Either this, or the next two.'],
-      role_id: ['', 'Of an AppRole that may.'],
-      secret_id_file: ['', 'A file with its secret id.'],
-      approle_mount: ['"approle"', 'Path of the AppRole method.'],
-      mount: ['"transit"', 'Path of the engine.'],
-      namespace: ['', 'Where there are any.'],
-      ca_file: ['', 'Authority of its certificate. Without it: those that the system trusts.'],
-      timeout_seconds: ['5', 'How long requests wait for it.'],
+      token_file: ['', 'File with a token that may encrypt and decrypt. Set this, or `role_id` and `secret_id_file`.'],
+      role_id: ['', 'AppRole role ID.'],
+      secret_id_file: ['', 'File with the AppRole secret ID.'],
+      approle_mount: ['"approle"', 'Mount path of the AppRole method.'],
+      mount: ['"transit"', 'Mount path of the transit engine.'],
+      namespace: ['', 'Vault namespace.'],
+      ca_file: ['', 'CA certificate of Vault. The default is the system trust store.'],
+      timeout_seconds: ['5', 'Request timeout.'],
     },
   },
   site: {
-    about: 'Other stores that buckets may be copied to (PutBucketReplication), an entry each.',
+    about: 'Replication destinations (PutBucketReplication), one entry each.',
     settings: {
-      name: ['-', 'In the ARN of a destination: `arn:aws:s3:NAME::BUCKET`.'],
-      endpoint: ['-', 'Such as "https://10.9.0.1:8443".'],
-      region: ['region', 'Its region.'],
-      access_key_id: ['-', 'A key there, which may write and s3:ReplicateObject, s3:ReplicateDelete.'],
-      secret_access_key: ['', 'Its secret; either this, or the next one.'],
-      secret_access_key_file: ['', 'A file with it, mode 0600.'],
-      accounts: ['', 'Accounts that may use it, or ["*"]. Without it: one account (docs/replication.md).'],
+      name: ['-', 'Site name in destination ARNs: `arn:aws:s3:NAME::BUCKET`.'],
+      endpoint: ['-', 'S3 endpoint, such as "https://10.9.0.1:8443".'],
+      region: ['region', 'Region of the site.'],
+      access_key_id: ['-', 'Access key at the site. It needs write access, s3:ReplicateObject and s3:ReplicateDelete.'],
+      secret_access_key: ['', 'Secret key. Set this or `secret_access_key_file`.'],
+      secret_access_key_file: ['', 'File with the secret key, mode 0600.'],
+      accounts: ['', 'Accounts that may use the site, or ["*"]. The default is one account (docs/replication.md).'],
       buckets: ['["*"]', 'Source buckets that may use it; patterns with * and ? are allowed.'],
-      ca_file: ['', 'Authority of its certificate. Without it: those that the system trusts.'],
-      quic_port: ['that of the endpoint', 'Its UDP port for copies over QUIC. 0: they take HTTPS.'],
+      ca_file: ['', 'CA certificate of the site. The default is the system trust store.'],
+      quic_port: ["the endpoint's port", 'UDP port of the site for replication over QUIC. 0 uses HTTPS only.'],
       rate_mib: [
         '',
-        'At most so many MiB a second go there. 0: nothing, outside of full_speed. Without it: what the line takes.',
+        'Bandwidth limit in MiB/s; unlimited by default. 0 sends only during `full_speed`.',
       ],
       full_speed: [
         '',
-        'Hours without that limit, such as "22:00-06:00", by the clock of the node and its time zone.',
+        'Daily hours without the bandwidth limit, such as "22:00-06:00", in the node\'s local time.',
       ],
     },
   },
   quic_tickets: {
-    about: 'Bodies of NATS clients may go past the NATS servers, over QUIC. Without this table they do not.',
+    about: 'If this table is present, NATS clients may transfer object bodies directly over QUIC.',
     settings: { port: ['9992', 'UDP port of every node.'] },
   },
   iam: {
-    about: "Spinifex's identities (docs/security.md).",
+    about: 'Spinifex IAM identities (docs/security.md).',
     settings: {
-      master_key_path: ['-', 'The key under which their secrets are sealed.'],
+      master_key_path: ['-', 'File with the key that encrypts the IAM secrets.'],
       access_keys_bucket: ['"spinifex-iam-access-keys"', 'KV bucket of access keys.'],
-      nats_url: ['', "Spinifex's NATS, where it is not that of `nats`."],
-      nats_token: ['', 'Its token, or'],
-      nats_token_file: ['', 'a file with it.'],
-      nats_tls_ca: ['', 'Authority of its certificate.'],
+      nats_url: ['', "Spinifex's NATS server, if it differs from `[nats]`."],
+      nats_token: ['', 'Token for that server. Set this or `nats_token_file`.'],
+      nats_token_file: ['', 'Token file.'],
+      nats_tls_ca: ['', 'CA certificate of that server.'],
     },
   },
   watermark: {
-    about: 'Free part of the disk.',
+    about: 'Free disk space thresholds, as fractions of capacity.',
     settings: {
-      near_full_fraction: ['0.15', 'Below it writers are warned.'],
-      full_fraction: ['0.05', 'Below it writes are refused (507).'],
+      near_full_fraction: ['0.15', 'Below this, writers are warned.'],
+      full_fraction: ['0.05', 'Below this, writes fail with 507.'],
     },
   },
   reclaim: {
-    about: 'Bytes of replaced and deleted objects.',
-    settings: { grace_seconds: ['600', 'How long readers that began before have to finish.'] },
+    about: 'Garbage collection of overwritten and deleted objects.',
+    settings: { grace_seconds: ['600', 'Delay before their shards are deleted, so that running reads can finish.'] },
   },
   compaction: {
-    about: 'Segments of which less than 70 % is alive are emptied.',
+    about: 'Compaction rewrites segments that are less than 70 % live.',
     settings: {
-      interval_seconds: ['300', 'Between two looks; 0: only when the disk runs full.'],
-      rate_mib_per_second: ['64', 'Moved at most.'],
+      interval_seconds: ['300', 'Time between checks. 0 compacts only when disk space is low.'],
+      rate_mib_per_second: ['64', 'Throughput limit.'],
     },
   },
   segments: {
-    about: 'How shards are sealed and written.',
+    about: 'Encryption and writing of shards.',
     settings: {
-      seal_workers: ['0', 'Threads for large shards beside the main one, where cores idle.'],
-      direct_writes: ['true', 'A flood of large shards goes past the page cache; false: all go through it.'],
+      seal_workers: ['0', 'Any value above 0 moves the encryption of large shards to the thread pool. Needs the native core.'],
+      direct_writes: ['true', 'Use direct I/O for large shards under heavy load. If false, all writes use the page cache.'],
     },
   },
   repair: {
@@ -331,57 +331,57 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
     settings: {
       enabled: [
         'true',
-        "Without it no sweep checks the node's shards, and the health verdict stays unknown.",
+        "If false, no sweep checks the node's shards, and the health verdict stays unknown.",
       ],
-      workers: ['2', 'Blobs at a time.'],
-      interval_seconds: ['600', 'Between two sweeps over all shards that this node should have.'],
-      max_mib_per_second: ['64', 'Written at most, together with moves.'],
+      workers: ['2', 'Blobs repaired concurrently.'],
+      interval_seconds: ['600', "Time between sweeps over the node's shards."],
+      max_mib_per_second: ['64', 'Write throughput limit, shared with rebalancing.'],
       page_size: ['', IGNORED],
     },
   },
   scrub: {
-    about: 'Reading of every shard, to find rot before it is needed.',
+    about: 'Scrubbing reads every shard to detect corruption (bit rot).',
     settings: {
-      enabled: ['true', 'Whether it happens.'],
-      period_days: ['30', 'Time for one pass.'],
-      max_mib_per_second: ['32', 'Read at most.'],
+      enabled: ['true', 'Enable scrubbing.'],
+      period_days: ['30', 'Duration of one pass.'],
+      max_mib_per_second: ['32', 'Read throughput limit.'],
     },
   },
   orphans: {
-    about: 'Shards that no record names are collected.',
+    about: 'Garbage collection of shards that no record references.',
     settings: {
-      enabled: ['true', 'Whether it happens.'],
-      grace_seconds: ['3600', 'How old they have to be.'],
-      interval_seconds: ['3600', 'Between two searches.'],
+      enabled: ['true', 'Enable orphan collection.'],
+      grace_seconds: ['3600', 'Minimum age of a collected shard.'],
+      interval_seconds: ['3600', 'Time between scans.'],
     },
   },
   lifecycle: {
-    about: 'Lifecycle rules of buckets are carried out by one node at a time.',
+    about: 'Bucket lifecycle rules, applied by one node at a time.',
     settings: {
-      enabled: ['true', 'Whether it happens.'],
-      interval_seconds: ['60', 'Between two looks whether there is anything to do.'],
-      max_deletions_per_second: ['300', 'Ended at most.'],
-      debug_day_seconds: ['', 'For tests: how long a day of a rule lasts.'],
+      enabled: ['true', 'Apply lifecycle rules.'],
+      interval_seconds: ['60', 'Time between checks for due work.'],
+      max_deletions_per_second: ['300', 'Deletion rate limit.'],
+      debug_day_seconds: ['', 'For tests only: the length of a day in rules.'],
     },
   },
   metadata_copies: {
-    about: 'Every node keeps copies of all metadata (docs/operate.md).',
+    about: 'Periodic metadata backups on every node (docs/operate.md).',
     settings: {
-      enabled: ['true', 'Whether it happens.'],
-      interval_seconds: ['21600', 'Between two copies.'],
-      keep: ['8', 'How many there are.'],
-      max_mib_per_second: ['8', 'Read at most while one is made.'],
+      enabled: ['true', 'Enable metadata backups.'],
+      interval_seconds: ['21600', 'Time between backups.'],
+      keep: ['8', 'Backups to retain.'],
+      max_mib_per_second: ['8', 'Read throughput limit.'],
     },
   },
   meta: { about: IGNORED, settings: { snapshot_threshold: ['', IGNORED], trailing_logs: ['', IGNORED] } },
   ratelimit: {
     about:
-      'A token bucket for each account and IAM action, in each gateway separately. Anonymous and NATS requests pass.',
+      'A token bucket for each account and IAM action, in each gateway separately. Anonymous and NATS requests are exempt.',
     settings: {
-      enabled: ['false', 'Refuse the excess with 503 `SlowDown`.'],
+      enabled: ['false', 'Reject excess requests with 503 `SlowDown`.'],
       ...LIMITS,
       action: {
-        about: 'Replaces both numbers for one action: `[ratelimit.action."s3:PutObject"]`.',
+        about: 'Overrides rate and burst for one action: `[ratelimit.action."s3:PutObject"]`.',
         settings: { '*': { about: 'One action.', settings: LIMITS } },
       },
     },
@@ -408,7 +408,7 @@ function refuseUnknownIn(file: string, path: string, table: Table, known: Settin
       const place = path === '' ? key : `${path} ${key}`;
       refuseConfig(`${file}: ${place}`, 'is not a setting of Predastore', mendOf(key, known));
     }
-    // What should be a table and is none, or should be several, is for the reader of the section to say.
+    // Type errors, such as a value in place of a table, are reported by the parser of the section.
     if (isValue(entry)) continue;
     if (isTable(value)) refuseUnknownIn(file, `${path}[${key}]`, value, entry.settings);
     if (!Array.isArray(value)) continue;

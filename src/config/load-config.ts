@@ -1,7 +1,7 @@
-// From a TOML file to a checked, complete, frozen Config, or to one `invalid-config` that says how to mend
-// it.
+// Loads a TOML file into a validated, frozen Config, or throws one `invalid-config` error that says what to
+// fix.
 //
-// Not here: the environment and flags (src/bin), and anything that needs the network.
+// Loading never uses the network. src/bin handles flags and environment variables, and passes overrides.
 
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
@@ -169,14 +169,14 @@ function noticesOfKeys({ credentials }: Omit<Config, 'notices'>): readonly strin
   const free = credentials.find(({ systemKey }) => systemKey === true);
   if (free === undefined) return [];
   const what = 'may act in every account and beyond its policy, as Spinifex expects of its own key';
-  return [`[[auth]] ${free.accessKeyId} ${what}; s3d --bind-system-key holds it to both`];
+  return [`[[auth]] ${free.accessKeyId} ${what}; s3d --bind-system-key restricts it to its account and policy`];
 }
 
 /** Files for the Go Predastore say 1, older ones "1.0". */
 function checkVersion(root: Section): void {
   const version = root.value('version');
   if (version === 1 || version === '1' || version === '1.0') return;
-  root.refuse('version', version === undefined ? 'is missing' : 'is not one we know', 'Write version = 1.');
+  root.refuse('version', version === undefined ? 'is missing' : 'is not supported', 'Write version = 1.');
 }
 
 function parseToml(text: string, file: string): Record<string, unknown> {

@@ -1,5 +1,5 @@
-// Settings that are valid and have no effect, always or beside the rest of the file. Existing files have them, so
-// they are reported at start and not refused.
+// Finds valid settings that have no effect, either always or in combination with other settings. Existing
+// files contain them, so they cause a warning at startup instead of an error.
 
 import type { Config } from './config.ts';
 import type { Section } from './section.ts';

@@ -1,4 +1,5 @@
-// Credentials, identities and buckets: `[[auth]]`, `[iam]` and `[[bucket]]`.
+// Parses credentials, identities, buckets and external services: `[[auth]]`, `[iam]`, `[[bucket]]`, `[vault]`
+// and `[[site]]`.
 
 import { SITE_USERS_MAX } from '../contracts/sites.ts';
 import { bucketNameProblem } from '../core/bucket-name.ts';
@@ -101,7 +102,7 @@ function parseIamNats(section: Section, directory: string): IamConfig['nats'] {
   const tokenFile = pathIn(directory, section.optionalString('nats_token_file'));
   const caFile = pathIn(directory, section.optionalString('nats_tls_ca'));
   if (token !== undefined && tokenFile !== undefined) {
-    section.refuse('nats_token_file', 'stands beside nats_token', 'Keep one of the two.');
+    section.refuse('nats_token_file', 'conflicts with nats_token', 'Keep one of the two.');
   }
   if (!section.has('nats_url')) {
     const lonely = ['nats_token', 'nats_token_file', 'nats_tls_ca'].find((key) => section.has(key));
@@ -161,7 +162,7 @@ function parseVaultLogin(section: Section, directory: string): VaultLoginConfig 
   if (roleId === undefined && secretIdFile === undefined && mount === undefined)
     return { kind: 'token', file: pathIn(directory, section.string('token_file')) };
   if (section.has('token_file'))
-    section.refuse('token_file', 'stands beside an AppRole', 'Keep one of the two.');
+    section.refuse('token_file', 'conflicts with the AppRole settings', 'Keep one of the two.');
   if (roleId === undefined) return section.refuse('role_id', 'is missing', 'Write the id of the AppRole.');
   if (secretIdFile === undefined)
     return section.refuse('secret_id_file', 'is missing', 'Name the file with the secret id of the AppRole.');
@@ -236,7 +237,7 @@ function parseRate(section: Section): Pick<SiteConfig, 'bytesPerSecondMax' | 'fu
     return section.refuse('full_speed', 'has no limit to lift', 'Add rate_mib.');
   }
   if (rateMib === 0 && fullSpeed === undefined)
-    section.refuse('rate_mib', 'lets nothing through', 'Add full_speed = "22:00-06:00", or take it out.');
+    section.refuse('rate_mib', 'lets nothing through', 'Add full_speed = "22:00-06:00", or remove rate_mib.');
   return { bytesPerSecondMax: rateMib * MIB, ...(fullSpeed && { fullSpeed }) };
 }
 
@@ -262,7 +263,7 @@ function parseSecret(section: Section, readSecret: SecretReader): string {
   const inline = section.optionalString('secret_access_key');
   const file = section.optionalString('secret_access_key_file');
   if (inline !== undefined && file !== undefined) {
-    section.refuse('secret_access_key_file', 'stands beside secret_access_key', 'Keep one of the two.');
+    section.refuse('secret_access_key_file', 'conflicts with secret_access_key', 'Keep one of the two.');
   }
   if (file === undefined) return inline ?? section.string('secret_access_key');
   const secret = readSecret(file).trim();

@@ -1,5 +1,5 @@
-// What a node does for its shards beside serving them: `[repair]`, `[scrub]`, `[orphans]`,
-// `[metadata_copies]`; and for its users: `[lifecycle]`.
+// Parses the settings of background tasks: `[repair]`, `[scrub]`, `[orphans]`, `[metadata_copies]` and
+// `[lifecycle]`.
 
 import { ORPHAN_GRACE_MIN_MS } from '../core/limits.ts';
 import type { MaintenanceConfig } from './config.ts';

@@ -1,4 +1,4 @@
-// `[ratelimit]`: the limits that each gateway applies by itself, in the notation of the Go version.
+// Parses `[ratelimit]`, the limits that each gateway enforces on its own, in the format of the Go version.
 
 import { operationNames, operations } from '../contracts/operations.ts';
 import type { RateConfig, RateLimitConfig } from './config.ts';

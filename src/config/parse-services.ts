@@ -1,5 +1,5 @@
-// How the services of a node behave: `[s3]`, `[nats]`, `[reclaim]`, `[watermark]`, `[compaction]`,
-// `[segments]`, `[quic_tickets]`.
+// Parses the settings of a node's services: `[s3]`, `[nats]`, `[reclaim]`, `[watermark]`, `[compaction]`,
+// `[segments]`, `[access_log]` and `[quic_tickets]`.
 
 import { isAbsolute, join } from 'node:path';
 import { isLoopback, listenHost } from './address.ts';
@@ -38,8 +38,8 @@ const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 const FILE_STORE_BYTES_DEFAULT = 10 * GIB;
 const FILE_STORE_BOUNDS = { min: GIB / 16, max: Number.MAX_SAFE_INTEGER };
-/** Below that a node would need the view of another one after every absence. */
 const TRANSFER_MEMORY_BOUNDS = { min: 32, max: 65_536 };
+/** With fewer messages, a node would have to copy another node's view after every outage. */
 const STREAM_MESSAGES_BOUNDS = { min: 1_000, max: Number.MAX_SAFE_INTEGER };
 /** JetStream replicates at most five times. */
 const REPLICA_BOUNDS = { min: 1, max: 5 };
@@ -119,7 +119,7 @@ function parsePlainListener(section: Section): S3Config['http'] {
   const host = listenHost(section, 'http_host');
   if (port !== undefined) return { port, ...(host !== undefined && { host }) };
   if (host !== undefined)
-    section.refuse('http_host', 'stands without http_port', 'Add http_port, or remove it.');
+    section.refuse('http_host', 'requires http_port', 'Add http_port, or remove it.');
   return undefined;
 }
 
@@ -221,7 +221,7 @@ function parseMonitorUrls(section: Section, servers: readonly string[]): readonl
   if (servers.length === 0)
     section.refuse(
       key,
-      'is for servers of your own',
+      'applies only to external NATS servers',
       'Name them in urls, or remove it; [[db]] has monitor_port.',
     );
   return urls;
@@ -231,7 +231,7 @@ function checkNats(section: Section, nats: NatsConfig): void {
   if (nats.urls.length === 0 && (nats.login.kind !== 'none' || nats.tls !== undefined)) {
     section.refuse(
       'urls',
-      'is missing beside credentials',
+      'is missing although credentials are set',
       'Name your servers; embedded ones need no credentials.',
     );
   }

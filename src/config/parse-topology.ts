@@ -1,9 +1,9 @@
-// Which nodes there are, from either of the two spellings: `[[db]]` and `[[storage]]`, or `[[host]]` with
-// `[[host.node]]`.
+// Parses the erasure code (`[rs]`) and the nodes. Nodes have two notations: `[[db]]` and `[[storage]]`, or
+// `[[host]]` with `[[host.node]]`.
 //
-// Invariants:
-//   1. An id names one process: entries of `[[db]]` and `[[storage]]` with the same id belong together.
-//   2. No two listeners of the cluster share an address and port.
+// Invariants (check-topology.ts enforces 2 and 3):
+//   1. An id names one node: `[[db]]` and `[[storage]]` entries with the same id describe the same node.
+//   2. No two shard or NATS listeners of the cluster share an address and port.
 //   3. There are at least K + M storage nodes.
 
 import { RING_WEIGHT_MAX, SHARDS_MAX } from '../core/limits.ts';
@@ -70,7 +70,7 @@ export function parseNodes(root: Section, endpoint: EndpointDefaults): readonly 
   const servers = root.sections('db');
   const stores = root.sections('storage');
   if (hosts.length > 0 && servers.length + stores.length > 0) {
-    root.refuse('host', 'stands beside [[db]] or [[storage]]', 'Describe the nodes in one of the two ways.');
+    root.refuse('host', 'conflicts with [[db]] or [[storage]]', 'Describe the nodes in one of the two ways.');
   }
   const drafts =
     hosts.length > 0
@@ -95,7 +95,7 @@ function parseServersAndStores(
   for (const section of stores) {
     const id = section.integer('id', ID_BOUNDS);
     if (drafts.has(id))
-      section.refuse('id', `${id} is used twice`, 'Give every [[storage]] an id of its own.');
+      section.refuse('id', `${id} is used twice`, 'Give every [[storage]] a unique id.');
     const storage = parseStorage(section);
     const host = endpoint.host ?? endpoint.bindHost ?? storage.host;
     const gateway = { host, port: endpoint.port ?? S3_PORT_DEFAULT };
@@ -106,7 +106,7 @@ function parseServersAndStores(
     const id = section.integer('id', ID_BOUNDS);
     const draft: Draft = drafts.get(id) ?? { id, locations: {} };
     if (draft.natsServer !== undefined)
-      section.refuse('id', `${id} is used twice`, 'Give every [[db]] an id of its own.');
+      section.refuse('id', `${id} is used twice`, 'Give every [[db]] a unique id.');
     draft.natsServer = parseNatsServer(section);
     drafts.set(id, draft);
     section.finish();
@@ -143,7 +143,7 @@ function parseNatsServer(section: Section): NatsServerConfig {
 function clusterPortFor(section: Section, port: number): number {
   const wanted = port + CLUSTER_PORT_DISTANCE;
   if (wanted <= PORT_BOUNDS.max) return wanted;
-  section.refuse('cluster_port', 'is missing', `Add it: the usual one, ${wanted}, is not a port.`);
+  section.refuse('cluster_port', 'is missing', `Add it: the default, ${wanted}, is not a valid port.`);
 }
 
 /** The spelling of the Go version: a host is one process; its nodes say which parts it runs. */
@@ -153,7 +153,7 @@ function parseHosts(hosts: readonly Section[], bindHost: string | undefined): Re
   const nodeIds = new Set<number>();
   for (const section of hosts) {
     const id = section.integer('id', ID_BOUNDS);
-    if (drafts.has(id)) section.refuse('id', `${id} is used twice`, 'Give every [[host]] an id of its own.');
+    if (drafts.has(id)) section.refuse('id', `${id} is used twice`, 'Give every [[host]] a unique id.');
     const addr = dialHost(section, 'addr');
     const configured = listenHost(section, 'bind_addr');
     const draft: Draft = { id, host: addr, locations: parseLocations(section) };
@@ -161,7 +161,7 @@ function parseHosts(hosts: readonly Section[], bindHost: string | undefined): Re
     for (const node of section.sections('node')) {
       const own = node.integer('id', ID_BOUNDS);
       if (nodeIds.has(own))
-        node.refuse('id', `${own} is used twice`, 'Give every [[host.node]] an id of its own.');
+        node.refuse('id', `${own} is used twice`, 'Give every [[host.node]] a unique id.');
       nodeIds.add(own);
       const port = addRole(draft, node, { addr, bindHost: bindHost ?? configured ?? addr });
       if (port !== undefined) stores.push({ id: own, port });

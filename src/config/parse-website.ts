@@ -1,4 +1,4 @@
-// `[website]`: the listener that serves buckets as static websites.
+// Parses `[website]`, the listener that serves buckets as static websites.
 
 import { listenHost } from './address.ts';
 import type { Config, WebsiteConfig } from './config.ts';

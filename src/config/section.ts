@@ -1,6 +1,6 @@
-// A cursor over one TOML table that remembers what was read, so that a key that was not read is an error.
+// Provides typed access to one TOML table. It tracks which keys were read, so that an unread key is an error.
 //
-// Every refusal names the file, the place, what is wrong and how to mend it.
+// Every error names the file, the key, the problem and the fix.
 
 import { PredastoreError } from '../core/errors.ts';
 
@@ -70,7 +70,7 @@ export class Section {
     const value = this.#take(key);
     if (value === undefined) return undefined;
     if (typeof value === 'string' && value !== '') return value;
-    this.refuse(key, `must be a text that is not empty, got ${describe(value)}`, 'Write it in quotes.');
+    this.refuse(key, `must be a non-empty string, got ${describe(value)}`, 'Write it in quotes.');
   }
 
   /** A text that fits `pattern`; `meaning` says what it should look like. */
@@ -128,7 +128,7 @@ export class Section {
     if (Array.isArray(value) && value.every((item) => typeof item === 'string' && item !== '')) {
       return value as readonly string[];
     }
-    this.refuse(key, `must be an array of texts, got ${describe(value)}`, `Write ${key} = ["…", "…"].`);
+    this.refuse(key, `must be an array of strings, got ${describe(value)}`, `Write ${key} = ["…", "…"].`);
   }
 
   /** A table of this name; an empty one when it is absent. */

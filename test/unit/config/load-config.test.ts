@@ -70,7 +70,7 @@ describe('a complete configuration', () => {
       login: { mount: 'approle' },
     });
     expect(vaultOf(`${appRole}approle_mount = "edge"`).login.mount).toBe('edge');
-    expect(() => vaultOf('token_file = "t"\napprole_mount = "edge"')).toThrow(/beside an AppRole/);
+    expect(() => vaultOf('token_file = "t"\napprole_mount = "edge"')).toThrow(/conflicts with the AppRole/);
     expect(() => vaultOf(`${appRole}redirect_addresses = ["http://127.0.0.2"]`)).toThrow(/Use HTTPS/);
   });
 
@@ -365,7 +365,7 @@ describe('what is refused, and how the message helps', () => {
       /\[rs\] queue_group: .* It belongs to nats/,
     ],
     ['no version', `region = "r"\n${RS}${NODES}`, /version: is missing. Write version = 1/],
-    ['a future version', `version = 2\nregion = "r"\n${RS}${NODES}`, /version: is not one we know/],
+    ['a future version', `version = 2\nregion = "r"\n${RS}${NODES}`, /version: is not supported/],
     [
       'more shards than nodes',
       `${HEAD}[rs]\ndata = 3\nparity = 2\n${NODES}`,
@@ -396,8 +396,8 @@ describe('what is refused, and how the message helps', () => {
       HEAD + RS + NODES.replace('12.3', '12.2'),
       /127\.11\.12\.2:9991 is used by two/,
     ],
-    ['a wildcard address', HEAD + RS + NODES.replace('127.11.12.3', '0.0.0.0'), /names every machine/],
-    ['a wildcard address of IPv6', HEAD + RS + NODES.replace('127.11.12.3', '::'), /names every machine/],
+    ['a wildcard address', HEAD + RS + NODES.replace('127.11.12.3', '0.0.0.0'), /is a wildcard address/],
+    ['a wildcard address of IPv6', HEAD + RS + NODES.replace('127.11.12.3', '::'), /is a wildcard address/],
     ['a multicast address', HEAD + RS + NODES.replace('127.11.12.3', '224.0.0.1'), /multicast/],
     [
       'half an address',
@@ -424,7 +424,7 @@ describe('what is refused, and how the message helps', () => {
     [
       'a monitoring port of servers that are ours',
       `${HEAD}${RS}${NODES}[nats]\nmonitor_url = "http://127.0.0.1:8222"\n`,
-      /is for servers of your own/,
+      /applies only to external NATS servers/,
     ],
     [
       'a monitoring port that is no address',
