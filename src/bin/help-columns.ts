@@ -1,4 +1,4 @@
-// Two columns of a help text: what to write, and what it does.
+// Formats help text in two columns: a flag or command, and its description.
 
 const INDENT = '  ';
 

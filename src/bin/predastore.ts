@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-// The operator's tool: one file per subcommand under commands/.
+// Entry point of the `predastore` CLI. Cluster commands are in commands/ and object commands in store/. Each
+// command is imported on demand, so that the CLI starts without loading the server.
 
 import { isPredastoreError, messageOf } from '../core/errors.ts';
 import { predastoreVersion } from '../host/version.ts';
@@ -46,14 +47,14 @@ async function usage(): Promise<string> {
     'Usage: predastore COMMAND [options]\n',
     'Objects:',
     ...(await linesOf(STORE_COMMANDS)),
-    '\nClusters (a cluster is the name of a file in config/, such as 3node, or a path):',
+    '\nClusters (CLUSTER is a configuration file: a path, or a name in config/ such as 3node):',
     ...(await linesOf(OPERATOR_COMMANDS)),
-    '\n`predastore status --help` says how to reach a cluster that `up` or `dev` did not start here.',
+    '\n`predastore status --help` explains how to connect to a cluster that `up` or `dev` did not start.',
     `\n${STORE_HELP}`,
   ].join('\n');
 }
 
-/** Where the words about a command begin. */
+/** The column where the summary of a command starts. */
 const SUMMARY_COLUMN = 36;
 
 function linesOf(commands: Readonly<Record<string, CommandLoader>>): Promise<string[]> {

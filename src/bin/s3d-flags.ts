@@ -1,8 +1,8 @@
-// The flags of `s3d`: each declared once, with its variables and what --help says of it.
+// Declares each flag of `s3d` once, with its environment variables and its help text.
 //
-// A flag wins over a variable, and a variable over the configuration. Every flag has the variable
-// PREDASTORE_<FLAG>; names from before it, which other programs use as well (PORT, NODE), count where it is
-// not set, and those of Spinifex's unit after them.
+// Flags override variables, and variables override the configuration file. Every flag has the variable
+// PREDASTORE_<FLAG>. If that is not set, `s3d` falls back to older names that other programs also use (PORT,
+// NODE), and then to the variables of Spinifex's systemd unit.
 
 import { parseArgs, type ParseArgsConfig } from 'node:util';
 import { PredastoreError, messageOf, systemCodeOf } from '../core/errors.ts';
@@ -27,15 +27,12 @@ const FLAGS = {
   },
   node: {
     argument: 'N',
-    help: [
-      'which node of the configuration this process is;',
-      'default: the one whose address this machine has',
-    ],
+    help: ['ID of the node to run; default: the node', 'whose address belongs to this machine'],
     variables: ['NODE', 'SPINIFEX_PREDASTORE_HOST_ID'],
   },
   'base-path': {
     argument: 'DIR',
-    help: ['data goes to DIR/node-N (also --data-dir)'],
+    help: ['store data in DIR/node-N (alias: --data-dir)'],
     aliases: ['data-dir'],
   },
   'encryption-key-file': {
@@ -46,31 +43,31 @@ const FLAGS = {
   },
   'previous-encryption-key-file': {
     argument: 'FILE',
-    help: ['the key before, while it is being changed'],
+    help: ['the old key, during key rotation'],
     variables: ['PREVIOUS_ENCRYPTION_KEY_FILE'],
   },
   'cluster-key-file': {
     argument: 'FILE',
     help: [
       'key of the embedded NATS servers, the same on every node;',
-      'default: the encryption key; with [[host]] entries that of [iam]',
+      'default: the encryption key, or the [iam] key with [[host]] entries',
     ],
     variables: ['CLUSTER_KEY_FILE'],
   },
-  'beside-go-data': { help: ['start empty beside data of the Go Predastore'] },
-  'bind-system-key': { help: ["hold Spinifex's own key to its policy and its account"] },
+  'beside-go-data': { help: ['start an empty store next to data of the Go version'] },
+  'bind-system-key': { help: ["restrict Spinifex's system key to its policy and account"] },
   host: {
     argument: 'ADDR',
-    help: ['address of the S3 endpoint, instead of the configured one;', 'a number is taken for --node'],
+    help: ['override the listen address of the S3 endpoint;', 'a number is treated as --node'],
     variables: ['SPINIFEX_PREDASTORE_HOST'],
   },
   port: {
     argument: 'P',
-    help: ['port of the S3 endpoint, instead of the configured one'],
+    help: ['override the port of the S3 endpoint'],
     variables: ['PORT', 'SPINIFEX_PREDASTORE_PORT'],
   },
-  'bind-addr': { argument: 'ADDR', help: ['address to listen on, instead of bind_addr of the [[host]]'] },
-  'gate-bind-addr': { argument: 'ADDR', help: ['the same as --host ADDR'] },
+  'bind-addr': { argument: 'ADDR', help: ['override bind_addr of the [[host]] entry'] },
+  'gate-bind-addr': { argument: 'ADDR', help: ['same as --host ADDR'] },
   'tls-cert': {
     argument: 'FILE',
     help: ['certificate chain of the S3 endpoint (PEM)'],
@@ -78,13 +75,13 @@ const FLAGS = {
   },
   'tls-key': {
     argument: 'FILE',
-    help: ['its private key (PEM); without both, a certificate is made', 'in the data directory'],
+    help: ['private key for --tls-cert (PEM); if both are omitted,', 'a certificate is generated in the data directory'],
     variables: ['TLS_KEY', 'SPINIFEX_PREDASTORE_TLS_KEY'],
   },
   'log-level': { argument: 'LEVEL', help: ['trace, debug, info, warn, error, silent; default info'] },
-  debug: { help: ['the same as --log-level debug'] },
-  version: { help: ['say which version this is'] },
-  help: { help: ['say this'] },
+  debug: { help: ['same as --log-level debug'] },
+  version: { help: ['print the version'] },
+  help: { help: ['print this help'] },
 } as const satisfies Readonly<Record<string, Declaration>>;
 
 export type Flag = keyof typeof FLAGS;

@@ -1,4 +1,4 @@
-// From the flags and variables of `s3d` to what one process is told.
+// Resolves the flags, environment variables and configuration file of `s3d` into the settings of one process.
 
 import { hostname, networkInterfaces } from 'node:os';
 import { isLoopback } from '../config/address.ts';
@@ -24,9 +24,10 @@ Runs one node of a Predastore cluster. Every node has the same configuration and
 
 ${flagsHelp()}
 
-A single dash does as well: -config FILE. Every flag has a variable: that of --base-path is PREDASTORE_BASE_PATH. A flag wins
-over its variable, a variable over the configuration. Also read, where those are not set: CONFIG, NODE, PORT, TLS_CERT,
-TLS_KEY, ENCRYPTION_KEY_FILE, PREVIOUS_ENCRYPTION_KEY_FILE, CLUSTER_KEY_FILE, and SPINIFEX_PREDASTORE_… of Spinifex's units.
+Flags also work with a single dash: -config FILE. Every flag has an environment variable, such as
+PREDASTORE_BASE_PATH for --base-path. Flags override variables, and variables override the configuration.
+Fallback variables: CONFIG, NODE, PORT, TLS_CERT, TLS_KEY, ENCRYPTION_KEY_FILE, PREVIOUS_ENCRYPTION_KEY_FILE,
+CLUSTER_KEY_FILE, and the SPINIFEX_PREDASTORE_… variables of Spinifex's systemd units.
 `;
 
 const LOG_LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'silent'];

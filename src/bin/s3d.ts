@@ -1,8 +1,9 @@
 #!/usr/bin/env node
-// One node of a Predastore cluster, as a process: flags in, signals heard, exit code out.
+// Entry point of `s3d`, which runs one node of a cluster or one maintenance command. SIGTERM and SIGINT start
+// a graceful shutdown, and SIGHUP reloads the encryption key and the certificate.
 //
-// Exit codes: 0 after a drain, 1 after a failure while running, 2 when it was told something that cannot
-// work.
+// Exit codes: 0 after a graceful shutdown, 1 after a runtime failure, 2 for invalid flags, configuration or
+// key files.
 
 import { availableParallelism } from 'node:os';
 import { setFlagsFromString } from 'node:v8';

@@ -1,12 +1,12 @@
-// predastore ca [CLUSTER]: what clients of the S3 endpoints trust, wherever the cluster's key is.
+// `predastore ca` prints the CA certificate of the S3 endpoints, which it derives from the cluster key.
 
 import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
 import { parseLine, type Command } from './command.ts';
 
 export const ca: Command = {
   parameters: '[CLUSTER]',
-  summary: 'print the authority of the S3 endpoints (for AWS_CA_BUNDLE)',
-  details: `Where nodes were given no certificates, they make their own, and this authority signs them.\n\n${ACCESS_HELP}`,
+  summary: 'print the CA certificate of the S3 endpoints (for AWS_CA_BUNDLE)',
+  details: `Nodes that have no configured certificate generate one, signed by this CA.\n\n${ACCESS_HELP}`,
   run: async (args) => {
     const { values, positionals } = parseLine(args, ACCESS_OPTIONS);
     const { s3AuthorityPem } = await import('../../host/certificates/s3-authority.ts');

@@ -1,12 +1,12 @@
-// predastore certs [CLUSTER]: the local authority and the certificate of the S3 endpoint, and how to trust
-// it.
+// `predastore certs` generates the CA and the S3 certificate of a local cluster, and prints how to trust
+// them.
 
 import { say, type Command } from './command.ts';
 import { namedCluster } from './clusters.ts';
 
 export const certs: Command = {
   parameters: '[CLUSTER]',
-  summary: 'make certificates for a cluster on this machine',
+  summary: 'generate TLS certificates for a cluster on this machine',
   run: async (args) => {
     const cluster = namedCluster(args);
     await cluster.prepare();
@@ -15,7 +15,7 @@ export const certs: Command = {
     say(`certificate  ${certFile}`);
     say(`private key  ${keyFile}`);
     say('');
-    say('To trust the authority on the whole machine:');
+    say('To add the CA certificate to the system trust store:');
     say(
       `  Debian, Ubuntu  sudo cp ${caFile} /usr/local/share/ca-certificates/predastore.crt && sudo update-ca-certificates`,
     );

@@ -1,4 +1,4 @@
-// predastore clean [CLUSTER]: stops a cluster and removes its directory, data and key included.
+// `predastore clean` stops a local cluster and deletes its directory, including its data and encryption key.
 
 import { say, type Command } from './command.ts';
 import { namedCluster } from './clusters.ts';

@@ -1,7 +1,7 @@
-// predastore client-key [--role ROLE] FILE [CLUSTER]: an NKEY for programs and people on the embedded NATS
-// servers, or on servers that have the users of `predastore nats-users`.
+// `predastore client-key` writes the NKEY of a role. The key works on the embedded NATS servers, and on
+// external servers that have the users from `predastore nats-users`.
 //
-// The seed goes into a file that only its owner can read, never to a terminal.
+// The seed is written to a file that only its owner can read, and is never printed.
 
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
@@ -15,8 +15,8 @@ import { exportLine } from './shell-lines.ts';
 
 export const clientKey: Command = {
   parameters: '[--role client|operator|gateway|node] FILE [CLUSTER]',
-  summary: 'write a NATS key that may call s3.* and nothing else',
-  details: `An operator's key also opens \`status\`, \`repair\`, \`node\` … from any machine; guard it like that of a node.\n\n${ACCESS_HELP}`,
+  summary: 'write a NATS key for a role; a client key may only call s3.*',
+  details: `An operator key can also run \`status\`, \`repair\`, \`node\` and the like from any machine.\nProtect it like the key of a node.\n\n${ACCESS_HELP}`,
   run: async (args) => {
     const options = { ...ACCESS_OPTIONS, role: { type: 'string', default: 'client' } } as const;
     const { values, positionals } = parseLine(args, options);
@@ -82,5 +82,5 @@ async function writeAuthorities(access: ClusterAccess, caFile: string): Promise<
 function roleOf(name: string): NatsRole {
   const role = NATS_ROLES.find((known) => known === name);
   if (role !== undefined) return role;
-  throw new PredastoreError('invalid-config', `--role ${name} is none of ${NATS_ROLES.join(', ')}`);
+  throw new PredastoreError('invalid-config', `--role must be one of ${NATS_ROLES.join(', ')}, got "${name}"`);
 }

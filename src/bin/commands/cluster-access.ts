@@ -1,9 +1,9 @@
-// How a command reaches a running cluster, from one of its nodes or from any other machine: what describes
-// it, which key opens its NATS servers, and whom to trust.
+// Finds the addresses, credentials and CA certificates that a command needs to connect to a running cluster,
+// from one of its nodes or from any other machine.
 //
-// Three ways lead in: a folder of `predastore up` or `dev`, which has all of it; the configuration and the
-// key that `s3d` was started with; or, where neither should be, the addresses of its servers and a key of an
-// operator's own (`predastore client-key --role operator`).
+// There are three sources: the directory of `predastore up` or `dev`, which contains everything; the
+// configuration and key that `s3d` was started with; or, on machines that should hold neither, the NATS
+// addresses and an operator key (`predastore client-key --role operator`).
 
 import { constants, existsSync } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
@@ -26,15 +26,15 @@ export const ACCESS_OPTIONS = {
 type AccessOption = keyof typeof ACCESS_OPTIONS;
 type AccessValues = Partial<Readonly<Record<AccessOption, string>>>;
 
-export const ACCESS_HELP = `How to reach the cluster, where it is not one of \`predastore up\` or \`dev\` (its folder: PREDA_DIR):
-  CLUSTER                     the configuration that its nodes have           PREDASTORE_CONFIG
-  --encryption-key-file FILE  the key that they were started with             PREDASTORE_ENCRYPTION_KEY_FILE
-  --cluster-key-file FILE     where they have one for NATS                    PREDASTORE_CLUSTER_KEY_FILE
-  --nkey FILE                 instead of these keys: an operator's own        PREDASTORE_NKEY
-  --nats URL[,URL]            its servers, instead of the configured ones     PREDASTORE_NATS
-  --ca FILE                   authorities of certificates that are not its own PREDASTORE_CA
-\`predastore client-key --role operator FILE\` writes an operator's own key and prints what to set: with it neither configuration nor
-encryption key has to leave the nodes.
+export const ACCESS_HELP = `Connection options. A cluster of \`predastore up\` or \`dev\` needs none; PREDA_DIR names its directory.
+  CLUSTER                     configuration file of the nodes                 PREDASTORE_CONFIG
+  --encryption-key-file FILE  encryption key of the nodes                     PREDASTORE_ENCRYPTION_KEY_FILE
+  --cluster-key-file FILE     cluster key, if the nodes use a separate one    PREDASTORE_CLUSTER_KEY_FILE
+  --nkey FILE                 operator key, instead of the two keys above     PREDASTORE_NKEY
+  --nats URL[,URL]            NATS servers, instead of the configured ones    PREDASTORE_NATS
+  --ca FILE                   additional CA certificates to trust             PREDASTORE_CA
+\`predastore client-key --role operator FILE\` writes an operator key and prints the variables to set. With
+that key, neither the configuration nor the encryption key has to leave the nodes.
 `;
 
 export class ClusterAccess {
@@ -91,7 +91,7 @@ export class ClusterAccess {
     return this.natsUrls.some((url) => url.startsWith('tls://') || !isLoopback(hostOf(url)));
   }
 
-  /** Whom to trust for the certificates of the cluster, as PEM. */
+  /** The CA certificates to trust for the cluster, as PEM. */
   async authorities(of: 'nats' | 's3'): Promise<readonly string[]> {
     const { ca, nkey } = this.#given;
     const named = ca === undefined ? [] : [await readAuthority(ca)];
@@ -105,7 +105,7 @@ export class ClusterAccess {
     return [pem, ...named];
   }
 
-  /** Lends the key from which the cluster's logins and authorities come, and overwrites it. */
+  /** Calls `use` with the cluster key, from which logins and CAs are derived, and then zeroes the key. */
   async withClusterKey<T>(use: (key: Buffer) => T | Promise<T>): Promise<T> {
     const file = this.clusterKeyFile;
     await requireKeyFile(file);
@@ -138,7 +138,7 @@ export class ClusterAccess {
   }
 }
 
-/** Says what to name instead: a new key, which `s3d` would advise, opens nothing that runs. */
+/** Unlike `s3d`, does not suggest generating a key: a new key cannot authenticate to a running cluster. */
 async function requireKeyFile(file: string): Promise<void> {
   try {
     await access(file, constants.R_OK);
@@ -151,7 +151,7 @@ async function requireKeyFile(file: string): Promise<void> {
   }
 }
 
-/** One line that ends with where to read on. */
+/** Builds a one-line usage error that ends with a pointer to the help. */
 export function refusal(problem: string, mend: string, cause?: unknown): PredastoreError {
   return new PredastoreError('invalid-config', `${problem}. ${mend} See predastore status --help.`, cause);
 }
@@ -183,7 +183,7 @@ function hostOf(url: string): string {
   try {
     return new URL(withScheme).hostname.replaceAll(/[[\]]/g, '');
   } catch (error) {
-    throw new PredastoreError('invalid-config', `--nats: ${url} is no address`, error);
+    throw new PredastoreError('invalid-config', `--nats: ${url} is not a valid URL`, error);
   }
 }
 

@@ -1,4 +1,5 @@
-// What the nodes of a cluster say of themselves, and how their S3 endpoints look from here, put together.
+// Collects the state of a cluster for `status`, `top` and `dev`. It combines the status that each node
+// reports over NATS with health checks of the S3 endpoints from this machine.
 
 import { rootCertificates } from 'node:tls';
 import { storageNodes, type NodeConfig } from '../../config/config.ts';
@@ -139,8 +140,8 @@ interface Findings {
 type Judgement = Pick<NodeState, 'ready' | 'condition' | 'unseen'>;
 
 /**
- * An endpoint that clients cannot reach makes its node useless, whatever that says; one that only we cannot
- * prove does not.
+ * A node with an unreachable S3 endpoint is not ready, whatever it reports. A certificate that this command
+ * cannot verify does not count against the node.
  */
 function judge({ status, ready, pid }: Findings): Judgement {
   if (ready?.kind === 'answer') return judged(ready.status === 200, ready.body.trim());

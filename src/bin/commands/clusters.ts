@@ -1,4 +1,5 @@
-// From the name of a cluster to the cluster: `3node` is config/3node.toml with its files in $PREDA_DIR.
+// Resolves a cluster name or a configuration path to a local cluster. For example, `3node` uses
+// config/3node.toml and keeps its files in $PREDA_DIR, by default /tmp/predastore/3node.
 
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -32,8 +33,8 @@ function clusterDirectory(name: string): string {
 }
 
 /**
- * The cluster that the arguments name, `3node` when they name none. `flags`: what may stand beside it;
- * anything else is a slip.
+ * The cluster that the arguments name, `3node` when they name none. `flags` lists the allowed flags;
+ * any other is a usage error.
  */
 export function namedCluster(args: readonly string[], flags: readonly string[] = []): LocalCluster {
   const unknown = args.find((arg) => arg.startsWith('-') && !flags.includes(arg));

@@ -1,4 +1,4 @@
-// What a subcommand of `predastore` is, and how its line is read.
+// Defines the interface of a `predastore` subcommand, and parses its arguments.
 
 import { parseArgs, type ParseArgsConfig } from 'node:util';
 import { PredastoreError, messageOf, systemCodeOf } from '../../core/errors.ts';
@@ -15,8 +15,7 @@ export interface Command {
 }
 
 /**
- * A command is loaded when it is asked for, so that each costs what it needs itself and not what the server
- * does.
+ * Imports a command on demand, so that it loads only its own dependencies and not those of the server.
  */
 export type CommandLoader = () => Promise<Command>;
 
@@ -29,7 +28,7 @@ type Parsed<O extends Options> = ReturnType<
   typeof parseArgs<{ args: string[]; options: O; allowPositionals: true }>
 >;
 
-/** Flags in any place, and the rest in its order; what is unknown is a slip, told in one line. */
+/** Parses flags in any position, and positionals in order. An unknown flag throws a one-line usage error. */
 export function parseLine<O extends Options>(args: readonly string[], options: O): Parsed<O> {
   try {
     return parseArgs({ args: [...args], options, allowPositionals: true });

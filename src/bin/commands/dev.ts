@@ -1,4 +1,4 @@
-// predastore dev [CLUSTER]: a cluster in the foreground, with a line that shows how it is, until Ctrl-C.
+// `predastore dev` runs a local cluster in the foreground with a live status line, until Ctrl-C.
 
 import type { NodeId } from '../../core/ids.ts';
 import type { LocalCluster } from '../../host/local/local-cluster.ts';

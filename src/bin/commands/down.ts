@@ -1,4 +1,4 @@
-// predastore down [CLUSTER]: drains and ends what `up` started.
+// `predastore down` gracefully stops the nodes that `predastore up` started.
 
 import { say, type Command } from './command.ts';
 import { namedCluster } from './clusters.ts';

@@ -1,4 +1,4 @@
-// Fetches nats-server before nodes are started, so that they do not each fetch one.
+// Downloads nats-server, if necessary, before local nodes start, so that they do not each download it.
 
 import { cacheDirectoryFor } from '../../host/local/cache-directory.ts';
 import type { LocalCluster } from '../../host/local/local-cluster.ts';

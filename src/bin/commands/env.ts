@@ -1,5 +1,4 @@
-// predastore env [CLUSTER]: lines for a shell, `eval "$(predastore env)"`, that make AWS tools use the
-// cluster.
+// `predastore env` prints shell exports that point AWS tools at the cluster: `eval "$(predastore env)"`.
 
 import { PredastoreError } from '../../core/errors.ts';
 import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
@@ -9,7 +8,7 @@ import { awsLines } from './shell-lines.ts';
 
 export const env: Command = {
   parameters: '[--endpoints] [CLUSTER]',
-  summary: 'print lines for a shell that make AWS tools use a cluster, or all endpoints',
+  summary: 'print shell exports that point AWS tools at a cluster, or list its endpoints',
   details: ACCESS_HELP,
   run: (args) => {
     const { values, positionals } = parseLine(args, { ...ACCESS_OPTIONS, endpoints: { type: 'boolean' } });
@@ -17,7 +16,7 @@ export const env: Command = {
     if (local === undefined)
       throw new PredastoreError(
         'invalid-config',
-        'name the configuration, which has the endpoints: see --help.',
+        'name the configuration file, which lists the endpoints; see --help.',
       );
     if (values.endpoints === true) {
       say(endpointsOf(local).join(','));

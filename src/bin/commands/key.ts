@@ -1,4 +1,4 @@
-// predastore key create|list|show|limit|revoke: access keys for S3, made while the cluster runs.
+// `predastore key` creates, lists, shows, restricts and revokes S3 access keys at run time.
 
 import { policyWithScope, type KeyScope } from '../../auth/policy/key-scope.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
@@ -32,26 +32,26 @@ type Values = ReturnType<typeof parseLine<typeof OPTIONS>>['values'];
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
 type Limits = Partial<KeyScope> & { readonly policy?: string; readonly expires?: string };
 
-const HELP = `key create prints the lines to export; the secret is told this once.
-  --account DIGITS    whose it is; default: the account of the first key in the configuration
-  --name TEXT         what people call it
-  --bucket NAME       only this bucket; may be repeated; '*' means all
-  --read-only         nothing that changes anything
+const HELP = `key create prints shell exports for the new key. The secret is shown only once.
+  --account DIGITS    owner account; default: the account of the first key in the configuration
+  --name TEXT         descriptive name
+  --bucket NAME       restrict the key to this bucket; repeatable; '*' means all
+  --read-only         allow only reads
   --read-write        the default; with key limit, lets a read-only key write
   --replication       the key may write replicas for another site; --no-replication undoes it
-  --policy FILE       instead of these four: a policy as IAM writes it; "none" lifts the one there is
+  --policy FILE       an IAM policy, instead of the four flags above; "none" removes the policy
   --expires WHEN      30d, 12h, 2027-01-31, or "never"
-  --id ID --secret-file FILE   a key that programs have already
-  --json              for programs
-key limit ID takes --bucket, --read-only, --read-write, --replication, --policy and --expires; what is not named stays.
-To replace a policy from a file, give --bucket together with --read-only or --read-write.
-A change counts at once on every node. Keys in the configuration are not touched by any of this.
+  --id ID --secret-file FILE   import an existing key
+  --json              print JSON
+key limit ID takes --bucket, --read-only, --read-write, --replication, --policy and --expires, and leaves
+other settings unchanged. To replace a policy from a file, give --bucket with --read-only or --read-write.
+Changes take effect at once on every node. These commands do not affect keys in the configuration file.
 
 ${ACCESS_HELP}`;
 
 export const key: Command = {
   parameters: '[list|create|show ID|limit ID|revoke ID] [CLUSTER]',
-  summary: 'access keys for S3: make, limit, end them while the cluster runs',
+  summary: 'create, list, restrict or revoke S3 access keys',
   details: HELP,
   run: async (args) => {
     const { values, positionals } = parseLine(args, OPTIONS);
@@ -61,7 +61,7 @@ export const key: Command = {
     const { act, takesId } = action ?? LIST;
     const names = action === undefined ? positionals : rest;
     const id = takesId ? names.shift() : '';
-    if (id === undefined) throw slip(`which key? predastore key ${word} ID [CLUSTER]`);
+    if (id === undefined) throw slip(`missing key ID. Usage: predastore key ${word} ID [CLUSTER]`);
     const access = clusterAccess(values, names);
     const calls = await NodeCalls.connect(access);
     try {
@@ -95,7 +95,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
 };
 
 async function create(calls: NodeCalls, { values, account }: Asked): Promise<void> {
-  if (account === undefined) throw slip('whose key? --account DIGITS');
+  if (account === undefined) throw slip('the account is missing: pass --account DIGITS');
   const { name, id, 'secret-file': secretFile } = values;
   const request = {
     account,
@@ -115,7 +115,7 @@ async function create(calls: NodeCalls, { values, account }: Asked): Promise<voi
   say(exportLine('AWS_ACCESS_KEY_ID', made.access_key_id));
   say(exportLine('AWS_SECRET_ACCESS_KEY', made.secret_access_key));
   // Not among the lines that a shell is to read.
-  process.stderr.write(`${describe(made)}. The secret is told this once.\n`);
+  process.stderr.write(`${describe(made)}. The secret is shown only once.\n`);
 }
 
 async function list(calls: NodeCalls, { values }: Asked): Promise<void> {
@@ -127,14 +127,14 @@ async function list(calls: NodeCalls, { values }: Asked): Promise<void> {
     after = page.next;
   } while (after !== '');
   if (values.json === true) print(keys);
-  else if (keys.length === 0) say('no keys but those of the configuration');
+  else if (keys.length === 0) say('no keys other than those in the configuration file');
   else for (const one of keys) say(`${one.access_key_id}  ${describe(one)}`);
 }
 
 async function find(calls: NodeCalls, id: string): Promise<Key> {
   const { keys } = await calls.askAny('AdminListKeys', { access_key_id: id });
   const [found] = keys;
-  if (found === undefined) throw slip(`there is no key ${id} that was made while the cluster ran`);
+  if (found === undefined) throw slip(`there is no key ${id} among the keys created at run time`);
   return found;
 }
 
@@ -151,7 +151,7 @@ async function show(calls: NodeCalls, { values, id }: Asked): Promise<void> {
 async function limit(calls: NodeCalls, { values, id }: Asked): Promise<void> {
   const limits = limitsIn(values);
   if (Object.keys(limits).length === 0)
-    throw slip('limit it to what? --bucket, --read-only, --read-write, --replication, --policy, --expires');
+    throw slip('key limit needs at least one of --bucket, --read-only, --read-write, --replication, --policy, --expires');
   const changed = await sendLimits(
     limits,
     (sent) => calls.askAny('AdminLimitKey', { access_key_id: id, ...sent }),
@@ -200,7 +200,7 @@ function limitsIn(values: Values): Limits {
   const { policy: file, expires } = values;
   const scope = scopeIn(values);
   if (file !== undefined && Object.keys(scope).length > 0)
-    throw slip('--policy says it all: leave out --bucket, --read-only, --read-write and --replication');
+    throw slip('--policy cannot be combined with --bucket, --read-only, --read-write or --replication');
   return {
     ...scope,
     ...(file !== undefined && { policy: policyIn(file) }),

@@ -1,4 +1,4 @@
-// predastore keygen FILE: a fresh encryption key.
+// `predastore keygen` generates an encryption key file.
 
 import { PredastoreError } from '../../core/errors.ts';
 import { createMasterKey } from '../../platform/master-key.ts';

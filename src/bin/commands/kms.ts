@@ -1,4 +1,4 @@
-// predastore kms list|create|describe|rotate|disable|enable|delete|restore: keys that objects are encrypted under.
+// `predastore kms` manages the KMS keys that encrypt objects (SSE-KMS).
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -49,13 +49,13 @@ const COUNTING: ReadonlySet<string> = new Set(['describe', 'show', 'delete']);
 
 export const kms: Command = {
   parameters: '[list|create|describe KEY|rotate KEY|disable KEY|enable KEY|delete KEY|restore KEY] [CLUSTER]',
-  summary: 'keys of the cluster that objects are encrypted under (SSE-KMS)',
-  details: `  --account DIGITS      whose key; default: the account of the first key in the configuration
-  --alias NAME          create: another name for it, used as alias/NAME
-  --description TEXT    create: what it is for
-  --vault-key NAME      create: the transit key in your Vault that wraps it (also --guard)
-  --days N              delete: how long it waits, 7 to 30 days; default 30
-  --json                for programs
+  summary: 'manage the KMS keys for server-side encryption (SSE-KMS)',
+  details: `  --account DIGITS      owner account; default: the account of the first key in the configuration
+  --alias NAME          create: an alias, used as alias/NAME
+  --description TEXT    create: a description
+  --vault-key NAME      create: the transit key in Vault that wraps the key (also --guard)
+  --days N              delete: the waiting period, 7 to 30 days; default 30
+  --json                print JSON
 KEY is an id, an ARN, or an alias of the account. rotate gives new objects a new secret; old ones stay
 readable. describe (or show) and delete count what is encrypted under the key.
 DELETE MAKES EVERY OBJECT UNDER THE KEY PERMANENTLY UNREADABLE. During the waiting period the key is
@@ -92,7 +92,7 @@ function askedIn(positionals: readonly string[]): { word: string; key: string | 
   if (WITHOUT_KEY.has(first)) return { word: first, key: undefined, names: rest };
   const [key, ...names] = rest;
   if (key === undefined)
-    throw new PredastoreError('invalid-config', `which key? predastore kms ${first} KEY [CLUSTER]`);
+    throw new PredastoreError('invalid-config', `missing key. Usage: predastore kms ${first} KEY [CLUSTER]`);
   return { word: first, key, names };
 }
 

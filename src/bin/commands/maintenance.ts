@@ -1,5 +1,5 @@
-// predastore repair|scrub|orphans|lifecycle|copies [status|start] [CLUSTER]: the state of background
-// maintenance, and starting it now.
+// `predastore repair`, `scrub`, `orphans`, `lifecycle` and `copies` show the status of a background task on
+// every storage node, or start it now.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -11,21 +11,21 @@ type Task = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
 
 const MIB = 1024 * 1024;
 
-export const repair = taskCommand('repair', 'rebuild lost shards: how it goes, or a sweep now');
-export const scrub = taskCommand('scrub', 'read and authenticate every shard: how it goes, or a pass now');
+export const repair = taskCommand('repair', 'show or start the repair of lost shards');
+export const scrub = taskCommand('scrub', 'show or start scrubbing, which checks every shard for corruption');
 export const orphans = taskCommand(
   'orphans',
-  'collect shards that nobody names: how it goes, or a search now',
+  'show or start garbage collection of unreferenced shards',
 );
 
 export const lifecycle = taskCommand(
   'lifecycle',
-  'carry out the lifecycle rules of buckets: how it goes, or a pass now',
+  'show or start the processing of bucket lifecycle rules',
 );
 
 export const copies = taskCommand(
   'copies',
-  'copies of all metadata that nodes keep: how old they are, or one now',
+  'show or start metadata backups',
 );
 
 function taskCommand(task: Task, summary: string): Command {
@@ -86,8 +86,8 @@ const DESCRIBE: Readonly<Record<Task, (reply: ReplyOf<'AdminMaintenance'>) => st
       ...(now.held === '' ? [] : [`HELD: ${now.held}`]),
     ].join('  |  '),
   lifecycle: ({ lifecycle: now }) =>
-    now === undefined ? 'too old to know of lifecycle rules' : lifecycleText(now),
-  copies: ({ copies: now }) => (now === undefined ? 'too old to make copies' : copiesText(now)),
+    now === undefined ? 'this version does not support lifecycle rules' : lifecycleText(now),
+  copies: ({ copies: now }) => (now === undefined ? 'this version does not support metadata backups' : copiesText(now)),
 };
 
 function copiesText(now: NonNullable<ReplyOf<'AdminMaintenance'>['copies']>): string {

@@ -1,7 +1,6 @@
-// predastore nats-users [--nsc] [CLUSTER]: users for an external NATS, one for each role, with what it may do
-// there.
+// `predastore nats-users` prints one user per role, with its permissions, for external NATS servers.
 //
-// Prints public NKEYs, never seeds: `predastore client-key --role ROLE FILE` writes those into files.
+// It prints only public NKEYs. `predastore client-key --role ROLE FILE` writes a seed to a file.
 
 import { deriveNkey } from '../../bus/nkey.ts';
 import { INBOX_PREFIX, NATS_ROLES, nscCommand, permissionsConf } from '../../host/nats/nats-permissions.ts';
@@ -10,7 +9,7 @@ import { parseLine, say, type Command } from './command.ts';
 
 export const natsUsers: Command = {
   parameters: '[--nsc] [CLUSTER]',
-  summary: 'print NATS users and permissions for your own servers',
+  summary: 'print NATS users and permissions for external NATS servers',
   details: ACCESS_HELP,
   run: async (args) => {
     const { values, positionals } = parseLine(args, { ...ACCESS_OPTIONS, nsc: { type: 'boolean' } });

@@ -1,4 +1,5 @@
-// Asking nodes over NATS, as an operator: `s3.admin.<id>.…` of one node, or of all of them one by one.
+// The CLI's client for the admin API. It sends requests over NATS as an operator, either to a specific node
+// (`s3.admin.<id>.…`) or to any node.
 
 import type { Bus } from '../../bus/connection.ts';
 import { createClient } from '../../client/client.ts';

@@ -1,4 +1,4 @@
-// predastore node [list|add|drain|remove|accept] …: which nodes take shards, and how far their moving is.
+// `predastore node` lists and changes cluster membership, and shows the progress of rebalancing.
 
 import { storageNodes, type Config } from '../../config/config.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
@@ -19,8 +19,14 @@ const COUNTED_OBJECTS_MAX = 100_000;
 
 export const node: Command = {
   parameters: '[list [--count]|add ID|drain ID|remove ID [--force]|accept ID] [CLUSTER]',
-  summary: 'which nodes take shards; have one join, empty it, take it out',
-  details: ACCESS_HELP,
+  summary: 'list, add, drain or remove storage nodes',
+  details: `  list [--count]        list the nodes; --count counts their shards even in a large cluster
+  add ID                start placing shards on a node, or cancel its drain
+  drain ID              move all shards off a node, to decommission it
+  remove ID [--force]   remove a drained node; --force removes a lost one and rebuilds its shards elsewhere
+  accept ID             accept a new key from a node whose node.key was lost
+
+${ACCESS_HELP}`,
   run: async (args) => {
     const { values, positionals } = parseLine(args, {
       ...ACCESS_OPTIONS,
@@ -41,7 +47,7 @@ export const node: Command = {
         ids.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', {})),
       );
       for (const line of describeRing(ring, states)) say(line);
-      if (!count) say('With so many objects it takes a while to count their shards: --count does.');
+      if (!count) say('Shard counts are omitted because counting this many objects is slow. Use --count to include them.');
       return 0;
     } finally {
       await calls.close();
@@ -85,7 +91,7 @@ function parse(args: readonly string[], force: boolean): Parsed {
   if (word === 'list') return { word, request: {}, names: args[0] === 'list' ? args.slice(1) : args };
   const [id, ...names] = args.slice(1);
   if (id === undefined || !/^[1-9]\d{0,4}$/.test(id))
-    throw new PredastoreError('invalid-config', `which node? predastore node ${word} ID [CLUSTER]`);
+    throw new PredastoreError('invalid-config', `missing or invalid node ID. Usage: predastore node ${word} ID [CLUSTER]`);
   return { word, request: { action: word, node: Number(id), ...(force ? { force } : {}) }, names };
 }
 

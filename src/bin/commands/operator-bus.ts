@@ -1,4 +1,4 @@
-// The connection of an operator to the NATS servers of a cluster.
+// Connects to the NATS servers of a cluster with operator credentials.
 
 import { connectBus, type Bus, type BusOptions } from '../../bus/connection.ts';
 import { deriveNkey } from '../../bus/nkey.ts';

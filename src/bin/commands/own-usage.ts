@@ -1,5 +1,5 @@
-// How much is in one's own buckets, for who has a key of the store and none of its nodes: over HTTPS as AWS tools go, or over NATS as
-// the commands on the store do.
+// Fetches the usage of the caller's own buckets for `predastore du --own`, without any cluster key. It uses
+// NATS if NATS_URL is set, like the object commands, and otherwise the S3 endpoint, like AWS tools.
 
 import { readFile } from 'node:fs/promises';
 import type { Environment, Store } from '../../client/index.ts';
@@ -46,7 +46,7 @@ async function overHttps(environment: Environment): Promise<Way> {
   if (!endpoint || !accessKeyId || !secretAccessKey || !URL.canParse(endpoint))
     throw new PredastoreError(
       'invalid-config',
-      'whose buckets? Set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or NATS_URL; see predastore du --help',
+      'no credentials found. Set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or NATS_URL; see predastore du --help',
     );
   const { S3Source } = await import('../store/import/s3-source.ts');
   const caFile = environment['AWS_CA_BUNDLE'];

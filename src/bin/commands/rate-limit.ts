@@ -35,11 +35,11 @@ export const rateLimit: Command = {
   details: `  --requests N   requests per second
   --bytes SIZE   bytes per second, in both directions together: 64K or more, also as 50M or 1G
   --lift         remove the limit
-  --json         for programs
-A limit counts for all nodes together and replaces the previous one: what is not named is not limited.
+  --json         print JSON
+A limit applies to the whole cluster and replaces the previous one. An omitted rate is unlimited.
 A bucket's owner, all other accounts together, and anonymous callers each get the whole limit of the bucket.
-A copy, and the end of an upload, go faster than the limit where their client would otherwise time out.
-New transfers under the same allowance are then refused until the excess is repaid.
+A copy, or the end of an upload, may exceed the limit if its client would otherwise time out.
+New transfers under the same limit are then rejected until the average rate is back within it.
 Without --requests, --bytes and --lift the command lists the limits.
 
 ${ACCESS_HELP}`,

@@ -1,9 +1,9 @@
-// predastore rebuild-metadata [--apply] [CLUSTER]: restores lost JetStream metadata of a stopped cluster from
-// the views of its nodes.
+// `predastore rebuild-metadata` restores the lost JetStream metadata of a stopped cluster from the views of
+// its nodes.
 //
-// With --from-copies: from a copy of the metadata and what was sealed beside the shards since, when every
-// view is lost too. With --from-shards: from the sealed records alone. Looks at every node whose data
-// directory is on this machine; elsewhere `s3d rebuild-metadata` does the same for one node.
+// If every view is lost too, --from-copies uses a metadata backup plus the records embedded in newer shards,
+// and --from-shards uses the embedded records alone. The command reads every node whose data directory is on
+// this machine. On other machines, `s3d rebuild-metadata` does the same for one node.
 
 import { existsSync } from 'node:fs';
 import { storageNodes } from '../../config/config.ts';
@@ -28,10 +28,15 @@ const OPTIONS = {
 export const rebuildMetadata: Command = {
   parameters:
     '[--from-copies|--from-shards [--complete-uploads] [--previous-encryption-key-file FILE]] [--apply] [CLUSTER]',
-  summary: 'JetStream is lost: say what can be restored; --apply: at the next start',
-  details: `For nodes that \`predastore up\` did not start, as \`s3d\` has them:
-  --base-path DIR             where their data lies                  PREDASTORE_BASE_PATH
-  --encryption-key-file FILE  the key that they were started with    PREDASTORE_ENCRYPTION_KEY_FILE
+  summary: 'recover lost JetStream metadata of a stopped cluster; a dry run without --apply',
+  details: `By default, the metadata is restored from the most recent intact view of a node.
+  --from-copies               restore from a metadata backup and newer shards, if every view is lost
+  --from-shards               restore from the shards alone, if there is no backup either
+  --apply                     restore at the next start, instead of only reporting
+
+For nodes that \`predastore up\` did not start, pass the same values as to \`s3d\`:
+  --base-path DIR             base directory of their data           PREDASTORE_BASE_PATH
+  --encryption-key-file FILE  their encryption key                   PREDASTORE_ENCRYPTION_KEY_FILE
 `,
   run: async (args) => {
     const { values, positionals } = parseLine(args, OPTIONS);
@@ -66,7 +71,7 @@ export const rebuildMetadata: Command = {
     if (best === undefined)
       throw new PredastoreError(
         'invalid-config',
-        `no view of a node that can be used is in ${placesOf(nodes)}. Is --base-path right? Else what is left is --from-copies, and without any copy --from-shards`,
+        `no view of a node that can be used is in ${placesOf(nodes)}. Is --base-path right? If so, use --from-copies, or --from-shards if there is no metadata backup`,
       );
     if (values.apply !== true) {
       say(`Nothing was changed. --apply: node ${best.id} restores the stream when it is started.`);

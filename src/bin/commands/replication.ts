@@ -42,7 +42,7 @@ list [--bucket NAME] [--site NAME] [--state pending|failed|excluded] [--limit N]
 retry [--bucket NAME] [--site NAME]
                        sends failed versions again
 pause, resume          apply to the whole cluster, also after a restart; writes during a pause stay pending
-verify                 asks the destinations for every replicated version, and sends again what they lack
+verify                 checks that the destinations have every replicated version, and resends missing ones
 verify --refill --site NAME [--bucket NAME]
                        also sends back the replicas that came from that site, even those deleted there on purpose;
                        for a site that was restored from a backup

@@ -1,5 +1,5 @@
-// Lines for `eval "$(predastore …)"`, or to be copied into a shell: sh, bash and zsh read them alike. No
-// comments: zsh takes those that are pasted for commands.
+// Builds shell commands for `eval "$(predastore …)"` or for pasting into sh, bash or zsh. They contain no
+// comments, because interactive zsh runs a pasted comment as a command.
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';

@@ -37,7 +37,7 @@ const NONE = 'none';
 
 export const site: Command = {
   parameters: '[list|add NAME|set NAME|remove NAME] [CLUSTER]',
-  summary: 'the other stores that buckets replicate to, and who may use them',
+  summary: 'manage replication destinations and the accounts that may use them',
   details: `site add needs the first four flags. site set changes only what is named; "none" clears an optional setting.
   --endpoint URL       the S3 endpoint, such as https://10.9.0.1:8443
   --access-key-id ID   an access key at that site

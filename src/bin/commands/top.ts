@@ -1,4 +1,4 @@
-// predastore top [CLUSTER]: what every node does just now, until Ctrl-C.
+// `predastore top` shows live request rates, latency and throughput for every node, until Ctrl-C.
 
 import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -21,10 +21,10 @@ interface Look {
 
 export const top: Command = {
   parameters: '[--seconds N] [CLUSTER]',
-  summary: 'watch what every node does',
-  details: `  --seconds N    between two looks (${DEFAULT_SECONDS})
+  summary: 'show live request rates, latency and throughput of every node',
+  details: `  --seconds N    refresh interval; default ${DEFAULT_SECONDS}
 
-OWED are shards that a node should have and has not: repairs bring them.
+The OWED column counts the shards that a node is missing and has yet to repair.
 
 ${ACCESS_HELP}`,
   run: async (args) => {

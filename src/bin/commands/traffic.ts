@@ -1,4 +1,5 @@
-// What nodes say of their S3 requests: counts since their start, rates between two looks, and the last hour.
+// Computes S3 traffic statistics for the CLI: counters from a node's Prometheus metrics, rates between two
+// samples, and a sparkline of the last hour.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 

@@ -1,4 +1,4 @@
-// predastore up [-w] [CLUSTER]: every node of a cluster in the background.
+// `predastore up` starts every node of a local cluster in the background.
 
 import { say, type Command } from './command.ts';
 import { namedCluster, servingNodes } from './clusters.ts';

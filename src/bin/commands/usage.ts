@@ -1,4 +1,4 @@
-// predastore du and predastore quota: how much buckets and accounts have, and how much they may have.
+// `predastore du` shows the storage usage of buckets, and `predastore quota` sets bucket and account quotas.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -24,11 +24,11 @@ const POWERS = ['', 'K', 'M', 'G', 'T', 'P'];
 
 export const du: Command = {
   parameters: '[--bucket NAME] [--account DIGITS] [--own] [CLUSTER]',
-  summary: 'how much is in each bucket',
-  details: `  --json    for programs
-  --own     of your own buckets, with nothing but a key of the store: AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
-            AWS_REGION and AWS_CA_BUNDLE; or NATS_URL and what else the commands on the store take. It needs s3:ListBucket.
-            The same without --own where no key of the nodes is at hand.
+  summary: 'show the storage usage of each bucket',
+  details: `  --json    print JSON
+  --own     show your own buckets, using only an S3 access key with s3:ListBucket. Set AWS_ENDPOINT_URL,
+            AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_CA_BUNDLE; or set NATS_URL and the
+            other variables of the object commands. This is the default if no cluster key is available.
 
 ${ACCESS_HELP}`,
   run: async (args) => {
@@ -60,10 +60,10 @@ ${ACCESS_HELP}`,
 
 export const quota: Command = {
   parameters: '--bucket NAME|--account DIGITS [--size SIZE] [--objects N] [CLUSTER]',
-  summary: 'limit what a bucket or an account may have',
-  details: `  --size SIZE    bytes, also as 500M, 10G or 2T
-  --objects N    objects and versions together
-What is not named is not limited; without both the quota is lifted. A write that would exceed it gets 403 QuotaExceeded.
+  summary: 'set or remove the storage quota of a bucket or an account',
+  details: `  --size SIZE    maximum size in bytes, or with a suffix: 500M, 10G, 2T
+  --objects N    maximum number of objects, including versions
+An omitted value is unlimited; omit both to remove the quota. A write over the quota gets 403 QuotaExceeded.
 
 ${ACCESS_HELP}`,
   run: async (args) => {
@@ -71,7 +71,7 @@ ${ACCESS_HELP}`,
     const { values, positionals } = parseLine(args, { ...OPTIONS, ...more });
     const { bucket, account, size, objects } = values;
     if ((bucket === undefined) === (account === undefined))
-      throw slip('whose quota? --bucket NAME or --account DIGITS');
+      throw slip('a quota needs either --bucket NAME or --account DIGITS');
     const calls = await NodeCalls.connect(clusterAccess(values, positionals));
     try {
       await calls.askAny('AdminSetQuota', {

@@ -1,5 +1,5 @@
-// s3d export-records: what a stopped node knows of its shards, to standard output, for rebuilding metadata on
-// another machine.
+// `s3d export-records` writes the records embedded in a stopped node's shards to standard output, so that
+// another machine can rebuild the metadata from them.
 
 import { claimDataDirectory, dataDirectoryOf, releaseDataDirectory } from '../../host/data/data-directory.ts';
 import { withStoreKeys } from '../../host/data/node-keys.ts';
@@ -8,7 +8,7 @@ import { writeRecordFile } from './record-file.ts';
 import { shardsOf } from './shard-metadata.ts';
 
 export const exportRecords: MaintenanceCommand = {
-  summary: 'sealed records of this stopped node as a file, for rebuild-metadata elsewhere',
+  summary: 'export a stopped node's shard records, for rebuild-metadata on another machine',
   flags: [],
   run: async (settings) => {
     const { basePath, node } = settings;

@@ -1,4 +1,4 @@
-// What a command about the data directory of a node is.
+// Defines the interface of an `s3d` maintenance command, which works on the data directory of one node.
 
 import type { NodeSettings } from '../../host/node-settings.ts';
 

@@ -1,4 +1,5 @@
-// What `s3d` does instead of running a node: one file per command, each about the data directory of one node.
+// Lists and runs the maintenance commands of `s3d`. Each works on the data directory of one node, without
+// starting the node.
 
 import { PredastoreError, messageOf } from '../../core/errors.ts';
 import { helpEntry } from '../help-columns.ts';
@@ -24,7 +25,7 @@ export function maintenanceUsage(): string {
   const lines = Object.entries(COMMANDS).map(([name, { summary, flags }]) => {
     return helpEntry([name, ...flags.map((flag) => `[${flag}]`)].join(' '), [summary], HELP_COLUMN);
   });
-  return `\nCommands about the data directory of a node, with the same options:\n\n${lines.join('\n')}\n`;
+  return `\nMaintenance commands for the data directory of a node (they take the same options):\n\n${lines.join('\n')}\n`;
 }
 
 export function maintenanceCommand(name: string | undefined): MaintenanceCommand | undefined {

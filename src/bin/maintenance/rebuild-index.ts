@@ -1,4 +1,4 @@
-// s3d rebuild-index: the index of a stopped node anew, from its sidecars.
+// `s3d rebuild-index` rebuilds the shard index of a stopped node from its sidecars.
 
 import { claimDataDirectory, dataDirectoryOf, releaseDataDirectory } from '../../host/data/data-directory.ts';
 import { withStoreKeys } from '../../host/data/node-keys.ts';
@@ -9,7 +9,7 @@ import { rebuildIndex, type RebuildReport } from '../../segments/index/rebuild-i
 import type { MaintenanceCommand } from './maintenance-command.ts';
 
 export const rebuild: MaintenanceCommand = {
-  summary: 'make the index anew from the sidecars (stopped node)',
+  summary: 'rebuild the shard index of a stopped node from its sidecars',
   flags: ['--compare', '--json'],
   run: async (settings, flags) => {
     const directory = dataDirectoryOf(settings.basePath, settings.node.id);
@@ -46,7 +46,7 @@ function textOf({ comparison, ...report }: RebuildReport): string {
     );
   }
   lines.push(
-    'Shards that had been deleted may be back; no object names them, and they go with the next sweep of orphans.',
+    'Deleted shards may be back in the index. No object references them, so orphan collection will remove them.',
   );
   return `${lines.join('\n')}\n`;
 }

@@ -1,5 +1,5 @@
-// s3d rebuild-metadata: what the view of a stopped node could restore of a lost metadata stream; with
-// --apply, its next start does it.
+// `s3d rebuild-metadata` reports what a stopped node can restore of a lost metadata stream, from its view, a
+// metadata backup or its shards. With --apply, the node restores the stream at its next start.
 
 import { PredastoreError } from '../../core/errors.ts';
 import { dataDirectoryOf } from '../../host/data/data-directory.ts';
@@ -17,13 +17,13 @@ import { describeView, markForRestoring, reportView } from './view-report.ts';
 
 const APPLIED =
   'The next start of this node restores the stream; it refuses if the stream is there and holds records.';
-const LOOKED = 'Nothing was changed. Look at every node, and say --apply at the one with the highest change.';
+const LOOKED = 'Nothing was changed. Run this on every node, then use --apply on the one with the highest change number.';
 
 const LOOKED_AT_SHARDS =
-  'Nothing was changed. Bring the files of the other nodes (s3d export-records) into rebuild/ of the data directory, then say --apply.';
+  'Nothing was changed. Copy the files of the other nodes (s3d export-records) into rebuild/ in the data directory, then use --apply.';
 
 export const rebuildMetadata: MaintenanceCommand = {
-  summary: 'lost JetStream: what this stopped node can restore; --apply: at its next start',
+  summary: 'recover lost JetStream metadata from a stopped node; a dry run without --apply',
   flags: ['--from-copies', '--from-shards', '--complete-uploads', '--apply', '--json'],
   run: async (settings, flags) => {
     const { basePath, node } = settings;
@@ -37,7 +37,7 @@ export const rebuildMetadata: MaintenanceCommand = {
     if (report.unusable !== undefined)
       throw new PredastoreError(
         'invalid-config',
-        `${describeView(report)}. Ask another node, or use --from-copies.`,
+        `${describeView(report)}. Try another node, or use --from-copies.`,
       );
     const isApplied = flags.has('--apply');
     if (isApplied) await markForRestoring(directory);

@@ -1,10 +1,11 @@
-// What one node knows of the shards it holds, as a file that can be carried to another machine: `s3d
-// export-records`.
+// Reads and writes the file of `s3d export-records`, which carries a node's shard records to another machine.
 //
-// gzip of lines of JSON: { "v": 1, "node": 2 }, then { "write", "index", "seal" } for every shard, then {
-// "shards": <their number> }. Invariants:
-//   1. A file that was cut off, or is not one, is refused as a whole: shards that are not in it would be
-//      taken for deleted.
+// The format is gzipped JSON lines: `{ "v": 1, "node": 2 }`, then `{ "write", "index", "seal" }` for each
+// shard, then `{ "shards": <count> }`.
+//
+// Invariants:
+//   1. A truncated or malformed file is rejected as a whole, because the rebuild would treat the missing
+//      shards as deleted.
 
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';

@@ -1,8 +1,8 @@
-// s3d rotate-key: the encryption key file holds a new key; the data keys of this node are wrapped with it.
+// `s3d rotate-key` rewraps the data keys of a node with the new key in the encryption key file.
 //
-// A running node is told by SIGHUP and does it itself; otherwise it is done here, for which the key before is
-// needed. Either way nothing is sealed anew, and the command may be repeated until it says that the key is in
-// use.
+// A running node receives SIGHUP and rewraps them itself. For a stopped node, this command does it and needs
+// the previous key. No shard is re-encrypted, and the command is safe to repeat until it reports that the key
+// is in use.
 
 import {
   claimDataDirectory,
@@ -24,7 +24,7 @@ const ANSWER_LIMIT_MS = 30_000;
 const POLL_MS = 100;
 
 export const rotate: MaintenanceCommand = {
-  summary: 'use the new key in the encryption key file',
+  summary: 'switch to the new key in the encryption key file',
   flags: [],
   run: async (settings) => {
     const directory = dataDirectoryOf(settings.basePath, settings.node.id);
@@ -47,7 +47,7 @@ async function rotateNode(directory: DataDirectory, keys: NodeKeys): Promise<str
   const limitMs = systemClock.monotonicMs() + ANSWER_LIMIT_MS;
   while (!(await isWrappedWith(systemFiles, directory.segments, keys.masterKey))) {
     if (systemClock.monotonicMs() > limitMs) {
-      const mend = 'Its log says why; is the file of --encryption-key-file the one that it was started with?';
+      const mend = 'See its log, and check that --encryption-key-file is the file that it was started with.';
       throw new PredastoreError('store-failed', `process ${running.pid} did not take the new key. ${mend}`);
     }
     await systemClock.sleep(POLL_MS);

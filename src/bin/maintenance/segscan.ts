@@ -1,4 +1,4 @@
-// s3d segscan: what lies in the segments of a node, running or not.
+// `s3d segscan` reports the live, dead and orphaned bytes in each segment of a running or stopped node.
 
 import { dataDirectoryOf } from '../../host/data/data-directory.ts';
 import { withStoreKeys } from '../../host/data/node-keys.ts';
@@ -8,7 +8,7 @@ import { scanStore, type StoreScan } from '../../segments/segment-scan.ts';
 import type { MaintenanceCommand } from './maintenance-command.ts';
 
 export const segscan: MaintenanceCommand = {
-  summary: 'live, dead and orphaned bytes of every segment',
+  summary: 'show the live, dead and orphaned bytes of every segment',
   flags: ['--json'],
   run: async (settings, flags) => {
     const directory = dataDirectoryOf(settings.basePath, settings.node.id);

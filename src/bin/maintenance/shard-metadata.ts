@@ -1,9 +1,9 @@
-// Metadata out of a copy and the shards themselves, for a cluster that has lost JetStream and every view:
-// docs/operate.md, "Restore lost metadata".
+// Rebuilds metadata from the shards and, optionally, a metadata backup, for a cluster that has lost JetStream
+// and every view. See docs/operate.md, "Restore lost metadata".
 //
-// Reads the sealed records of every node at hand, builds a view of them, and with `applies` puts it where a
-// node restores the stream from. Nodes of other machines bring what they know as files (record-file.ts) in
-// `<data directory>/rebuild/`.
+// The rebuild reads the records embedded in the shards of every local node and builds a view from them. With
+// `applies`, it installs that view on the node that will restore the stream. Nodes on other machines
+// contribute exported files (record-file.ts), which the operator puts in `<data directory>/rebuild/`.
 
 import { existsSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
@@ -147,7 +147,7 @@ async function chooseCopy(
   const passedOver = refused.map(({ path, reason }) => `${path}: ${reason}`).join('; ');
   throw new PredastoreError(
     'invalid-config',
-    `no copy of the metadata can be used${passedOver === '' ? '' : ` (${passedOver})`}: what is left is --from-shards`,
+    `no copy of the metadata can be used${passedOver === '' ? '' : ` (${passedOver})`}: use --from-shards instead`,
   );
 }
 

@@ -1,5 +1,5 @@
-// What the view of a stopped node could restore of a lost metadata stream, and the word to do it at the
-// node's next start.
+// Reports what the view of a stopped node can restore of a lost metadata stream, and writes the marker file
+// that makes the node restore it at its next start.
 
 import type { NodeId } from '../../core/ids.ts';
 import {
@@ -49,7 +49,7 @@ async function look(directory: string, node: NodeId): Promise<ViewReport> {
     await view.check(new AbortController().signal);
     const { stream, fence, damage, position } = view;
     const isEmpty = stream === '' || position.applied === 0;
-    const unusable = isEmpty ? `${directory} pictures no stream` : view.unusable;
+    const unusable = isEmpty ? `${directory} contains no metadata` : view.unusable;
     return {
       stream,
       applied: position.applied,

@@ -1,5 +1,5 @@
-// From options and environment to a connected store. An option says the same as its variable, and wins.
-// Secrets come from files or the environment, never from the command line, where other users see them.
+// Connects the object commands to the cluster. A flag overrides its environment variable. Secrets come from
+// files or the environment, never from the command line, where other users could see them.
 
 import {
   connectStore,

@@ -1,5 +1,4 @@
-// predastore cp [-r] [--version-id ID] BUCKET/KEY BUCKET/KEY: copies inside the store; no byte of an object
-// travels.
+// `predastore cp` copies objects on the server, so no object data passes through the client.
 
 import { basename } from 'node:path';
 import type { Store } from '../../client/index.ts';
@@ -11,7 +10,7 @@ import type { Session, StoreCommandSpec } from './store-command.ts';
 
 export const cp: StoreCommandSpec = {
   parameters: '[-r] [--version-id ID] BUCKET/KEY BUCKET[/KEY]',
-  summary: 'copy inside the store, from a version of the source; -r everything below a prefix',
+  summary: 'copy an object or a version on the server; -r copies a prefix',
   flags: ['recursive'],
   takesVersion: true,
   argsMax: 2,

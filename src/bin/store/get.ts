@@ -1,6 +1,5 @@
-// predastore get [-r] [--version-id ID] BUCKET/KEY [FILE]: an object into a file or to standard output, or
-// everything below a prefix into a folder. A file appears when it is whole: a transfer that fails leaves the
-// old one.
+// `predastore get` downloads an object to a file or standard output, or a prefix to a directory. It writes to
+// a temporary file and renames it, so a failed transfer leaves an existing file unchanged.
 
 import { randomUUID } from 'node:crypto';
 import { mkdir, open, rename, rm, stat } from 'node:fs/promises';
@@ -14,7 +13,7 @@ import type { Session, StoreCommandSpec } from './store-command.ts';
 
 export const get: StoreCommandSpec = {
   parameters: '[-r] [--version-id ID] BUCKET/KEY [FILE]',
-  summary: 'fetch an object (- is standard output); -r everything below a prefix',
+  summary: 'download an object (- is standard output); -r downloads a prefix',
   flags: ['recursive'],
   takesVersion: true,
   argsMax: 2,

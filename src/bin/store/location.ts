@@ -1,5 +1,4 @@
-// `photos/2026/cat.jpg` on a command line: a bucket and a key. `s3://photos/2026/cat.jpg` is understood as
-// well.
+// Parses a command-line location, `photos/2026/cat.jpg` or `s3://photos/2026/cat.jpg`, into bucket and key.
 
 import { PredastoreError } from '../../core/errors.ts';
 import { isBucketName } from '../../core/bucket-name.ts';

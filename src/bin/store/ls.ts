@@ -1,4 +1,4 @@
-// predastore ls [-r] [-l] [--versions] [BUCKET[/PREFIX]]: buckets, or what is below a prefix.
+// `predastore ls` lists buckets, or the objects or versions under a prefix.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { pagesOf, versionPagesOf, type ListedObject } from './objects.ts';
@@ -12,7 +12,7 @@ const PREFIX_COLUMN = 36;
 
 export const ls: StoreCommandSpec = {
   parameters: '[-rl] [--versions] [BUCKET[/PREFIX]]',
-  summary: 'list buckets or objects; -r all levels, -l with sizes, --versions all versions',
+  summary: 'list buckets or objects; -r recursively, -l with sizes, --versions all versions',
   flags: ['recursive', 'long', 'versions'],
   argsMax: 1,
   check: ([name]) => {

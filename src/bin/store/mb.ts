@@ -1,4 +1,4 @@
-// predastore mb BUCKET: makes a bucket.
+// `predastore mb` creates a bucket.
 
 import { parseBucket } from './location.ts';
 import { result } from './output.ts';
@@ -6,7 +6,7 @@ import type { StoreCommandSpec } from './store-command.ts';
 
 export const mb: StoreCommandSpec = {
   parameters: 'BUCKET',
-  summary: 'make a bucket',
+  summary: 'create a bucket',
   flags: [],
   argsMax: 1,
   check: ([name]) => void parseBucket(name),

@@ -1,4 +1,4 @@
-// Walking through the objects below a prefix, page by page.
+// Paginates through the objects or versions under a prefix.
 
 import type { Store } from '../../client/index.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';

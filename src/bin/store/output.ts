@@ -1,5 +1,5 @@
-// Where a command writes: results to one side, words about them to the other, so that a pipe gets results
-// only.
+// Writes results to standard output, and messages and progress to standard error, so that a pipe receives
+// only results.
 
 export interface Output {
   /** Results are JSON lines. */

@@ -1,4 +1,5 @@
-// Works through a list with a few at once; the first failure ends it, after those under way have ended.
+// Processes items with bounded concurrency. After a failure, workers stop taking items, and the error is
+// thrown once the running ones have finished.
 
 /** Hides the latency of small objects without crowding others out. */
 const AT_ONCE = 8;

@@ -1,4 +1,4 @@
-// predastore put [-r] FILE… BUCKET/KEY: files, folders or standard input into the store.
+// `predastore put` uploads a file, a directory or standard input.
 
 import { createReadStream } from 'node:fs';
 import { mkdtemp, open, opendir, rm, stat } from 'node:fs/promises';
@@ -14,7 +14,7 @@ import type { Session, StoreCommandSpec } from './store-command.ts';
 
 export const put: StoreCommandSpec = {
   parameters: '[-r] FILE BUCKET[/KEY]',
-  summary: 'store a file (- is standard input); -r a folder',
+  summary: 'upload a file (- is standard input); -r uploads a directory',
   flags: ['recursive'],
   argsMax: 2,
   check: ([file, target]) => {
@@ -41,7 +41,7 @@ async function putFile({ store, output }: Session, file: string, { bucket, key }
     size: found.size,
     isDirectory: found.isDirectory(),
   }));
-  if (isDirectory) throw misuse(`${file} is a folder: put -r stores what is in it`);
+  if (isDirectory) throw misuse(`${file} is a folder: use put -r to upload its contents`);
   const progress = new Progress(output, basename(file), size);
   const Body = progress.count(createReadStream(file));
   const { ETag } = await store.putObject(

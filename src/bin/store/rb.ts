@@ -1,4 +1,4 @@
-// predastore rb [--force] BUCKET: removes a bucket, with --force also what is in it, in all its versions.
+// `predastore rb` deletes a bucket. With --force, it first deletes every object and version in it.
 
 import { parseBucket } from './location.ts';
 import { result } from './output.ts';
@@ -7,7 +7,7 @@ import type { StoreCommandSpec } from './store-command.ts';
 
 export const rb: StoreCommandSpec = {
   parameters: '[-f] BUCKET',
-  summary: 'remove a bucket; -f also everything in it',
+  summary: 'remove a bucket; -f first deletes all its objects and versions',
   flags: ['force'],
   argsMax: 1,
   check: ([name]) => void parseBucket(name),

@@ -1,5 +1,4 @@
-// predastore rm [-r] [--versions] [--version-id ID] BUCKET/KEY: removes an object, a version of it, or
-// everything below a prefix.
+// `predastore rm` deletes an object, one version of it, or everything under a prefix.
 
 import type { Store } from '../../client/index.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
@@ -17,7 +16,7 @@ const EXISTS_UNREADABLE: ReadonlySet<string> = new Set(['MethodNotAllowed', 'Inv
 export const rm: StoreCommandSpec = {
   parameters: '[-r [--versions]] [--version-id ID] [--bypass-governance] BUCKET/KEY',
   summary:
-    'remove an object, or a version of it for good; -r everything below a prefix, --versions of all versions',
+    'delete an object, or a version permanently; -r deletes a prefix, --versions all its versions',
   flags: ['recursive', 'versions', 'bypass-governance'],
   takesVersion: true,
   argsMax: 1,

@@ -1,11 +1,11 @@
-// predastore stat BUCKET[/KEY]: what is known of a bucket or an object.
+// `predastore stat` shows the metadata of a bucket or an object.
 
 import { parseLocation, show } from './location.ts';
 import type { StoreCommandSpec } from './store-command.ts';
 
 export const stat: StoreCommandSpec = {
   parameters: '[--version-id ID] BUCKET[/KEY]',
-  summary: 'show what is known of a bucket or an object',
+  summary: 'show the metadata of a bucket or an object',
   flags: [],
   takesVersion: true,
   argsMax: 1,

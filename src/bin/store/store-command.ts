@@ -1,4 +1,5 @@
-// What the commands on the store have in common: options, a connected store, errors in words, exit codes.
+// Runs an object command: parses the shared options, connects to the cluster, and maps errors to messages and
+// exit codes.
 
 import { parseArgs, type ParseArgsConfig } from 'node:util';
 import type { Environment, Store } from '../../client/index.ts';
@@ -124,7 +125,7 @@ function report(output: Output, error: S3Error): void {
 
 const HINTS: Readonly<Record<string, string | undefined>> = {
   AccessDenied:
-    'Is the account right? Set PREDASTORE_ACCOUNT or --account (12 digits); where the store believes only signatures, --sign.',
+    'Is the account right? Set PREDASTORE_ACCOUNT or --account (12 digits); if the cluster requires signed requests, add --sign.',
   BucketNotEmpty: '`rb --force` removes the objects first.',
   ServiceUnavailable: '`nats micro ls` and `predastore status` show which nodes are up.',
 };

@@ -1,9 +1,10 @@
-// Copies one object from the other store.
+// Copies one object from the source store.
 //
 // Invariants:
-//   1. Nothing counts as copied before it was read back here and had the digest of what was sent.
-//   2. What was changed here since is not overwritten, unless that was asked for.
-//   3. Memory: at most WHOLE_BYTES_MAX for each object under way.
+//   1. An object counts as copied only after it was read back from this cluster and its digest matched the
+//      data that was sent.
+//   2. An object that was changed in this cluster is not overwritten without --overwrite.
+//   3. Each object in flight uses at most WHOLE_BYTES_MAX of memory.
 
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
@@ -194,7 +195,7 @@ export function mayPass(error: unknown): boolean {
 }
 
 function changedHere(): S3Error {
-  const message = 'it was written here too, and differs; --overwrite takes that of the source';
+  const message = 'it was written here too, and differs; --overwrite replaces it with the object from the source';
   return new S3Error('PreconditionFailed', message);
 }
 

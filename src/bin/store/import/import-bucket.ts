@@ -1,5 +1,5 @@
-// One bucket: made where it is missing, then object by object, many at once. What cannot be copied is
-// reported and holds up nothing.
+// Imports one bucket: creates it if necessary, then copies its objects concurrently. An object that cannot be
+// copied is reported and does not stop the import.
 
 import type { Store } from '../../../client/index.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';

@@ -1,4 +1,4 @@
-// What `predastore import` was told: where from, with which key, and which parts of it.
+// Parses the options of `predastore import`: the source endpoint, its credentials, and what to copy.
 
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';

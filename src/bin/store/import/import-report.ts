@@ -1,4 +1,4 @@
-// What an import says: how far it is, what it could not copy, and how it ended.
+// Reports the progress of an import, the objects that it could not copy, and the final summary.
 
 import { open, type FileHandle } from 'node:fs/promises';
 import { messageOf } from '../../../core/errors.ts';

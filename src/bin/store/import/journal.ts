@@ -1,8 +1,7 @@
-// What an import has copied already, kept on disk: an interrupted one goes on where it was, a later one looks
-// at what changed.
+// Records on disk which objects an import has copied, so that an interrupted import resumes and a later one
+// copies only changes.
 //
-// Losing the last entries, or all of them, costs time and nothing else: objects are then compared instead of
-// remembered.
+// Losing some or all entries only costs time: the import then compares the objects again.
 
 import { mkdir } from 'node:fs/promises';
 import { open, type Database, type RootDatabase } from 'lmdb';

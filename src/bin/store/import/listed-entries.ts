@@ -1,4 +1,4 @@
-// The entries of a listing, read while it arrives: some stores answer with all the keys of a bucket at once.
+// Parses a bucket listing as it streams in, because some stores return all keys in a single response.
 
 import { PredastoreError } from '../../../core/errors.ts';
 import { parseXml } from '../../../gateway/xml-parser.ts';

@@ -1,4 +1,4 @@
-// Which buckets an import copies, and whom they belong to.
+// Determines which buckets an import copies, and the account that owns each.
 
 import type { BucketConfig } from '../../../config/config.ts';
 import { misuse } from '../location.ts';

@@ -1,4 +1,4 @@
-// What `predastore import` does: everything that the source has, bucket by bucket.
+// Runs `predastore import`, one bucket after another.
 
 import { join } from 'node:path';
 import { connectClient, type ConnectedClient, type ConnectOptions } from '../../../client/connect-client.ts';

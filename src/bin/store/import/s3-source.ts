@@ -1,8 +1,8 @@
-// The store that objects come from: an S3 client that only reads, and believes little.
+// A read-only S3 client for the source of an import. `predastore du --own` uses it too.
 //
-// Sources differ from AWS in ways that libraries do not forgive: entity tags that are no digests, years that
-// were never, listings of a million keys in one answer. So this client hands out what came, piece by piece,
-// and leaves judging to copier.ts.
+// Sources deviate from AWS in ways that client libraries reject: ETags that are not digests, impossible
+// dates, and listings with a million keys in one response. This client therefore streams responses as they
+// arrive, and leaves their validation to copier.ts.
 
 import { Agent as PlainAgent, request as plainRequest, type IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
