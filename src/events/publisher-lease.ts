@@ -94,10 +94,12 @@ export class PublisherLease {
   }
 }
 
-/** Up to where the publisher needs the metadata stream no more. */
+/**
+ * Up to where the publisher needs the metadata stream no more. An inactive position counts too: it advances at every
+ * renewal, and the record of the first notified bucket may lie behind it.
+ */
 export async function publishedTo(values: KvBucket): Promise<number> {
-  const { active, sequence } = recordIn((await values.read(PUBLISHER))?.payload);
-  return active ? sequence : Infinity;
+  return recordIn((await values.read(PUBLISHER))?.payload).sequence;
 }
 
 /**

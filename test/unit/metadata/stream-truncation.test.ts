@@ -2,6 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/core/ids.ts';
+import { publishedTo as positionIn } from '../../../src/events/publisher-lease.ts';
 import { StreamTruncation } from '../../../src/metadata/space/stream-truncation.ts';
 import { SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -115,4 +116,9 @@ test.each([
   ['there is no room for stragglers', { streams: ['ours', 'ours'], publishedTo: 30, isLow: true }, 75],
 ])('where %s (%j), records leave up to %d', async (_name, given, upTo) => {
   expect(await leftOf(given)).toBe(upTo);
+});
+
+test('records wait for a publisher that has not seen a notified bucket yet', async () => {
+  const payload = Buffer.from(JSON.stringify({ v: 1, holder: '1.a', active: false, sequence: 30 }));
+  expect(await leftOf({ publishedTo: await positionIn({ read: async () => ({ payload }) }) })).toBe(30);
 });
