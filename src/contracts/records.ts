@@ -217,6 +217,10 @@ export interface KmsKeyRecord {
   readonly state: 'enabled' | 'disabled' | 'deleting' | 'deleted';
   /** ISO 8601 with milliseconds. */
   readonly deletes?: string;
+  /** The length of the waiting period that ends at `deletes`. Earlier releases do not write it. */
+  readonly waitDays?: number;
+  /** How often a deletion was cancelled. A record with more than a deleted one has is not an ancestor of it. */
+  readonly cancellations?: number;
   /** Name of the key of an outside service that seals the secrets; absent: a key of the cluster does. */
   readonly guard?: string;
   /** Base64: each sealed (auth/secret-cipher.ts), or what the outside service made of it. The last one encrypts what is new. */

@@ -12,6 +12,7 @@ import { S3Error } from '../contracts/s3-errors.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, KEY_BUCKETS_MAX } from '../core/limits.ts';
 import type { KmsKeyTable } from '../metadata/metadata-store.ts';
+import { withDeletionCancelled } from '../metadata/tables/key-tables.ts';
 import type { CustomerKey, KmsSecrets } from '../objects/customer-key.ts';
 import { settledWithin } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
@@ -19,6 +20,7 @@ import { supervise } from '../platform/supervise.ts';
 import { askedKey } from '../service/encryption/asked-key.ts';
 import type { ChosenKey, KeyService } from '../service/handler.ts';
 import type { KeyErasure } from './erasure/key-erasure.ts';
+import { KeyDeletion } from './key-deletion.ts';
 import { VaultSecrets, type VaultSecretsParts } from './vault-secrets.ts';
 
 /** The alias of an account's default key, as at AWS. */
@@ -31,8 +33,6 @@ const UUID_BYTES = 16;
 const DEFAULT_WAIT_DAYS = 30;
 const HINTED_ACCOUNTS_MAX = 3;
 const DELETION_WAIT_MS = 1_000;
-const DAY_MS = 86_400_000;
-/** A key is deleted within this time after its date. */
 const LOOK_EVERY_MS = 3_600_000;
 
 export interface KmsKeysParts extends VaultSecretsParts {
@@ -59,14 +59,17 @@ export class KmsKeys implements KmsSecrets, KeyService {
   /** By wrapped secret. Unwrapping costs as much as a small read. */
   readonly #unwrapped = new Map<string, CustomerKey>();
   readonly #vault: VaultSecrets;
+  readonly #deletion: KeyDeletion;
   #isStopped = false;
 
   constructor(parts: KmsKeysParts) {
     this.#parts = parts;
     this.#vault = new VaultSecrets(parts);
+    this.#deletion = new KeyDeletion(parts);
   }
 
   start(): void {
+    this.#deletion.observe({ isStart: true });
     this.#scheduleDeletions();
   }
 
@@ -115,12 +118,19 @@ export class KmsKeys implements KmsSecrets, KeyService {
     }
     const found = await this.#require(account, name);
     if (action === undefined) return this.#only(found);
+    return this.#only(await this.#change(found, request));
+  };
+
+  async #change(found: KmsKeyRecord, request: Request): Promise<KmsKeyRecord> {
+    const { action } = request;
+    if (action === 'delete') await this.#deletion.requireAgreeingClock();
     const next = action === 'rotate' ? await this.#nextSecrets(found) : NO_SECRETS;
     const changed = await this.#parts.keys.change(found.id, (before) => this.#changed(before, request, next));
-    if (changed === undefined) throw refusal(`there is no key ${name}`);
+    if (changed === undefined) throw refusal(`there is no key ${found.id}`);
+    this.#deletion.observe();
     this.#parts.log.warn('A KMS key was changed', { id: found.id, action, state: changed.state });
-    return this.#only(changed);
-  };
+    return changed;
+  }
 
   readonly use = async ({
     key: name,
@@ -234,7 +244,6 @@ export class KmsKeys implements KmsSecrets, KeyService {
     { action, days = DEFAULT_WAIT_DAYS }: Request,
     { secret, rewrapped }: NextSecrets,
   ): KmsKeyRecord {
-    const { deletes: _deletes, ...kept } = before;
     if (before.state === 'deleted') throw refusal(`key ${before.id} has been deleted`);
     if (before.state === 'deleting' && action !== 'restore')
       throw refusal(`key ${before.id} is about to be deleted: restore it first`);
@@ -243,12 +252,10 @@ export class KmsKeys implements KmsSecrets, KeyService {
         return { ...before, secrets: [...before.secrets.map((one) => rewrapped.get(one) ?? one), secret] };
       case 'enable':
         return { ...before, state: 'enabled' };
-      case 'delete': {
-        const deletes = new Date(this.#parts.clock.nowMs() + days * DAY_MS).toISOString();
-        return { ...before, state: 'deleting', deletes };
-      }
+      case 'delete':
+        return this.#deletion.scheduled(before, days);
       case 'restore':
-        return before.state === 'deleting' ? { ...kept, state: 'disabled' } : before;
+        return before.state === 'deleting' ? withDeletionCancelled(before) : before;
       default:
         return { ...before, state: 'disabled' };
     }
@@ -333,20 +340,9 @@ export class KmsKeys implements KmsSecrets, KeyService {
     });
   }
 
-  /** Every node checks, and the first one deletes. KeyErasure then removes the earlier records from the files. */
-  async #deleteDue(): Promise<void> {
-    const { keys, clock, log } = this.#parts;
+  #deleteDue(): Promise<void> {
     this.#unwrapped.clear();
-    const isDue = ({ state, deletes = '' }: KmsKeyRecord): boolean =>
-      state === 'deleting' && clock.nowMs() >= Date.parse(deletes);
-    for (const { id } of keys.list().filter(isDue)) {
-      const after = await keys.change(id, (before) =>
-        isDue(before) ? { ...before, state: 'deleted', secrets: [] } : before,
-      );
-      if (after?.state !== 'deleted') continue;
-      log.warn('A KMS key was deleted', { id });
-      await keys.forgetPast(id);
-    }
+    return this.#deletion.deleteDue();
   }
 }
 

@@ -10,12 +10,14 @@ import type { NodeId, WriteId } from '../core/ids.ts';
 import { readCopy, type CopySummary } from './metadata-copy.ts';
 import {
   decodeBucket,
+  decodeKmsKey,
   decodeObject,
   decodePart,
   encodeObject,
   encodeRecord,
 } from '../metadata/records/record-codec.ts';
-import { objectSubject, parseSubject, versionName, versionSubject } from '../metadata/subjects.ts';
+import { kmsKeyOf, objectSubject, parseSubject, versionName, versionSubject } from '../metadata/subjects.ts';
+import { withDeletionCancelled } from '../metadata/tables/key-tables.ts';
 import { newestVersion } from '../metadata/view/version-listing.ts';
 import type { View } from '../metadata/view/view.ts';
 import type { FoundBlobs } from './found-blobs.ts';
@@ -75,6 +77,8 @@ export class CopiedMetadata {
   readonly unreadable = new NameList();
   /** Names whose bytes have other names too, or that have none: shards cannot say that one of these was deleted. */
   readonly unproven = new NameList();
+  /** Ids of the KMS keys that were pending deletion in the copy. */
+  readonly keptKeys = new NameList();
   /** Writes that the view may not have yet. */
   readonly #recent = new Set<WriteId>();
   records = 0;
@@ -126,10 +130,20 @@ export class CopiedMetadata {
       const partName = (): string => `part ${record.number} of upload ${name.uploadId}`;
       if (this.#stands(record, partName)) await filler.put(subject, encodeRecord(blobs.relocated(record)));
       else this.droppedParts += 1;
+    } else if (name.kind === 'accessKey' && kmsKeyOf(name.id) !== undefined) {
+      await filler.put(subject, this.#withoutDeletion(payload));
     } else {
       if (name.kind === 'bucket') this.#bucketNames.set(decodeBucket(payload).id, name.name);
       await filler.put(subject, payload);
     }
+  }
+
+  /** The deletion may have been cancelled after the copy, and the key used again. */
+  #withoutDeletion(payload: Buffer): Buffer {
+    const key = decodeKmsKey(payload);
+    if (key.state !== 'deleting') return payload;
+    this.keptKeys.add(key.id);
+    return encodeRecord(withDeletionCancelled(key));
   }
 
   async #takeObject(

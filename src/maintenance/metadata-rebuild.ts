@@ -113,6 +113,8 @@ export interface CopiedReport {
   readonly early: NamedKeys;
   /** Empty, or bytes that have other names too: shards would not say that they were deleted. */
   readonly unproven: NamedKeys;
+  /** Ids of KMS keys that were pending deletion, and are disabled instead. */
+  readonly keptKeys: NamedKeys;
 }
 
 type Counts = Record<Exclude<keyof RebuildReport, 'copied'>, number>;
@@ -178,8 +180,8 @@ class MetadataRebuild {
     // Beyond every view that the copy includes: their revisions differ, so their nodes have to fetch this one.
     await this.#filler.reach(applied + 1);
     const { deleted, replaced: replacedSince } = this.#copied.fates();
-    const { droppedParts, droppedVersions, unreadable, unproven } = this.#copied;
-    const told = { deleted, unreadable, unproven, undecided: this.#undecided, early: this.#early };
+    const { droppedParts, droppedVersions, unreadable, unproven, keptKeys } = this.#copied;
+    const told = { deleted, unreadable, unproven, keptKeys, undecided: this.#undecided, early: this.#early };
     const copied = {
       path,
       node,

@@ -6,10 +6,11 @@ import { silentLogger } from '../../src/platform/log.ts';
 import { systemRandom } from '../../src/platform/random.ts';
 import { ManualClock } from './manual-clock.ts';
 
-/** `start` is a node that has just started. */
+/** `start` is a node that has just started. `skew` sets its wall clock, and the stream's, ahead of `clock`. */
 export function kmsNodes(vault = undefined, clock = new ManualClock()) {
   const rows = new Map();
   const forgotten = new Set();
+  const skew = { nodeMs: 0, streamMs: 0 };
   const keys = {
     get: (id) => rows.get(id),
     withAlias: (owner, alias) =>
@@ -27,6 +28,7 @@ export function kmsNodes(vault = undefined, clock = new ManualClock()) {
       rows.set(id, changed(rows.get(id)));
       return rows.get(id);
     },
+    streamTimeMs: async () => clock.nowMs() + skew.streamMs,
     forgetPast: async (id) => void forgotten.add(id),
     use: async () => ({ objects: 0, bytes: 0, versions: 0, versionBytes: 0, uploads: 0, next: '' }),
   };
@@ -38,9 +40,14 @@ export function kmsNodes(vault = undefined, clock = new ManualClock()) {
     vault,
     erasure: { refresh: async () => {}, reportOn: () => ({ pending: [], other_nats_servers: false }) },
     region: 'here',
-    clock,
+    clock: {
+      nowMs: () => clock.nowMs() + skew.nodeMs,
+      monotonicMs: () => clock.monotonicMs(),
+      after: (delayMs, action) => clock.after(delayMs, action),
+      sleep: (delayMs, signal) => clock.sleep(delayMs, signal),
+    },
     random: systemRandom,
     log: silentLogger,
   };
-  return { start: () => new KmsKeys(parts), clock, rows, forgotten };
+  return { start: () => new KmsKeys(parts), clock, rows, forgotten, skew };
 }

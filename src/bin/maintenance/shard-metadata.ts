@@ -266,6 +266,10 @@ function describeCopied(copied: CopiedReport): readonly string[] {
       copied.unproven,
       'of the copy are empty or share their bytes with another name: if one of these was deleted since, it is back',
     ],
+    [
+      copied.keptKeys,
+      'KMS keys were pending deletion and are now disabled: run `predastore kms enable` or `predastore kms delete` for each',
+    ],
   ];
   return [
     `The counts above are added to the copy of node ${node} of ${new Date(takenMs).toISOString()}, ${records} records up to change ${applied} (${path}).`,

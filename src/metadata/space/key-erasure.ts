@@ -7,7 +7,7 @@
 import type { StreamAdmin } from '../../bus/stream-admin.ts';
 import type { KmsKeyRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { errorCodeOf, PredastoreError } from '../../core/errors.ts';
 import type { Random } from '../../platform/random.ts';
 import type { Versioned } from '../log/commits.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
@@ -93,10 +93,16 @@ export class KeyErasureSteps {
   /** Does nothing if the file of the view was written after these keys were deleted. */
   async compactView({ fingerprint, revision }: DeletedKeys, signal: AbortSignal): Promise<void> {
     const { view, feed } = this.#parts;
-    if (view.erasedKeys === fingerprint) return;
+    if (view.erasedKeys === fingerprint) return view.syncCompaction();
     await feed.reachWritten(revision);
     if (view.damage !== undefined) throw new PredastoreError('metadata-corrupt', view.damage);
-    await view.compact(fingerprint, signal);
+    try {
+      await view.compact(fingerprint, signal);
+    } catch (error) {
+      // The corruption was found in the copy. The healer acts only on what a check of the view itself reports.
+      if (errorCodeOf(error) === 'metadata-corrupt') await view.check(signal);
+      throw error;
+    }
   }
 
   /** Rewrites a view that was set aside, with these keys deleted and all other records unchanged. */
@@ -112,8 +118,15 @@ export class KeyErasureSteps {
 /**
  * Returns the deleted record if `record` is an earlier one of the same key, and otherwise `record` itself. The id alone
  * does not tell: after a restore, the default key of an account can be another key with the same id.
+ * Throws if the deletion was cancelled in the history of `record`: its file may hold the last copy of a key in use.
  */
 export function withoutSecrets(record: Buffer, deleted: KmsKeyRecord): Buffer {
-  const { created, secrets } = decodeKmsKey(record);
-  return created === deleted.created && secrets.length > 0 ? encodeRecord(deleted) : record;
+  const { created, secrets, cancellations = 0 } = decodeKmsKey(record);
+  if (created !== deleted.created || secrets.length === 0) return record;
+  if (cancellations > (deleted.cancellations ?? 0))
+    throw new PredastoreError(
+      'metadata-corrupt',
+      `it has a later state of key ${deleted.id}, in which the deletion was cancelled`,
+    );
+  return encodeRecord(deleted);
 }

@@ -8,7 +8,7 @@ import type { AccessKeyRecord, KmsKeyRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { Expectation } from '../log/commits.ts';
 import { decodeAccessKey, decoded, decodeKmsKey, encodeRecord } from '../records/record-codec.ts';
-import { accessKeySubject, kmsKeySubject, METADATA_STREAM } from '../subjects.ts';
+import { accessKeySubject, kmsKeySubject, METADATA_STREAM, PADDING_SUBJECT } from '../subjects.ts';
 import { keyUse, type KeyUsePage } from '../view/key-use.ts';
 import { aliasName } from '../view/view.ts';
 import { commitSeen, type TableParts } from './table-parts.ts';
@@ -33,7 +33,7 @@ export function accessKeyTable(parts: TableParts) {
 }
 
 export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'>) {
-  const { read, view } = parts;
+  const { log, read, view } = parts;
   const { kmsKeys } = view;
   return {
     ...writtenRecords(parts, kmsKeySubject, decodeKmsKey),
@@ -58,7 +58,21 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
       const now = await read(kmsKeySubject(id));
       if (now !== undefined) await admin.forget(METADATA_STREAM, kmsKeySubject(id), now.revision - 1);
     },
+    /** The time by the clock of the stream's leader, which stamps a message that this commits. */
+    streamTimeMs: async (): Promise<number> => {
+      await log.commit({ subject: PADDING_SUBJECT, record: Buffer.from('time'), expected: 'any' });
+      const last = await log.last(PADDING_SUBJECT);
+      if (last === undefined)
+        throw new PredastoreError('metadata-unavailable', 'the time of the stream is not known');
+      return last.storedMs;
+    },
   };
+}
+
+/** Returns the record of a pending key after its deletion is cancelled. */
+export function withDeletionCancelled(key: KmsKeyRecord): KmsKeyRecord {
+  const { deletes: _deletes, waitDays: _waitDays, cancellations = 0, ...kept } = key;
+  return { ...kept, state: 'disabled', cancellations: cancellations + 1 };
 }
 
 function writtenRecords<Kept extends AccessKeyRecord | KmsKeyRecord>(

@@ -112,6 +112,7 @@ export class View {
   /** The last batch found its pages on the disk. */
   #isCold = false;
   #isDurable = true;
+  #compactedGeneration: number | undefined;
   /** Notes that were taken from the leader may be this far ahead of the position. */
   #learnedTo = 0;
   /** The first corruption that was found. */
@@ -396,9 +397,8 @@ export class View {
 
   /** Writes a view to `path` that has the same records, and tables derived from them again. Rejects if records are corrupt. */
   async rebuildAt(path: string, signal: AbortSignal): Promise<void> {
-    const { tables } = this;
     const { transaction, close } = this.#beginRead();
-    await rebuildView({ tables, transaction }, path, this.#place, signal).finally(close);
+    await rebuildView({ tables: this.tables, transaction }, path, this.#place, signal).finally(close);
   }
 
   /** Every record, as the stream had it. */
@@ -545,11 +545,17 @@ export class View {
       this.generation += 1;
       const closing = Promise.all(this.#snapshots).then(() => root.close());
       supervise(closing, this.#place.logger, 'closing the compacted view');
-      await systemFiles.syncDirectory(this.#place.directory);
-      this.#isDurable = true;
+      this.#compactedGeneration = this.generation;
+      await this.syncCompaction();
     };
     const isCurrent = (): boolean => store === this.#store;
     return compactRunningView(store, { temporaryPath, erasedKeys, signal, isCurrent, install });
+  }
+
+  /** Makes the rename of the last compaction durable. Call it again if `compact` has failed after the rename. */
+  async syncCompaction(): Promise<void> {
+    if (!this.#isDurable) await systemFiles.syncDirectory(this.#place.directory);
+    if (this.#compactedGeneration === this.generation) this.#isDurable = true;
   }
 
   /** False while a power loss could bring back the file that was just replaced. No node may rely on the position then. */

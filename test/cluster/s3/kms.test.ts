@@ -487,7 +487,7 @@ test('a deleted key leaves every file of every node, also of one that was down',
       );
 
   await until(() => kms('delete', { key, days: 7 }).then(Boolean));
-  await storedKey(key, { deletes: new Date().toISOString() });
+  await storedKey(key, { deletes: new Date().toISOString(), waitDays: 0 });
   await until(async () => (await kms(undefined, { key })).state === 'deleted');
   const { text } = await cluster.predastore('kms', 'show', key);
   expect(text).toMatch(/Erasure is not complete:.*node 3: It does not answer/s);

@@ -59,6 +59,13 @@ async function outlive() {
   });
 }
 
+test('the key service learns the present time of the stream', async () => {
+  const beforeMs = Date.now();
+  const streamMs = await one.plane.kmsKeys.streamTimeMs();
+  expect(streamMs).toBeGreaterThanOrEqual(beforeMs);
+  expect(streamMs).toBeLessThanOrEqual(Date.now());
+});
+
 test('a record that has left is read, listed, replaced and removed as ever, by any node', async () => {
   const record = someObject();
   for (const key of ['read', 'replaced', 'removed', 'overwritten']) await put(key, 'any', record);

@@ -25,6 +25,67 @@ test('a deleted key can be restored until its day, and leaves no secret behind a
   await kms.stop();
 });
 
+/** A running node, and a key whose deletion it has just scheduled. */
+async function pending(days) {
+  const nodes = service();
+  nodes.kms.start();
+  const [{ key_id: key }] = (await nodes.kms.answer({ action: 'create', account })).keys;
+  await nodes.kms.answer({ action: 'delete', key, days });
+  const listed = async (node = nodes.kms) => (await node.answer({ key })).keys[0];
+  return { ...nodes, key, listed };
+}
+
+test('a node whose clock is far from that of the stream neither deletes nor schedules', async () => {
+  const { kms, key, skew, clock, listed } = await pending(7);
+  const before = await listed();
+  skew.nodeMs = 30 * DAY_MS;
+  await clock.advance(DAY_MS / 8);
+  expect(await listed()).toEqual(before);
+  await kms.answer({ action: 'restore', key });
+  skew.nodeMs = -30 * DAY_MS;
+  await expect(kms.answer({ action: 'delete', key })).rejects.toThrow('differ by 43200 minutes');
+  expect((await listed()).state).toBe('disabled');
+});
+
+test.each([6, 7.5, 30])('a jump of all clocks by %d days does not shorten the wait', async (days) => {
+  const { skew, clock, listed } = await pending(7);
+  skew.nodeMs = skew.streamMs = days * DAY_MS;
+  await clock.advance(6.9 * DAY_MS);
+  expect((await listed()).state).toBe('deleting');
+  await clock.advance(3.2 * DAY_MS);
+  expect((await listed()).state).toBe('deleted');
+});
+
+test('a key that is long overdue at a start gets a new waiting period', async () => {
+  const { kms, again, clock, listed } = await pending(10);
+  await kms.stop();
+  await clock.advance(40 * DAY_MS);
+  again.start();
+  const deletes = new Date(50 * DAY_MS).toISOString();
+  expect(await listed(again)).toMatchObject({ state: 'deleting', deletes });
+  await clock.advance(9.9 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleting');
+  await clock.advance(0.2 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleted');
+});
+
+test('a node that starts on the date of a key deletes it a day later', async () => {
+  const { kms, again, clock, listed } = await pending(7);
+  await kms.stop();
+  await clock.advance(7 * DAY_MS);
+  again.start();
+  await clock.advance(0.9 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleting');
+  await clock.advance(0.2 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleted');
+});
+
+test('a cancelled deletion is counted in the record', async () => {
+  const { kms, key, rows } = await pending(7);
+  await kms.answer({ action: 'restore', key });
+  expect(rows.get(key)).toMatchObject({ state: 'disabled', cancellations: 1 });
+});
+
 test('two nodes that need the key of an account at the same time have the same one', async () => {
   const { kms, again, rows } = service();
   const [one, other] = await Promise.all([kms.choose(account, undefined), again.choose(account, undefined)]);

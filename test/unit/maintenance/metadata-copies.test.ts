@@ -3,9 +3,10 @@
 import { copyFile, mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { composeWriteId, nodeId } from '../../../src/core/ids.ts';
 import { MetadataCopies, type CopyLimits } from '../../../src/maintenance/metadata-copies.ts';
+import { FileErasure } from '../../../src/kms/erasure/file-erasure.ts';
 import { CopyDirectory } from '../../../src/maintenance/copy-directory.ts';
 import { rewriteCopy } from '../../../src/maintenance/copy-rewrite.ts';
 import { readCopy, type CopyItem, type CopySummary } from '../../../src/maintenance/metadata-copy.ts';
@@ -295,4 +296,57 @@ test('a view that was set aside still opens with its live keys after a deleted o
   const found = [kept.damage, kept.objectCount, kept.kmsKeys.list().map(({ record }) => record)];
   await kept.close();
   expect(found).toEqual([undefined, 100, [kmsKey('live'), DELETED]]);
+});
+
+test('files from before a restore keep a key whose deletion was cancelled in them', async () => {
+  await apply(keyMessage(kmsKey('old', { cancellations: 1 })));
+  const snapshot = view.snapshot();
+  const work = { snapshot, node: SELF, takenMs: 1, pace: () => Promise.resolve() };
+  const backup = await new CopyDirectory(copies, systemFiles).add(work).finally(() => snapshot.close());
+  const aside = join(directory, 'view', 'replaced.lmdb');
+  await copyFile(view.path, aside);
+  const steps = new KeyErasureSteps({ view });
+  const directories = { path: directory, natsStore: join(directory, 'store'), metadataCopies: copies };
+  const erase = (key) =>
+    new FileErasure({ steps, directories, signal }).erase({
+      records: [key],
+      fingerprint: 'keys',
+      revision: 9,
+    });
+  const holders = async () => [
+    (await itemsIn(backup.path)).items.some(({ payload }) => payload.includes('secret of old')),
+    (await readFile(aside)).includes('secret of old'),
+  ];
+
+  const remainder = { text: expect.stringContaining('the deletion was cancelled') };
+  expect(await erase(DELETED)).toEqual([remainder, remainder]);
+  expect(await holders()).toEqual([true, true]);
+  expect(await erase({ ...DELETED, cancellations: 1 })).toEqual([]);
+  expect(await holders()).toEqual([false, false]);
+});
+
+const compactView = () =>
+  new KeyErasureSteps({ view, feed: { reachWritten: async () => {} } }).compactView(
+    { fingerprint: 'keys', revision: 1 },
+    signal,
+  );
+
+test('a directory sync that fails after a compaction is repeated', async () => {
+  await apply(keyMessage(DELETED));
+  const sync = jest.spyOn(systemFiles, 'syncDirectory').mockRejectedValueOnce(new Error('EIO'));
+  await expect(compactView().finally(() => sync.mockRestore())).rejects.toThrow('EIO');
+  expect(view.isDurable).toBe(false);
+  await compactView();
+  expect(view.isDurable).toBe(true);
+});
+
+test('corruption that a compaction finds is reported as damage of the view', async () => {
+  await apply(...objects(0, 100));
+  const { path } = view;
+  await view.close();
+  await writeFile(path, (await readFile(path, 'latin1')).replaceAll('blue', 'blur'), 'latin1');
+  view = await View.open({ directory: join(directory, 'view'), clock: systemClock, logger: silentLogger });
+  expect(view.damage).toBeUndefined();
+  await expect(compactView()).rejects.toMatchObject({ code: 'metadata-corrupt' });
+  expect(view.damage).toBeDefined();
 });

@@ -24,6 +24,7 @@ import {
 } from '../../../src/objects/write/sealed-record.ts';
 import {
   bucketSubject,
+  kmsKeySubject,
   nodeSubject,
   objectSubject,
   partSubject,
@@ -319,6 +320,19 @@ test('on top of a copy: what is newer is added, what has no shards left is left 
   // Beyond every view that the copy includes; and nothing is deleted on the way.
   expect(view.position.applied).toBe(5_001);
   expect(view.reclaim.length).toBe(0);
+});
+
+test('a KMS key that was pending deletion in the copy comes back disabled, and is named', async () => {
+  const key = { v: 1, account: BUCKET.account, alias: '', description: '', created: '', secrets: ['s'] };
+  const live = { ...key, id: 'live', state: 'enabled' };
+  const pending = { ...key, id: 'pending', state: 'deleting', deletes: BUCKET.created, waitDays: 7 };
+  const copy = await copyOf([live, pending].map((one) => [kmsKeySubject(one.id), encodeRecord(one)]));
+  const report = await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, copy });
+  expect(['live', 'pending'].map((id) => recordOf(kmsKeySubject(id)))).toEqual([
+    live,
+    { ...key, id: 'pending', state: 'disabled', cancellations: 1 },
+  ]);
+  expect(report.copied.keptKeys.names).toEqual(['pending']);
 });
 
 test('where a node of the copy was not asked, no name of it is left out', async () => {
