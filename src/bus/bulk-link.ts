@@ -1,14 +1,13 @@
-// The bulk connection of one role (client or node) and the streams on it.
+// The NATS connection that carries the body streams of a client or a node. It has one wildcard subscription,
+// routes each message to its stream by id, and allocates the streams' flow-control windows.
 //
-// Owns: one wildcard subscription from which messages are handed to their streams by id; the windows of the
-// streams.
-//   K1. The windows of all received streams together stay well below what makes a NATS server cut a slow
-//       consumer off. A node bounds the windows of the bodies that it sends in the same way, because it holds
-//       their chunks in memory. What a client sends is bounded by the grants of the nodes. No stream waits
+// Invariants:
+//   K1. The windows of all incoming streams together stay well below the size at which a NATS server
+//       disconnects a slow consumer. A node limits the windows of outgoing bodies in the same way, because it
+//       holds their chunks in memory. A client's uploads are limited by the nodes' grants. No stream waits
 //       for another.
-//   K2. A message for a stream that we do not know is answered with an abort: replays and late chunks stop by
-//       themselves.
-//   K3. A lost connection fails every stream on it.
+//   K2. A message for an unknown stream is answered with an abort, which stops replays and late chunks.
+//   K3. When the connection is lost, every stream on it fails.
 
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 
@@ -166,7 +165,7 @@ export class BulkLink {
   #deafen(cause: Error): void {
     this.#deafness = new PredastoreError(
       'peer-unreachable',
-      'NATS lets this process hear no body streams',
+      'NATS ended the subscription for body streams; check the permissions of this NATS user',
       cause,
     );
     this.#failAll(this.#deafness);

@@ -1,20 +1,19 @@
-// A way for the bytes of one body past the NATS servers: a stream that both ends can open to each other, QUIC
-// as a rule.
+// The handshake of a pipe: a direct stream, normally QUIC, that carries one body and bypasses the NATS
+// servers.
 //
-// Owns: what is said on it before the body. The caller presents its ticket, the node admits it with one byte,
-// then come the bytes of the body in their direction, then the end record (byte-stream.ts), then the end.
-// Everything else stays on NATS: pings, questions, aborts, the last word. Not here: who may open one
-// (ticket-registry.ts), and what carries it.
+// The caller presents its ticket, and the node admits it with one byte. The sender then writes the body and
+// the end record (byte-stream.ts), and ends the stream. Pings, probes, aborts and the final reply stay on
+// NATS. ticket-registry.ts decides who may open a pipe.
 //
 //   ticket frame   version (1 byte) | ticket (32) | length of the subject (2, big endian) | data subject,
-//                  empty for a body that is sent
-//   admission      one byte, ADMITTED; a refusal is an abort
+//                  empty for an upload
+//   admission      one byte, ADMITTED; the node rejects a ticket by aborting the stream
 
 import { PredastoreError } from '../core/errors.ts';
 import { isReplySubject } from './byte-stream.ts';
 import { PROTOCOL_VERSION } from './envelope.ts';
 
-/** What `transport/` calls a stream; named here because this room knows no transport. */
+/** A stream of `transport/`, declared again here because bus/ may not import that module. */
 export interface BytePipe {
   /** Resolves when the bytes are accepted and copied: back-pressure. */
   write(bytes: Uint8Array): Promise<void>;
@@ -27,9 +26,7 @@ export interface BytePipe {
 export const TICKET_BYTES = 32;
 /** An end record names three digests at most. */
 export const END_RECORD_BYTES_MAX = 4 * 1024;
-/**
- * When a pipe breaks, the reason may be under way over NATS, which explains more: how long it is waited for.
- */
+/** How long to wait, after a pipe fails, for a more specific error to arrive over NATS. */
 export const PIPE_REASON_MS = 1_000;
 const ADMITTED = 1;
 const SUBJECT_LENGTH_BYTES = 2;
@@ -77,7 +74,7 @@ export class PipeReader {
       const portion = await this.portion(bytesMax + 1);
       if (portion === null) return Buffer.concat(portions);
       bytes += portion.length;
-      if (bytes > bytesMax) throw new PredastoreError('peer-protocol', 'a pipe goes on after its body');
+      if (bytes > bytesMax) throw new PredastoreError('peer-protocol', 'a pipe has excess bytes after its body');
       portions.push(portion);
     }
   }
@@ -109,11 +106,11 @@ export async function readTicketFrame(reader: PipeReader): Promise<PresentedTick
   const head = await reader.exactly(1 + TICKET_BYTES + SUBJECT_LENGTH_BYTES);
   const subjectBytes = head.readUInt16BE(1 + TICKET_BYTES);
   if (head.readUInt8(0) !== PROTOCOL_VERSION || subjectBytes > SUBJECT_BYTES_MAX) {
-    throw new PredastoreError('peer-protocol', 'that is no ticket of this version');
+    throw new PredastoreError('peer-protocol', 'the ticket frame is malformed or has an unsupported version');
   }
   const to = (await reader.exactly(subjectBytes)).toString('latin1');
   if (to !== '' && !isReplySubject(to)) {
-    throw new PredastoreError('peer-protocol', 'that is no subject to send to');
+    throw new PredastoreError('peer-protocol', 'the data subject in the ticket frame is not allowed');
   }
   return { ticket: head.subarray(1, 1 + TICKET_BYTES), to: to === '' ? undefined : to };
 }
@@ -125,5 +122,5 @@ export function admission(): Uint8Array {
 /** Resolves when the node admits the ticket. */
 export async function readAdmission(reader: PipeReader): Promise<void> {
   const [answer] = await reader.exactly(1);
-  if (answer !== ADMITTED) throw new PredastoreError('peer-protocol', 'the node neither admits nor refuses');
+  if (answer !== ADMITTED) throw new PredastoreError('peer-protocol', 'the node sent an invalid response to the ticket');
 }

@@ -1,13 +1,14 @@
-// The receiving end of a body stream (byte-stream.ts has the protocol), read as an async iterable.
+// The receiving end of a body stream, read as an async iterable. byte-stream.ts describes the protocol.
 //
-//   R1. Chunks are delivered in order, each once, and all of them, or the iteration throws.
-//   R2. At most a window of chunks is held; a sender that overruns it is cut off.
-//   R3. A chunk is acknowledged after the reader came back for what follows it: at the latest when a quarter
-//       of the window is consumed, or nothing more is waiting.
-//   R4. A reader that stops early (`return()`) stops the sender. A sender that is gone is noticed within
-//       seconds, one that is silent while the reader waits within BODY_IDLE_TIMEOUT_MS.
-//   R5. A pipe past NATS (byte-pipe.ts) is read as the reader reads, nothing is kept here. Until its first
-//       byte the body may still come over NATS: a caller that was not admitted in time sends it there.
+// Invariants:
+//   R1. The iteration delivers every chunk exactly once and in order, or it throws.
+//   R2. The receiver buffers at most one window of chunks. It aborts a sender that overruns the window.
+//   R3. A chunk counts as consumed when the reader asks for the next one. The receiver acknowledges when a
+//       quarter of the window is consumed, or shortly after its queue runs empty.
+//   R4. A reader that stops early (`return()`) stops the sender. While the reader waits, a disconnected
+//       sender is detected within seconds, and an idle one after BODY_IDLE_TIMEOUT_MS.
+//   R5. A direct pipe (byte-pipe.ts) is read on demand and not buffered here. Until its first byte arrives,
+//       an upload may still come over NATS: a caller that was not admitted in time falls back to that.
 
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 
@@ -37,7 +38,7 @@ export interface ReceiverOptions {
   readonly ack: string;
   readonly lengthBytes: number;
   readonly shape: StreamShape;
-  /** The last word is `finish` of our owner (requests); otherwise the stream says it itself (replies). */
+  /** True for requests: the owner sends the final reply with `finish`. For replies the receiver sends it. */
   readonly ownerFinishes: boolean;
   /** Called once, when nothing more will be received; with the reason when that is a failure. */
   readonly onClose: (failure: Error | undefined) => void;
@@ -64,7 +65,7 @@ export class ByteReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   #receivedBytes = 0;
   #consumed = 0;
   #acked = 0;
-  /** What the reader has. */
+  /** The piece that the reader is processing. */
   #lent: ChunkPiece | undefined;
   #ended = false;
   #ackTimer: Timer | undefined;
@@ -135,7 +136,7 @@ export class ByteReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     return Promise.resolve(DONE);
   }
 
-  /** The owner's last word: ends the stream, however far it got. */
+  /** Sends the owner's final reply and ends the stream, even if the body is incomplete. */
   finish(payload: Uint8Array | string, headers?: MsgHdrs): void {
     this.#link.publish(`${this.#options.ack}.f`, payload, headers === undefined ? {} : { headers });
     this.#close();
@@ -145,7 +146,7 @@ export class ByteReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     this.#fail(error, 'quiet');
   }
 
-  // --- A pipe past NATS
+  // --- Direct pipe
 
   /**
    * After its end a pipe answers every read at once: a loop that went on reading would block the process.
@@ -190,8 +191,8 @@ export class ByteReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   }
 
   /**
-   * Without a byte from it the body may still come over NATS; else a reason may be under way there, which
-   * explains more.
+   * Before the pipe's first byte, an upload can still fall back to NATS. Otherwise this waits briefly for a
+   * more specific error from NATS.
    */
   #losePipe(pipe: PipeReader, error: unknown): void {
     if (this.#pipe !== pipe || this.#closed) return;
@@ -343,7 +344,7 @@ export class ByteReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     return { done: false, value: piece.bytes };
   }
 
-  /** The reader came back: what it had is consumed. */
+  /** The reader asked for more, so the previous piece counts as consumed. */
   #rollBack(): void {
     const isChunkConsumed = this.#lent?.isLast === true;
     this.#lent = undefined;

@@ -1,14 +1,16 @@
-// The sending end of a body stream (byte-stream.ts has the protocol).
+// The sending end of a body stream. byte-stream.ts describes the protocol.
 //
-//   S1. Never more than the agreed window is unacknowledged; the source is read no faster than that.
-//   S2. The source is let go (`return()`) however the stream ends.
-//   S3. A receiver that is gone, silent or stuck ends the stream within a bound; a slow source is the
-//       receiver's matter, but what a slow source has given is sent on within a second.
-//   S4. A pipe past NATS (byte-pipe.ts) is taken before the first byte or not at all; then it bounds what is
-//       unread, and chunks and their acknowledgements fall away. Everything else goes over NATS as ever.
+// Invariants:
+//   S1. At most one window of chunks is unacknowledged, which applies backpressure to the source.
+//   S2. If the stream ends before the source does, the sender releases the source (`return()`).
+//   S3. A receiver that disconnects, goes silent or stops consuming fails the stream after a timeout. Timing
+//       out a slow source is the receiver's job, so the sender flushes a partial chunk within a second.
+//   S4. The sender can switch to a direct pipe (byte-pipe.ts) only before the first byte. The pipe's flow
+//       control then replaces chunks and acknowledgements. Control messages still use NATS.
 //
-// Tried for the small calls beside a stream, and not done: a pause after each MiB (1 ms, 2 ms) and half the
-// window. Both took a fifth of the throughput, and the slowest calls stayed as slow.
+// Two ways to lower the latency of small calls during a transfer were measured and rejected: a pause of 1 or
+// 2 ms after each MiB, and half the window. Both cost a fifth of the throughput and left tail latency
+// unchanged.
 
 import type { Msg } from '@nats-io/transport-node';
 
@@ -83,8 +85,8 @@ export class ByteSender implements LinkedStream {
   #progressMs: number;
 
   /**
-   * `starter` says whose word begins the stream: the receiver's, for which we wait a while, or our owner's.
-   * The receiver may lower `shape`.
+   * `starter` says who starts the stream: the receiver, within a timeout, or the owner of this sender. The
+   * receiver may reduce `shape`.
    */
   constructor(link: BulkLink, body: OutgoingStream, starter: 'receiver' | 'owner', shape = link.shape) {
     this.#link = link;
@@ -98,7 +100,7 @@ export class ByteSender implements LinkedStream {
 
   /** Begins at once, towards a receiver that granted the stream. */
   start(to: string, shape: { chunk: unknown; window: unknown }): void {
-    if (!isReplySubject(to)) throw new PredastoreError('peer-protocol', 'that is no subject to send to');
+    if (!isReplySubject(to)) throw new PredastoreError('peer-protocol', 'the data subject of the body stream is not allowed');
     this.#shape = agreeShape(this.#shape, shape.chunk, shape.window);
     this.#to = to;
     this.#noteLife();
@@ -119,7 +121,7 @@ export class ByteSender implements LinkedStream {
     return true;
   }
 
-  /** Sends the body (after the receiver's start); resolves with the receiver's last word. */
+  /** Sends the body once the stream has started, and resolves with the receiver's final reply. */
   async run(): Promise<Msg> {
     const iterator = this.#body.bytes[Symbol.asyncIterator]();
     try {
@@ -197,7 +199,7 @@ export class ByteSender implements LinkedStream {
 
   onTick(nowMs: number): void {
     if (this.#failure !== undefined || this.#lastWord !== undefined) return;
-    // A request that waits in the node's line is the owner's to give up: it is told that the node is alive.
+    // The owner times out a request that is queued at the node, because it receives the heartbeats.
     if (this.#to === undefined && this.#starter === 'owner') return;
     if (this.#readingSource) {
       if (this.#partialBytes > 0) this.#flushPartial();
@@ -207,7 +209,7 @@ export class ByteSender implements LinkedStream {
     if (silentMs >= STREAM_SILENCE_TIMEOUT_MS) {
       this.#fail(new PredastoreError('peer-stalled', `receiver silent for ${Math.round(silentMs)} ms`));
     } else if (nowMs - this.#progressMs >= STREAM_PROGRESS_TIMEOUT_MS) {
-      this.#fail(new PredastoreError('peer-stalled', 'receiver takes nothing'));
+      this.#fail(new PredastoreError('peer-stalled', 'the receiver stopped consuming the body'));
     } else if (silentMs >= PROBE_AFTER_MS / 2 && this.#to !== undefined) {
       this.#control('ping', EMPTY, 'p');
     }
@@ -254,7 +256,7 @@ export class ByteSender implements LinkedStream {
     this.#progressMs = this.#link.clock.monotonicMs();
   }
 
-  /** A receiver that breaks the pipe has its reasons, and says them over NATS. */
+  /** If the write fails, waits briefly for the receiver's more specific error to arrive over NATS. */
   async #orReason(writing: Promise<void>): Promise<void> {
     try {
       await writing;
@@ -320,7 +322,7 @@ export class ByteSender implements LinkedStream {
       this.#isPipeEnded = true;
     }
     await this.#until(() => this.#lastWord !== undefined);
-    if (this.#lastWord === undefined) throw new PredastoreError('internal', 'no last word');
+    if (this.#lastWord === undefined) throw new PredastoreError('internal', 'the body stream ended without a final reply');
     return this.#lastWord;
   }
 
@@ -351,7 +353,7 @@ export class ByteSender implements LinkedStream {
     this.#wake?.();
   }
 
-  /** A wait begins: bounds count from here. */
+  /** Restarts the silence and progress timeouts. */
   #noteLife(): void {
     this.#lastSignMs = this.#link.clock.monotonicMs();
     this.#progressMs = this.#lastSignMs;
@@ -367,10 +369,7 @@ export class ByteSender implements LinkedStream {
     }
   }
 
-  /**
-   * The receiver may have its last word before the end, when it refuses what was sent: then nothing more is
-   * read.
-   */
+  /** Stops the transfer after a failure, or when the receiver rejected the body with an early final reply. */
   #throwIfOver(): void {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#lastWord !== undefined) throw new EarlyLastWord(this.#lastWord);

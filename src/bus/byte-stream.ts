@@ -1,25 +1,24 @@
-// The body stream: how bytes that do not fit a message travel over core NATS. docs/nats-api.md has it for
-// other people.
+// The body stream protocol, which carries bodies too large for one message over core NATS. docs/nats-api.md
+// specifies it for authors of other clients.
 //
-// A stream has a sender and a receiver. The receiver listens on the *data subject*, the sender on subjects
-// below its *ack base*:
+// The receiver subscribes to the *data subject*, and the sender to the subjects below its *ack base*:
 //
 //   to the data subject     a chunk       payload = bytes, no headers, reply = `<ack>.<n>`, n = 1, 2, 3 …
 //                           ping          header `S3-Stream: ping`,  reply = `<ack>.p`
 //                           end           header `S3-Stream: end`,   payload = EndRecord, reply = `<ack>.f`
 //                           abort         header `S3-Stream: abort`, payload = {"Code","Message"}
 //   to the ack base         `.0`          start (replies only): reply = data subject,
-//                                         payload = StartRecord or empty
-//                           `.<n>`        empty: chunks up to n are consumed, the window moves
-//                           `.p`          answer to ping: n in decimal
-//                           `.f`          the last word: the operation's reply (requests), or empty (replies)
+//                                         payload = {"chunk","window"} or empty
+//                           `.<n>`        empty: chunks up to n are consumed, the window advances
+//                           `.p`          response to a ping: n in decimal
+//                           `.f`          final reply: the operation's reply (requests), or empty (replies)
 //                           `.x`          abort, payload = {"Code","Message"}
-//                           `.q`          are you there? reply = data subject; silence means yes,
-//                                         NATS's own 503 means no
+//                           `.q`          liveness probe: reply = data subject; a live sender is silent,
+//                                         and NATS returns 503 (no responders) if the sender is gone
 //
-// Core NATS delivers at most once and in order per connection, so a number that is not the next one is a loss
-// and ends the stream; nothing is sent again. Memory is bounded by window × chunk at either end. Acks follow
-// consumption, so back-pressure reaches from the last reader to the first writer.
+// Core NATS delivers at most once and in order per connection, so a gap in the chunk numbers means loss and
+// fails the stream; nothing is retransmitted. Each end holds at most window × chunk bytes. The receiver
+// acknowledges only what has been consumed, so backpressure reaches from the last reader to the first writer.
 
 import type { Msg } from '@nats-io/transport-node';
 
@@ -33,13 +32,13 @@ export interface LinkedStream {
   onPiece(piece: ChunkPiece): void;
   /** `tail` is what follows the stream's own subject: undefined on the data subject, else `3`, `p`, `f`, … */
   onMessage(msg: Msg, tail: string | undefined): void;
-  /** Comes by about twice a second. */
+  /** Called about twice a second. */
   onTick(nowMs: number): void;
   /** The connection is lost: chunks may be lost. */
   onLost(error: PredastoreError): void;
 }
 
-/** Sizes of a stream: the smaller wish of both ends. */
+/** The negotiated chunk and window size: the smaller of the two ends' values. */
 export interface StreamShape {
   readonly chunkBytes: number;
   readonly windowChunks: number;

@@ -1,15 +1,16 @@
-// Takes the chunks of body streams out of what a NATS server sends, before the client library sees it.
+// Extracts the chunks of body streams from the bytes that a NATS server sends, before the client library
+// parses them.
 //
-// The library gathers a message that spans reads by growing a buffer, and a chunk always does; that costs
-// three times what handing its pieces over costs (docs/decisions/0010-chunk-wire.md). One kind of message is
-// taken: `MSG <base><id> <sid> <reply> <size>`, without headers, of a size that a chunk may have. Everything
-// else is passed on as it came.
+// The library reassembles a message that spans socket reads in a growing buffer, and full chunks always span
+// reads. That costs three times as much as forwarding the pieces (docs/decisions/0010-chunk-wire.md). The
+// filter extracts only `MSG <base><id> <sid> <reply> <size>`, without headers and with a valid chunk size. It
+// passes everything else to the library unchanged.
 //
-//   F1. What is passed on is whole protocol messages in their order, without the chunks.
-//   F2. Every byte of a chunk is handed over once, as it arrives, and before anything that came after it is
-//       passed on.
-//   F3. Held is at most the beginning of one control line. A line that is longer than any, or no NATS, ends
-//       the filtering: the library sees it and everything after it, and judges.
+// Invariants:
+//   F1. The library receives all other protocol messages, complete and in order.
+//   F2. Each byte of a chunk is delivered once, as it arrives, and before any later byte reaches the library.
+//   F3. The filter buffers at most one incomplete control line. An overlong or malformed line turns filtering
+//       off: the library receives that line and all that follows, and handles the error.
 
 const NEWLINE = 0x0a;
 const LETTER_M = 0x4d;

@@ -1,14 +1,15 @@
-// The short way of chunks between a body stream and the socket of its NATS connection.
+// The fast path for chunks between a body stream and the socket of its NATS connection.
 //
-// Dialling, authentication, TLS, reconnecting, subscriptions and every other message stay with the client
-// library. On a bulk connection this file reads and writes `MSG` and `PUB` of chunks itself
-// (docs/decisions/0010-chunk-wire.md):
-//   W1. Both kinds of message are whole on the socket; a chunk leaves in the order of `send` calls, and
-//       before messages that are published after it.
-//   W2. Where the short way is not there (another part of the process dialled with a transport of its own)
-//       `send` says so and chunks arrive through the subscription like any message: slower, the same
-//       otherwise.
-//   W3. A chunk that is sent must not change until it is acknowledged.
+// On a bulk connection this module reads `MSG` and writes `PUB` for chunks itself
+// (docs/decisions/0010-chunk-wire.md). The client library still handles connecting, authentication, TLS,
+// reconnecting, subscriptions and all other messages.
+//
+// Invariants:
+//   W1. Chunks and the library's messages never interleave on the socket. Chunks are written in the order of
+//       the `send` calls, and before any message published later.
+//   W2. The fast path is unavailable if other code in the process has connected with its own transport.
+//       `send` then returns false and chunks arrive through the subscription, which is slower but equivalent.
+//   W3. The caller must not modify a sent chunk until it is acknowledged.
 
 import type { Socket } from 'node:net';
 import type { TLSSocket, TlsOptions } from 'node:tls';

@@ -1,16 +1,14 @@
-// Connections of this process to NATS.
+// Manages the NATS connections of this process: authentication, retries of the first connection, detection of
+// a lost connection, and shutdown order. Only code in bus/ should use the underlying NatsConnection.
 //
-// Owns: how we authenticate, how we wait for the first connection, how a connection that is lost is noticed,
-// and the order in which everything is closed. Not here: what travels on a connection (requests, streams, KV
-// are other files).
-//   C1. A connection once made is kept for ever: reconnecting has no last attempt. (The library's default of
-//       ten attempts has cost others a day without service.)
-//   C2. Core NATS delivers at most once: those who wait for a message learn of a lost connection through
+// Invariants:
+//   C1. An established connection reconnects indefinitely. With the library's default of ten attempts, a long
+//       outage would leave the process disconnected until it is restarted.
+//   C2. Core NATS delivers at most once, so code that waits for a message learns of a lost connection through
 //       `onLost`.
-//   C3. Bulk bytes never share a connection with control messages: `openBulk` makes one of its own.
-//   C4. A message that its receiver cannot take is dropped and logged: `subscribe`. (An error thrown into the
-//       library ends its reading of the connection, and a header of any sender can make parsing throw.)
-// The NatsConnection is for files of this room only.
+//   C3. Body streams never share a connection with control messages: `openBulk` opens a separate one.
+//   C4. `subscribe` logs and drops a message whose handler throws. An exception that reached the library
+//       would stop its read loop, and any sender can make header parsing throw.
 
 import {
   credsAuthenticator,
@@ -159,7 +157,7 @@ export class BusConnection {
           if (failure === null) onMessage(msg);
           else onError?.(failure);
         } catch (error) {
-          this.#log.warn('a message was dropped', { subject, error });
+          this.#log.warn('dropped a NATS message because its handler failed', { subject, error });
         }
       },
     });
@@ -253,7 +251,7 @@ export class BusConnection {
     if (this.#closing) return undefined;
     const error =
       reason instanceof Error ? reason : new PredastoreError('internal', 'closed without a reason');
-    this.#log.error('a NATS connection ended for good', { error });
+    this.#log.error('a NATS connection closed permanently', { error });
     return error;
   }
 }
@@ -314,14 +312,14 @@ async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<Bu
     } catch (error) {
       const reason = messageOf(error);
       if (isRefusal(error)) {
-        throw new PredastoreError('invalid-config', `NATS refuses our credentials: ${reason}`, error);
+        throw new PredastoreError('invalid-config', `NATS rejected the credentials: ${reason}`, error);
       }
       const waitMs = RECONNECT_WAIT_MS / 2 + backoffMs(random, attempt, RECONNECT_WAIT_MS, RETRY_MAX_MS);
       if (clock.monotonicMs() + waitMs > deadlineMs) {
         const servers = options.servers.join(', ');
         throw new PredastoreError('peer-unreachable', `no NATS server at ${servers}: ${reason}`, error);
       }
-      log.warn('no NATS server yet', { servers: options.servers, attempt, reason });
+      log.warn('cannot connect to NATS yet; retrying', { servers: options.servers, attempt, reason });
       await clock.sleep(waitMs);
     }
   }

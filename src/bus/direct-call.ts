@@ -1,10 +1,10 @@
-// An operation called inside the process that serves it: same checks, same counters, no message.
+// Calls an operation inside the process that serves it, without a NATS message. Nothing is encoded: the
+// handler reads the caller's own body stream, and the caller receives the handler's own result object.
 //
-// Owns: what a request over the bus would have gone through on its way to the handler. Not here: envelopes
-// and streams; a body is the caller's own stream, a result is the handler's own object.
-//   D1. Admission, the validators and the counters are those of the server: a direct call is refused where
-//       a message is.
-//   D2. Every failure is an S3Error; the body of a refused call is left to its owner.
+// Invariants:
+//   D1. A direct call uses the server's admission control, validators and metrics, so it is rejected whenever
+//       the same request over NATS would be.
+//   D2. Every failure is an S3Error. If a call is rejected, the caller must still release its body.
 
 import { PredastoreError } from '../core/errors.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';

@@ -1,6 +1,5 @@
-// The headers and small documents around every message of `s3.*`: docs/nats-api.md, written and read.
-//
-// Not here: meaning. It knows how a request names its caller, not who that is.
+// Encodes and decodes the headers and small JSON documents of `s3.*` messages, as docs/nats-api.md specifies
+// them. This module checks syntax only; it does not authenticate the caller that a request names.
 
 import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transport-node';
 
@@ -56,8 +55,8 @@ export interface AcceptHeader {
 }
 
 /**
- * A way past NATS for one body: a QUIC stream to `address`, whose other end proves to be `peer`, and the
- * ticket to present there.
+ * Grants a direct transfer of one body: the client connects to `address` over QUIC, verifies that it is
+ * `peer`, and presents the ticket.
  */
 export interface TicketHeader {
   readonly address: string;

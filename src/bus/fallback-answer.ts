@@ -1,8 +1,8 @@
-// Answers a subject that belongs to another service, as long as that service does not.
+// Responds on a subject that belongs to another service, but only while that service does not respond.
 //
-// One process of the queue group hears a request and asks the same question itself, marked so that other
-// fallbacks do not answer it: a service that answers that owns the subject, and is left to answer. What
-// was found holds for FOUND_HOLDS_MS.
+// One process of the queue group receives a request and sends a probe to the same subject, with a header that
+// makes other fallback responders ignore it. If the probe gets a response, the owner is running and the
+// request is left to it. The result is cached for FOUND_HOLDS_MS.
 
 import { headers, type Msg, type Subscription } from '@nats-io/transport-node';
 import type { Clock } from '../platform/clock.ts';

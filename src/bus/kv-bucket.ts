@@ -1,10 +1,10 @@
-// Small values by key, kept in a stream of their own and changed by compare-and-set.
+// A key-value bucket for small values, stored in its own JetStream stream and updated by compare-and-set. It
+// creates the stream on first use and retries transient failures. Values are opaque bytes.
 //
-// Owns: retries, and making the stream when it is first used. Not here: what the values mean.
-//   1. A write is sent under one message id however often it is tried; the stream stores it once.
-//   2. `conflict` is the message of another writer, seen by the leader.
-//   3. A key that got in can be overwritten later: new keys leave the last part of a stream of limited size
-//      alone.
+// Invariants:
+//   1. All attempts of a write carry the same message id, so the stream stores the write once.
+//   2. `conflict` means that the leader saw another writer's message, not an earlier attempt of this write.
+//   3. In a stream of limited size, new keys cannot use the last 10 %, so existing keys can still be updated.
 
 import { isPredastoreError, PredastoreError } from '../core/errors.ts';
 import { METADATA_PATIENCE_MS, METADATA_REQUEST_TIMEOUT_MS } from '../core/limits.ts';
@@ -105,7 +105,7 @@ export class KvBucket {
       const state = await admin.look(settings.name);
       if (typeof state !== 'string') this.#usedFraction = state.usedFraction;
     }
-    if (this.#usedFraction >= NEW_KEYS_MAX) throw this.#full('the rest is for the keys that are there');
+    if (this.#usedFraction >= NEW_KEYS_MAX) throw this.#full('the remaining space is reserved for existing keys');
   }
 
   #full(reason: string): PredastoreError {

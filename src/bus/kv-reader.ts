@@ -1,10 +1,12 @@
-// KV buckets that other programs write: single keys read from the stream leader, and a watch for changes.
+// Read-only access to NATS KV buckets that other programs write. It reads single keys from the stream leader,
+// with retries, and watches a bucket for changes.
 //
-// Owns the retries of a read and the life of a watch. Not here: writing, and the meaning of values.
-//   1. A read answers a value, "there is none", or throws: trouble is never taken for an absent key.
-//   2. A watch never gives up. While it is `live`, every change made since is told, in order; `onDoubt` comes
-//      before anything can be missed. A bucket that does not exist is live too: it is looked for every
-//      ABSENT_POLL_MS.
+// Invariants:
+//   1. A read returns the value, reports that the key is absent, or throws. A failure is never reported as an
+//      absent key.
+//   2. A watch retries until it is closed. After `onLive` it reports every change in order, and it calls
+//      `onDoubt` when changes may be missed. A watch of a bucket that does not exist is also live: it polls
+//      for the bucket every ABSENT_POLL_MS.
 
 import { METADATA_REQUEST_TIMEOUT_MS } from '../core/limits.ts';
 import { messageOf, PredastoreError } from '../core/errors.ts';
@@ -140,7 +142,7 @@ class KvWatch {
         });
       } catch (error) {
         if (!this.#isStopping())
-          log.warn('a watch was interrupted', { bucket: this.#bucket, reason: messageOf(error) });
+          log.warn('the watch of a KV bucket was interrupted; retrying', { bucket: this.#bucket, reason: messageOf(error) });
       }
       this.#listener.onDoubt();
       await clock.sleep(backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS), this.#stopping.signal);

@@ -1,4 +1,4 @@
-// Bytes whose source is opened by the first read: a body that is not read costs nothing.
+// A byte stream that opens its source on the first read, so that an unread body costs nothing.
 
 /** Iterated once. */
 export class LazyBytes implements AsyncIterable<Uint8Array>, AsyncIterator<Uint8Array> {

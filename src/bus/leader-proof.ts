@@ -1,12 +1,12 @@
-// Whether a stream is led by the server that a quorum of its servers follows, at this moment.
+// Confirms with a quorum of NATS servers which server currently leads a stream's Raft group.
 //
-// A leader that was cut off does not know it, and goes on answering while the others elect a new one. So the
-// servers themselves are asked, over the system account, which term they are in (RAFTZ). A new leader needs
-// votes from a quorum, and whoever votes is in a later term from then on: two quorums have a server in
-// common.
+// A partitioned leader does not know that it was replaced, and keeps responding while the others elect a new
+// one. This module therefore asks the servers for their Raft term, through the system account (RAFTZ). A new
+// leader needs the votes of a quorum, every voter moves to a later term, and any two quorums overlap. A
+// replaced leader therefore cannot have a quorum in its term.
 //
-// Invariant: `ask` names a leader and its term only if a quorum, the leader among them, said that term after
-// the call began.
+// Invariant: `ask` returns a leader and its term only if a quorum that includes the leader reported that term
+// after the call began.
 
 import { createInbox, type Msg } from '@nats-io/transport-node';
 import { PredastoreError } from '../core/errors.ts';
@@ -16,15 +16,16 @@ import type { BusConnection } from './connection.ts';
 /** A round takes a millisecond or two; past this a server that matters does not answer. */
 const ROUND_MS = 500;
 /**
- * The servers that proved the last round are asked alone: each answer costs a server and us some CPU. After twice the usual time and this much
- * all are asked, again and again. That also has TCP see a lost packet, for which it would wait 200 ms.
+ * A round first asks only the previous quorum, which saves CPU. After twice the usual round time plus this
+ * margin it asks all servers, with backoff. The extra traffic also lets TCP detect a lost packet before its
+ * 200 ms retransmission timeout.
  */
 const ALONE_MS = 5;
-/** How much of the usual time is that of the last round. */
+/** Weight of the latest round in the moving average of the round time. */
 const LAST_ROUND_SHARE = 1 / 8;
 /**
- * One slow answer of a near server would leave us with a far one for ever: after so many rounds all are asked. Sooner where our own server is
- * not among them, which is the cheapest to ask.
+ * Every so many rounds all servers are asked, so that one slow response does not replace a near server with a
+ * distant one permanently. This happens sooner if our own server, the cheapest, is not in the quorum.
  */
 const ALONE_ROUNDS = 256;
 const ALONE_ROUNDS_WITHOUT_OURS = 16;
@@ -142,7 +143,7 @@ export async function accountOf(connection: BusConnection): Promise<string> {
   const answer = await connection.ask('$SYS.REQ.USER.INFO', '', ACCOUNT_PATIENCE_MS);
   const { data } = JSON.parse(answer.toString('utf8')) as { readonly data?: { readonly account?: string } };
   if (data?.account !== undefined) return data.account;
-  throw new PredastoreError('server-unsuitable', 'the NATS server does not say which account we are in');
+  throw new PredastoreError('server-unsuitable', 'the NATS server did not report the account of this connection');
 }
 
 /** The leader whose term a quorum is in, as far as the servers have answered. */

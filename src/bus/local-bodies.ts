@@ -1,11 +1,13 @@
-// Handing a body over inside one process, when gateway and node turn out to share it.
+// Passes a body in memory when the client and the node are in the same process.
 //
-// One side offers a body and sends the token through NATS; the other claims it and reads it directly. NATS
-// carries the request, not a byte of the body.
-//   L1. A token is 128 random bits and works once.
-//   L2. An offer that is not claimed is dropped after LOCAL_OFFER_TIMEOUT_MS: its producer gets `return()`.
-//   L3. A failure crosses over: a producer that throws is seen by the reader, a reader that stops returns the
-//       producer, and `withdraw` makes the reader's next (or pending) read fail.
+// One side offers the body and sends a token through NATS; the other side claims the token and reads the body
+// directly. NATS carries the request, but none of the body.
+//
+// Invariants:
+//   L1. A token has 128 random bits and can be claimed once.
+//   L2. An unclaimed offer expires after LOCAL_OFFER_TIMEOUT_MS, and its producer receives `return()`.
+//   L3. Failures propagate both ways: the reader sees the producer's errors, a reader that stops early stops
+//       the producer, and `withdraw` fails the reader's pending or next read.
 
 import type { IncomingBody, OutgoingBody } from '../core/body.ts';
 import { PredastoreError } from '../core/errors.ts';
@@ -81,7 +83,7 @@ export class LocalExchange<T extends AnyBody> {
     for (const [token, offer] of this.#offers) {
       if (offer.expiresMs > nowMs) continue;
       this.#offers.delete(token);
-      offer.source.withdraw(new PredastoreError('cancelled', 'nobody fetched the body'));
+      offer.source.withdraw(new PredastoreError('cancelled', 'the body was not claimed in time'));
     }
     return this.#offers.size > 0;
   }

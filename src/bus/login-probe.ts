@@ -1,4 +1,4 @@
-// Does a NATS server take our login? Asked once, without waiting for a better answer.
+// Checks whether a NATS server accepts our credentials, with one attempt and no retry.
 
 import { messageOf, systemCodeOf } from '../core/errors.ts';
 import { connectWired } from './chunk-wire.ts';
@@ -28,7 +28,7 @@ export async function probeLogin(options: BusOptions): Promise<LoginAnswer> {
     await connection.close();
     return 'accepted';
   } catch (error) {
-    options.log.debug('a login was not taken', { servers: options.servers, reason: messageOf(error) });
+    options.log.debug('the NATS login probe failed', { servers: options.servers, reason: messageOf(error) });
     return isRefusal(error) || isStranger(error) ? 'refused' : 'silent';
   }
 }

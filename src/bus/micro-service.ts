@@ -1,6 +1,5 @@
-// The NATS micro protocol (ADR-32): how `nats micro ls|info|stats` finds a node and sees its endpoints.
-//
-// Field names and types are the protocol's. Discovery only: requests themselves are operation-server.ts.
+// Implements the NATS micro protocol (ADR-32), with which `nats micro ls|info|stats` discovers a node and its
+// endpoints. The protocol defines the field names and types. operation-server.ts handles the requests.
 
 import type { Subscription } from '@nats-io/transport-node';
 

@@ -1,8 +1,8 @@
-// NKEYs of the cluster's own NATS servers, derived from the master key: nothing has to be generated, stored
-// or carried.
+// Derives the NKEYs for the embedded NATS servers from the master key, so that no NKEY has to be generated,
+// stored or distributed.
 //
-// Invariant: the same master key and role give the same NKEY for ever (test/unit/bus/nkey.test.ts holds a
-// vector).
+// Invariant: a master key and a role give the same NKEY in every release. test/unit/bus/nkey.test.ts has a
+// test vector.
 
 import { Prefix, fromSeed } from '@nats-io/nkeys';
 import { Codec } from '@nats-io/nkeys/lib/codec.js';

@@ -1,9 +1,10 @@
-// One request and its reply, on the side of the node.
+// Handles one request on the node, from decoding it to sending the reply.
 //
-//   X1. Exactly one reply is sent, whatever happens; an error reply is {"Code","Message"} and nothing else.
-//   X2. A body stream is granted by the first read of the handler: a request refused for other reasons costs
-//       no upload.
-//   X3. A body that a handler returned is either on its way to the caller or let go.
+// Invariants:
+//   X1. Every request gets exactly one reply. The payload of an error reply is only {"Code","Message"}.
+//   X2. The node grants a body stream when the handler first reads the body, so a request that is rejected
+//       earlier causes no upload.
+//   X3. A body that a handler returns is either sent to the caller or released.
 
 import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transport-node';
 
@@ -175,7 +176,7 @@ export class OperationExchange {
     }
   }
 
-  /** Opens the way for the caller's body and says where it leads. */
+  /** Creates the receiver for the request body and sends the grant to the caller. */
   async #grant(body: RequestBody & { kind: 'stream' }): Promise<ByteReceiver> {
     const link = await this.#parts.bulk.get();
     const { shape, release } = link.receiving.take(this.#context.accountId, link.shape);
@@ -244,7 +245,7 @@ export class OperationExchange {
     }
   }
 
-  /** For hands and simple clients: the body in base64, as one more field of the result. */
+  /** For manual use and simple clients: returns the body in base64, as a field of the result. */
   async #replyInJson(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
     const encodedBytes = Math.ceil(body.lengthBytes / 3) * 4;
     const room = this.#roomBytes() - Buffer.byteLength(result);
@@ -317,7 +318,7 @@ export class OperationExchange {
     this.#respond(result, headers);
   }
 
-  /** A way past NATS, for a caller that can use one at a node that grants any. */
+  /** Issues a ticket for a direct transfer, if both the caller and this node support it. */
   #ticketFor(holder: TicketHolder): GrantedTicket | undefined {
     const { quic: client } = this.#accept;
     return client === undefined ? undefined : this.#parts.tickets?.grant(client, holder);
@@ -327,7 +328,7 @@ export class OperationExchange {
     try {
       await sender.run();
     } catch (error) {
-      this.#parts.log.debug('a body was not sent to its end', { requestId: this.#context.requestId, error });
+      this.#parts.log.debug('sending a reply body was interrupted', { requestId: this.#context.requestId, error });
       this.#abort(errorOf(error));
     } finally {
       window.release();
@@ -354,7 +355,7 @@ export class OperationExchange {
     const fields = { operation: this.#operation.description.name, requestId: this.#context.requestId, error };
     if (s3.code === 'InternalError') this.#parts.log.error('an operation failed', fields);
     else if (s3.status >= 500 && s3.code !== 'SlowDown')
-      this.#parts.log.warn('an operation could not be done', fields);
+      this.#parts.log.warn('could not complete an operation', fields);
     else this.#parts.log.debug('an operation was refused', fields);
   }
 

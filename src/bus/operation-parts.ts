@@ -1,4 +1,4 @@
-// What the server of operations and its exchanges share.
+// The types and the admission step that the operation server, its exchanges and direct calls share.
 
 import type { MsgHdrs } from '@nats-io/transport-node';
 import type { Admission } from '../admission/admission.ts';
@@ -55,7 +55,7 @@ export interface ServerParts {
   readonly callerChecks: Limiter;
   readonly bulk: LazyBulkLink;
   readonly localBodies: LocalBodies | undefined;
-  /** Absent: no body goes past NATS. */
+  /** Undefined if direct transfers over QUIC are disabled. */
   readonly tickets: TicketRegistry | undefined;
   /** Absent: callers are who their headers say. */
   readonly callers: CallerCheck | undefined;

@@ -1,5 +1,5 @@
-// A request message, taken apart: parameters and where the body is. Whatever does not fit is a
-// ValidationError that names what is wrong.
+// Decodes a request message into its parameters and the location of its body. A malformed request raises a
+// ValidationError that names the problem, and an oversized body raises EntityTooLarge.
 
 import type { Msg } from '@nats-io/transport-node';
 

@@ -1,14 +1,17 @@
-// The operations of a node on NATS: who listens where, how many run at once, what is counted, how it stops.
+// Serves a node's operations on NATS: subscriptions, concurrency limits, metrics and graceful shutdown.
 //
-//   O1. Every operation listens on its general subject (queue group), its aliases, and its subject at this
-//       node.
-//   O2. A handler of a user runs only after admission control has admitted it. Operators have slots of their
-//       own, so that a node under a flood still reports its state.
-//   O3. `stop` loses no request: listening ends first, what was received is answered, then streams run out.
-//   O4. A direct call of the same process (direct-call.ts) counts, waits and drains like a message.
-//   O5. A request whose reply subject is missing, or not one a caller may name, is dropped unhandled.
-//   O6. While `cannotServe` gives a reason, the node is in no queue group of a user operation, so NATS sends
-//       those requests to other nodes. Admin operations and the subjects of this node are still answered.
+// Invariants:
+//   O1. Each operation is served on its general subject (in a queue group, if it has one), on its aliases,
+//       and on a subject specific to this node.
+//   O2. The handler of a user request runs only after admission control admits it. Admin operations have
+//       separate slots, so that an overloaded node still reports its state.
+//   O3. `stop` first unsubscribes, then answers the requests already received, then waits for body streams.
+//       It aborts only what is left after the grace period.
+//   O4. A direct call (direct-call.ts) is counted, queued and drained like a request over NATS.
+//   O5. A request whose reply subject is missing or not allowed (`isReplySubject`) is dropped.
+//   O6. While `cannotServe` returns a reason, the node leaves the queue groups of user operations, so NATS
+//       routes those requests to other nodes. It still serves admin operations and its node-specific
+//       subjects.
 
 import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 
@@ -52,9 +55,9 @@ export interface OperationServerOptions {
   readonly operations: readonly ServedOperation[];
   /** Share it with the client of the same process to hand bodies over. */
   readonly localBodies?: LocalBodies;
-  /** Grants callers that can use it a way past NATS for their bodies. */
+  /** Issues tickets for direct body transfers to callers that support them. */
   readonly tickets?: TicketRegistry | undefined;
-  /** Checks who callers are. Without it their headers are believed, and no origin is known. */
+  /** Authenticates callers. Without it their headers are trusted, and requests have no origin. */
   readonly callers?: CallerCheck;
   /** In place of the operations' own queue group. */
   readonly queueGroup?: string;
@@ -122,7 +125,7 @@ export class OperationServer implements DirectCalls {
     });
     this.#seconds = (options.metrics ?? noMetrics).histogram(
       'predastore_operation_seconds',
-      'Time from a request to its reply, by operation and error code (ok without)',
+      'Latency from a request to its reply, by operation and error code (ok on success)',
       LATENCY_BUCKETS_S,
       ['operation', 'code'],
     );
@@ -229,7 +232,7 @@ export class OperationServer implements DirectCalls {
         .filter(({ operation }) => isShared(operation))
         .flatMap((listening) => this.#subscribeGeneral(listening));
     } else if (this.#shared !== undefined) {
-      log.warn('this node leaves requests over NATS to other nodes until it can serve again', { reason });
+      log.warn('this node cannot serve requests; NATS routes them to other nodes until it recovers', { reason });
       // Draining still answers the requests that the server has already sent here.
       for (const subscription of this.#shared)
         settled(subscription.drain(), 'a lost connection delivers nothing more either');

@@ -1,5 +1,4 @@
-// One `s3.*` operation on the bus, as both ends see it: the envelope of docs/nats-api.md without its
-// encoding.
+// The decoded form of an `s3.*` call and its reply (docs/nats-api.md), shared by clients and handlers.
 
 import type { BodyAdmission } from '../core/body-admission.ts';
 import type { IncomingBody, OutgoingBody } from '../core/body.ts';

@@ -1,12 +1,11 @@
-// What a gateway says of a request, signed on its way over the bus: how it came in, and that its S3 signature
-// was checked.
+// Signs and verifies the origin of a request: a gateway's statement of how the request arrived and that its
+// S3 signature was verified.
 //
-// Every holder of NATS credentials may write headers; only processes with the cluster's key can sign them. A
-// signature is bound to the operation, the request id and the caller it speaks of, and is good for
-// SIGNATURE_LIFE_MS.
+// Any holder of NATS credentials can set headers, but only processes with the cluster's key can sign them. A
+// signature is bound to the operation, the request id and the caller, and is valid for SIGNATURE_LIFE_MS.
 //
-// Form: base64url(JSON {v, at, origin}) "." base64url(HMAC-SHA256 over operation, request id, account,
-// principal and the JSON).
+// Format: base64url(JSON {v, at, origin}) "." base64url(HMAC-SHA256 over operation, request id, account,
+// principal and the encoded JSON).
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Clock } from '../platform/clock.ts';

@@ -1,9 +1,11 @@
-// Gathers what a turn of the event loop sends, so that the messages of many requests leave in one write.
+// Batches the messages of one event loop iteration, so that many requests share one socket write.
 //
-// A write to a socket is a system call that wakes the server and costs more than preparing the message (a
-// quarter of the CPU of small GETs when measured). The library joins what is published without a pause in
-// between; this makes such runs longer.
-//   B1. Messages leave in the order they were posted, at the latest at the end of the turn.
+// A socket write is a system call that wakes the server and costs more than preparing the message (measured:
+// a quarter of the CPU time of small GETs). The library coalesces only messages published back to back, so
+// the outbox defers them and publishes them together.
+//
+// Invariant:
+//   B1. Messages are sent in the order in which they were posted, at the latest when the iteration ends.
 
 import { afterTurn } from '../platform/clock.ts';
 

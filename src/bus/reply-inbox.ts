@@ -1,9 +1,11 @@
-// One subscription for the replies to all requests of a client.
+// Receives the replies to all requests of a client on one subscription.
 //
-// The library's own `request` costs a timer, two promises and a random token per call; here a call is an
-// entry in a map, and one sweep looks after all deadlines.
-//   R1. An entry ends exactly once: by its owner (`forget`) or by a failure reported to it.
-//   R2. When the connection is lost every entry fails at once: its reply may have been lost with it.
+// The library's `request` allocates a timer, two promises and a random token for each call. Here a call is
+// one map entry, and one periodic sweep enforces all timeouts.
+//
+// Invariants:
+//   R1. An entry ends exactly once: its owner calls `forget`, or its listener receives a failure.
+//   R2. When the connection is lost, every entry fails immediately, because its reply may have been lost.
 
 import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 
@@ -14,7 +16,7 @@ import type { Random } from '../platform/random.ts';
 import type { BusConnection } from './connection.ts';
 import { Sweep } from './sweep.ts';
 
-/** A message and its headers, for rooms that do not know the NATS library. */
+/** Aliases for modules that may not import the NATS library. */
 export type BusMessage = Msg;
 export type BusHeaders = MsgHdrs;
 
@@ -67,7 +69,7 @@ export class ReplyInbox {
   send(subject: string, payload: Uint8Array | string, headers: MsgHdrs, listener: ReplyListener): string {
     if (!this.#connection.connected) throw new PredastoreError('peer-unreachable', 'not connected to NATS');
     if (this.#pending.size >= CALLS_PENDING_MAX) {
-      throw new PredastoreError('overloaded', 'too many calls without an answer');
+      throw new PredastoreError('overloaded', 'too many calls are waiting for a reply');
     }
     this.#lastId += 1;
     const id = this.#lastId.toString(36);
@@ -121,7 +123,7 @@ export class ReplyInbox {
     for (const [id, call] of this.#pending) {
       if (nowMs - call.heardMs < this.#silenceTimeoutMs) continue;
       this.#pending.delete(id);
-      const message = `no answer and no sign of life for ${this.#silenceTimeoutMs} ms`;
+      const message = `no reply or heartbeat from the node for ${this.#silenceTimeoutMs} ms`;
       call.listener.onFailure(new PredastoreError('peer-stalled', message));
     }
     return this.#pending.size > 0;

@@ -1,4 +1,4 @@
-// Which versions of nats-server keep what they acknowledge: our own binary and servers of the operator alike.
+// Checks that a nats-server, embedded or external, is recent enough not to lose acknowledged writes.
 
 import { PredastoreError } from '../core/errors.ts';
 
@@ -23,7 +23,7 @@ export function isSuitableServer(version: string): boolean {
   return major > OLDEST.major || (major === OLDEST.major && minor >= OLDEST.minor);
 }
 
-/** The patch that mends what is known to be wrong with this version; undefined when we know of none. */
+/** The newest known patch release of this minor version; undefined if there is no newer one. */
 export function newerPatchOf(version: string): string | undefined {
   const [, major = 0, minor = 0, patch = 0] = (VERSION.exec(version) ?? []).map(Number);
   const newest = NEWEST_PATCHES[`${major}.${minor}`];

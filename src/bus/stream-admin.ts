@@ -1,8 +1,8 @@
-// Administration of JetStream streams: created once, verified ever after, purged by subject.
+// Creates, verifies, resizes and purges JetStream streams.
 //
-// A stream whose settings break a promise of the store is an error: a wrong setting found here is an
-// operator's decision, so it is named and left alone. Only what takes nothing away is added to an existing
-// stream: atomic batches here, and replicas by replica-keeper.ts.
+// If the settings of an existing stream would break a guarantee of the store, verification fails and names
+// them. It does not correct them, because an operator may have chosen them. It only enables atomic batches,
+// which loses nothing; replica-keeper.ts adds replicas.
 
 import {
   DiscardPolicy,
@@ -262,7 +262,7 @@ export class StreamAdmin {
     const outcome = await this.#askAgain(() => this.#ask(stream));
     if (outcome.kind === 'info') return outcome.info;
     if (outcome.withoutStream === true) return undefined;
-    throw new PredastoreError('metadata-unavailable', `cannot look at stream ${stream}: ${outcome.reason}`);
+    throw new PredastoreError('metadata-unavailable', `cannot get the state of stream ${stream}: ${outcome.reason}`);
   }
 
   /**
@@ -385,7 +385,7 @@ function refuseIncoherent(settings: StreamSettings, config: StreamConfig): void 
   if (settings.whenFull !== 'forget')
     expect(
       config.discard === DiscardPolicy.New,
-      'discard must be new: a full stream must refuse, not forget',
+      'discard must be new: a full stream must reject writes, not drop old records',
     );
   expect(!config.sealed, 'the stream is sealed');
   expect(

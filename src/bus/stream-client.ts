@@ -1,17 +1,15 @@
-// One JetStream stream as its clients use it: append with an expectation, read the last message of a subject
-// from the leader, ask the leader how far the stream goes.
+// A client for one JetStream stream. It appends messages conditionally, and reads messages and the stream's
+// last sequence from the leader.
 //
-// Owns: the wire form of those requests and the meaning of every answer. Not here: retries (metadata/ decides
-// how long an operation may go on) and direct get (any replica answers it, up to 18 % of reads were stale
-// when measured).
+// The client encodes these requests and classifies every response. It does not retry, because callers set
+// their own deadlines. It does not use direct get, which any replica may answer: up to 18 % of such reads
+// were stale when measured.
 //
 // Invariants:
-//   1. An answer that does not prove an outcome is `unanswered`, never `conflict` and never "there is no
-//      message".
-//   2. Reads are answered by the stream leader: STREAM.MSG.GET by itself, STREAM.INFO because `info` takes no
-//      other answer. While the servers of a stream know no leader, every one of them answers that with a
-//      state of its own, which may lack what was acknowledged long ago (30 000 messages on a replica that was
-//      catching up).
+//   1. A response that does not prove an outcome is reported as `unanswered`, never as `conflict` or `none`.
+//   2. Only the stream leader answers reads. JetStream guarantees this for STREAM.MSG.GET, and `info` rejects
+//      any other response to STREAM.INFO. While a stream has no leader, each replica responds with its own
+//      state, which can lack old acknowledged writes (30,000 messages on one replica that was catching up).
 
 import { JetStreamApiError, type StreamInfo } from '@nats-io/jetstream';
 import { headers, type MsgHdrs, type RequestOptions } from '@nats-io/transport-node';
@@ -144,8 +142,8 @@ const STREAM_NOT_FOUND = 10_059;
 /** Wrong last sequence; and the same against an append that is still on its way to the quorum. */
 const CONFLICT_CODES: ReadonlySet<number> = new Set([10_071, 10_164]);
 /**
- * 4xx answers that pass: our own earlier try is in flight (10158), the stream is not loaded yet (10059), the
- * leader changed in the middle of a batch (10176), too many batches are open (10210).
+ * Transient 4xx errors: our earlier attempt is in flight (10158), the stream is not loaded yet (10059), the
+ * leader changed during a batch (10176), too many batches are open (10210).
  */
 const PASSING_CODES: ReadonlySet<number> = new Set([10_158, STREAM_NOT_FOUND, 10_176, 10_210]);
 /** Errors of the client that no retry cures. */
@@ -189,8 +187,8 @@ export class StreamClient {
   }
 
   /**
-   * Has requests end as `unanswered` when the stream gets a new leader, for as long as the connection lasts: a leader that steps down
-   * drops them without a word. For callers that try again.
+   * Makes pending requests end as `unanswered` when the stream elects a new leader, because a leader that
+   * steps down drops them silently. It is for callers that retry, and lasts as long as the connection.
    */
   heedingElections(): this {
     this.#connection.subscribe(`${LEADER_ELECTED}.${this.#stream}`, {
@@ -429,7 +427,8 @@ function passingOrFinal(error: ApiError): Unanswered {
 }
 
 /**
- * Timeouts, missing responders and lost connections pass; a closed connection or a refused subject does not.
+ * Timeouts, missing responders and lost connections are transient. A closed connection or a forbidden subject
+ * throws.
  */
 function unansweredOf(error: unknown): Unanswered {
   const name = error instanceof Error ? error.name : '';

@@ -1,13 +1,13 @@
-// One ephemeral pull consumer on a stream, from its creation to its first doubt.
+// One ephemeral pull consumer on a stream, from its creation to its first failure.
 //
-// A session delivers messages in order and without loss, or fails: a missed heartbeat, a hole in the delivery
-// sequence, a deleted consumer and a lost server all end it, and the tail opens another one where the last
-// ended. (The ordered consumer of nats.js stalled for 29 s when the server behind it was killed; this one is
-// replaced after 2.5 s.)
+// A session delivers messages in order and without loss, or it fails. Missed heartbeats, a gap in the
+// delivery sequence, a deleted consumer and a lost server all end it, and the caller then opens a new
+// session. The ordered consumer of nats.js is not used because it stalled for 29 s when its server was
+// killed; a session fails after 2.5 s.
 //
 // Invariants:
 //   1. At most two pulls are outstanding, so unread bytes stay below 2 × TAIL_PULL_BYTES.
-//   2. Messages are handed out in delivery order, each once.
+//   2. Each message is returned once, in delivery order.
 
 import { AckPolicy, DeliverPolicy, type ConsumerConfig } from '@nats-io/jetstream';
 import { createInbox, type Msg, type Subscription } from '@nats-io/transport-node';
@@ -150,7 +150,7 @@ export class StreamSession {
     if (code === HEARTBEAT) {
       // What is lost on a route between servers is not missed otherwise, as long as nothing follows it.
       const sent = Number(message.headers?.get('Nats-Last-Consumer') ?? 0);
-      if (sent > this.#delivered + this.#pending.length) this.#fail('messages were lost on their way');
+      if (sent > this.#delivered + this.#pending.length) this.#fail('messages were lost in transit');
       return;
     }
     if (!PULL_ENDED.test(description)) {
@@ -197,7 +197,7 @@ export class StreamSession {
     const info = parseDelivery(message.reply ?? '');
     this.#delivered += 1;
     if (info.deliverySequence !== this.#delivered) {
-      const problem = `delivery ${info.deliverySequence} came where ${this.#delivered} was due`;
+      const problem = `delivery ${info.deliverySequence} arrived, expected ${this.#delivered}`;
       throw new PredastoreError('metadata-unavailable', problem);
     }
     return new DeliveredMessage(message, info);
@@ -215,7 +215,7 @@ export class StreamSession {
   }
 }
 
-/** Its headers are parsed when somebody asks for them: that costs more than all else. */
+/** Parses its headers lazily, because that is the most expensive part of a delivery. */
 class DeliveredMessage implements TailMessage {
   readonly subject: string;
   readonly payload: Uint8Array;

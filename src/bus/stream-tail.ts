@@ -1,14 +1,15 @@
-// Follows a stream for ever: session after session, each beginning where the last one ended.
+// Follows a stream continuously. When a session fails, the next one resumes where it ended.
 //
-// Owns: the position (how far the follower has been given the stream) and the point up to which it is *safe*.
-// A key-value stream drops superseded messages, so a follower may skip sequence 5 (superseded by 9), be at 7,
-// and still hold the old value. Whenever it skips, the follower is unsafe until it reaches the last sequence
-// the leader reported after the skip: whatever superseded the skipped message was committed by then.
+// The tail tracks two sequences: `applied`, the last message given to the follower, and `safe`, the last
+// point at which the follower was consistent. They differ because a key-value stream drops superseded
+// messages: a follower may skip sequence 5 (superseded by 9), reach 7, and still hold the old value. After a
+// skip, `safe` does not advance until the follower reaches the last sequence that the leader reported after
+// the skip, because the superseding message was committed by then.
 //
 // Invariants:
-//   1. safe ≤ applied; both only grow, unless the follower chose to begin again.
-//   2. At `safe`, the follower holds exactly what the stream says at that sequence, of every subject.
-//   3. `apply` is called with one batch at a time, and the next one only after it resolved.
+//   1. safe ≤ applied. Neither decreases, unless the follower chooses to restart.
+//   2. At `safe`, the follower has exactly the stream's state at that sequence, for every subject.
+//   3. `apply` receives one batch at a time; the next call waits until the previous one has resolved.
 
 import { errorCodeOf, messageOf, PredastoreError } from '../core/errors.ts';
 import { TAIL_BATCH_MESSAGES } from '../core/limits.ts';
@@ -24,7 +25,7 @@ import { StreamSession, type TailMessage } from './stream-session.ts';
 const SHUTDOWN_MS = 200;
 const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 1_000;
-/** Between tries to have the consumer near: of five servers the quick ones miss it once in 70 000 times. */
+/** Retry schedule for moving the consumer. With five servers, all quick attempts fail once in 70,000 runs. */
 const QUICK_MOVES = 50;
 const QUICK_MOVE_MS = 500;
 const LATE_MOVE_MS = 30_000;
@@ -60,7 +61,10 @@ export interface TailOptions {
   readonly filter: string;
   /** Prefix of the consumers' names: says in `nats consumer ls` whose they are. */
   readonly name: string;
-  /** Has the consumer on our own server: from another one each message comes up to a round trip later, and none for seconds when that fails. */
+  /**
+   * Moves the consumer to the connected server. A remote consumer adds up to a round trip to each message,
+   * and stalls for seconds when its server fails.
+   */
   readonly comesNear?: boolean;
   readonly start: TailPosition;
   readonly follower: TailFollower;
@@ -171,7 +175,10 @@ export class StreamTail {
     return StreamSession.open({ ...this.#options, subjects, consumer, startSequence: this.#applied + 1 });
   }
 
-  /** NATS places a consumer by chance. So others are made beside the one in use, until one is on the server that we talk to. */
+  /**
+   * NATS places consumers at random. This creates extra consumers until one lands on the connected server,
+   * then switches to it.
+   */
   async #comeNear(created: string, ended: AbortSignal): Promise<void> {
     const { connection, clock, logger } = this.#options;
     for (let tries = 0; this.#session?.server !== undefined; tries += 1) {
@@ -180,7 +187,7 @@ export class StreamTail {
       const near = connection.nats.info?.server_name ?? '';
       if (this.#session.server === near) continue;
       await this.#tryMove(near, created, ended).catch((error: unknown) =>
-        logger.debug('a consumer stays where it is', { reason: messageOf(error) }),
+        logger.debug('could not move a consumer to the local NATS server', { reason: messageOf(error) }),
       );
     }
   }
@@ -244,6 +251,6 @@ export class StreamTail {
     if (position?.applied === before) return;
     this.#applied = position?.applied ?? before;
     this.#safe = position?.safe ?? this.#safe;
-    throw new PredastoreError('metadata-unavailable', 'the stream does not have what follows any more');
+    throw new PredastoreError('metadata-unavailable', 'the stream no longer has the next messages');
   }
 }

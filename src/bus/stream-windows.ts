@@ -1,9 +1,9 @@
-// Gives each body stream of one direction of a bulk connection its window.
+// Allocates flow-control windows to the body streams of one direction of a bulk connection.
 //
-// The protocol fixes a window when its stream begins, and nobody knows by then whether the stream will be
-// slow. So a few streams get wide windows, and the others a narrow one instead of waiting.
+// The protocol fixes the window when a stream starts, before its speed is known. A few streams therefore get
+// large windows, and the others get a small one instead of waiting.
 //
-// Invariant: all windows together hold at most WINDOWS_BYTES_MAX, however slow or fast their streams are.
+// Invariant: the sum of all windows is at most WINDOWS_BYTES_MAX, whatever the speed of the streams.
 
 import { Shares, SYSTEM_ACCOUNT } from '../admission/shares.ts';
 import { assert } from '../core/assert.ts';

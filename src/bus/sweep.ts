@@ -1,6 +1,6 @@
-// A periodic look at many things with deadlines: one timer for all, and none while there is nothing to look
-// at.
-// A sweep that judges the silence of others must be given `lagFree(clock)`.
+// Checks many deadlines periodically with one timer, which runs only while there is something to check.
+//
+// A sweep that times out peers must use `lagFree(clock)`, so that local event loop lag does not count.
 
 import type { TimeoutClock, Timer } from '../platform/clock.ts';
 

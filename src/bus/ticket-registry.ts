@@ -1,15 +1,14 @@
-// Tickets for bodies that go past the NATS servers, on the side of the node that grants them
-// (docs/decisions/0022-quic-tickets.md).
+// Issues and redeems a node's tickets, which authorize a client to transfer one body directly instead of
+// through NATS (docs/decisions/0022-quic-tickets.md). The registry does not depend on a transport: the
+// listener asks it which clients to admit, and passes it their streams.
 //
-// Owns: which tickets are good, for which client, how long. Not here: the transport (its owner hands streams
-// in and asks which clients to admit).
-//
-//   D1. A ticket is good once, for TICKET_LIFE_MS, for one body of one request, and only in the hands of the
-//       client to whom it was granted.
-//   D2. Only their hashes are kept.
-//   D3. A client without a ticket is not admitted, and a stream that presents nothing good is aborted within
-//       TICKET_PRESENT_MS, having cost the memory of one frame.
-//   D4. A ticket that cannot be granted costs nothing: the body has its way over NATS.
+// Invariants:
+//   D1. A ticket is valid once, for TICKET_LIFE_MS, for one body of one request, and only for the client to
+//       which it was issued.
+//   D2. The registry stores only the hashes of tickets.
+//   D3. A client without a ticket cannot connect. A stream that presents no valid ticket is aborted within
+//       TICKET_PRESENT_MS and uses the memory of one frame.
+//   D4. If no ticket can be issued, the request does not fail: its body uses NATS.
 
 import { createHash } from 'node:crypto';
 import { errorOf, PredastoreError } from '../core/errors.ts';
@@ -81,7 +80,7 @@ export class TicketRegistry {
     this.#options = options;
     this.#used = (options.metrics ?? noMetrics).counter(
       'predastore_tickets_total',
-      'Tickets for bodies past NATS that were presented, by outcome',
+      'Tickets presented for direct body transfers over QUIC, by outcome',
       ['outcome'],
     );
   }
@@ -158,10 +157,10 @@ export class TicketRegistry {
 
   #admit(pipe: BytePipe, reader: PipeReader, holder: TicketHolder, to: string | undefined): void {
     if (holder.node === 'sends' && to === undefined) {
-      throw new PredastoreError('peer-protocol', 'a caller that receives names its data subject');
+      throw new PredastoreError('peer-protocol', 'the ticket frame of a download has no data subject');
     }
     if (!holder.take(pipe, reader, to)) {
-      throw new PredastoreError('cancelled', 'the body has another way, or none any more');
+      throw new PredastoreError('cancelled', 'the body transfer has already started or ended');
     }
     // Written before anything that the holder writes in later turns.
     const said = holder.node === 'sends' ? pipe.write(admission()) : pipe.end(admission());

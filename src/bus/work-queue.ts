@@ -1,13 +1,10 @@
-// Taking work out of a work-queue stream: one message at a time, each kept by the server until it is said to
-// be done.
-//
-// Owns: a durable consumer with a filter of its own, and the wire form of pulling, finishing and postponing.
-// Not here: deciding how long something is tried.
+// Consumes a JetStream work-queue stream, one message at a time, through a durable consumer with its own
+// subject filter. The server keeps each message until it is acknowledged. The caller sets the retry policy.
 //
 // Invariants:
-//   1. A message that was neither finished nor postponed is delivered again after REDELIVERY_MS: a crash
+//   1. A message that is neither acknowledged nor postponed is redelivered after REDELIVERY_MS, so a crash
 //      loses no work.
-//   2. `next` never waits longer than its limit, whatever happens to the connection.
+//   2. The pull in `next` waits at most its limit plus REPLY_SLACK_MS, even if the connection is lost.
 
 import { AckPolicy, DeliverPolicy } from '@nats-io/jetstream';
 import type { Msg } from '@nats-io/transport-node';

@@ -62,7 +62,7 @@ test('body streams that the server does not let us hear are an error at once, no
   const fixture = new BusFixture(strict.urls);
   try {
     const bus = await fixture.bus('deaf', { auth: { kind: 'password', user: 'a', password: 'b' } });
-    const refusal = { code: 'peer-unreachable', message: expect.stringMatching(/hear no body streams/) };
+    const refusal = { code: 'peer-unreachable', message: expect.stringMatching(/for body streams/) };
     await expect(BulkLink.open(bus, 'deaf')).rejects.toMatchObject(refusal);
     await expect(BulkLink.open(bus, 'heard')).resolves.toBeInstanceOf(BulkLink);
   } finally {

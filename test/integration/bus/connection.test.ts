@@ -54,7 +54,7 @@ describe('connecting', () => {
       await bus.close();
       const refused = connectBus({ ...busOptions(nats.urls, 'bad'), auth: bad });
       await expect(refused).rejects.toMatchObject({ code: 'invalid-config' });
-      await expect(connectBus(busOptions(nats.urls, 'none'))).rejects.toThrow(/refuses our credentials/);
+      await expect(connectBus(busOptions(nats.urls, 'none'))).rejects.toThrow(/rejected the credentials/);
     },
   );
 
