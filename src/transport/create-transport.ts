@@ -1,4 +1,4 @@
-// The one way to get a transport.
+// Creates the transport of the requested kind: QUIC, TLS or in-process.
 
 import { createPipeTransport, type PipeNetwork } from './pipe-transport.ts';
 import { createQuicTransport } from './quic-transport.ts';

@@ -1,8 +1,8 @@
-// Turns the bytes of a lane into frames, however they were cut up on their way.
+// An incremental parser that turns the bytes of a lane into frames, however the reads are split.
 //
-// Strict: whatever is not exactly a preface followed by well-formed frames throws `peer-protocol`, and the parser is
-// of no use afterwards. Payload is handed on in views of the incoming buffer, never copied and never collected, so
-// the only memory here is one header, one preface or one ABORT payload (about 1 KiB).
+// Anything other than the preface followed by well-formed frames throws `peer-protocol`, after which the
+// parser is unusable. Payload is delivered as views of the input buffer and never copied, so the parser holds
+// only one header, preface or ABORT payload (about 1 KiB).
 
 import { PredastoreError } from '../core/errors.ts';
 import { TRANSPORT_CREDIT_BYTES, TRANSPORT_FRAME_BYTES_MAX } from '../core/limits.ts';
@@ -142,7 +142,7 @@ function prefaceMismatch(line: string): PredastoreError {
   if (line === frame.REFUSAL) {
     return new PredastoreError(
       'peer-rejected',
-      'the other end does not know us: our key is not among its members',
+      'the peer rejected the connection: it does not recognize our node key',
     );
   }
   const shown = JSON.stringify(line.replace(/[^ -~]/g, '?'));

@@ -1,11 +1,13 @@
-// Puts the frames of a lane onto its pipe with as few raw writes as possible.
+// Writes the frames of a lane to its pipe, coalescing them into as few writes as possible.
 //
-// A raw write costs 20–50 µs whatever its size, a copy of 64 KiB costs 8: so frames are copied into one buffer, and what
-// arrives while a raw write is under way is gathered and goes out as one. Because of the copy, a caller's chunk is free at once.
-// A pipe that copies and gathers by itself gets the data as it is.
+// A write costs 20–50 µs regardless of its size, and copying 64 KiB costs 8 µs. The writer therefore copies
+// frames into one buffer, and sends everything that arrives during a write as the next write. The copy also
+// lets the caller reuse its chunk immediately. A pipe that coalesces by itself (`RawPipe.copy`) receives the
+// data directly.
+//
 // Invariants:
-//   W1. At most one raw write is under way.
-//   W2. At most BATCH_DATA_BYTES of data and CONTROL_RESERVE_BYTES of control frames wait behind it.
+//   W1. At most one write is in flight.
+//   W2. At most BATCH_DATA_BYTES of data and CONTROL_RESERVE_BYTES of control frames are queued behind it.
 
 import { assert } from '../core/assert.ts';
 import { bodyBuffers } from '../core/buffer-pool.ts';

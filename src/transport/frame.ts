@@ -1,13 +1,12 @@
-// The frames of a lane: how DATA, WINDOW, FIN and ABORT look on the wire (docs/formats.md).
-//
-// Owns: the layout and the static bounds. Refuses: anything with a memory of earlier frames (lane.ts).
+// The wire format and size limits of the DATA, WINDOW, FIN and ABORT frames (docs/formats.md). This module is
+// stateless; lane.ts enforces the rules that depend on earlier frames.
 
 import { TRANSPORT_ABORT_BYTES_MAX } from '../core/limits.ts';
 import { errorCodeOf, messageOf, PredastoreError, ERROR_CATALOGUE, type ErrorCode } from '../core/errors.ts';
 
 /** First bytes of either end on every lane: protocol and version. */
 export const PREFACE = 'predastore-shard/1\n';
-/** What an acceptor says instead of its preface to somebody who is no member. */
+/** What an acceptor sends to an unknown peer instead of its preface. */
 export const REFUSAL = 'predastore-shard/1 refused\n';
 /** A preface is a line of printable ASCII of at most this length, newline included. */
 export const PREFACE_BYTES_MAX = 32;
@@ -88,7 +87,7 @@ export function parseAbort(payload: Buffer): AbortReason {
   };
 }
 
-/** What the other end's ABORT looks like to whoever uses the stream here; the cause carries their own code. */
+/** Converts the peer's ABORT into a local error, whose cause carries the peer's error code. */
 export function abortedByPeer(reason: AbortReason): PredastoreError {
   const cause = isErrorCode(reason.code) ? new PredastoreError(reason.code, reason.message) : undefined;
   return new PredastoreError('stream-aborted', reason.message, cause);

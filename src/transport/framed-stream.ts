@@ -1,11 +1,11 @@
-// One stream as its users see it, on whatever carries it (a lane of QUIC or TLS, or the in-process pipe).
+// Implements TransportStream on top of a carrier: a QUIC or TLS lane, or the in-process pipe. It buffers
+// received bytes, queues writes under backpressure, and tracks the end of each direction. The carrier does
+// the framing and flow control.
 //
-// Owns: bytes that wait for the reader, chunks that wait for room, and how both directions end.
-// Refuses: framing, credit and the wire (those are the carrier's).
 // Invariants:
-//   F1. A portion is handed to a waiting reader in the same tick, or kept in the inbox, never both.
-//   F2. Chunks leave in the order of their `write` calls; `end` leaves last.
-//   F3. After a failure every pending and later call rejects with that one error.
+//   F1. Received bytes go either to a waiting reader, in the same tick, or into the buffer, never to both.
+//   F2. Chunks are sent in the order of the `write` calls, and `end` is sent last.
+//   F3. After a failure, every pending and later call rejects with the same error.
 
 import { AssertionFailure } from '../core/assert.ts';
 import { Inbox } from './inbox.ts';

@@ -1,6 +1,7 @@
-// HTTP over QUIC between two Predastores: each connection of HTTP/1.1 is a stream, with the certificates of HTTPS.
+// HTTP over QUIC between two Predastore sites. Each HTTP/1.1 connection is one QUIC stream, and the server
+// authenticates with its HTTPS certificate.
 //
-// Not HTTP/3: both ends keep the HTTP that they have for TCP. Only the native core can do it.
+// This is not HTTP/3, so both ends reuse the HTTP stack that they use over TCP. It requires the native core.
 
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
@@ -18,11 +19,11 @@ import { QuicSocket } from './quic-socket.ts';
 const MIB = 1024 * 1024;
 const LIMITS: QuicLimits = {
   handshakeTimeoutMs: 10_000,
-  // A line may be gone for so long, and the bodies on it go on.
+  // Transfers survive a link outage of this length.
   idleTimeoutMs: 60_000,
   keepAliveMs: 0,
   streams: 64,
-  // What a satellite has under way: 100 Mbit/s for 600 ms.
+  // The bandwidth-delay product of a satellite link: 100 Mbit/s at 600 ms.
   streamWindowBytes: 8 * MIB,
   connectionWindowBytes: 8 * MIB,
   // Of strangers, and where too many have more.
@@ -32,7 +33,7 @@ const LIMITS: QuicLimits = {
 };
 /** Streams and connections of a host; those of a site are some 20. */
 const OPEN_MAX = 4_000;
-/** Of visitors: answers may take long, and routers forget whom they let through. */
+/** Clients send keepalives, because responses can take long and NAT mappings expire. */
 const KEEP_ALIVE_MS = 15_000;
 /** A connection without streams is of no use for longer. */
 const UNUSED_MS = 30_000;
@@ -95,7 +96,7 @@ export class QuicHost {
       this.#endpoint.secure({ ...chain, certificate: NO_CERTIFICATE });
       const reason = messageOf(error);
       if (reason !== this.#rejection)
-        this.#options.logger.warn('copies from other sites come over HTTPS only', { reason });
+        this.#options.logger.warn('QUIC cannot use this certificate; replication from other sites falls back to HTTPS', { reason });
       this.#rejection = reason;
     }
   }

@@ -1,7 +1,8 @@
-// Portions that have arrived on a stream and wait for their reader.
+// The receive buffer of a stream: bytes that have arrived but have not been read.
 //
-// Portions are kept as they came, without a copy. Once several wait, small ones are put together, because a view of
-// 100 bytes keeps its whole buffer alive and a million of them would cost far more memory than the credit allows for.
+// Pieces are normally kept without copying. Once several are queued, small ones are merged, because a
+// 100-byte view keeps its whole backing buffer alive, and many such views would use far more memory than the
+// flow-control credit is meant to allow.
 
 import { bodyBuffers } from '../core/buffer-pool.ts';
 

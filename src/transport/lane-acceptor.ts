@@ -1,4 +1,5 @@
-// The accepting end: pipes of proven members become lanes, whose streams go to the handler.
+// The server side of lanes (lane.ts). It turns each pipe from an authenticated peer into a lane, limits the
+// lanes per peer, and passes their streams to the handler.
 
 import { PredastoreError, wrapError } from '../core/errors.ts';
 import { TRANSPORT_STREAMS_MAX } from '../core/limits.ts';

@@ -1,9 +1,10 @@
-// The dialling end of a connection: hands out streams, each on an idle lane or a new one.
+// The client side of a QUIC or TLS connection: a pool of lanes (lane.ts) to one peer. Each new stream reuses
+// an idle lane or opens another.
 //
-// Shared by QUIC and TLS. Owns: which lanes are idle, the bounded line of callers waiting for one.
 // Invariants:
-//   C1. At most `lanesMax` lanes exist or are being opened; whoever finds none idle waits in a bounded line, first come, first served.
-//   C2. After the first fatal ending every lane, waiting caller and later call fails with that one error.
+//   C1. At most `lanesMax` lanes are open or opening. Callers that find none idle wait in a bounded FIFO
+//       queue.
+//   C2. After the first fatal error, every lane, waiting caller and later call fails with that error.
 
 import { PredastoreError, wrapError } from '../core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_IDLE_LANES_MAX, TRANSPORT_LANE_LINE_MAX } from '../core/limits.ts';
@@ -66,12 +67,12 @@ export class LaneConnection implements TransportConnection {
     this.#idle.push(this.#adopt(pipe));
     const refused = this.closed.then((error) => Promise.reject(error));
     const late = (): Error =>
-      new PredastoreError('peer-unreachable', 'the other end did not greet us in time');
+      new PredastoreError('peer-unreachable', 'timed out waiting for the protocol preface of the peer');
     try {
       await within(this.#options.clock, PEER_OPEN_TIMEOUT_MS, Promise.race([welcome, refused]), late);
       this.#greeted = true;
     } catch (error) {
-      this.fail(wrapError('peer-unreachable', 'no greeting', error));
+      this.fail(wrapError('peer-unreachable', 'the peer sent no protocol preface', error));
       throw this.#failure ?? error;
     }
   }
@@ -109,7 +110,7 @@ export class LaneConnection implements TransportConnection {
   #wait(): Promise<TransportStream> {
     if (this.#waiting.size >= TRANSPORT_LANE_LINE_MAX) {
       return Promise.reject(
-        new PredastoreError('overloaded', 'too many streams wait for a lane to the peer'),
+        new PredastoreError('overloaded', 'too many requests are waiting for a stream to the peer'),
       );
     }
     const welcomesBefore = this.#welcomes;
@@ -131,11 +132,11 @@ export class LaneConnection implements TransportConnection {
   /** A peer that accepted lanes for earlier callers during the wait is reachable. */
   #waitedTooLong(hasProgressed: boolean): PredastoreError {
     return hasProgressed || this.#lanes.size >= this.#lanesMax
-      ? new PredastoreError('overloaded', 'no lane to the peer became free in time')
-      : new PredastoreError('peer-unreachable', 'no lane to the peer could be opened in time');
+      ? new PredastoreError('overloaded', 'timed out waiting for a free stream to the peer')
+      : new PredastoreError('peer-unreachable', 'timed out opening a stream to the peer');
   }
 
-  /** Opens lanes for those who wait; each goes to whoever is first in line when it is there. */
+  /** Opens lanes for waiting callers. Each new lane goes to the head of the queue. */
   #openMore(): void {
     const wanted = Math.min(this.#waiting.size, this.#options.openingMax, this.#lanesMax - this.#lanes.size);
     while (this.#opening < wanted && this.#failure === undefined) {
@@ -150,7 +151,7 @@ export class LaneConnection implements TransportConnection {
       if (this.#failure === undefined) this.#onIdle(this.#adopt(pipe));
       else pipe.destroy();
     } catch (error) {
-      this.#firstWaiter()?.reject(wrapError('peer-unreachable', 'no lane could be opened', error));
+      this.#firstWaiter()?.reject(wrapError('peer-unreachable', 'cannot open a stream to the peer', error));
     } finally {
       this.#opening -= 1;
       this.#openMore();

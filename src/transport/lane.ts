@@ -1,14 +1,16 @@
-// A lane: one raw pipe that carries framed streams one after the other.
+// A lane is a pooled QUIC stream or TLS socket that carries framed streams one after another. This module
+// implements its flow control, frame ordering and shutdown. The adapters authenticate the peer.
 //
-// A QUIC stream or TLS socket is kept after its stream ended in good order and carries the next one, because opening
-// costs more than a small request does. Streams on a lane are numbered; an ABORT names the number, so that one
-// that crosses the end of its stream on the wire cannot hit the next.
-// Owns: credit of both directions, the order of frames, the life of the pipe. Refuses: who may connect (adapters).
+// Lanes are reused because opening one costs more than a small request. The streams of a lane are numbered
+// and an ABORT carries the number, so that an ABORT that races with the end of its stream cannot abort the
+// next one.
+//
 // Invariants:
-//   L1. At most one stream at a time; the next begins only when both directions of the last have ended.
-//   L2. `#credit` (what we may send) and `#allowance` (what they may send) never exceed TRANSPORT_CREDIT_BYTES; they
-//       belong to the lane and run on across its streams.
-//   L3. A peer that breaks the protocol loses the lane: ABORT, then the end of the pipe.
+//   L1. A lane carries one stream at a time. The next starts only when both directions of the last have
+//       ended.
+//   L2. `#credit` (bytes this end may send) and `#allowance` (bytes the peer may send) never exceed
+//       TRANSPORT_CREDIT_BYTES. They belong to the lane and carry over from one stream to the next.
+//   L3. On a protocol violation, the lane sends ABORT and closes the pipe.
 
 import { assert } from '../core/assert.ts';
 import { bodyBuffers } from '../core/buffer-pool.ts';
@@ -179,7 +181,7 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
 
   window(creditBytes: number): void {
     if (this.#credit + creditBytes > TRANSPORT_CREDIT_BYTES) {
-      throw new PredastoreError('peer-protocol', 'WINDOW gives more credit than there can be');
+      throw new PredastoreError('peer-protocol', 'WINDOW exceeds the maximum credit');
     }
     this.#credit += creditBytes;
     this.#stream?.resume();
@@ -198,7 +200,7 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
       return;
     }
     if (reason.ordinal > this.#ordinal)
-      throw new PredastoreError('peer-protocol', 'ABORT of a stream to come');
+      throw new PredastoreError('peer-protocol', 'ABORT names a stream that has not started');
     const stream = this.#stream;
     const stale = reason.ordinal < this.#ordinal || stream === undefined || !this.#announced;
     if (stale) return;
@@ -285,7 +287,7 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
   #control(bytes: Uint8Array): void {
     if (this.#writer.control(bytes)) return;
     this.destroy(
-      new PredastoreError('peer-stalled', 'the other end does not read what we answer'),
+      new PredastoreError('peer-stalled', 'the peer stopped reading control frames'),
       'violation',
     );
   }

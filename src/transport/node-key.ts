@@ -1,4 +1,4 @@
-// The node's identity: one ed25519 key pair in a PKCS#8 PEM file that only its owner can read.
+// Creates and loads the node's identity: an ed25519 key in a PKCS#8 PEM file that only its owner can read.
 
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { constants } from 'node:fs';
@@ -39,7 +39,7 @@ export function peerIdOf(key: KeyObject): PeerId {
   return Buffer.from(x, 'base64url').toString('hex');
 }
 
-/** Reads a key file; `invalid-key-file` says what is wrong and how to mend it. */
+/** Reads a key file. Throws `invalid-key-file` with the cause and the remedy. */
 export async function loadNodeKey(path: string): Promise<NodeKey> {
   try {
     const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);

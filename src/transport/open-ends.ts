@@ -1,4 +1,4 @@
-// What an adapter has open: the connections it dialled, and where it listens. Closing it leaves nothing behind.
+// Tracks an adapter's outgoing connections and listeners, so that closing the adapter closes all of them.
 
 import { PredastoreError } from '../core/errors.ts';
 import type { TransportListener } from './transport.ts';

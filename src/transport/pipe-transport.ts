@@ -1,6 +1,7 @@
-// Streams within one process: the very memory is handed over, with the same credit, endings and membership as on a wire.
+// An in-process transport with the same flow control, stream endings and membership checks as QUIC and TLS.
 //
-// For tests and for a node that talks to itself. A PipeNetwork stands for the network: transports that share one can connect.
+// It exists for tests; no configuration selects it. A PipeNetwork simulates the network: transports that
+// share one can connect to each other.
 
 import { errorCodeOf, messageOf, PredastoreError, wrapError } from '../core/errors.ts';
 import { TRANSPORT_CREDIT_BYTES, TRANSPORT_STREAMS_MAX } from '../core/limits.ts';
@@ -81,7 +82,7 @@ class PipeTransport implements Transport {
     try {
       const listener = this.#network.find(address.port);
       if (listener === undefined)
-        throw new PredastoreError('peer-unreachable', `nobody listens on ${address.port}`);
+        throw new PredastoreError('peer-unreachable', `no listener on port ${address.port}`);
       requireExpected(listener.self, expected, this.#options.membership);
       const connection = listener.admit(this.self);
       this.#open.connections.add(connection);
@@ -118,10 +119,10 @@ class PipeListener implements TransportListener {
 
   admit(dialler: PeerId): PipeConnection {
     if (!this.#options.membership(dialler)) {
-      this.#options.logger.warn('a stranger was refused', { peer: dialler });
+      this.#options.logger.warn('rejected a connection from an unknown peer', { peer: dialler });
       throw new PredastoreError(
         'peer-rejected',
-        'the other end does not know us: our key is not among its members',
+        'the peer rejected the connection: it does not recognize our node key',
       );
     }
     const connection = new PipeConnection(this.self, (stream) => this.#handle(stream, dialler));

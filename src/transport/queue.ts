@@ -1,4 +1,4 @@
-// Things that arrive one by one, for whoever asks for them one by one.
+// An unbounded asynchronous FIFO queue: `shift` waits until an item arrives or the queue fails.
 
 interface Waiter<T> {
   readonly resolve: (item: T) => void;

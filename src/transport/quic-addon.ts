@@ -1,12 +1,14 @@
-// The native addon with quinn inside, as far as we use it. It ships no types, and it is somebody's private API: exact pin.
+// Loads the third-party QUIC addon (@chainsafe/libp2p-quic, built on quinn) and declares the part that we
+// use. The API is private and has no type declarations, so the version is pinned exactly.
 //
-// Its traps, beside those in quic-transport.ts:
-//   - A patch release added a required field: the conformance suite runs before a new version is taken.
-//   - One Tokio thread for each core costs 25 % more CPU: TOKIO_WORKER_THREADS is 1 unless the operator set it.
-//   - A write costs 20–50 µs: frames are copied into one buffer. `read(max)` fills `max` bytes with zeros each time.
-//   - A worker thread that ends with an open endpoint ends the process: main thread only.
-//   - Anybody can finish the handshake before keys are compared: the streams of strangers are never read.
-//   - Packets have 1200 bytes always; jumbo frames gain nothing.
+// Pitfalls, in addition to those in quic-transport.ts and quic-borrowed.ts:
+//   - A patch release once added a required field. Run the conformance suite before upgrading.
+//   - One Tokio thread per core costs 25 % more CPU, so TOKIO_WORKER_THREADS defaults to 1.
+//   - A write costs 20–50 µs, so frames are coalesced. `read(max)` zero-fills `max` bytes on every call.
+//   - A worker thread that exits with an open endpoint kills the process. Use the main thread only.
+//   - Any peer can complete the handshake before its key is checked, so streams of unknown peers are never
+//     read.
+//   - Packets are limited to 1200 bytes, so jumbo frames do not help.
 
 import { createRequire } from 'node:module';
 import { messageOf, PredastoreError, systemCodeOf } from '../core/errors.ts';

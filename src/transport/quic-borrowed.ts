@@ -1,7 +1,9 @@
-// QUIC by the borrowed addon, where the native core is not there.
+// Implements QuicLibrary with the third-party addon (quic-addon.ts), the fallback when the native core is
+// unavailable.
 //
-// Traps of the addon that are worked around: `resetWrite` and `stopRead` wait for blocked calls, so our credit stays below its stream
-// window; a slot of the stream limit is free only when both FINs were read.
+// Two quirks of the addon need workarounds. `resetWrite` and `stopRead` wait for blocked calls, so our credit
+// stays below the addon's stream window. A stream counts against the stream limit until both FINs have been
+// read, so quic-pipe.ts reads to the end.
 
 import { isIPv6 } from 'node:net';
 import type { NodeKey } from './node-key.ts';

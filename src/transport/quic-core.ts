@@ -1,7 +1,9 @@
-// QUIC by the native core: it takes orders, and tells what happened, in batches.
+// Implements QuicLibrary with the native core. Commands ("orders") go to the core in batches, and events come
+// back in batches. This module decides when to flush commands, and routes each event to its connection or
+// pipe.
 //
-// Owns: which event belongs to whom, and when orders leave. Invariants:
-//   Q1. After the end of a connection its pipes hear `failed` once, and nothing more.
+// Invariant:
+//   Q1. When a connection ends, each of its pipes receives `failed` once and no further event.
 
 import { isIPv6 } from 'node:net';
 import { bodyBuffers } from '../core/buffer-pool.ts';
@@ -16,13 +18,13 @@ import { Queue } from './queue.ts';
 import type { RawPipe, RawSink } from './raw-pipe.ts';
 import type { PeerId } from './transport.ts';
 
-/** Bytes that may be on their way to the core before a writer waits to hear of them. */
+/** Bytes that a writer may send to the core before it waits for a confirmation. */
 const UNHEARD_BYTES_MAX = 512 * 1024;
-/** The same for frames: their credit holds them back, and hearing wakes two threads. */
+/** The same for frames. Credit already limits them, and each confirmation wakes two threads. */
 const UNHEARD_FRAME_BYTES_MAX = TRANSPORT_CREDIT_BYTES + TRANSPORT_FRAME_BYTES_MAX;
-/** So much in one direction of a stream is a body: the thread of the endpoint takes over. */
+/** This many bytes in one direction mark a bulk transfer, which the endpoint's own thread handles. */
 const HEAVY_BYTES = 160 * 1024;
-/** So much leaves without waiting for the end of the turn. */
+/** This many queued bytes are flushed without waiting for the end of the event loop iteration. */
 const FLUSH_BYTES = 256 * 1024;
 /** Of what has arrived, in one buffer: four of the largest frames, with headers. */
 const PORTION_BYTES_MAX = 4 * TRANSPORT_FRAME_BYTES_MAX + 1024;
@@ -304,7 +306,7 @@ export class CoreConnection implements QuicConnection {
         pipe.stopped();
         return;
       case QuicEvent.FAILED:
-        pipe.fail(new PredastoreError('peer-unreachable', 'the stream was given up'));
+        pipe.fail(new PredastoreError('peer-unreachable', 'the QUIC stream was aborted'));
     }
   }
 

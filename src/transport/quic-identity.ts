@@ -1,7 +1,7 @@
-// Between our identities and libp2p's, which nodes show each other over QUIC.
+// Converts between node keys and the libp2p identities that nodes present in the QUIC handshake.
 //
-// A libp2p peer id of an ed25519 key is base58btc(identity multihash(protobuf(key type 1, raw public key))). A certificate has a key of
-// its own, and an extension in which the identity signs that key.
+// The libp2p peer id of an ed25519 key is base58btc(identity multihash(protobuf(key type 1, raw public
+// key))). A certificate has its own key, and an extension in which the node key signs that key.
 
 import 'reflect-metadata';
 import { createPublicKey, sign, verify, webcrypto, X509Certificate } from 'node:crypto';

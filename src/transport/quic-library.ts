@@ -1,4 +1,5 @@
-// What quic-transport.ts needs of a QUIC library: the native core's endpoint (quic-core.ts), or the borrowed addon (quic-addon.ts).
+// The interface that quic-transport.ts requires of a QUIC library. quic-core.ts implements it with the native
+// core, and quic-borrowed.ts with a third-party addon.
 
 import type { RawPipe } from './raw-pipe.ts';
 import type { PeerId } from './transport.ts';
@@ -38,7 +39,7 @@ export interface QuicLimits {
   readonly connectionWindowBytes: number;
   /** What a connection may have under way until as much of it was read; default: the window. */
   readonly firstWindowBytes?: number;
-  /** For lines to other sites: only many losses slow it down, however long the queue is. */
+  /** For WAN links: congestion control backs off only on heavy loss, and ignores queueing delay. */
   readonly isLossy?: boolean;
   readonly socketBufferBytes: number;
 }

@@ -1,4 +1,4 @@
-// A QUIC stream as a raw pipe.
+// Adapts a stream of the third-party QUIC addon to RawPipe.
 
 import { assert } from '../core/assert.ts';
 import { settled } from '../platform/supervise.ts';
@@ -41,7 +41,7 @@ export class QuicPipe implements RawPipe {
     settled(this.#stream.stopRead(), why);
   }
 
-  // Reading goes on to the very end even when nobody listens any more: only then is the stream's slot free again.
+  // Reading continues to the end even if the data is unwanted, because only that frees the stream's slot.
   #readMore(): void {
     this.#stream.read(READ_BYTES).then(this.#onRead, this.#onFailure);
   }

@@ -1,7 +1,8 @@
-// A QUIC stream as a socket: what HTTP needs of one, at either end.
+// Adapts a QUIC stream to the part of the socket interface that Node's HTTP client and server use.
 //
-// Events of the core come many at a time. An answer that came together with the word that the request was taken would have HTTP give the
-// socket free twice: so each thing that is heard has a turn of its own.
+// The native core delivers events in batches. If a response arrived in the same tick as the completion of the
+// request's write, Node's HTTP client would release the socket twice. Each incoming event is therefore
+// deferred to a callback of its own.
 
 import { Duplex } from 'node:stream';
 import { messageOf } from '../core/errors.ts';
@@ -68,7 +69,7 @@ export class QuicSocket extends Duplex {
 
   #end(): void {
     this.push(null);
-    // Otherwise nobody would hear of it while nobody reads.
+    // Without a read, a paused Duplex would not emit `end`.
     this.read(0);
   }
 
@@ -92,7 +93,7 @@ export class QuicSocket extends Duplex {
     }
     this.#failWrite = fail;
     this.once('end', () => this.#reportFailedWrite());
-    // Starts the pipe if nobody has read yet.
+    // Starts the pipe if nothing has read from it yet.
     this.read(0);
   }
 
@@ -159,7 +160,7 @@ export class QuicSocket extends Duplex {
     this.#timer = lagFree(this.#clock).after(delayMs, () => {
       const restMs = this.#activeMs + this.timeout - lagFree(this.#clock).monotonicMs();
       if (restMs <= 0) this.emit('timeout');
-      // Somebody may have set another limit meanwhile.
+      // There was activity since the timer was set.
       else this.#watch(restMs);
     });
   }

@@ -1,7 +1,9 @@
-// QUIC between nodes: quinn, in the native core or in a borrowed addon (docs/decisions/0002-transport.md).
+// The QUIC transport between nodes, on quinn in the native core or in a third-party addon
+// (docs/decisions/0002-transport.md). It manages endpoints, authenticates peers and limits their connections.
+// lane.ts does the framing.
 //
-// Owns: endpoints, who may connect, connections to lanes. Refuses: framing (lane.ts).
-// A killed peer shows only at the idle timeout. The ALPN is libp2p's, so our protocol is named in every lane's preface.
+// A killed peer is detected only by the idle timeout. The ALPN value is libp2p's, so the preface of each lane
+// identifies our protocol.
 
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
@@ -44,7 +46,7 @@ const CONNECTION_WINDOW_BYTES = 64 * MIB;
 /** A killed peer is noticed after this long; own deadlines per operation lie above. */
 const IDLE_TIMEOUT_MS = 3_000;
 const KEEPALIVE_MS = 1_000;
-/** How long a stranger may take to open the stream on which it is told that it is refused. */
+/** How long an unknown peer may take to open the stream on which it receives the rejection. */
 const REFUSAL_PATIENCE_MS = 1_000;
 /** For the refusal to reach it before the connection is cut. */
 const REFUSAL_DELIVERY_MS = 250;
@@ -155,7 +157,7 @@ class QuicTransport implements Transport {
       await connection.greet(await openPipeWithin(this.#options.clock, PEER_OPEN_TIMEOUT_MS, openPipe()));
     } catch (error) {
       connection.fail(wrapError('peer-unreachable', 'no stream could be opened', error));
-      throw wrapError('peer-unreachable', 'the peer closed the connection before it greeted us', error);
+      throw wrapError('peer-unreachable', 'the peer closed the connection before it sent its preface', error);
     }
     return connection;
   }
@@ -204,7 +206,7 @@ class QuicListener implements TransportListener {
     }
   }
 
-  // Behind a method, because the compiler believes that the loop condition still holds in the loop.
+  // A method, because the compiler would assume that the loop condition still holds inside the loop.
   #isClosed(): boolean {
     return this.#closed;
   }
@@ -244,7 +246,7 @@ class QuicListener implements TransportListener {
     this.#admitted.delete(eldest);
   }
 
-  /** Who proved itself at the other end. Somebody with an identity of another kind is nobody's peer and goes at once. */
+  /** Returns the authenticated peer. Closes the connection if the peer has no ed25519 identity. */
   #identify(raw: QuicConnection): PeerId {
     try {
       return raw.peer();
@@ -262,22 +264,22 @@ class QuicListener implements TransportListener {
     }
   }
 
-  /** Tells a stranger that it is one, without reading a byte of what it says. */
+  /** Sends the rejection to an unknown peer without reading any of its data. */
   async #refuse(raw: QuicConnection, peer: PeerId): Promise<void> {
-    this.#options.logger.warn('a stranger was refused', { peer });
+    this.#options.logger.warn('rejected a connection from an unknown peer', { peer });
     if (this.#refusals >= TRANSPORT_REFUSALS_MAX) {
       raw.abort();
       return;
     }
     this.#refusals += 1;
     try {
-      const late = (): Error => new PredastoreError('peer-stalled', 'the stranger opened no stream');
+      const late = (): Error => new PredastoreError('peer-stalled', 'the unknown peer opened no stream');
       const pipe = await within(this.#options.clock, REFUSAL_PATIENCE_MS, raw.inboundPipe(), late);
       await new Promise((done) => pipe.write(Buffer.from(REFUSAL, 'latin1'), done));
       pipe.end();
       await this.#options.clock.sleep(REFUSAL_DELIVERY_MS);
     } catch (error) {
-      this.#options.logger.debug('a stranger left before it was refused', { peer, error });
+      this.#options.logger.debug('could not send the rejection to an unknown peer', { peer, error });
     } finally {
       this.#refusals -= 1;
       raw.abort();

@@ -1,4 +1,5 @@
-// What an adapter supplies: one ordered pipe of bytes to a proven peer. A QUIC stream and a TLS socket are both one.
+// The interface that an adapter provides to lanes: an ordered byte stream to an authenticated peer, which is
+// a QUIC stream or a TLS socket.
 
 import { PredastoreError } from '../core/errors.ts';
 import { within, type Clock } from '../platform/clock.ts';

@@ -1,4 +1,5 @@
-// A self-signed X.509 certificate around the node key: TLS insists on one, we only pin the key inside.
+// Wraps the node key in a self-signed X.509 certificate. TLS requires a certificate, but peers check only the
+// key in it.
 
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';

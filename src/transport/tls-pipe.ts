@@ -1,4 +1,4 @@
-// A TLS socket as a raw pipe.
+// Adapts a TLS socket to RawPipe.
 
 import type { TLSSocket } from 'node:tls';
 import { PredastoreError } from '../core/errors.ts';

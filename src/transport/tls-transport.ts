@@ -1,7 +1,8 @@
-// TLS 1.3 between nodes: a bounded pool of sockets to each peer, one stream at a time on each.
+// The TLS 1.3 transport between nodes: a bounded pool of sockets to each peer, each of which carries one
+// stream at a time. lane.ts does the framing.
 //
-// Owns: sockets, who may connect. Refuses: framing (lane.ts). The certificate is a wrapper: what counts is the ed25519
-// key in it, whose possession the handshake proves and which is pinned to the membership before a byte is read.
+// Peers are authenticated by key pinning, without a CA. The handshake proves possession of the ed25519 key in
+// the certificate, and the transport checks that key against the membership before it reads any data.
 
 import type { AddressInfo, Socket } from 'node:net';
 import {
@@ -186,12 +187,12 @@ class TlsListener implements TransportListener {
         throw new PredastoreError('peer-rejected', `${peer} is not a member`);
       this.#acceptor.accept(pipe, peer);
     } catch (error) {
-      this.#options.logger.warn('a stranger was refused', { reason: messageOf(error) });
+      this.#options.logger.warn('rejected a connection from an unknown peer', { reason: messageOf(error) });
       this.#refuse(socket);
     }
   }
 
-  /** Tells a stranger that it is one; what it says is thrown away. */
+  /** Sends the rejection to an unknown peer and discards its data. */
   #refuse(socket: TLSSocket): void {
     const timer = lagFree(this.#options.clock).after(PEER_OPEN_TIMEOUT_MS, () => socket.destroy());
     socket.once('close', () => timer.cancel());

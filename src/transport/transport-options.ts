@@ -1,4 +1,4 @@
-// What every adapter is given.
+// The options and the peer identity check that all transport adapters share.
 
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';

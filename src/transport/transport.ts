@@ -1,16 +1,20 @@
-// Streams between nodes: the contract that QUIC, TLS and the in-process pipe fulfil alike.
+// The interface for streams between nodes, which the QUIC, TLS and in-process adapters implement.
 //
-// Nothing above this room knows a QUIC or TLS library. Framing with explicit end, abort and byte credit sits above
-// every adapter (framed-stream.ts), so that all three behave the same; test/integration/transport runs one suite on all.
-// Rules:
-//   T1. `read()` returning null is the only end of a stream; a stream that stops any other way throws.
-//   T2. Unread data stops the sender after TRANSPORT_CREDIT_BYTES.
-//   T3. `abort()` is synchronous, idempotent, never blocks, and reaches the other end as `stream-aborted`.
-//   T4. Both ends are proven members before any stream is handed up; strangers are refused.
-//   T5. When a connection dies every stream on it fails with `peer-unreachable`.
-//   T6. A chunk handed to `write` or `end` is copied: once the call resolves the caller may use its memory again. When the call
-//       rejects, nobody knows whether a copy is still to be made.
-//   T7. Who opens a stream speaks first: the other end learns of it with its first bytes or its end.
+// Code outside transport/ does not see which one it uses. All three share one stream implementation with
+// explicit end, abort and credit-based flow control (framed-stream.ts), and test/integration/transport runs
+// one conformance suite on all of them.
+//
+// Invariants:
+//   T1. A stream ends normally only when `read()` returns null. If it stops in any other way, `read()`
+//       throws.
+//   T2. The sender blocks when TRANSPORT_CREDIT_BYTES are unread (backpressure).
+//   T3. `abort()` is synchronous and idempotent, never blocks, and reaches the peer as `stream-aborted`.
+//   T4. Both ends are authenticated as members before any stream is delivered. Unknown peers are rejected.
+//   T5. When a connection fails, every stream on it fails with `peer-unreachable`.
+//   T6. `write` and `end` copy their chunk, so the caller may reuse the memory once the call resolves. If the
+//       call rejects, the copy may still be pending.
+//   T7. The end that opens a stream sends first. The peer learns of the stream from its first bytes or its
+//       end.
 
 /** The lower-case hex of a node's 32-byte ed25519 public key: its identity on every adapter. */
 export type PeerId = string;
@@ -39,7 +43,7 @@ export interface TransportConnection {
   /** Resolves with the reason when the connection is gone; never rejects. */
   readonly closed: Promise<Error>;
   openStream(): Promise<TransportStream>;
-  /** A stream for which nobody has to wait; undefined: there is none at hand, `openStream` gets one. */
+  /** Returns a stream if one is available without waiting. Otherwise use `openStream`. */
   streamAtHand?(): TransportStream | undefined;
   close(): Promise<void>;
 }

@@ -1,6 +1,7 @@
-// The kernel's UDP receive buffers, which decide how many packets QUIC loses under load.
+// Warns if the kernel's UDP receive buffers are so small that QUIC loses packets under load.
 //
-// At 208 KiB 70–110 congestion events per 384 MiB were counted, at 4 MiB none or two, and uploads were 10–30 % faster.
+// With 208 KiB, a transfer of 384 MiB had 70–110 congestion events. With 4 MiB it had at most two, and
+// uploads were 10–30 % faster.
 
 import { readFile } from 'node:fs/promises';
 import type { Logger } from '../platform/log.ts';
@@ -11,7 +12,7 @@ const SETTINGS = { borrowed: ['net.core.rmem_default', 'net.core.rmem_max'], cor
 
 let checked = false;
 
-/** Logs one warning per process when a buffer is too small, with the line that mends it. */
+/** Logs one warning per process if a buffer is too small, with the sysctl command that fixes it. */
 export async function warnOfSmallUdpBuffers(logger: Logger, library: keyof typeof SETTINGS): Promise<void> {
   if (checked || process.platform !== 'linux') return;
   checked = true;
