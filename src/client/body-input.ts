@@ -1,5 +1,5 @@
-// What a program may give as a body, as a body on its way in. A CRC32C is computed on the way and claimed at
-// the end, so that the node refuses what the wire changed.
+// Converts a request body given by a program into an IncomingBody. It computes a CRC32C as the body is read
+// and sends it at the end, so that the node rejects a body that was corrupted in transit.
 
 import type { IncomingBody } from '../core/body.ts';
 import { once } from '../core/body.ts';

@@ -1,4 +1,4 @@
-// A call as its two ends see it, and what the files of this room share.
+// The options and the reply of a call, and the dependencies that the client's modules share.
 
 import type { LazyBulkLink } from '../bus/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
@@ -25,12 +25,12 @@ export interface CallReply<Result = Readonly<Record<string, unknown>>> {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** What the ways of a body need of the client. */
+/** The dependencies that sending and receiving a body need. */
 export interface ClientParts {
   readonly bus: Bus;
   readonly inbox: ReplyInbox;
   readonly bulk: LazyBulkLink;
   readonly localBodies: LocalBodies | undefined;
-  /** Past NATS, where a node grants it. */
+  /** Transfers bodies directly over QUIC if a node grants a ticket. */
   readonly quic: QuicWay | undefined;
 }

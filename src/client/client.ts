@@ -1,15 +1,16 @@
-// Calls to `s3.*`, as the gateway, the command line and other programs make them.
+// The low-level client for `s3.*` operations, used by the gateway, the CLI and other programs. It chooses how
+// a body is transferred and converts failures to S3 errors. It treats all operations alike.
 //
-// Owns: the choice of the way a body takes, and what the caller sees of failures. Not here: the meaning of
-// operations.
-//   T1. Every failure is an S3Error. A node that is not there is ServiceUnavailable with Retry-After, at
-//       once.
-//   T2. Nothing is tried again: after a failure without an answer the outcome of a write is unknown, and only
-//       the caller knows whether repeating it is harmless.
-//   T3. A body given to `call` is read to its end or let go; a body returned must be read or returned
-//       (`break` does).
-//   T4. Ways, cheapest first: handed over inside the process, inside the message, as a stream with a credit
-//       window; past NATS over QUIC only for a client that was opened for it, with a node that grants it.
+// Invariants:
+//   T1. Every failure is an S3Error. If no node is subscribed, the call fails immediately with
+//       ServiceUnavailable and Retry-After.
+//   T2. The client never retries. The outcome of an unanswered write is unknown, and only the caller knows
+//       whether repeating it is safe.
+//   T3. The client reads a request body to its end or releases it. The caller must read a reply body or call
+//       `return()` on it, as `break` does.
+//   T4. A body takes the cheapest available path: in memory within the process, inline in the message, or as
+//       a flow-controlled stream. A stream uses QUIC only if the client enables it and the node grants a
+//       ticket.
 
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -38,11 +39,11 @@ export interface ClientOptions {
   readonly node?: NodeId;
   /** The operations of this very process: called without a message while they are served. */
   readonly direct?: DirectCalls;
-  /** Vouches for the origin of requests: only processes of the cluster have one. */
+  /** Signs the origin of requests. Only processes of the cluster have one. */
   readonly originSigner?: OriginSigner;
-  /** Takes bodies past NATS where a node grants it; stays its owner's to close. */
+  /** Transfers bodies directly over QUIC if a node grants a ticket. The caller must close it. */
   readonly quic?: QuicWay;
-  /** Signs every request: for stores that believe nothing else. */
+  /** Signs every request, as clusters with `[nats] trust = "signed"` require. */
   readonly signing?: SigningOptions;
   /** How long to wait for an answer or a sign of life. */
   readonly silenceTimeoutMs?: number;

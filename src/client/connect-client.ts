@@ -1,4 +1,4 @@
-// A client with a NATS connection of its own: how programs outside a node begin.
+// Creates a client with its own NATS connection, for programs that run outside a node.
 
 import { type BusAuth, type BusTls, connectBus } from '../bus/connection.ts';
 import { type Client, createClient } from './client.ts';
@@ -60,8 +60,8 @@ export interface ConnectOptions {
   /** Signs every request (AWS Signature Version 4); the request then is the owner of the key. */
   readonly signing?: SigningOptions;
   /**
-   * Large bodies go past NATS, over QUIC, to nodes that grant it (`[quic_tickets]`); over NATS where they
-   * cannot. Default false.
+   * Transfers large bodies directly over QUIC with nodes that allow it (`[quic_tickets]`), and falls back to
+   * NATS otherwise. Default: false.
    */
   readonly quic?: boolean;
   readonly log?: Logger;

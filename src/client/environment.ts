@@ -1,5 +1,6 @@
-// How a program reaches the store when it is not told: by the variables that `predastore client-key` prints,
-// under the names that NATS tools have for them. Secrets come from files that only their owner can read.
+// Reads connection options from the environment variables that `predastore client-key` prints. The NATS
+// variables have the same names as in the NATS tools. Key and credentials files must be readable only by
+// their owner.
 
 import type { BusAuth } from '../bus/connection.ts';
 import { PredastoreError } from '../core/errors.ts';
@@ -18,7 +19,7 @@ export interface FoundOptions extends ConnectOptions {
   readonly accountId?: string;
 }
 
-/** Spread it to say some of it yourself. */
+/** Returns the options that the environment sets. Spread the result to override some of them. */
 export function optionsFrom(environment: Environment): FoundOptions {
   // A variable that is set to nothing is not set.
   const given = (variable: string): string | undefined => {
@@ -28,7 +29,7 @@ export function optionsFrom(environment: Environment): FoundOptions {
   const servers = given('NATS_URL');
   if (servers === undefined)
     throw misuse(
-      'no NATS server is named. `predastore client-key FILE` prints what to set: NATS_URL and more',
+      'NATS_URL is not set. `predastore client-key FILE` prints the variables to set',
     );
   const accountId = accountOf(given);
   const auth = authOf(given);

@@ -1,7 +1,8 @@
-// A request that was sent, until its answer: turns messages of the inbox into promises.
+// Tracks one request until its reply arrives, and exposes the reply as a promise.
 //
-//   P1. Signs of life are swallowed here, a subject without subscribers becomes ServiceUnavailable, giving up
-//       becomes `cancelled`.
+// Invariant:
+//   P1. Heartbeats never reach the caller. A subject without subscribers fails with ServiceUnavailable, and
+//       an aborted call fails with `cancelled`.
 
 import { PredastoreError } from '../core/errors.ts';
 import { isNoResponders } from '../bus/byte-stream.ts';

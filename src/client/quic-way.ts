@@ -1,11 +1,12 @@
-// The way of a body past NATS, on the side of the client: connections to nodes that granted a ticket.
+// The client side of direct body transfers over QUIC. It generates a key for the lifetime of the client,
+// keeps one connection to each node that granted a ticket, and presents the tickets. bus/byte-sender.ts and
+// bus/byte-receiver.ts transfer the body.
 //
-// Owns: an identity that lives as long as the client, the connections (one to each node, kept), what is tried
-// again and when. Not here: the body itself (bus/byte-sender.ts, bus/byte-receiver.ts).
-//
-//   W1. Failing costs a pause at most: a node that is not reached within TICKET_DIAL_MS is not tried again
-//       for TICKET_DETOUR_MS, and the body goes over NATS.
-//   W2. A body begins on the pipe after the node admitted it, so that it never begins on both ways.
+// Invariants:
+//   W1. A failure to connect only delays the request: the body falls back to NATS. A node that does not
+//       respond within TICKET_DIAL_MS is not tried again for TICKET_DETOUR_MS.
+//   W2. A body starts on the pipe only after the node has admitted the ticket, so it never starts on both
+//       paths.
 
 import { PipeReader, TICKET_BYTES, readAdmission, ticketFrame, type BytePipe } from '../bus/byte-pipe.ts';
 import { isObject, type TicketHeader } from '../bus/envelope.ts';
@@ -76,7 +77,7 @@ export class QuicWay {
     try {
       return await this.#present(ticket, node, to);
     } catch (error) {
-      this.#log.debug('a body goes over NATS: its node was not reached past it', { node, error });
+      this.#log.debug('cannot reach the node over QUIC; the body falls back to NATS', { node, error });
       this.#avoid(node);
       return undefined;
     }
@@ -121,7 +122,7 @@ export class QuicWay {
   }
 
   async #inTime<T>(work: Promise<T>, giveUp: (late: Error) => void): Promise<T> {
-    const late = new PredastoreError('peer-stalled', 'the node did not answer past NATS in time');
+    const late = new PredastoreError('peer-stalled', 'the node did not respond over QUIC in time');
     try {
       return await within(this.#clock, TICKET_DIAL_MS, work, () => late);
     } catch (error) {

@@ -1,4 +1,4 @@
-// An answer, taken apart: result, body, headers; or the S3Error in it.
+// Decodes a reply into its result, body and headers, or throws the S3Error that it carries.
 
 import { bodyOf, collect, type OutgoingBody } from '../core/body.ts';
 import { RESULT_BYTES_MAX } from '../core/limits.ts';

@@ -1,4 +1,4 @@
-// Sending a request with its body, by the cheapest way both ends have.
+// Sends a request and its body by the cheapest path that both ends support.
 
 import { collect, once, type IncomingBody } from '../core/body.ts';
 import { PredastoreError } from '../core/errors.ts';

@@ -1,9 +1,10 @@
-// Signs requests with AWS Signature Version 4, as docs/nats-api.md ("Signed requests") has it: for stores
-// that believe nothing else (`[nats] trust = "signed"`), and wherever a key stands for its owner.
+// Signs requests with AWS Signature Version 4 ("Signed requests" in docs/nats-api.md). A signature identifies
+// the caller as the owner of the key, and is required where `[nats] trust = "signed"`.
 //
-//   1. Everything that changes what the message means is covered: its payload, and SIGNED_HEADERS where they
-//      are sent.
-//   2. The secret leaves this process only as the key of an HMAC.
+// Invariants:
+//   1. The signature covers everything that affects the meaning of the message: the payload, and those of
+//      SIGNED_HEADERS that are present.
+//   2. The secret key is never sent; it is used only as an HMAC key.
 
 import { createHash, createHmac } from 'node:crypto';
 import { canonicalHeaders, canonicalRequest, SigningKeyCache } from '../auth/canonical-request.ts';

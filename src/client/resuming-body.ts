@@ -1,9 +1,11 @@
-// A body from the store that survives the loss of its stream: what is missing is asked for with a range and
-// the entity tag of the first answer, so that bytes of two versions are never joined.
+// A download that resumes after its stream fails. It requests the remaining range with If-Match on the ETag
+// of the first reply, so that bytes of two versions are never joined.
 //
-//   1. Bytes come in order, each once. An object that changed meanwhile ends the body with the first failure.
-//   2. A whole object is compared with its MD5 entity tag or full checksum, where it has one, before the end
-//      is reported.
+// Invariants:
+//   1. Each byte is delivered once, in order. If the object was replaced, the download continues from its
+//      version id, or fails with the original error if that version is gone.
+//   2. Unless `verify` is off, a whole object is checked against its full-object CRC32C or its MD5 ETag, if
+//      it has one, before the iteration ends.
 
 import type { OutgoingBody } from '../core/body.ts';
 import { collect } from '../core/body.ts';

@@ -1,11 +1,11 @@
-// When a failed call is tried again, and how long to wait before.
+// The client's retry policy: which errors are retried, and exponential backoff with jitter.
 
 import type { S3Error } from '../contracts/s3-errors.ts';
 import { systemClock } from '../platform/clock.ts';
 import { backoffMs, systemRandom } from '../platform/random.ts';
 
 export interface RetryOptions {
-  /** Tries of one call altogether; 4, and 1 for none again. */
+  /** Total attempts of one call. Default: 4; 1 disables retries. */
   readonly attempts?: number;
 }
 

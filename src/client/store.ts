@@ -1,16 +1,17 @@
-// The store as a TypeScript program uses it: one typed method per operation, bodies in and out, retries that
-// are safe.
+// The high-level TypeScript client: one typed method for each operation, streaming bodies, and safe retries.
 //
 //   // or { servers: ['nats://127.0.0.1:4222'], accountId: '123456789012' }
 //   const store = await connectStore();
 //   await store.putObject({ Bucket: 'photos', Key: 'cat', Body: 'meow' });
 //   const { Body } = await store.getObject({ Bucket: 'photos', Key: 'cat' });
 //
-// Owns: what may be tried again. Reads are (a read changes nothing). A write is only with an idempotency key,
-// and only when its body can be sent again. A body that breaks off in the middle is fetched on from where it
-// stopped (resuming-body.ts).
-//   S1. Every failure is an S3Error. A method never does more than `attempts` tries.
-//   S2. A body given is read to its end or let go; a body received must be read or returned (`break` does).
+// Reads are retried. A write is retried only if it has an idempotency key and its body can be sent again. An
+// interrupted download resumes where it stopped (resuming-body.ts).
+//
+// Invariants:
+//   S1. Every failure is an S3Error. A method makes at most `attempts` attempts.
+//   S2. The store reads a request body to its end or releases it. The caller must read a reply body or call
+//       `return()` on it, as `break` does.
 
 import {
   operationNames,
