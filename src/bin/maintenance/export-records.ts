@@ -8,7 +8,7 @@ import { writeRecordFile } from './record-file.ts';
 import { shardsOf } from './shard-metadata.ts';
 
 export const exportRecords: MaintenanceCommand = {
-  summary: 'export a stopped node's shard records, for rebuild-metadata on another machine',
+  summary: "export a stopped node's shard records, for rebuild-metadata on another machine",
   flags: [],
   run: async (settings) => {
     const { basePath, node } = settings;
