@@ -1,4 +1,5 @@
-// What can be done with buckets.
+// The interface for creating, reading, updating, listing and deleting buckets. stored-buckets.ts implements
+// it.
 
 import type { BucketSettings } from '../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../contracts/records.ts';
@@ -34,8 +35,8 @@ export type ReviseOutcome =
   | { readonly kind: 'conflict' };
 
 /**
- * Makes the next record of a bucket from the present one; undefined: the present one does not allow it. Called anew after a lost race, so
- * it must depend on nothing else.
+ * Computes the next record of a bucket from the current one, or returns undefined to reject the change. It is
+ * called again after a conflict, so it must depend on nothing else.
  */
 export type Revision = (current: BucketRecord) => BucketRecord | undefined;
 
@@ -55,7 +56,7 @@ export interface BucketPage {
 export interface BucketStore {
   /** For the path of every object request: may answer from the local view when it knows the bucket. */
   resolve(name: string): Promise<BucketRecord | undefined>;
-  /** From the leader. */
+  /** A consistent read, which sees every change that was acknowledged before the call. */
   head(name: string): Promise<BucketRecord | undefined>;
   create(request: CreateBucketRequest): Promise<CreateBucketOutcome>;
   /** Exact against concurrent PUTs: docs/architecture.md, "Deleting a bucket". */

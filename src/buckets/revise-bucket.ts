@@ -1,11 +1,13 @@
-// Changing the record of a bucket: its settings, and whatever else of it may change.
+// Updates the record of a bucket: its settings and its other mutable fields.
 //
 // Invariants:
-//   1. A change is made from the record it replaces (compare-and-set), so that of concurrent changes none is lost.
-//   2. Identity (id, name, account, creation) never changes here.
-//   3. A change takes the mark of a deletion back, as a PUT does: either the change stands or the deletion does.
-//   4. Once a change of versioning, Object Lock or lifecycle rules has resolved, no write that was decided on the old
-//      settings can be committed.
+//   1. An update is computed from the record that it replaces and committed by compare-and-set, so concurrent
+//      updates do not overwrite each other.
+//   2. An update never changes the identity of the bucket (id, name, account, creation time).
+//   3. Like a PUT, an update clears the `deleting` state. Either the update or a concurrent DeleteBucket
+//      succeeds, never both.
+//   4. Once a change of versioning, Object Lock or lifecycle rules has resolved, no write that was decided on
+//      the old settings can be committed.
 
 import { assert } from '../core/assert.ts';
 import { PredastoreError } from '../core/errors.ts';

@@ -1,6 +1,7 @@
-// Buckets over the metadata plane.
+// Implements BucketStore on the metadata store.
 //
-// Deleting is exact against concurrent PUTs through the total order of one stream: docs/architecture.md, "Deleting a bucket".
+// Buckets and objects share one totally ordered stream, so DeleteBucket and a concurrent PUT cannot both
+// succeed. See "Deleting a bucket" in docs/architecture.md.
 
 import { assert } from '../core/assert.ts';
 import { PredastoreError } from '../core/errors.ts';
@@ -77,7 +78,7 @@ async function createBucket(
     const outcome = await buckets.put(record, 'absent');
     if (outcome.kind === 'committed') return { kind: 'created', record };
   }
-  throw new PredastoreError('metadata-unavailable', 'the bucket keeps changing');
+  throw new PredastoreError('metadata-unavailable', 'the bucket was not created because of concurrent changes; retry');
 }
 
 async function removeBucket(context: BucketContext, name: string): Promise<RemoveBucketOutcome> {
