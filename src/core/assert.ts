@@ -1,11 +1,11 @@
-// Assertions for our own bugs. Never for input from outside: that gets a typed error.
+// Assertions that detect programming errors. Invalid external input gets a PredastoreError instead.
 
-/** Thrown when a belief of the programmer turns out false; never caught to continue. */
+/** Thrown when an invariant is violated. Callers must not catch it and continue. */
 export class AssertionFailure extends Error {
   override readonly name = 'AssertionFailure';
 }
 
-/** Stops the current operation when our own code broke a promise. */
+/** Aborts the current operation if an invariant does not hold. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionFailure(message);
 }

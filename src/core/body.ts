@@ -1,8 +1,8 @@
-// Bodies in motion: how bytes of an object are handed from room to room without being collected.
+// Types and helpers for streaming object bodies between modules without buffering them whole.
 //
-// A body is an async iterable. A reader that stops early calls `return()` (a `break` in `for await` does) and
-// the producer lets go of its resources. A producer that fails throws out of the iteration; ending without a
-// throw means every byte was delivered.
+// A body is an async iterable. A consumer that stops early calls `return()` (a `break` in `for await` does),
+// and the producer then releases its resources. A producer that fails throws from the iteration, so an
+// iteration that ends normally has delivered every byte.
 
 import type { BodyAdmission } from './body-admission.ts';
 import { PredastoreError } from './errors.ts';
@@ -23,7 +23,7 @@ export const DIGEST_ALGORITHMS = [
 
 export type DigestAlgorithm = (typeof DIGEST_ALGORITHMS)[number];
 
-/** What a sender says of a body: checked by `objects/` after the last byte and before the commit. */
+/** A digest that the sender declares. `objects/` verifies it after the last byte and before the commit. */
 export interface DigestClaim {
   readonly algorithm: DigestAlgorithm;
   readonly digest: Uint8Array;
@@ -98,7 +98,7 @@ export function releasing(bytes: AsyncGenerator<Uint8Array>, release: () => void
   return { [Symbol.asyncIterator]: () => iterator };
 }
 
-/** A body from portions whose memory is used again as soon as the next one is asked for. */
+/** A body read from borrowed buffers: the source reuses each one as soon as the next is requested. */
 export class LentBody implements OutgoingBody {
   readonly lengthBytes: number;
   readonly bytes: AsyncIterable<Uint8Array>;
@@ -165,7 +165,7 @@ export async function collect(source: AsyncIterable<Uint8Array>, limitBytes: num
   return Buffer.concat(parts, total);
 }
 
-/** The text that another server answers: `peer-protocol` where it is longer than `limitBytes`. */
+/** Reads the response of another server as text. Throws `peer-protocol` if it exceeds `limitBytes`. */
 export async function answerText(answer: AsyncIterable<Uint8Array>, limitBytes: number): Promise<string> {
   try {
     return (await collect(answer, limitBytes)).toString();

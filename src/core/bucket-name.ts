@@ -1,4 +1,4 @@
-// The rules for bucket names, as AWS has them for general purpose buckets.
+// Validates bucket names by the AWS naming rules for general purpose buckets.
 
 const SHAPE = /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/;
 const IP_ADDRESS = /^\d{1,3}\.\d{1,3}\.\d{1,3}\.\d{1,3}$/;
@@ -11,7 +11,7 @@ export function bucketNameProblem(name: string): string | undefined {
   if (!SHAPE.test(name)) {
     return 'must consist of lower-case letters, digits, dots and hyphens, and begin and end with a letter or digit';
   }
-  if (/\.[.-]|-\./.test(name)) return 'must not have an empty label, nor a hyphen beside a dot';
+  if (/\.[.-]|-\./.test(name)) return 'must not contain two adjacent dots, or a hyphen next to a dot';
   if (IP_ADDRESS.test(name)) return 'must not look like an IP address';
   const prefix = RESERVED_PREFIXES.find((reserved) => name.startsWith(reserved));
   if (prefix !== undefined) return `must not begin with ${prefix}`;

@@ -1,9 +1,10 @@
-// Memory that bodies pass through, used again.
+// A pool of reference-counted buffers for object bodies.
 //
-// A fresh buffer is not in the processor's cache, and V8 collects its whole heap for every 64 MiB of them that outlive a young collection.
+// Reuse has two benefits: a new buffer is not in the CPU cache, and V8 runs a full garbage collection for
+// every 64 MiB of buffers that survive a young-generation collection.
 //
-// Invariant: a buffer is handed out again only when it was given back as often as it was taken and shared. One that is never given back goes to
-// the collector, so whoever fails or is in doubt does nothing.
+// Invariant: the pool reuses a buffer only after `give` has been called once for the `take` and once for each
+// `share`. A buffer that is never returned is garbage-collected, so error paths may safely skip `give`.
 
 import { assert } from './assert.ts';
 
@@ -25,7 +26,7 @@ export class BufferPool {
   readonly #blocks = new WeakMap<ArrayBufferLike, Block>();
   #idleBytes = 0;
 
-  /** Exactly `lengthBytes`, with anything in them. */
+  /** Returns exactly `lengthBytes` of uninitialized memory. */
   take(lengthBytes: number): Buffer {
     if (lengthBytes < POOLED_BYTES_MIN) return Buffer.allocUnsafe(lengthBytes);
     const sizeBytes = 2 ** Math.ceil(Math.log2(lengthBytes / WITH_HEADERS)) * WITH_HEADERS;
@@ -44,13 +45,13 @@ export class BufferPool {
     this.#idleBytes = 0;
   }
 
-  /** One more holds the buffer that `part` lies in. Other memory is passed over, as by `give`. */
+  /** Adds a reference to the buffer that contains `part`. Like `give`, it ignores memory from elsewhere. */
   share(part: Uint8Array): void {
     const block = this.#blocks.get(part.buffer);
     if (block !== undefined) block.holders += 1;
   }
 
-  /** One holder is done with the buffer that `part` lies in. */
+  /** Drops a reference to the buffer that contains `part`. */
   give(part: Uint8Array): void {
     const block = this.#blocks.get(part.buffer);
     if (block === undefined) return;
@@ -67,7 +68,7 @@ export class BufferPool {
   }
 }
 
-/** That of the process: what one room took, another may give back. */
+/** The pool of the process. One module may return a buffer that another one took. */
 export const bodyBuffers = new BufferPool();
 
 /** A few zeros for a short while. `Buffer.alloc` would ask the system for memory of their own. */

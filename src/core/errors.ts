@@ -1,8 +1,7 @@
-// The error taxonomy inside the store.
+// Defines the internal error codes, whether each is retryable, and the error class that carries them.
 //
-// Owns: the catalogue of internal codes and whether a caller may retry. Not here: S3 codes and HTTP statuses
-// (contracts/s3-errors.ts), and expected endings such as "no such key" (those are values, not errors).
-// A code, once published in a log or a metric, is never reused for another meaning.
+// S3 error codes and HTTP statuses are in contracts/s3-errors.ts. Expected outcomes such as "no such key" are
+// return values, not errors. Codes appear in logs and metrics, so a code is never reused for another meaning.
 
 /** Every internal error code, with what the caller may do about it. */
 export const ERROR_CATALOGUE = {
@@ -61,7 +60,7 @@ export class PredastoreError extends Error {
   }
 }
 
-/** Bytes that are not what was said of them. */
+/** The digest of a body differs from the one that its sender declared. */
 export class DigestMismatchError extends PredastoreError {
   readonly algorithm: string;
   readonly claimed: Uint8Array;

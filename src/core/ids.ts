@@ -1,4 +1,5 @@
-// Names of things, as types that cannot be mixed up. A value of these types was made by its parser here.
+// Node ids, write ids and version ids, with the functions that create, validate and compare them. NodeId and
+// WriteId are branded types, so the compiler rejects a plain number or string in their place.
 
 import { PredastoreError } from './errors.ts';
 

@@ -1,5 +1,5 @@
-// Addresses and ranges of addresses in CIDR notation, version 4 and 6; an IPv4 address inside IPv6 is the
-// IPv4 address.
+// Parses IPv4 and IPv6 ranges in CIDR notation and matches addresses against them. An IPv4-mapped IPv6
+// address is matched as its IPv4 address.
 
 import { BlockList, isIP, isIPv4, isIPv6 } from 'node:net';
 

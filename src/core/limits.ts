@@ -1,5 +1,7 @@
-// Every limit of the store that a peer, a client or a file could otherwise push, each with its reason.
-// Relations between limits are asserted at the end, when this module is loaded.
+// Size limits, concurrency limits and timeouts that bound what a client, a peer or a file can make a node do,
+// each with the reason for its value. Many limits that concern a single module are defined in that module.
+//
+// The assertions at the end check the relations between limits when this module is loaded.
 
 import { assert } from './assert.ts';
 
@@ -8,7 +10,7 @@ const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
 
 // --- Erasure coding and layout
-/** Plain bytes in one sealed fragment (docs/formats.md). */
+/** Plaintext bytes in one encrypted fragment (docs/formats.md). */
 export const FRAGMENT_BODY_BYTES = 8 * KIB;
 /**
  * Bytes of one cell of a stripe: a whole number of fragments, small enough that a (4,2) stripe fits the L2
@@ -106,7 +108,7 @@ export const RATE_LIMIT_BYTES_MIN = 64 * KIB;
 export const ACCESS_KEYS_PER_PAGE_MAX = 1000;
 /** Versions in one page of `s3.admin.replicationlist`. */
 export const REPLICATION_LIST_VERSIONS_MAX = 1000;
-/** Buckets that are told to encrypt under a key by default. */
+/** Buckets listed as using a KMS key for default encryption. */
 export const KEY_BUCKETS_MAX = 100;
 /** An hour in samples of 15 s: some 30 KiB on every node, and as much in a reply. */
 export const TRAFFIC_SAMPLES_MAX = 240;
@@ -138,17 +140,17 @@ export const HTTP_HEAD_BYTES_MAX = 16 * KIB;
 /** One chunk header of an aws-chunked body: a size, a signature and little else. */
 export const CHUNK_HEADER_BYTES_MAX = KIB;
 /**
- * A chunk past the declared length is read up to this size, to tell whether its own size is wrong or what was
- * declared.
+ * A chunk beyond the declared length is read up to this size, to determine whether the chunk size or the
+ * declared length is wrong.
  */
 export const CHUNK_SURPLUS_BYTES_MAX = 16 * KIB;
 /** All trailers of an aws-chunked body: a checksum and a signature. */
 export const TRAILER_BYTES_MAX = 4 * KIB;
-/** An unread body up to this is taken off the wire after an error, so that the connection can serve on. */
+/** After an error, an unread body of up to this size is drained so that the connection can be reused. */
 export const UNREAD_BODY_KEEP_ALIVE_BYTES_MAX = 256 * KIB;
 /**
- * How much of a longer one is read before the connection is cut: many clients read the answer only after
- * sending.
+ * How much of a longer body is drained before the connection is closed. Many clients read the response only
+ * after they have sent the body.
  */
 export const UNREAD_BODY_LINGER_BYTES_MAX = 16 * MIB;
 /** AWS: everything that a form for a browser upload has before its file. */
@@ -175,26 +177,26 @@ export const STREAM_WINDOW_CHUNKS = 32;
 export const STREAMS_PER_CONNECTION_MAX = 384;
 
 /**
- * Tickets for bodies past NATS that are good at once; each keeps an offered body. Without one a body goes
+ * Valid tickets for direct QUIC transfers; each retains an offered body. Without a ticket, a body is sent
  * over NATS.
  */
 export const TICKETS_MAX = 256;
-/** The same of one client. */
+/** Valid tickets of one client. */
 export const TICKETS_PER_CLIENT_MAX = 32;
 /** Streams of clients that have not presented their ticket yet; the next one is aborted. */
 export const TICKETS_PRESENTED_MAX = 64;
-/** The same of one client, so that it cannot lock the others out. */
+/** Such streams of one client, so that it cannot lock the others out. */
 export const TICKETS_PRESENTED_PER_CLIENT_MAX = 16;
-/** QUIC connections of clients; the oldest one goes for the next one. */
+/** QUIC connections of clients; a new one evicts the oldest. */
 export const TICKET_CONNECTIONS_MAX = 128;
 
 /** Request slots of one node. Long transfers give theirs back and reserve memory instead (src/admission/). */
 export const OPERATIONS_RUNNING_MAX = 256;
-/** Operations of one node waiting for a place; the next one is answered SlowDown. */
+/** Operations of one node that wait for a slot; further ones get SlowDown. */
 export const OPERATIONS_WAITING_MAX = 2048;
-/** How long one waits: callers give up after 30 to 60 s, and an answer after that is lost work. */
+/** The queue timeout. Callers time out after 30 to 60 s, and a later reply is wasted work. */
 export const OPERATION_WAIT_MAX_MS = 10_000;
-/** The same for requests of operators, who are few; some of these look at every record. */
+/** Slots and queue length for admin requests. They are rare, and some scan every record. */
 export const ADMIN_OPERATIONS_RUNNING_MAX = 8;
 export const ADMIN_OPERATIONS_WAITING_MAX = 64;
 /** Requests that may wait for Vault until its timeout. Further ones fail quickly, which leaves room for other requests. */
@@ -211,14 +213,11 @@ export const REQUEST_HEADER_BYTES_MAX = 2 * KIB;
 // --- Idempotency keys
 /** Longest `Spinifex-Idempotency-Key`; the SDKs' invocation ids have 36 characters. */
 export const IDEMPOTENCY_KEY_CHARS_MAX = 255;
-/**
- * How long an answer is remembered: far longer than any SDK goes on retrying, short enough to bound the
- * stream.
- */
+/** How long a reply is retained: far longer than any SDK retries, and short enough to bound the stream. */
 export const IDEMPOTENCY_WINDOW_MS = 60 * 60 * 1000;
 /**
- * All remembered answers, which JetStream reserves on disk; a full stream refuses new keys (SlowDown), never
- * forgets early.
+ * The size of all retained replies, which JetStream reserves on disk. A full stream rejects new keys
+ * (SlowDown) and never evicts early.
  */
 export const IDEMPOTENCY_BYTES_MAX = 256 * MIB;
 export const IDEMPOTENCY_RECORDS_MAX = 500_000;
@@ -227,21 +226,21 @@ export const IDEMPOTENCY_RECORDS_MAX = 500_000;
  * more.
  */
 export const IDEMPOTENCY_ANSWER_BYTES_MAX = 512 * KIB;
-/** A node at work on a request with a key says so this often … */
+/** How often a node renews its lease on the idempotency key of a running request. */
 export const IDEMPOTENCY_RENEW_MS = 2_000;
-/** … and after this long without it a repetition takes the request over: its node is dead or cut off. */
+/** After this long without a renewal, a retry takes the request over: the node is down or partitioned. */
 export const IDEMPOTENCY_LEASE_MS = 10_000;
-/**
- * How long a repetition waits for the first request to end; longer than the lease, so that it can take over.
- */
+/** How long a retry waits for the original request. It exceeds the lease, so that the retry can take over. */
 export const IDEMPOTENCY_WAIT_MS = 20_000;
-/** Repetitions of one node that wait; the next one is told to come back. */
+/** Retries that may wait on one node; further ones are told to retry later. */
 export const IDEMPOTENCY_WAITERS_MAX = 64;
 
 // --- Events
-/** How long events wait for their readers. */
+/** The retention period of events. */
 export const EVENTS_AGE_MAX_MS = 7 * 24 * 60 * 60 * 1000;
-/** The stream of events, which JetStream reserves on disk; a full one forgets its oldest. */
+/**
+ * The size of the event stream, which JetStream reserves on disk. A full stream discards its oldest events.
+ */
 export const EVENTS_BYTES_MAX = 256 * MIB;
 
 // --- Transport between nodes
@@ -257,11 +256,11 @@ export const TRANSPORT_STREAMS_MAX = 4096;
 /** Longest explanation that travels with an aborted stream. */
 export const TRANSPORT_ABORT_BYTES_MAX = KIB;
 /**
- * QUIC connections that one peer may have to us: it needs one, and a few more while a cut link makes it dial
- * anew before the old ones are given up. The oldest goes for the next one.
+ * Inbound QUIC connections from one peer. It needs one, and a few more when it redials after a link failure
+ * before the old ones time out. A new connection evicts the oldest.
  */
 export const TRANSPORT_CONNECTIONS_PER_PEER_MAX = 8;
-/** TLS sockets to one peer; further streams wait in line. A socket costs about 50 KiB at either end. */
+/** TLS sockets to one peer; further streams are queued. A socket costs about 50 KiB at either end. */
 export const TRANSPORT_SOCKETS_MAX = 2048;
 /**
  * Idle lanes (QUIC streams, TLS sockets) kept for reuse on one connection; what a burst needed beyond is
@@ -272,11 +271,11 @@ export const TRANSPORT_IDLE_LANES_MAX = 64;
 export const TRANSPORT_LANE_LINE_MAX = 4096;
 /** How long an aborted stream may take to be acknowledged by the other end before its lane is torn down. */
 export const TRANSPORT_ABORT_LINGER_MS = 5_000;
-/** Refusals being explained to strangers at once; beyond that they are cut off without a word. */
+/** Unknown peers that are sent a rejection message at the same time; further ones are just disconnected. */
 export const TRANSPORT_REFUSALS_MAX = 32;
 /** Largest header of a shard operation. */
 export const SHARD_HEADER_BYTES_MAX = 64 * KIB;
-/** Largest sealed object record that travels with a shard. */
+/** The largest object record that is embedded in a shard. */
 export const SHARD_RECORD_BYTES_MAX = 16 * KIB;
 /**
  * Shard keys in one stat or remove request; the client splits longer lists. 17 bytes each stay within the
@@ -296,7 +295,7 @@ export const SHARD_OPERATIONS_PER_NODE_MAX = TRANSPORT_STREAMS_MAX - 100;
  * Bytes of a refused request that the server still reads, so that its explanation arrives; then it aborts.
  */
 export const SHARD_DRAIN_BYTES_MAX = 2 * TRANSPORT_CREDIT_BYTES;
-/** Uploads of up to SHARD_COALESCE_BYTES that a storage node serves at once. As many again wait in line. */
+/** Concurrent uploads of up to SHARD_COALESCE_BYTES on a storage node. The same number may be queued. */
 export const STORAGE_UPLOADS_MAX = 1024;
 /**
  * Small reads, stats and deletes a storage node serves at once; apart from uploads, so that slow senders cannot
@@ -307,29 +306,29 @@ export const STORAGE_READS_MAX = 1024;
 // --- Time: bounds go by progress, never by the size of a body
 /** A client that sends nothing of its body for this long is dropped. */
 export const BODY_IDLE_TIMEOUT_MS = 30_000;
-/** A body stream whose far end takes no chunk for this long is given up, even while it says that it lives. */
+/** A body stream is aborted if its receiver accepts no chunk for this long, even if heartbeats arrive. */
 export const STREAM_PROGRESS_TIMEOUT_MS = 300_000;
-/** A body stream whose far end is silent for this long is given up. */
+/** A body stream is aborted if the other end sends nothing for this long. */
 export const STREAM_SILENCE_TIMEOUT_MS = 30_000;
-/** A ticket that is not presented for this long is void: the time of a dial, and some. */
+/** A ticket expires if it is not presented within this time, which covers a dial with a margin. */
 export const TICKET_LIFE_MS = 30_000;
 /** A client that opened a stream presents its ticket within this. */
 export const TICKET_PRESENT_MS = 5_000;
-/** How long a client tries to reach a node past NATS before the body goes over NATS … */
+/** How long a client tries to reach a node over QUIC before it sends the body over NATS. */
 export const TICKET_DIAL_MS = 1_500;
-/** … and how long it does not try again there: a blocked port costs one pause, not one per body. */
+/** How long the client then avoids QUIC to that node, so that a blocked port does not delay every body. */
 export const TICKET_DETOUR_MS = 60_000;
-/** A node working on a call says so this often, to callers that ask for it. */
+/** The interval of the heartbeats for a running call, if the caller requests them. */
 export const CALL_ALIVE_INTERVAL_MS = 2_000;
-/** A caller that hears nothing of its call for this long gives it up: five signs of life missed. */
+/** A caller abandons a call after this long without a message: five missed heartbeats. */
 export const CALL_SILENCE_TIMEOUT_MS = 10_000;
 /** A body offered inside the process and not fetched for this long is let go. */
 export const LOCAL_OFFER_TIMEOUT_MS = 30_000;
 /** A node that moves no byte of a shard for this long is given up for this operation. */
 export const SHARD_IDLE_TIMEOUT_MS = 10_000;
 /**
- * Shard bytes that have to move within SHARD_IDLE_TIMEOUT_MS of waiting: a peer that drips is as useless as
- * one that hangs.
+ * Shard bytes that must be transferred within SHARD_IDLE_TIMEOUT_MS of waiting, so that a peer that trickles
+ * data times out like one that hangs.
  */
 export const SHARD_PROGRESS_BYTES = 16 * KIB;
 /**
@@ -340,9 +339,9 @@ export const SHARD_PROGRESS_BYTES = 16 * KIB;
 export const STORAGE_IDLE_TIMEOUT_MS = 7 * 60_000;
 /** How long a storage node lets running requests end when it shuts down. */
 export const STORAGE_DRAIN_MS = 5_000;
-/** Probes of a node that is down: the first after this long … */
+/** The delay before the first probe of a node that is down. */
 export const PEER_PROBE_MS = 1_000;
-/** … then ever rarer, up to this. */
+/** The interval between probes grows up to this. */
 export const PEER_PROBE_MAX_MS = 5_000;
 /** Opening a connection or stream to a node. */
 export const PEER_OPEN_TIMEOUT_MS = 3_000;
@@ -357,7 +356,10 @@ export const RECLAIM_GRACE_MIN_MS = 10_000;
  * its commit.
  */
 export const ORPHAN_GRACE_MIN_MS = 10_000;
-/** GETs of a process that open shards before the leader has answered (decision 0007): while it is silent each holds streams and memory. */
+/**
+ * GETs of one process that open shards before the stream leader has answered
+ * (docs/decisions/0007-early-reads.md). Each holds streams and memory until it does.
+ */
 export const EARLY_READS_MAX = 64;
 /** Encoded object records that are kept for the next read, with their decoded form, which is some ten times as much. */
 export const RECENT_OBJECT_RECORDS_BYTES_MAX = 2 * 1024 * 1024;
@@ -384,8 +386,8 @@ export const METADATA_PACK_BYTES_MAX = 8 * MIB;
 /** Messages kept of one key at least: a view that lags by fewer never sees a gap. */
 export const METADATA_HISTORY = 7;
 /**
- * The same of a stream that was never truncated: earlier versions, which would miss what has left, refuse one
- * with fewer.
+ * The history of a stream that was never truncated. Earlier releases cannot handle truncation, and they
+ * reject a stream with a shorter history.
  */
 export const METADATA_HISTORY_WHOLE = 8;
 /**
@@ -393,11 +395,9 @@ export const METADATA_HISTORY_WHOLE = 8;
  * its elections begin: a million cost it 600 MB of memory and seconds of every start.
  */
 export const STREAM_MESSAGES_DEFAULT = 200_000;
-/** Piece of a view on its way to a node that lacks it: half of what a NATS server takes by default. */
+/** One chunk of a view transfer: half of the default max_payload of a NATS server. */
 export const VIEW_PIECE_BYTES = 512 * KIB;
-/**
- * A node that is silent for longer holds back nothing: it gets a view from another one when it comes back.
- */
+/** A node that is silent for longer no longer delays truncation. It copies a peer's view when it returns. */
 export const VIEW_GIVEN_UP_MS = 10 * 60 * 1000;
 /**
  * Consumers of the metadata stream: one per node, and the ones that a crash left behind for half a minute.
@@ -422,7 +422,7 @@ export const REPAIR_JOURNAL_BYTES_MAX = GIB;
 export const SEGMENT_BYTES_MAX = 4 * GIB;
 /** A shard writer that takes no byte for this long was forgotten by its owner: its extent is given back. */
 export const WRITER_IDLE_TIMEOUT_MS = 15 * 60_000;
-/** Threads that seal for one store: more than cores only costs (decision 0008). */
+/** The largest accepted `seal_workers`. Any value above 0 only moves encryption off the main thread. */
 export const SEAL_WORKERS_MAX = 16;
 /** Shards in one page of a store's listing: about 30 ms of one thread. */
 export const LIST_SHARDS_MAX = 10_000;

@@ -1,4 +1,4 @@
-// The known word that is nearest to a mistyped one.
+// Finds the known word with the smallest edit distance to a mistyped one, for "did you mean" suggestions.
 
 /**
  * Slips of this many letters are recognised; a third of the word at most, so that short words are not taken

@@ -1,4 +1,4 @@
-// The name of a shard: which write, which of its K + M shards.
+// The key of a shard: the id of its write and its index among the K + M shards of that write.
 
 import type { WriteId } from './ids.ts';
 

@@ -1,10 +1,8 @@
-// Text and its bytes: files and documents that have to be UTF-8, texts whose characters stand for bytes, and
-// percent-encoding.
+// Text encoding helpers: strict UTF-8 decoding, byte strings (latin1) and percent-encoding.
 //
-// What people and programs hand in is UTF-8, or it is refused by the name of what it is.
-//
-// A decoder that forgives would put `�` where the letters were, and a rule for `journalé/` would never match
-// anything.
+// Files and documents must be UTF-8. For other input, `decodeText` returns the detected encoding so that the
+// error can name it. A lenient decoder would substitute U+FFFD for invalid bytes, and a rule for `journalé/`
+// would then silently match nothing.
 
 import { isUtf8 } from 'node:buffer';
 
