@@ -1,6 +1,6 @@
-// What happened to an object, in the JSON of AWS's event notifications.
+// Builds the JSON of an S3 event notification from a committed change of an object.
 //
-// Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
+// Format: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
 
 import type { ObjectEvent } from '../contracts/messages.ts';
 import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';

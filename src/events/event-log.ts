@@ -1,7 +1,7 @@
-// The stream of events, S3_EVENTS: a journal of a week that consumers read at their own pace.
+// Appends events to the JetStream stream S3_EVENTS, which retains them for a week.
 //
-// An event is stored once per message id within the duplicate window. A full journal forgets its oldest: a
-// consumer that was away for too long loses events, and never holds up the store.
+// JetStream deduplicates by message id within the duplicate window. A full stream discards its oldest events,
+// so a consumer that falls too far behind loses events but never blocks writes.
 
 import type { BusConnection } from '../bus/connection.ts';
 import { StreamAdmin, type StreamSettings } from '../bus/stream-admin.ts';

@@ -1,14 +1,20 @@
-// Turns commits of the metadata stream into events: every commit is there, in order, from every node and
-// whether or not its node lived to tell. Request handlers have no part in it.
+// Publishes bucket events by following the metadata stream.
 //
-//   1. At least once: the position moves past a commit only when its events are on a quorum of disks.
-//   2. In order per key: commits are worked through in the order of the stream, each batch before the next.
-//   3. One publisher in a cluster (publisher-lease.ts); another one goes on where it stopped.
-//   4. Without a notified bucket nothing is followed: a look at the buckets every few seconds is all.
+// Request handlers do not publish events. The stream has the commits of all nodes in order, so an event is
+// not lost when a node crashes right after its commit.
 //
-// Between two looks of a publisher a key may be overwritten more often than the stream has history
-// (METADATA_HISTORY): then the events of the oldest writes are gone. So are those of commits that left the
-// stream, which waits for the publisher only so long (metadata/space/stream-truncation.ts).
+// Invariants:
+//   1. Delivery is at least once. The checkpoint moves past a commit only after a quorum has stored its
+//      events.
+//   2. The events of one key are published in stream order, and each batch finishes before the next starts.
+//   3. The cluster has one publisher (publisher-lease.ts). After a failover, the next resumes at the
+//      checkpoint.
+//   4. While no bucket has notifications, the publisher does not read the stream. It only polls the bucket
+//      list every few seconds.
+//
+// Events can be lost in two cases. If a key is overwritten more often than the stream keeps history
+// (METADATA_HISTORY) before the publisher reads it, the oldest writes have no events. Also, truncation waits
+// for the publisher only up to a limit (metadata/space/stream-truncation.ts).
 
 import { createHash } from 'node:crypto';
 import { decodeNote } from '../metadata/log/event-note.ts';
@@ -196,7 +202,7 @@ class Following {
 
   stop(): void {
     const { log } = this.#parts;
-    if (this.#tail !== undefined) supervise(this.#tail.stop(), log, 'ending the tail of events');
+    if (this.#tail !== undefined) supervise(this.#tail.stop(), log, 'stopping the event publisher');
   }
 
   /** Keeps the lease while nothing is committed. */
@@ -261,7 +267,7 @@ class Following {
     } catch (error) {
       // Written by hand or by a later version: everything behind it must not wait for ever.
       const fields = { subject: message.subject, revision: message.sequence, reason: messageOf(error) };
-      this.#parts.log.error('a record could not be read: it makes no event', fields);
+      this.#parts.log.error('skipped the event of a metadata record that cannot be decoded', fields);
       return [];
     }
   }

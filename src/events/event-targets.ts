@@ -1,4 +1,4 @@
-// Which of a bucket's notification configurations want an event, and deliver it to NATS.
+// Matches an event against the notification configurations of its bucket that have a NATS target.
 
 import { unescape } from 'node:querystring';
 import type { BucketSettings, NotificationFilter } from '../contracts/bucket-settings.ts';

@@ -1,10 +1,12 @@
-// Who publishes events, and how far they have come: one record, changed by compare-and-set.
+// The lease that elects the event publisher. One KV record, updated by compare-and-set, holds both the lease
+// and the publisher's checkpoint. Replication uses the same class with its own key.
 //
-//   1. The holder writes the record every LEASE_RENEW_MS, with the position it has reached; a node that sees
-//      it unchanged for LEASE_MS, by its own monotonic clock, takes the lease and goes on from that position.
-//      After a restart a node takes its own at once: a data directory has one process at a time.
-//   2. A holder whose write conflicts has lost the lease and stops. What both published meanwhile has the
-//      same message ids in the same order, so the stream drops the repetitions.
+// Invariants:
+//   1. The holder rewrites the record with its checkpoint every LEASE_RENEW_MS. A node that sees the record
+//      unchanged for LEASE_MS on its own monotonic clock takes the lease and resumes at that checkpoint. A
+//      restarted node takes over its own lease at once, because only one process can use a data directory.
+//   2. A holder whose write conflicts has lost the lease and stops. Two overlapping holders publish the same
+//      message ids in the same order, so JetStream drops the duplicates.
 
 import type { StreamSettings } from '../bus/stream-admin.ts';
 import type { KvBucket } from '../bus/kv-bucket.ts';
