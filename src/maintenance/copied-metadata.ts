@@ -1,9 +1,9 @@
-// A copy of the metadata, filled into an empty view and held against the shards that are there now.
+// Loads a metadata backup into an empty view and checks each record against the shards that exist now.
+// metadata-rebuild.ts then adds what was written after the backup.
 //
-// Owns: what of a copy still stands. Refuses: what was written since (metadata-rebuild.ts does that on top).
-//
-// What was deleted or replaced after the copy has no shards any more: its name is left out, and told. That is believed only where every
-// node that the copy knows was asked for its shards; else a name of which none is left stays, as one that cannot be read.
+// An object that was deleted or replaced after the backup has no shards left, so the loader drops its record
+// and reports it. The loader does so only if every node listed in the backup was scanned. Otherwise the
+// shards may be on an unscanned node, and the record stays; it is reported if it cannot be read.
 
 import type { ObjectRecord, PartRecord } from '../contracts/records.ts';
 import type { NodeId, WriteId } from '../core/ids.ts';

@@ -1,12 +1,14 @@
-// The directory in which a node keeps copies of its metadata (metadata-copy.ts): their names, their order, and how many stay.
+// Manages the directory of a node's metadata backups (metadata-copy.ts): file names, ordering and retention.
 //
-// The name of a copy says what is asked most: when it was made, up to which change it goes, how many records it has. What is believed is in
-// the file. Something that was not finished has another name, and is removed by the next one that is made.
+// The file name carries the time, the last applied sequence and the record count, so that listing opens no
+// file. Only the content is authoritative. A backup in progress has a temporary name, and the next backup
+// removes any such file.
 //
 // Invariants:
-//   1. A file under the name of a copy was whole and synced when it got that name.
-//   2. Making room never removes the newest copy, nor the largest where the newest has less than half of its records: what emptied the
-//      metadata is then not what removes the last trace of it.
+//   1. A file is complete and synced before it gets the name of a backup.
+//   2. Pruning never removes the newest backup. It also keeps the largest one if the newest has less than
+//      half as many records, so that an accident that empties the metadata does not rotate out the last good
+//      backup.
 
 import { join } from 'node:path';
 import { systemCodeOf } from '../core/errors.ts';

@@ -1,4 +1,5 @@
-// Blobs of records that were sealed long ago, against the shards that are there now.
+// Checks the blobs of an old record against the shards that a recovery scan found: whether they are still
+// readable, and which nodes hold their shards now.
 
 import type { BlobRecord } from '../contracts/records.ts';
 import type { NodeId } from '../core/ids.ts';

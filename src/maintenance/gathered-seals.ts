@@ -1,7 +1,9 @@
-// Sealed records of many shards of many nodes, sorted by what they belong to: a scratch table on disk, made for one rebuilding of metadata.
+// A temporary LMDB table for one metadata rebuild. It collects the object records that are embedded in the
+// shards of all scanned nodes, one for each write, and which nodes hold which shard. metadata-rebuild.ts
+// decides what to restore from them.
 //
-// Owns: which nodes have which shard, and the sealed record of every write, once. Refuses: judging them (metadata-rebuild.ts).
-// Memory is one batch and one group, however many shards there are; a group is the writes of one key, or the parts of one upload.
+// Records are sorted into groups: the writes of one key, or the parts of one upload. Memory use is one batch
+// and one group, regardless of the number of shards.
 
 import { createHash } from 'node:crypto';
 import { mkdir, rm } from 'node:fs/promises';

@@ -1,12 +1,13 @@
-// One walk over a bucket that ends what its lifecycle rules say: objects, versions, delete markers, uploads.
+// Scans one bucket and applies its lifecycle rules to objects, noncurrent versions, delete markers and
+// multipart uploads. The scan evaluates each version once, in listing order. lifecycle.ts schedules the
+// scans, and objects/expiry.ts interprets the rules.
 //
-// Owns: looking at every version once, in the order of the listing, and judging it. Refuses: when to walk, and whose turn it is
-// (lifecycle.ts); what a rule means (objects/expiry.ts).
-//   1. What is judged is what a listing showed, after a barrier; it ends only while its record is still that one (compare-and-set). An
-//      object that was overwritten, tagged or locked in between stays, and the next walk judges it anew. The same holds
-//      if the bucket's settings changed in between.
-//   2. A delete marker goes as the last of its key: once every older version is gone.
-//   3. Memory is a page, however many versions a key has.
+// Invariants:
+//   1. The scan evaluates records from a consistent listing and deletes each by compare-and-set on the listed
+//      revision. An object that was overwritten, tagged or locked in between stays until the next scan
+//      evaluates it again. The same holds if the bucket's settings changed in between.
+//   2. A current delete marker is removed only after all older versions of its key.
+//   3. Memory use is one page, regardless of how many versions a key has.
 
 import type { LifecycleRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, LifecyclePosition } from '../contracts/records.ts';

@@ -1,11 +1,14 @@
-// Who carries out lifecycle rules: one node at a time, and how far it has come, so that another one goes on from there.
+// The lease that lets one node at a time apply lifecycle rules (lifecycle.ts). The lease record also holds a
+// checkpoint, so that another node can resume an interrupted pass.
 //
-// Owns: taking, keeping and giving back the lease. Refuses: the work (lifecycle.ts).
-//   1. The holder writes the record down again, with its position, at least every RENEW_MS while it works. Whoever sees it unchanged for
-//      LEASE_MS, by its own monotonic clock, takes the lease and goes on from that position.
-//   2. A holder whose write conflicts has lost the lease and stops. Two that are at it for a moment do no harm: every deletion is a
-//      compare-and-set.
-//   3. Nobody acts by a clock that is far from that of the metadata stream's leader: a wrong clock would expire everything.
+// Invariants:
+//   1. While it works, the holder rewrites the record with its checkpoint, at the first checkpoint after each
+//      RENEW_MS. A node that sees the record unchanged for LEASE_MS on its own monotonic clock takes the
+//      lease and resumes at that checkpoint.
+//   2. A holder whose write conflicts has lost the lease and stops. Overlapping holders do no harm, because
+//      every deletion is a compare-and-set.
+//   3. A node does not start a pass if its clock differs from that of the metadata stream's leader by more
+//      than CLOCK_DIFFERENCE_MAX_MS, because a wrong clock could expire every object.
 
 import type {
   LifecyclePass,

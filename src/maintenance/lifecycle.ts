@@ -1,9 +1,11 @@
-// Carries out the lifecycle rules of all buckets: looks now and then whether a pass is due, and does it when nobody else is at it.
+// Schedules lifecycle passes over all buckets and counts their results. Every node periodically checks
+// whether a pass is due, and the node that gets the lease (lifecycle-lease.ts) scans the buckets
+// (lifecycle-bucket.ts).
 //
-// Owns: when a pass is due, and the counts. Refuses: the walk over a bucket (lifecycle-bucket.ts), who has the lease (lifecycle-lease.ts).
-//   1. Rules become due at midnight UTC, so a pass over everything is due once in a UTC day; between two of them only buckets that were
-//      configured anew are walked. Where days last seconds (a debug setting) passes follow each other ten times a day.
-//   2. A pass that was interrupted goes on where it was, on this node or on another one.
+//   1. Rules become due at midnight UTC, so one full pass runs in each UTC day. Between full passes, only
+//      buckets whose record has changed are scanned. With the debug setting that shortens a day, ten passes
+//      run in each such day.
+//   2. An interrupted pass resumes at its checkpoint, on this node or another one.
 
 import type { BucketRecord, LifecyclePass, LifecyclePassEnd } from '../contracts/records.ts';
 import type { Versioned } from '../metadata/log/commits.ts';
@@ -86,16 +88,16 @@ export class Lifecycle {
     this.#lease = new LifecycleLease({ table: metadata.lifecycle, clock, holder });
     this.#ended = metrics.counter(
       'predastore_lifecycle_ended_total',
-      'What lifecycle rules ended, by kind (expired, marked, noncurrent, markers, uploads, passedOver)',
+      'Lifecycle actions, by kind (expired, marked, noncurrent, markers, uploads, passedOver)',
       ['kind'],
     );
     this.#examinedTotal = metrics.counter(
       'predastore_lifecycle_examined_total',
-      'Versions and uploads that lifecycle rules were held against',
+      'Object versions and uploads evaluated against lifecycle rules',
     );
     this.#heldGauge = metrics.gauge(
       'predastore_lifecycle_held',
-      '1 while this node ends nothing because its clock is not that of the metadata stream',
+      '1 while this node suspends lifecycle rules because its clock differs from that of the metadata leader',
     );
     this.#completedGauge = metrics.gauge(
       'predastore_lifecycle_completed_seconds',
@@ -184,7 +186,7 @@ export class Lifecycle {
       Object.entries(this.#counts).map(([kind, count]) => [kind, count - before[kind as EndedKind]]),
     );
     const isNews = Object.values(fields).some((count) => count > 0);
-    this.#sources.logger[isNews ? 'info' : 'debug']('a pass of lifecycle rules ended', fields);
+    this.#sources.logger[isNews ? 'info' : 'debug']('lifecycle pass finished', fields);
   }
 
   #partsOfWalk(): WalkParts {
@@ -206,7 +208,7 @@ export class Lifecycle {
       ended: (kind, key, ruleId) => {
         this.#counts[kind] += 1;
         this.#ended.add(1, { kind });
-        logger.debug('a lifecycle rule came due', { kind, key, rule: ruleId });
+        logger.debug('a lifecycle rule is due', { kind, key, rule: ruleId });
       },
     };
   }
@@ -219,7 +221,7 @@ export class Lifecycle {
         ? ''
         : `the clock of this node differs by ${seconds} s from that of the metadata stream's leader`;
     if (reason !== '' && this.#held === '') {
-      this.#sources.logger.error('lifecycle rules are not carried out', { reason });
+      this.#sources.logger.error('lifecycle rules are suspended; synchronize the clocks', { reason });
     }
     this.#held = reason;
   }

@@ -1,7 +1,7 @@
-// What the tasks of maintenance share: this node's shards, everybody's blobs, and a pace.
+// The dependencies that the maintenance tasks share: the local shard store, the metadata and a rate limiter.
 //
-// Every node looks after its own shards and nobody else's. So a node that is away, starting or slow is never taken for one
-// that lost data: the only one who can say that a shard is gone is the process that has the index open.
+// Each node maintains only its own shards. Only the process that has the shard index open can declare a shard
+// lost, so a node that is down, starting or slow is never mistaken for one that lost data.
 
 import type { NodeId } from '../core/ids.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';

@@ -1,9 +1,12 @@
-// What maintenance remembers over restarts: how far scrubbing has come, and to which metadata the shards of this node belong.
+// Persists maintenance state in one small file of the data directory: the scrub checkpoint, and the identity
+// of the metadata stream under which this node's shards were written.
 //
-// Owns: one small file in the data directory. It is a memory, not a truth: a lost one costs a pass of scrubbing and a grace.
+// No data depends on the file. If it is lost, scrubbing starts over, and the orphan collector binds the
+// shards to the stream that it sees next.
+//
 // Invariants:
-//   1. The file is the old one or the new one, never a part (platform/owned-file.ts).
-//   2. A file that cannot be understood is replaced by an empty state, and that is logged.
+//   1. The file is replaced atomically (platform/owned-file.ts).
+//   2. A file that cannot be parsed is logged and replaced by an empty state.
 
 import { readFile } from 'node:fs/promises';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
@@ -66,10 +69,10 @@ async function readNotes(path: string, logger: Logger): Promise<Notes> {
   try {
     const notes: unknown = JSON.parse(await readFile(path, 'utf8'));
     if (areNotes(notes)) return notes;
-    logger.warn('the state of maintenance is of another version: starting a new one', { path });
+    logger.warn('the maintenance state file has an unknown format; resetting it', { path });
   } catch (error) {
     if (systemCodeOf(error) !== 'ENOENT') {
-      logger.warn('the state of maintenance cannot be read: starting a new one', {
+      logger.warn('the maintenance state file cannot be read; resetting it', {
         path,
         reason: messageOf(error),
       });

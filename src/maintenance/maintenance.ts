@@ -1,4 +1,5 @@
-// The tasks of a node that nobody asks for: repair, scrubbing, collecting orphans, lifecycle rules, copies of metadata. Started together, stopped together.
+// Starts and stops the background tasks of a node: repair, scrubbing, orphan collection, lifecycle rules and
+// metadata backups.
 
 import { AWS_CALENDAR } from '../objects/expiry.ts';
 import { supervise } from '../platform/supervise.ts';
@@ -47,11 +48,13 @@ export type MaintenanceStores = Pick<LifecycleSources, 'objects' | 'multipart' |
   readonly copies?: MetadataCopies;
 };
 
-/** Looks in a day that is not a real one, so that things end soon after they are due; and never in a tight loop. */
+/**
+ * Checks in each shortened debug day, so that objects expire promptly; at most one for each DEBUG_LOOK_MS.
+ */
 const DEBUG_LOOKS_A_DAY = 10;
 const DEBUG_LOOK_MS = 100;
 
-/** The node has just started: let it answer before it looks after itself. */
+/** Delays after startup, so that the node serves requests before it starts background work. */
 const SWEEP_AFTER_MS = 10_000;
 const SCRUB_AFTER_MS = 60_000;
 
@@ -103,7 +106,7 @@ export class Maintenance {
     };
   }
 
-  /** Has a task run now. `accept`: what the search for orphans holds back may go, an operator has looked at it. */
+  /** Starts a task now. With `accept`, an operator confirms that the orphans held back may be deleted. */
   ask(task: MaintenanceTask, accept = false): void {
     if (task === 'repair') this.#sweep.hurry();
     if (task === 'orphans') this.#orphans.hurry();
@@ -147,14 +150,14 @@ export class Maintenance {
       }),
       lifecycle: new Periodic({
         ...common,
-        name: 'carrying out lifecycle rules',
+        name: 'the lifecycle pass',
         firstAfterMs: Math.min(SWEEP_AFTER_MS, lifecycleIntervalMs),
         intervalMs: () => lifecycleIntervalMs,
         pass: () => this.#lifecycle.pass(),
       }),
       copies: new Periodic({
         ...common,
-        name: 'copying the metadata',
+        name: 'the metadata backup',
         firstAfterMs: this.#copies?.firstAfterMs ?? Infinity,
         intervalMs: () => this.#copies?.restMs() ?? Infinity,
         pass: async () => this.#copies?.pass(this.#stopping.signal),

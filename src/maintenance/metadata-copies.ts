@@ -1,10 +1,10 @@
-// Copies of all metadata, made while the node runs and kept beside its view: what is left when JetStream and the views are lost.
+// Schedules online backups of all metadata, for disaster recovery after JetStream and every view are lost.
+// metadata-copy.ts defines the file format, and copy-directory.ts names and prunes the files.
 //
-// Owns: when a copy is made, how fast, and that it never takes the room that shards need. Refuses: its bytes (metadata-copy.ts)
-// and its name (copy-directory.ts).
-//
-// Nodes make them at different times: their first ones are spread over minutes, and each goes on from its last.
-// A copy that cannot be made is tried again soon; `predastore_metadata_copy_failing` is 1 until one was.
+// Backups are rate-limited, and fail when free disk space is below the watermark for shards, so that they do
+// not use space that shards need. Nodes back up at different times: their first backups are spread over
+// several minutes, and each later one is timed from the previous. A failed backup is retried within RETRY_MS,
+// and `predastore_metadata_copy_failing` is 1 until one succeeds.
 
 import { messageOf, PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -21,9 +21,14 @@ export interface CopyLimits {
   /** Copies that stay. */
   readonly keep: number;
   readonly bytesPerSecondMax: number;
-  /** Below this free part of the disk none is made, 0 … 1: the watermark below which no shard is taken either. */
+  /**
+   * The fraction of the disk that must be free for a backup: the watermark below which shards are rejected
+   * too.
+   */
   readonly freeMin: number;
-  /** Where this node stands among those that make copies, 0 … 1: they do not all make them at once. */
+  /**
+   * This node's offset in the backup schedule, from 0 to 1, so that nodes do not back up at the same time.
+   */
   readonly share: number;
 }
 
@@ -58,7 +63,7 @@ const FIRST_AFTER_MS = 60_000;
 /** The first copies of all nodes are spread over this. */
 const FIRST_SPREAD_MS = 10 * 60_000;
 const RETRY_MS = 10 * 60_000;
-/** A look at the free space is good for this many bytes. */
+/** Free space is checked again after this many bytes. */
 const LOOK_BYTES = 8 * 1024 * 1024;
 
 export class MetadataCopies {
@@ -87,17 +92,17 @@ export class MetadataCopies {
     this.#gauges = {
       newest: metrics.gauge(
         'predastore_metadata_copy_seconds',
-        'When the newest copy of the metadata was made, since 1970',
+        'When the newest metadata backup was made, in seconds since 1970',
       ),
-      kept: metrics.gauge('predastore_metadata_copies', 'Copies of the metadata on this node'),
+      kept: metrics.gauge('predastore_metadata_copies', 'Metadata backups on this node'),
       failing: metrics.gauge(
         'predastore_metadata_copy_failing',
-        '1: the last copy of the metadata could not be made',
+        '1 if the last metadata backup failed',
       ),
     };
     this.#failures = metrics.counter(
       'predastore_metadata_copy_failures_total',
-      'Copies of the metadata that could not be made',
+      'Failed metadata backups',
     );
   }
 
@@ -107,7 +112,7 @@ export class MetadataCopies {
     try {
       copies.#see(await copies.#shelf.copies());
     } catch (error) {
-      sources.logger.warn('the copies of the metadata cannot be listed', { reason: messageOf(error) });
+      sources.logger.warn('the metadata backups cannot be listed', { reason: messageOf(error) });
     }
     return copies;
   }
@@ -167,7 +172,7 @@ export class MetadataCopies {
         takenMs: clock.nowMs(),
         pace,
       });
-      logger.info('the metadata was copied', { applied, records, bytes });
+      logger.info('metadata backup finished', { applied, records, bytes });
     } finally {
       snapshot.close();
     }
@@ -200,6 +205,6 @@ export class MetadataCopies {
     this.#gauges.failing.set(1);
     const { newestMs } = this.#report;
     const newest = newestMs === 0 ? 'none' : new Date(newestMs).toISOString();
-    this.#sources.logger.warn('the metadata could not be copied', { reason, newest });
+    this.#sources.logger.warn('metadata backup failed', { reason, newest });
   }
 }

@@ -1,16 +1,17 @@
-// A copy of all metadata in one file, made while the node runs: what lost metadata is restored from (docs/formats.md).
+// Reads and writes the file format of metadata backups (docs/formats.md). copy-directory.ts manages the
+// files, and copied-metadata.ts restores from them.
 //
-// Owns: the bytes of such a file. Refuses: where it lies and how many there are (copy-directory.ts), what is restored of it (copied-metadata.ts).
+// A backup is a gzip stream of frames. Lengths are big-endian:
+//   kind (1 byte) ‖ subject length (2) ‖ payload length (4) ‖ subject ‖ payload
 //
-// gzip of frames: kind (1 byte) ‖ length of the subject (2) ‖ length of the payload (4) ‖ subject ‖ payload, lengths big-endian.
-//   1 head      payload: JSON { "v": 1, "node", "stream", "applied", "takenMs" }; the first frame, once
-//   2 record    subject and payload as the stream had them
-//   3 replaced  payload: 16 bytes, a write that no record named any more
-//   4 end       payload: JSON { "records", "replaced", "sha256" }: of every byte before this frame; the last frame
+//   1 head      JSON { "v": 1, "node", "stream", "applied", "takenMs" }; the first frame, exactly once
+//   2 record    the subject and payload of a message of the metadata stream
+//   3 replaced  16 bytes: the id of a write that no record referenced any more
+//   4 end       JSON { "records", "replaced", "sha256" }, covering all earlier frames; the last frame
 //
 // Invariants:
-//   1. A file that was cut off, changed, or goes on after its end, is refused as a whole: `metadata-corrupt`.
-//   2. Memory is one frame and one chunk, whatever the file claims.
+//   1. The reader rejects a file that is truncated, modified or has trailing data, with `metadata-corrupt`.
+//   2. Memory use is one frame and one chunk, whatever lengths the file declares.
 
 import { createHash, type Hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -219,7 +220,7 @@ async function* itemsOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<CopyItem,
   let head: CopyHead | undefined;
   let isEnded = false;
   for await (const { kind, subject, payload, bytes } of frames(chunks)) {
-    demand(!isEnded, 'it goes on after its end');
+    demand(!isEnded, 'it has data after its end frame');
     if (kind === END) {
       checkEnd(payload, { ...counts, sha256: hash.digest('hex') });
       isEnded = true;
@@ -227,18 +228,18 @@ async function* itemsOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<CopyItem,
     }
     hash.update(bytes);
     if (head === undefined) {
-      demand(kind === HEAD, 'it has no head');
+      demand(kind === HEAD, 'it has no header frame');
       head = checked(copyHead, JSON.parse(payload.toString('utf8')), 'head');
     } else if (kind === RECORD) {
       counts.records += 1;
       yield { kind: 'record', subject, payload };
     } else {
-      demand(kind === REPLACED && payload.length === 16, 'it has a frame of no known kind');
+      demand(kind === REPLACED && payload.length === 16, 'it has a frame of an unknown kind');
       counts.replaced += 1;
       yield { kind: 'replaced', write: payload.toString('hex') as WriteId };
     }
   }
-  demand(head !== undefined && isEnded, 'it was cut off');
+  demand(head !== undefined && isEnded, 'it is truncated');
   return { ...head, ...counts };
 }
 
@@ -252,7 +253,7 @@ function checkEnd(
 ): void {
   const { records, replaced, sha256 } = checked(copyEnd, JSON.parse(payload.toString('utf8')), 'end');
   const isSame = records === found.records && replaced === found.replaced && sha256 === found.sha256;
-  demand(isSame, 'its bytes were changed');
+  demand(isSame, 'its checksum or record count does not match');
 }
 
 interface Frame {
@@ -272,7 +273,7 @@ async function* frames(chunks: AsyncIterable<Buffer>): AsyncGenerator<Frame> {
       rest = rest.subarray(first.bytes.length);
     }
   }
-  demand(rest.length === 0, 'its last frame was cut off');
+  demand(rest.length === 0, 'its last frame is truncated');
 }
 
 /** The frame that these bytes begin with; undefined: not all of it is there yet. */
@@ -282,7 +283,7 @@ function frameIn(bytes: Buffer): Frame | undefined {
   const payloadBytes = bytes.readUInt32BE(3);
   demand(
     subjectBytes <= SUBJECT_BYTES_MAX && payloadBytes <= METADATA_RECORD_BYTES_MAX,
-    'a frame of it is too long',
+    'one of its frames is too long',
   );
   const subjectEnd = FRAME_BYTES + subjectBytes;
   const end = subjectEnd + payloadBytes;

@@ -1,23 +1,30 @@
-// Makes metadata anew from what lies sealed beside the shards, when JetStream and every view are lost.
+// Rebuilds the metadata from the records that are embedded in shards, after JetStream and every view are
+// lost.
 //
-// Owns: deciding what each key was. Refuses: reading shards (it is told of each), creating the stream (metadata/recovery/stream-succession.ts does
-// that from the view that is made here).
+// The caller scans the shards (gathered-seals.ts). This module decides the state of each key and writes it to
+// a view, from which metadata/recovery/stream-succession.ts creates the new stream.
 //
-// Shards know what was written, not what happened to it later. The rules:
-//   - Of several writes of a key in a bucket without versions the last one counts; with versions each is one.
-//   - A write of which too few shards are left to read it, though every node that had one was asked, was deleted: shards go with objects.
-//   - Parts become an open upload again, or the object where the caller says so: whether they were completed is not known.
-//   - A bucket comes back under the name, id and account that were sealed with its newest write.
+// A shard records its write, but not what happened to the object later. The rebuild therefore uses these
+// rules:
+//   - In an unversioned bucket, the last write of a key wins. In a versioned bucket, each write is a version.
+//   - A write counts as deleted if the scanned nodes have too few of its shards to read it, because deleting
+//     an object deletes its shards. A node that was not scanned is assumed to have its shards.
+//   - Shards do not show whether an upload was completed. Parts become an open upload, or an object if the
+//     caller sets `completesUploads`.
+//   - A bucket gets the name, id and account that are embedded in its newest write.
 //
-// With a copy of the metadata (copied-metadata.ts) that is what is begun with, and writes that it knows, named or replaced, say nothing new:
-//   - What was written after it is added by the rules above. Where a name of the copy can still be read and a newer write of the key too, the
-//     newer one counts, and the key is told: the older one was replaced in the last minutes, or the newer one never committed.
-//   - What was begun before the copy and is not in it was under way, or never committed: it is added where it is the newest, and told.
-//   - An upload that was begun before the copy and is not open in it had ended.
+// With a metadata backup (copied-metadata.ts), the rebuild starts from the backup and skips every write that
+// the backup lists as referenced or replaced:
+//   - Writes after the backup are added by the rules above. If both the backed-up object and a newer write of
+//     its key are readable, the newer one wins and the key is reported: either the older one was replaced in
+//     the last minutes, or the newer one never committed.
+//   - A write that began before the backup and is not in it was in progress or never committed. It is added
+//     if it is the newest of its key, and reported.
+//   - An upload that began before the backup and is not open in it had already ended.
 //
 // Invariants:
-//   R1. Only a view that was empty is written to.
-//   R2. Nothing is left out in silence: whatever is not restored is counted, by reason.
+//   R1. The rebuild writes only to a view that was empty.
+//   R2. Everything that is not restored is counted in the report, by reason.
 
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../contracts/records.ts';
 import { createHash } from 'node:crypto';

@@ -1,4 +1,4 @@
-// Names that an operator should look at: all are counted, the first so many are kept.
+// A list of object names for a recovery report. It counts all names and keeps the first NAMES_MAX.
 
 const NAMES_MAX = 1_000;
 

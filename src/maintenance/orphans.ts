@@ -1,17 +1,19 @@
-// Finds shards of this node that no record names, and gives their space back.
+// Garbage-collects orphans: shards on this node that no record references.
 //
-// They come from crashes between the first shard and the commit, from lost replies, from aborted uploads, and from shards that
-// moved to another node. What a record stops naming goes through the reclaim queue (reclaimer.ts), unless this node was away for so long that it
-// never heard of that.
+// Orphans come from crashes between writing a shard and committing its record, from lost replies, from
+// aborted uploads, and from shards that moved to another node. Shards of deleted or replaced objects normally
+// go through the reclaim queue (reclaimer.ts). They become orphans if this node was down for so long that it
+// missed the change.
 //
 // Invariants:
-//   1. A shard is collected only when two looks, at least a grace apart, found that no record names it as this node's, each
-//      in a view that had caught up; and a third one just before it goes, after its write was condemned: no first record of it can
-//      be committed any more.
-//   2. Nothing is collected while the view cannot prove absence (fenced, unreadable records, another stream than the one the
-//      shards were written under), or when more shards look orphaned than an accident or an absence explains. Then it says so.
-//   3. What waits to be reclaimed is left alone.
-//   4. A quorum of views confirms every shard before it is deleted.
+//   1. A shard is deleted only after two scans, at least a grace period apart and each on an up-to-date view,
+//      found no record that places it on this node. A third check runs just before the deletion, after the
+//      write has been marked so that its first record can no longer be committed.
+//   2. Nothing is deleted while the view cannot prove that a record is absent (it is fenced, has unreadable
+//      records, or follows another stream than the shards were written under), or while there are more
+//      orphans than crashes or downtime explain. The collector then logs and reports the reason.
+//   3. Shards in the reclaim queue are left alone.
+//   4. A quorum of views confirms that a shard is unreferenced before it is deleted.
 
 import type { ShardKey } from '../core/shard-key.ts';
 import { shardKeyText } from '../core/shard-key.ts';
@@ -85,15 +87,15 @@ export class Orphans {
     this.#share = new ThreadShare(context, options.stopping);
     this.#collected = metrics.counter(
       'predastore_orphans_collected_total',
-      'Shards deleted that no record named',
+      'Orphaned shards deleted',
     );
     this.#suspectGauge = metrics.gauge(
       'predastore_orphans_suspects',
-      'Shards that no record names, in their grace',
+      'Unreferenced shards waiting for the grace period to end',
     );
     this.#heldGauge = metrics.gauge(
       'predastore_orphans_held',
-      '1 while orphans are not collected because the metadata does not prove that they are any',
+      '1 while orphan collection is suspended because the metadata may be incomplete or wrong',
     );
   }
 
@@ -134,7 +136,10 @@ export class Orphans {
     }
   }
 
-  /** Binds the shards to the stream at first sight; another stream later is not believed without the operator's word. */
+  /**
+   * Returns why collection must be suspended, or ''. The first stream seen is recorded as that of the shards;
+   * a different one needs the operator's confirmation.
+   */
   async #reasonToHold(): Promise<string> {
     const { metadata, state } = this.#context;
     const { stream, complete } = metadata.blobs;
@@ -143,28 +148,28 @@ export class Orphans {
     const known = state.notes.stream;
     if (known === stream) return '';
     if (known !== '' && !this.#accepted) {
-      return `the metadata stream was made at ${stream}, the shards were written under the one of ${known}`;
+      return `the metadata stream was created at ${stream}, but the shards were written under the one of ${known}`;
     }
     await state.update({ stream });
     return '';
   }
 
-  /** Empty where so many orphans are to be expected. */
+  /** Returns why this many orphans are implausible, or '' if they are plausible. */
   async #doubtAbout(unnamed: UnnamedWrites, shards: number): Promise<string> {
     const usualMax = Math.max(HOLD_SHARDS, shards * HOLD_FRACTION);
     if (unnamed.count <= usualMax) return '';
-    const finding = `${unnamed.count} of ${shards} shards are named by no record`;
+    const finding = `${unnamed.count} of ${shards} shards are referenced by no record`;
     try {
       const kept = await unnamed.keptElsewhere(this.#context);
       return kept > usualMax ? `${finding}: is this the right metadata?` : '';
     } catch (error) {
-      return `${finding}, and not every node says whether it has let go of its own: ${messageOf(error)}`;
+      return `${finding}, and not every node says whether it has deleted its shards of them: ${messageOf(error)}`;
     }
   }
 
   #hold(reason: string): void {
     if (reason !== '' && reason !== this.#report.held) {
-      this.#context.logger.error('no orphaned shards are collected', { reason });
+      this.#context.logger.error('orphan collection is suspended', { reason });
     }
     this.#heldGauge.set(reason === '' ? 0 : 1);
     this.#report = { ...this.#report, held: reason };
@@ -270,7 +275,10 @@ export class Orphans {
     }
   }
 
-  /** A writer that was frozen just before its commit comes before the mark, and is seen, or never. False: absence proves nothing. */
+  /**
+   * Marks the writes as orphans. A paused writer either commits before the mark, and the next check sees its
+   * record, or cannot commit at all. Returns false if the view cannot prove absence.
+   */
   async #condemn(keys: readonly ShardKey[]): Promise<boolean> {
     if (keys.length === 0) return true;
     const { blobs } = this.#context.metadata;

@@ -1,6 +1,8 @@
-// Rebuilds everything that this node owes of a large record as soon as the repair journal names one of its blobs.
+// Rebuilds all of this node's missing shards of a large record as soon as the repair journal names one of its
+// blobs.
 //
-// The journal has an entry for each blob. Handling them one by one would decode and rewrite the record once for each.
+// The journal has an entry for each blob. Handling them one by one would decode and rewrite the record once
+// for each.
 
 import { messageOf } from '../core/errors.ts';
 import type { WriteId } from '../core/ids.ts';

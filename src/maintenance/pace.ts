@@ -1,6 +1,8 @@
-// A pace for work that nobody waits for: so many bytes a second, whatever how many workers share it.
+// A rate limiter for background work. Any number of workers can share one rate, in bytes (or other units) per
+// second.
 //
-// Invariant: over any span longer than BURST_MS no more bytes get their turn than the rate allows, plus one burst.
+// Invariant: in any period, callers are granted at most what the rate allows, plus BURST_MS of unused
+// allowance and one request. A request is granted first and delays the next one, so it may be of any size.
 
 import type { Clock } from '../platform/clock.ts';
 
@@ -11,7 +13,7 @@ const MS_PER_SECOND = 1000;
 export class Pace {
   readonly #clock: Clock;
   #bytesPerSecond: number;
-  /** When the bytes granted so far will have had their time. */
+  /** The time at which the rate covers all bytes granted so far. */
   #paidUntilMs: number;
 
   constructor(clock: Clock, bytesPerSecond: number) {
@@ -28,7 +30,7 @@ export class Pace {
     this.#bytesPerSecond = rate;
   }
 
-  /** Resolves when it is the turn of these bytes, or when `signal` fires. */
+  /** Resolves when the rate allows these bytes, or when `signal` fires. */
   async take(bytes: number, signal?: AbortSignal): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     const startMs = Math.max(this.#paidUntilMs, nowMs - BURST_MS);

@@ -1,8 +1,8 @@
-// A task that runs now and then, and at once when somebody asks.
+// Runs a task at intervals, and immediately on request.
 //
 // Invariants:
-//   1. One pass at a time. Asking during a pass has another one follow.
-//   2. A pass that fails is logged and does not end the task.
+//   1. Passes never overlap. A request during a pass starts another pass after it.
+//   2. A failed pass is logged and does not stop the schedule.
 
 import { messageOf } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';

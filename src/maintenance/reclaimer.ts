@@ -1,8 +1,8 @@
-// Gives back the space of blobs that no record references any more.
+// Deletes the shards of blobs that no record references any more, as listed by the view's reclaim queue.
 //
-// Owns: the loop. Refuses: deciding what is garbage (the view's reclaim queue knows, metadata/).
-// Every node deletes only its own shards, after a grace that lets readers with an old record finish. An entry leaves the queue after
-// the deletion is durable, so a crash repeats work and loses none.
+// Each node deletes only its own shards, after a grace period that lets readers of an old record finish. An
+// entry leaves the queue only after the deletion is durable, so a crash can repeat a deletion but not skip
+// one.
 
 import { messageOf } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';

@@ -1,9 +1,10 @@
-// Pays what the repair journal says this node owes, as soon as it says so.
+// Processes this node's entries in the repair journal as they arrive. A few workers long-poll the journal and
+// pass each entry to shard-mender.ts.
 //
-// Owns: a few workers that wait at the journal. Refuses: the work itself (shard-mender.ts).
 // Invariants:
-//   1. An entry leaves the journal when its shards are whole or nobody names them; anything else gives it back.
-//   2. An entry that cannot be paid yet waits ever longer, up to POSTPONE_MAX_MS, and is never forgotten.
+//   1. A worker acknowledges an entry only when its shards are intact or no record references them. Otherwise
+//      it returns the entry to the journal.
+//   2. A failed entry is retried with exponential backoff up to POSTPONE_MAX_MS, and is never dropped.
 
 import { errorCodeOf, messageOf } from '../core/errors.ts';
 import type { QueuedRepair } from '../metadata/metadata-store.ts';
@@ -73,7 +74,7 @@ export class RepairQueue {
     const { blob, damaged } = debt.entry;
     const indices = (damaged ?? blob.missing ?? []).filter((index) => blob.nodes[index] === self);
     const working = new AbortController();
-    supervise(this.#sayAlive(debt, working.signal), logger, 'keeping an entry of the repair journal');
+    supervise(this.#sayAlive(debt, working.signal), logger, 'extending the deadline of a repair journal entry');
     try {
       const isSettled = damaged === undefined && (await records.settle(blob.write));
       for (const index of indices) {

@@ -1,11 +1,13 @@
-// Looks through every blob of the cluster for shards that this node should have and does not: the backstop of the journal.
+// Scans every blob of the cluster for shards that this node should have but lacks, and rebuilds or fetches
+// them.
 //
-// It finds what no journal entry told of: a journal that was full, records that share a blob with one that was repaired, a
-// disk that was replaced by an empty one.
+// The sweep finds what the repair journal misses: entries dropped by a full journal, records that share a
+// blob with a repaired one, and a disk that was replaced by an empty one. It also rebalances shards after the
+// ring has changed.
 //
 // Invariants:
-//   1. It concludes from a view that has caught up, and only about shards of this node.
-//   2. Memory is a page of blobs and a batch of repairs, however much is lost.
+//   1. The sweep reads a view that has caught up with the stream, and judges only this node's shards.
+//   2. Memory use is one page of blobs and one batch of repairs, regardless of how much is lost.
 
 import { errorCodeOf, messageOf } from '../core/errors.ts';
 import { shardBytes } from '../objects/layout.ts';

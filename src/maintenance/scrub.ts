@@ -1,12 +1,13 @@
-// Reads every shard of this node within a period, and authenticates every fragment of it. Each pass also verifies the
-// metadata view.
+// Reads every shard of this node once in each period and authenticates every fragment. Each pass also
+// verifies the metadata view.
 //
-// Rot that nobody reads is found while there are enough good shards left to repair it, and not on the day they are needed.
+// Scrubbing detects silent corruption in rarely read data while enough intact shards remain to repair it.
 //
 // Invariants:
-//   1. A pass goes through all shards in key order; its position survives restarts.
-//   2. It reads no faster than the period asks for, and never faster than its limit.
-//   3. What it finds is repaired at once; what cannot be repaired yet goes to the repair journal.
+//   1. A pass visits all shards in key order, and its checkpoint survives restarts.
+//   2. A routine pass reads just fast enough to finish within the period, but at least at RATE_MIN. No pass
+//      exceeds the configured maximum rate.
+//   3. A corrupt shard is repaired immediately. If that fails, it is added to the repair journal.
 
 import { errorCodeOf, messageOf } from '../core/errors.ts';
 import { parseWriteId } from '../core/ids.ts';
@@ -122,7 +123,7 @@ export class Scrub {
       this.#note = { ...this.#note, after: '', completedMs: clock.nowMs() };
       this.#completed.set(this.#note.completedMs / MS_PER_SECOND);
       const { shards, damaged } = this.#note;
-      logger.info('a pass of scrubbing ended', { shards, damaged });
+      logger.info('scrub pass finished', { shards, damaged });
     } finally {
       this.#running = false;
       await this.#save();
@@ -168,7 +169,7 @@ export class Scrub {
       const blob = await metadata.blobs.find(writeId, ({ nodes }) => nodes[index] === self);
       if (blob === undefined) return;
       await metadata.oweRepair({ v: 1, blob, damaged: [index] }).catch((reason: unknown) => {
-        logger.error('a damaged shard is left to the next pass of scrubbing', { reason: messageOf(reason) });
+        logger.error('cannot queue a damaged shard; the next scrub retries it', { reason: messageOf(reason) });
       });
     }
   }

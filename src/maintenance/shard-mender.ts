@@ -1,12 +1,13 @@
-// Makes a shard of this node whole again: finds out how it is, rebuilds it where it is absent or rotten, and corrects every
-// record that called it missing.
+// Repairs a shard of this node: checks it, rebuilds it if it is absent or corrupt, and updates every record
+// that lists it as missing. It also takes over shards from other nodes when the ring changes.
 //
 // Invariants:
-//   1. A shard is rebuilt only while a record names it as this node's; one that nobody names is left to the collectors.
-//   2. A rotten shard stays until every byte of its replacement has been computed.
-//   3. A record stops calling a shard missing only after the shard was read back from this disk.
-//   4. At most one rebuild of a shard runs at a time, however many ask.
-//   5. A move is not recorded if the orphan collector condemned the copy meanwhile.
+//   1. A shard is rebuilt only while a record places it on this node. Unreferenced shards are left to the
+//      reclaimer and the orphan collector.
+//   2. A corrupt shard is kept until every byte of its replacement has been computed.
+//   3. A record stops listing a shard as missing only after the shard was read back from this disk.
+//   4. At most one rebuild of a shard runs at a time.
+//   5. A move is not recorded if the orphan collector marked the copied shard for deletion in the meantime.
 //   6. A move is recorded only while this node is active in the ring. The removal of a node relies on that.
 
 import { PredastoreError, messageOf } from '../core/errors.ts';
@@ -76,7 +77,7 @@ export class ShardMender {
     this.#stopping = stopping;
     this.#mended = metrics.counter(
       'predastore_repair_shards_total',
-      'Shards of this node looked at by repair, by outcome (rebuilt, whole, void, failed)',
+      'Shards of this node checked by repair, by outcome (rebuilt, whole, void, failed)',
       ['outcome'],
     );
     this.#movedBytes = metrics.counter(

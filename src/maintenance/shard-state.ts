@@ -1,4 +1,4 @@
-// How a shard of this node is, as far as its index row tells.
+// Determines the state of a local shard from its index row, without reading its data.
 
 import { isPredastoreError } from '../core/errors.ts';
 import type { ShardKey } from '../core/shard-key.ts';

@@ -1,7 +1,8 @@
-// How much of the thread a walk over all records takes from requests.
+// Limits the share of event-loop time that a scan of all records takes from requests.
 //
-// A walk over ten thousand objects is over in a moment, one over twenty million takes a quarter of an hour of the thread. So it has a second at
-// half of the thread, and goes on at a share that requests do not feel.
+// A scan of ten thousand objects finishes almost at once, but one of twenty million needs a quarter of an
+// hour of CPU time. A scan therefore does its first second of work at 50 % of the event loop, and continues
+// at 2.5 %, or 0.5 % when the CPUs are busy. It runs at 50 % while it finds work or a caller waits for it.
 
 import type { Clock } from '../platform/clock.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';

@@ -1,7 +1,9 @@
-// Whether the other nodes have let go of writes that no record names: a witness that does not depend on metadata.
+// Samples the writes that no record references, and asks the other nodes whether they still store shards of
+// them. This gives the orphan collector evidence that does not depend on the metadata.
 //
-// A node that was away for long takes over the view of another one, and never hears of what was replaced meanwhile. Wrong metadata leaves as many
-// shards without a name, but then the others still have theirs.
+// Many unreferenced shards have two possible causes. After a long downtime, a node copies a peer's view and
+// never learns which objects were replaced; the other nodes have then deleted their shards of those writes.
+// If the metadata is wrong, they still have them.
 
 import type { WriteId } from '../core/ids.ts';
 import { SHARD_KEYS_PER_REQUEST_MAX, SHARDS_MAX } from '../core/limits.ts';

@@ -1,4 +1,5 @@
-// Fills a view that no stream feeds, record by record, under revisions of its own.
+// Writes records in batches to a view that follows no stream, and assigns their revisions. The metadata
+// rebuild uses it.
 
 import type { View } from '../metadata/view/view.ts';
 
