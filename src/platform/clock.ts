@@ -1,4 +1,5 @@
-// Time as a dependency. Everything above asks a Clock, so that tests can replace it.
+// The Clock interface, through which other modules read the time and set timers so that tests can substitute
+// it. This module also has the system clock, a clock that excludes event-loop lag, and timeout helpers.
 
 export interface Timer {
   /** Cancels; harmless when it has fired. */

@@ -1,17 +1,20 @@
-// How long work waits for more of its kind, where several are done for the price of one.
+// Computes the adaptive batching delay for group commit and similar work, where a batch costs little more
+// than a single item.
 //
-// Waiting pays only when the processors are what everybody waits for, and when there are others to wait for. Either alone is no reason: a
-// machine with time to spare, and a client that is alone, are served at once. Waiting that leaves the processors idle ends by itself.
+// A delay raises throughput only if the CPUs are the bottleneck and other items are likely to arrive. It is
+// therefore zero unless CPU utilization is high and recent batches had several items: an idle machine or a
+// single client gets no added latency. If the delay leaves the CPUs idle, utilization falls and the delay
+// shrinks.
 
 import type { Clock } from './clock.ts';
 
-/** Between these shares of busy processor time the wait grows from nothing to all of it. */
+/** Between these CPU utilizations the delay grows from zero to its full length. */
 const BUSY_FROM = 0.55;
 const BUSY_TO = 0.8;
-/** From the beginning of one batch to that of the next, for each companion that work usually has. */
+/** The interval between the starts of two batches, for each additional item in the average batch. */
 const COMPANION_MS = 6;
 const INTERVAL_MS_MAX = 15;
-/** Timers do not keep less. */
+/** The resolution of timers. */
 const WAIT_MS_MIN = 1;
 
 export class Company {
@@ -25,7 +28,7 @@ export class Company {
     this.#busyShare = busyShare;
   }
 
-  /** Until the next batch should begin; 0: now. */
+  /** The time until the next batch should start; 0 means now. */
   waitMs(): number {
     const wholeMs = Math.min(INTERVAL_MS_MAX, COMPANION_MS * this.#companions);
     if (wholeMs < WAIT_MS_MIN) return 0;
@@ -34,7 +37,7 @@ export class Company {
     return waitMs < WAIT_MS_MIN ? 0 : Math.round(waitMs);
   }
 
-  /** A batch of so many begins. */
+  /** Records that a batch of `count` items starts. */
   begin(count: number): void {
     this.#companions = (this.#companions + count - 1) / 2;
     this.#begunMs = this.#clock.monotonicMs();

@@ -1,8 +1,8 @@
-// Files as a dependency: the few operations a durable store needs, so that a test can cut the power or fail
-// the disk.
+// The file system interface of the storage engine and metadata backups. It is small so that tests can
+// substitute it to simulate power loss and disk failures.
 //
-// Every operation is positional, so that nothing depends on the state of a descriptor. Errors are Node's own
-// (`code: 'ENOSPC'`); the room above gives them a meaning.
+// Reads and writes are positional, so nothing depends on the offset of a descriptor. Errors are those of
+// Node.js (`code: 'ENOSPC'`), and callers translate them.
 
 import * as fs from 'node:fs';
 import * as promises from 'node:fs/promises';
@@ -162,7 +162,7 @@ class NodeFile implements OpenFile {
     });
     if (errno === 0) return;
     const code = getSystemErrorName(-errno);
-    throw Object.assign(new Error(`${code}: no room was given to the file`), { code });
+    throw Object.assign(new Error(`${code}: cannot allocate disk space for the file`), { code });
   }
 
   async datasync(): Promise<void> {
@@ -212,7 +212,7 @@ function closedFile(): Error {
 }
 
 function shortWrite(): Error {
-  return Object.assign(new Error('the disk took no more bytes'), { code: 'ENOSPC' });
+  return Object.assign(new Error('the disk accepted no more bytes; it may be full'), { code: 'ENOSPC' });
 }
 
 async function openNode(path: string, mode: OpenMode): Promise<OpenFile> {

@@ -1,5 +1,5 @@
-// Logs as JSON by line. Secrets never reach a log: fields with their usual names are removed here as a
-// last resort, and nothing above hands them over in the first place.
+// Writes logs as JSON lines with pino. Callers must not pass secrets. As a safeguard, the logger removes
+// top-level fields with the names in REDACTED_PATHS.
 
 import { pino, type Logger as PinoLogger } from 'pino';
 import type { LogFields, LogLevel, Logger } from './log.ts';

@@ -1,9 +1,8 @@
-// When the lease of another node has ended: its record stayed the same for the length of the lease, by our
-// own monotonic clock.
+// Detects that another node's lease has expired: its record has kept the same revision for the lease
+// duration, measured on this node's monotonic clock.
 //
-// A lease is a record that its holder writes again and again by compare-and-set. Clocks of machines are never
-// compared: a holder that is alive moves the revision, and one that was silent for too long finds out by the
-// conflict of its next write.
+// The holder renews a lease by rewriting its record with compare-and-set, so the clocks of different machines
+// are never compared. A holder that missed its renewals learns of the takeover when its next write conflicts.
 
 import type { Clock } from './clock.ts';
 

@@ -1,4 +1,4 @@
-// Bounds concurrency: a fixed number of places, and a bounded queue in front of them.
+// A semaphore with a bounded FIFO queue and an optional queue timeout.
 
 import { PredastoreError } from '../core/errors.ts';
 import type { Clock } from './clock.ts';
@@ -67,7 +67,7 @@ export class Limiter {
       this.#line.add(take);
       const timer = this.#wait?.clock.after(this.#wait.waitMaxMs, () => {
         this.#line.delete(take);
-        reject(new PredastoreError('overloaded', 'no place became free in time'));
+        reject(new PredastoreError('overloaded', 'timed out waiting for a free slot'));
       });
     });
   }

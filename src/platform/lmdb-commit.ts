@@ -1,5 +1,6 @@
-// What commits of LMDB need, for index and view alike: a bound on their cost, and somebody who hears both rejections of a failed one. The
-// library gives the cause as a second rejected promise, which would end the process if it were not handled.
+// Helpers for LMDB commits, shared by the shard index and the metadata view: options that bound the cost of a
+// commit, and handling of a failed one. lmdb-js reports the cause of a failure in a second rejected promise,
+// which would terminate the process if it were left unhandled.
 
 import { settled } from './supervise.ts';
 

@@ -1,4 +1,5 @@
-// Structured logs. json-logger.ts prints them; clients do not load it.
+// The interface for structured logging. It is separate from its implementation, json-logger.ts, so that the
+// client library does not load pino.
 
 export type LogFields = Readonly<Record<string, unknown>>;
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'silent';

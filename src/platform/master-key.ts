@@ -1,5 +1,6 @@
-// The one secret of a cluster: 32 raw bytes in a file that only its owner can read. Every other secret that
-// all nodes must agree on is derived from it, so that there is one thing to carry and one thing to guard.
+// Creates and loads the master key of a cluster: 32 raw bytes in a file that only its owner can read. The
+// other secrets that all nodes share are derived from it with HKDF, so operators distribute and protect one
+// file.
 
 import { hkdfSync } from 'node:crypto';
 import { open, type FileHandle } from 'node:fs/promises';
@@ -36,7 +37,7 @@ async function loadKey(path: string, othersMask: number): Promise<Buffer> {
     const mend =
       systemCodeOf(error) === 'ENOENT'
         ? `Copy it from another node; only for a new cluster, create it once with \`predastore keygen ${path}\`.`
-        : 'Check who may read it.';
+        : 'Check its owner and permissions.';
     throw unusable(path, `the encryption key cannot be read (${messageOf(error)})`, mend);
   }
   try {
@@ -58,10 +59,10 @@ async function loadKey(path: string, othersMask: number): Promise<Buffer> {
 async function checkKeyFile(file: FileHandle, path: string, othersMask: number): Promise<void> {
   const stat = await file.stat();
   if (!stat.isFile())
-    throw unusable(path, 'the encryption key is not a regular file', 'Name the file itself.');
+    throw unusable(path, 'the encryption key is not a regular file', 'Give the path of the key file.');
   if ((stat.mode & othersMask) !== 0) {
     const mode = (stat.mode & 0o777).toString(8).padStart(4, '0');
-    throw unusable(path, `the encryption key is open to others (mode ${mode})`, `Run \`chmod 600 ${path}\`.`);
+    throw unusable(path, `the encryption key is accessible to other users (mode ${mode})`, `Run \`chmod 600 ${path}\`.`);
   }
   if (stat.size !== MASTER_KEY_BYTES) throw wrongSize(path, stat.size);
 }
@@ -69,7 +70,7 @@ async function checkKeyFile(file: FileHandle, path: string, othersMask: number):
 function wrongSize(path: string, bytes: number): PredastoreError {
   if (bytes === 0) {
     const mend = 'Copy it from another node; only for a new cluster, remove the file and start again.';
-    return unusable(path, 'the encryption key is empty, as an interrupted start leaves it', mend);
+    return unusable(path, 'the encryption key is empty, probably after an interrupted first start', mend);
   }
   const mend = 'It is raw bytes, without base64 and without a line end; `predastore keygen FILE` writes one.';
   return unusable(path, `the encryption key must be exactly ${MASTER_KEY_BYTES} bytes, got ${bytes}`, mend);
@@ -83,7 +84,7 @@ export async function createMasterKey(path: string, random: Random): Promise<voi
     if (systemCodeOf(error) === 'EEXIST') {
       throw unusable(
         path,
-        'there is a file already',
+        'the file already exists',
         'A key is never overwritten: what it encrypted would be lost.',
       );
     }

@@ -1,4 +1,5 @@
-// MD5 of large bodies on a thread of the native core, several at once: a third of what the thread of JavaScript did for a write.
+// Computes the MD5 of large bodies on a thread of the native core, several bodies at once. On the JavaScript
+// thread, MD5 took a third of the CPU time of a write.
 
 import { present } from '../core/assert.ts';
 import { nativeCore, type Md5, type Md5Thread, type NativeCore } from '../native/addon.ts';

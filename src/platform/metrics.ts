@@ -1,5 +1,5 @@
-// Counters, gauges and histograms, as rooms ask for them by name. What keeps them is prometheus.ts, which
-// clients do not load.
+// The interfaces for counters, gauges and histograms. They are separate from their implementation,
+// prometheus.ts, so that the client library does not load it.
 
 export type Labels = Readonly<Record<string, string>>;
 

@@ -1,4 +1,5 @@
-// Small files that must be whole or absent, and private where they hold a secret.
+// Creates and replaces small files durably, with a given mode. `replaceFile` is atomic: it writes a temporary
+// file, syncs it and renames it.
 
 import { randomUUID } from 'node:crypto';
 import { open, rename, rm } from 'node:fs/promises';

@@ -1,11 +1,12 @@
-// Whether this process has room for more work: event loop, memory and file descriptors, watched, and said in
-// one word.
+// Detects overload of this process from event-loop lag, memory, heap and file descriptors, for load shedding.
 //
-// Measures and judges only: the queues that admit work ask for the reason. Operators are always answered.
+// This module only measures. The admission queues read the result and reject requests, except admin requests.
+//
 // Invariants:
-//   1. One stall is no pressure, however long: the event loop must be late in every tick of LOOP_WINDOW_MS,
-//      and in at least LATE_TICKS_MIN ticks.
-//   2. Pressure ends below a lower mark than it begins at, so that admission does not flutter.
+//   1. A single stall is not overload, however long it is. The event loop must be late in every tick of
+//      LOOP_WINDOW_MS, and in at least LATE_TICKS_MIN ticks.
+//   2. Memory, heap and descriptor pressure end at a lower threshold than they begin at (hysteresis), so that
+//      admission does not flap.
 
 import type { Clock, Timer } from './clock.ts';
 import type { Logger } from './log.ts';
@@ -61,7 +62,7 @@ export class PressureWatch {
     this.#options = options;
     this.#gauge = options.metrics.gauge(
       'predastore_pressure',
-      '1 while the node refuses work because of what is named: 503 SlowDown',
+      '1 while the node rejects requests with 503 SlowDown because this resource is exhausted',
       ['kind'],
     );
     for (const kind of KINDS) this.#gauge.set(0, { kind });
@@ -117,6 +118,6 @@ export class PressureWatch {
     else this.#pressed.delete(kind);
     this.#gauge.set(isPressed ? 1 : 0, { kind });
     if (isPressed) logger.error('under pressure: requests are refused', { kind, ...this.#options.read() });
-    else logger.warn('the pressure is over: requests are taken', { kind });
+    else logger.warn('the pressure is over: requests are accepted again', { kind });
   }
 }

@@ -1,5 +1,6 @@
-// What this process uses of what it may: memory, heap, descriptors, processors. Linux says it in /proc;
-// elsewhere descriptors and processors are not known.
+// Reads the resource usage and limits of this process (memory, heap, file descriptors) and the CPU
+// utilization of the machine. Descriptors and CPU utilization come from /proc and are reported as zero on
+// other systems.
 
 import { readFileSync, readdirSync } from 'node:fs';
 import { totalmem } from 'node:os';

@@ -1,4 +1,5 @@
-// Chance as a dependency, so that a run can be replayed from its seed.
+// The Random interface, through which other modules get random values so that a test run can be replayed from
+// its seed.
 
 import { randomBytes } from 'node:crypto';
 import { openSync, readSync } from 'node:fs';

@@ -1,6 +1,8 @@
-// The socket of a client whose TLS ends in the native core. It is read as any other; what is written goes to the core in memory.
+// The socket of a client whose TLS is terminated by the native core. Reads work as on any socket. Writes pass
+// their buffers to the core in memory instead of through the descriptor.
 //
-// Invariant: a write is reported done only when the core reads its bytes no more, also when the socket was destroyed meanwhile.
+// Invariant: a write completes only when the core no longer reads its buffer, even if the socket was
+// destroyed in the meantime.
 
 import { Socket } from 'node:net';
 import { FrontWrite } from '../native/addon.ts';
@@ -9,7 +11,7 @@ import { FrontWrite } from '../native/addon.ts';
 export interface FrontLine {
   /** One of FrontWrite. */
   write(head: Uint8Array, body: Uint8Array): number;
-  /** After a write that was lent. */
+  /** Registers the callback for a write that returned LENT: the core still reads its buffers. */
   whenWritten(lender: (isSent: boolean) => void): void;
 }
 

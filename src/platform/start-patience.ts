@@ -1,10 +1,11 @@
-// Steps of a start that need the cluster: the others may be starting too.
+// Retries the startup steps that need the cluster, because the other nodes may be starting too.
 //
 // Invariants:
-//   1. No node gives up because others need long: NATS servers read all their streams before they answer, and
-//      a node that ended meanwhile would take its own server with it, which then begins anew.
-//   2. What the cluster does say gets a minute to change (a stream may just be about to be restored); then it
-//      is taken at its word.
+//   1. A step that gets no answer is retried without a time limit. A NATS server reads all its streams before
+//      it answers, and a node that gave up would stop its own server, which would then have to read them
+//      again.
+//   2. Any other retryable error is retried for a minute, because a stream may be about to be restored. After
+//      that the step fails.
 
 import { isPredastoreError, messageOf, type ErrorCode } from '../core/errors.ts';
 import type { Clock } from './clock.ts';
@@ -17,7 +18,7 @@ const RETRY_MAX_MS = 250;
 const NOTICE_INTERVAL_MS = 10_000;
 const UNANSWERED: readonly ErrorCode[] = ['metadata-unavailable', 'peer-unreachable', 'peer-stalled'];
 
-/** What a failure says: no answer yet; an answer that may change; one that will not. */
+/** The kind of a failure: no answer, an error that may be temporary, or a permanent error. */
 export type Word = 'unanswered' | 'doubtful' | 'last';
 
 export interface Waiting {
@@ -32,7 +33,7 @@ export function wordOf(error: unknown): Word {
   return UNANSWERED.includes(error.code) ? 'unanswered' : 'doubtful';
 }
 
-/** Does `work` again while it fails in a way that may pass; `what` names it in the log, now and then. */
+/** Retries `work` while its failure may be temporary. `what` names the step in periodic log messages. */
 export async function withStartPatience<T>(
   { clock, random, log, doubtMs = DOUBT_MS }: Waiting,
   what: string,

@@ -3,12 +3,12 @@
 
 import type { Logger } from './log.ts';
 
-/** Watches work that runs beside its starter; `what` names it in the log when it fails. */
+/** Logs a failure of background work; `what` names the work in the message. */
 export function supervise(work: Promise<unknown>, logger: Logger, what: string): void {
   work.catch((error: unknown) => logger.error(`${what} failed`, { error }));
 }
 
-/** Lets go of a promise whose failure is already reported elsewhere, or cannot matter; `_why` says which. */
+/** Ignores a promise whose failure is reported elsewhere or is irrelevant; `_why` documents which. */
 export function settled(work: Promise<unknown>, _why: string): void {
   work.then(
     () => undefined,

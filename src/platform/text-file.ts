@@ -1,4 +1,5 @@
-// Files with text that people write: configurations, secrets, tokens, seeds. All of them are read here.
+// Reads text files that operators write (configuration, secrets, tokens, seeds), and checks their size,
+// encoding and permissions.
 
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
 import { PredastoreError, isPredastoreError, messageOf } from '../core/errors.ts';
@@ -32,7 +33,7 @@ export function openTextFile(path: string, { what, limitBytes }: TextFileKind): 
     try {
       const { mode, size } = fstatSync(descriptor);
       if (size > limitBytes) {
-        throw unusable(path, `the ${what} is larger than ${limitBytes} bytes`, 'Name another file.');
+        throw unusable(path, `the ${what} is larger than ${limitBytes} bytes`, 'Check that the path names the right file.');
       }
       const bytes = readFileSync(descriptor);
       return { bytes, decoded: decodeText(bytes), mode };

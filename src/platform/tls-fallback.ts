@@ -1,5 +1,5 @@
-// Ends TLS with Node.js for the connections that the native core hands over, because rustls does not support
-// their ClientHello or our certificate.
+// Terminates TLS in Node.js for the connections that the native core hands over because rustls does not
+// support the ClientHello or the server's certificate.
 
 import { Socket } from 'node:net';
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';

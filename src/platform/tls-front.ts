@@ -1,7 +1,8 @@
-// TLS ended by threads of the native core, beside the one of JavaScript: every client arrives as a plain socket.
+// A TLS listener that terminates TLS on threads of the native core, off the JavaScript thread. The HTTP
+// server receives each client as a plaintext socket.
 //
-// Clients and certificates that rustls does not support are passed to Node.js (tls-fallback.ts). Where there is
-// no core, the caller has Node.js end TLS.
+// Clients and certificates that rustls does not support are passed to Node.js (tls-fallback.ts). Without the
+// native core, the caller uses a TLS server of Node.js instead.
 
 import { lookup } from 'node:dns/promises';
 import type { Server, Socket } from 'node:net';
@@ -53,7 +54,7 @@ export class TlsFront {
   readonly #front: Front;
   readonly #options: FrontOptions;
   readonly #fallback: TlsFallback;
-  /** By line: who waits for what it has lent. */
+  /** The callbacks of pending writes, by connection. */
   readonly #lenders = new Map<number, (isSent: boolean) => void>();
   /** Why the core rejected the current certificate; logged once. */
   #rejection = '';
@@ -145,7 +146,7 @@ export class TlsFront {
       if (reason === this.#rejection) return;
       this.#rejection = reason;
       this.#options.logger.info(
-        'Node.js ends TLS, which is slower: the native core rejects the certificate',
+        'Node.js terminates TLS, which is slower: the native core rejects the certificate',
         {
           reason,
           remedy: 'use an X.509 version 3 certificate with an RSA, P-256, P-384 or Ed25519 key',

@@ -1,5 +1,5 @@
-// Spans of one request on its way through gateway, NATS and shards, as rooms record them. Without a tracer
-// nothing is recorded, and nothing is spent.
+// The interface for tracing a request through the gateway, NATS and the shard servers. The tracer is
+// optional, so tracing costs nothing when it is off.
 
 export type SpanAttributes = Readonly<Record<string, string | number>>;
 

@@ -1,8 +1,8 @@
-// The certificate authorities for connections to external servers, where none were named: those of Node.js,
-// of the system, and of the variables by which operators add their own.
+// Collects the default CA certificates for connections to external servers: those built into Node.js, those
+// of the system trust store, and those named by NODE_EXTRA_CA_CERTS and SSL_CERT_FILE.
 //
-// Node.js by itself knows only the list it was built with. A private authority that an installer put into the
-// trust store of the machine, as Spinifex's does, would be unknown.
+// By default Node.js trusts only its built-in list. It would reject a private CA that an installer, such as
+// Spinifex's, added to the system trust store.
 
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
