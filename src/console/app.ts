@@ -1,4 +1,4 @@
-// What the parts of the page share.
+// The state and navigation that all views of the console share.
 
 import type { ClusterWatch } from './cluster-watch.ts';
 import type { Session } from './session.ts';

@@ -1,4 +1,4 @@
-// The Buckets tab: which there are, and a new one.
+// The Buckets tab, which lists and creates buckets.
 
 import { addressOf, type App } from './app.ts';
 import { attempt, later, openDialog } from './dialog.ts';

@@ -1,4 +1,4 @@
-// A line over the last hour, as SVG.
+// Draws a line chart of the last hour as SVG.
 
 import { h, svg } from './dom.ts';
 

@@ -1,4 +1,5 @@
-// The Cluster tab: a sentence, what asks for attention, the nodes, and what moves between them.
+// The Cluster tab, which shows the health verdict, warnings, the nodes, and the progress of repair and
+// rebalancing.
 
 import type { App } from './app.ts';
 import type { ClusterWatch } from './cluster-watch.ts';

@@ -1,4 +1,5 @@
-// Looks at the nodes again and again while the page is seen. The last hour comes from them: they remember it.
+// Polls the nodes while the page is visible. The nodes keep the last hour of traffic, so the page fetches
+// that history instead of recording it.
 
 import type { Hour } from './last-hour.ts';
 import type { Health, SeenNode } from './outlook.ts';

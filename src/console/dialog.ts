@@ -1,4 +1,4 @@
-// Questions and notes over the page.
+// Modal dialogs and notifications.
 
 import { button, fill, h, type Child } from './dom.ts';
 import { wordsOf } from './session.ts';

@@ -1,4 +1,5 @@
-// Nodes of the page. Text becomes text: nothing here, and nothing else in this room, reads markup.
+// Builds DOM elements. Strings always become text nodes: no code in the console parses them as HTML, which
+// prevents cross-site scripting.
 
 type Handler = (event: Event) => void;
 export type Child = Node | string | undefined | readonly Child[];

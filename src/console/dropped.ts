@@ -1,4 +1,5 @@
-// Files that are dropped on the page or chosen, those in folders with their paths.
+// Collects the files that a user drops on the page or selects. Files inside folders keep their relative
+// paths.
 
 export interface NamedFile {
   readonly path: string;

@@ -1,4 +1,4 @@
-// Numbers and times as people read them, in the language of their browser.
+// Formats numbers and times in the locale of the browser.
 
 const UNITS = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
 

@@ -1,4 +1,4 @@
-// The Keys tab: access keys made while the cluster runs.
+// The Keys tab, which manages the access keys that are created at run time.
 
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { App } from './app.ts';

@@ -1,4 +1,4 @@
-// Speed and errors of the last hour, as the nodes remember them.
+// Charts the throughput, latency, errors and repairs that the nodes recorded in the last hour.
 
 import type { ReplyOf } from '../contracts/operations.ts';
 import { chart, highestOf, type Series } from './chart.ts';

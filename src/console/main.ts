@@ -1,4 +1,4 @@
-// The page: signing in, the tabs, and which of them is shown.
+// The entry point of the console: the sign-in form, the tabs, and routing between them.
 
 import { partsOf, type App } from './app.ts';
 import { bucketsView } from './buckets-view.ts';

@@ -1,6 +1,7 @@
-// One object: a look at it, taking it along, a link for others, its versions.
+// The dialog for one object: preview, download, presigned link and versions.
 //
-// Invariant: nothing of an object runs. Text is shown as text, pictures by an <img> with a type of our choice.
+// Invariant: the content of an object is never executed. Text is shown as text, and an image is shown in an
+// <img> element with a media type that the console chooses.
 
 import type { App } from './app.ts';
 import { ask, attempt, copyable, later, note, openDialog, type Dialog } from './dialog.ts';

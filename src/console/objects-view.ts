@@ -1,4 +1,5 @@
-// What is in a bucket: folders and objects, found by the beginning of their names; uploads fall into it.
+// The object browser of a bucket. It lists folders and objects, searches by prefix, and accepts dropped files
+// for upload.
 
 import { addressOf, type App } from './app.ts';
 import { ask, attempt, note } from './dialog.ts';

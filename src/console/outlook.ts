@@ -1,4 +1,5 @@
-// What the Cluster tab knows of the nodes, and how it shows the health verdict of `s3.admin.health`.
+// The data model of the Cluster tab: the state of each node, and the presentation of the health verdict from
+// `s3.admin.health`.
 
 import type { ReplyOf } from '../contracts/operations.ts';
 

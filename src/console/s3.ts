@@ -1,4 +1,4 @@
-// The operations of S3 that the page uses, as functions.
+// The S3 operations that the console uses.
 
 import type { ReplyOf } from '../contracts/operations.ts';
 import type { Session } from './session.ts';

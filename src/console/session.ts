@@ -1,7 +1,7 @@
-// Who uses the page, and the way every request of theirs takes.
+// Holds the credentials of the signed-in user, and signs and sends every request.
 //
-// Invariant: the secret lies in the memory of this module's one session and nowhere else. Objects are served
-// from the same origin, so only their sandbox would protect what the browser stores for the page.
+// Invariant: the secret key is kept only in the memory of the session, never in browser storage. Objects are
+// served from the same origin as the console, so only their sandbox would protect that storage.
 
 import type { OperationName, ReplyOf, RequestOf } from '../contracts/operations.ts';
 import { base64, bytesOf, digestOf, hex } from './sha256.ts';

@@ -1,4 +1,4 @@
-// What is set on a bucket, to read and to change; long settings as the document that S3 has for them.
+// Shows and edits the settings of a bucket. Complex settings are edited as their S3 document.
 
 import { addressOf, type App } from './app.ts';
 import { ask, attempt, later, note } from './dialog.ts';

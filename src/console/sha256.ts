@@ -1,5 +1,5 @@
-// SHA-256 and its HMAC. Browsers have them for pages of HTTPS and localhost only, and this page is also served
-// over plain HTTP. FIPS 180-4 and RFC 2104.
+// SHA-256 (FIPS 180-4) and HMAC (RFC 2104). Browsers provide them only to pages on HTTPS or localhost, and
+// the console is also served over plain HTTP.
 
 const BLOCK_BYTES = 64;
 const PRIMES = firstPrimes(64);

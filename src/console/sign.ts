@@ -1,4 +1,4 @@
-// Signature Version 4 of requests and links, made in the browser.
+// Signs requests and presigned URLs with Signature Version 4 in the browser.
 
 import { bytesOf, hex, hmac, sha256 } from './sha256.ts';
 

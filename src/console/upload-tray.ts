@@ -1,4 +1,4 @@
-// The uploads of this page, at its lower edge: how far each is, stopping it, going on.
+// The tray at the bottom of the page, which shows the progress of uploads and stops or resumes them.
 
 import { attempt } from './dialog.ts';
 import { button, fill, h, type Child } from './dom.ts';

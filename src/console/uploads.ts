@@ -1,7 +1,7 @@
-// Files on their way into the store: whole, or in parts that can be broken off and gone on with.
+// Uploads a file, either in one request or as a resumable multipart upload.
 //
-// Nothing about an upload is kept in the browser. Going on, also after the page was closed, asks the store
-// which parts it has, and believes those whose SHA-256 is that of the file.
+// The browser stores nothing about an upload. To resume one, even after the page was closed, the console
+// lists the stored parts and skips those whose SHA-256 matches the file.
 
 import { abortUpload, beginUpload, completeUpload, listParts, listUploads } from './s3.ts';
 import type { Place, StoredPart } from './s3.ts';

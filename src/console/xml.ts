@@ -1,4 +1,4 @@
-// Documents of S3: read as data, written with their text escaped.
+// Parses S3 XML documents, and builds them with their text escaped.
 
 interface TextPolicy {
   createHTML(text: string): string;
