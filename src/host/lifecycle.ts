@@ -1,9 +1,10 @@
-// The parts of a process in the order they were started, so that they can be stopped in the reverse one.
+// Records the components of a process in startup order, and shuts them down in reverse order.
 //
 // Invariants:
-//   1. A part is stopped before everything it was built on.
-//   2. Stopping ends within its bound; a part that hangs or fails does not keep the others from being stopped. One that knows
-//      better than a duration when it hangs (`patient`) takes the time it needs, and takes it from nobody.
+//   1. A component is stopped before the components that it depends on.
+//   2. Shutdown has a deadline, and a component that hangs or fails does not keep the others from stopping. A
+//      component that detects its own hangs (`patient`) is exempt, and its time does not count against the
+//      deadline.
 
 import { PredastoreError } from '../core/errors.ts';
 import { within, type Clock, type TimeoutClock } from '../platform/clock.ts';

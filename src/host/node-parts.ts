@@ -1,6 +1,5 @@
-// The parts of a node that talk to the cluster, built and started in order: bus, metadata, shards, service, gateway.
-//
-// Owns: the order, and nothing of what the parts do.
+// Builds and starts the components of a node that talk to the cluster, in dependency order: bus, metadata,
+// shards, service, gateway. This module contains only wiring.
 
 import { withLoggedExpiry, withLoggedReads } from '../access-log/internal-accesses.ts';
 import { loggedByNodes } from '../access-log/service-calls.ts';

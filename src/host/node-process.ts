@@ -1,4 +1,5 @@
-// What one `s3d` runs: its node, and the further blob nodes of the same `[[host]]`, each with a data directory of its own.
+// Starts the nodes of one `s3d` process: its main node and any further blob nodes of the same `[[host]]`.
+// Each has its own data directory.
 
 import { createMetrics } from '../platform/prometheus.ts';
 import { dataDirectoryOf } from './data/data-directory.ts';

@@ -1,4 +1,5 @@
-// What an operator should know about the Node.js that runs a node: that it is slow at what every shard needs, or past its end. And what it has to be told.
+// Warns about Node.js releases that encrypt slowly or have reached end of life, and selects the V8 flags that
+// a release needs.
 
 /** The last day with security fixes, as Node.js announces it. */
 const LAST_DAYS: Readonly<Record<number, string>> = {

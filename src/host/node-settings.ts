@@ -1,4 +1,4 @@
-// What one process is told: the shared configuration, which node it is, and where its own files are.
+// The inputs of a node: the shared configuration, its identity, its file paths and its runtime dependencies.
 
 import type { Config, NodeConfig } from '../config/config.ts';
 import type { Clock } from '../platform/clock.ts';

@@ -1,7 +1,7 @@
-// One process of the cluster: what it stands on (keys, data directory, certificate, NATS server), then its parts (node-parts.ts). All is
-// drained in the reverse order.
+// Starts one node: first its prerequisites (keys, data directory, certificate, NATS server), then its
+// components (node-parts.ts). A graceful shutdown stops them in reverse order.
 //
-// Owns: the order, and nothing of what the parts do. Refuses: flags, environment and signals (src/bin).
+// This module contains only wiring. Flags, environment variables and signals are handled in src/bin.
 
 import { natsNodes } from '../config/config.ts';
 import { loadMasterKey } from '../platform/master-key.ts';

@@ -1,4 +1,5 @@
-// Whether a disk has the room that a start takes: asked before anything is written, because LMDB may crash half-way on a full one.
+// Checks that the disks have enough free space for a node to start. The check runs before anything is
+// written, because LMDB may crash midway on a full disk.
 
 import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';

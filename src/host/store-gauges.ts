@@ -1,4 +1,4 @@
-// What the shard store holds, as gauges that are brought up to date at a gentle pace.
+// Periodically publishes the size and free space of the shard store as gauges.
 
 import { messageOf } from '../core/errors.ts';
 import type { ShardStore } from '../segments/shard-store.ts';

@@ -1,4 +1,4 @@
-// Which Predastore this is.
+// Locates the package directory and reads the Predastore version.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,4 +1,5 @@
-// Where the certificates of the S3 endpoint lie: known without the library that makes them.
+// The paths of the S3 endpoint's certificate files. They have their own module so that callers need not load
+// the X.509 library.
 
 import { join } from 'node:path';
 

@@ -1,10 +1,12 @@
-// The certificate of an S3 endpoint that was given none, in a directory: made, and made anew when its names, its time or who signs it ask
-// for that.
+// Issues the certificate of an S3 endpoint for which the operator supplied none. The certificate is reissued
+// when a name is missing, it is outside its validity or about to expire, or its issuer has changed.
 //
-// The authority is that of the cluster (s3-authority.ts). Older directories have one of their own, which clients have installed: it goes
-// on signing, and the cluster's authority vouches for it in the chain that the endpoint shows, so that clients may trust either.
+// The issuer is the cluster CA (s3-authority.ts). A directory from an earlier version has its own CA, which
+// clients have installed. That CA continues to sign, and the served chain includes a cross-certificate from
+// the cluster CA, so that clients may trust either one.
+//
 // Invariants:
-//   1. An authority that clients may have installed is not replaced while it can be used.
+//   1. A CA that clients may have installed is not replaced while it is usable.
 //   2. Private keys are written with mode 0600.
 
 import 'reflect-metadata';

@@ -1,11 +1,13 @@
-// Certificates of the embedded NATS servers: an authority that every holder of the cluster's key has without asking anybody,
-// and a certificate that a server gets from it anew at every start.
+// The CA and the TLS certificates of the embedded NATS servers. A server gets a new certificate at every
+// start.
 //
-// The authority's key is derived from the cluster's key, like the NKEYs of the logins, so that nothing has to be generated
-// first, carried to other machines, or renewed. Whoever has it could derive every login as well.
+// The CA key is derived from the cluster key, like the NKEYs of the NATS users, so that operators have
+// nothing to generate, distribute or renew. This exposes nothing more: the cluster key already yields every
+// login.
+//
 // Invariants:
-//   1. The same cluster key gives the same authority, byte for byte, for ever: clients keep it in a file.
-//   2. A certificate is for the addresses of its server, and its key never leaves the server's directory.
+//   1. The same cluster key always yields the same CA certificate, byte for byte, because clients store it.
+//   2. A certificate names the addresses of its server, and its key never leaves the server's directory.
 
 import 'reflect-metadata';
 import { createPrivateKey, createPublicKey, webcrypto } from 'node:crypto';

@@ -1,7 +1,9 @@
-// The authority behind the S3 certificates that nodes make for themselves: one for a cluster, which every holder of the cluster's key
-// has without asking anybody, as with NATS (nats-certificates.ts). P-256, because browsers and older TLS libraries refuse ed25519.
+// The cluster CA, which signs the S3 certificates that nodes issue for themselves. Its key is derived from
+// the cluster key, like that of the NATS CA (nats-certificates.ts). It uses P-256, because browsers and older
+// TLS libraries reject Ed25519.
 //
-// Invariant: the same cluster key gives the same certificate, byte for byte, for ever: clients keep it, and compare fingerprints.
+// Invariant: the same cluster key always yields the same CA certificate, byte for byte, because clients store
+// it and compare fingerprints.
 
 import 'reflect-metadata';
 import { createHash, createPrivateKey, createPublicKey, webcrypto, type KeyObject } from 'node:crypto';

@@ -1,9 +1,11 @@
-// The certificate that the S3 listeners of this node show, the operator's or one of our own making, and its successors: they are taken
-// while the node runs.
+// Holds the TLS certificate that this node's S3 listeners serve, whether the operator supplied it or the node
+// issued it, and reloads it without a restart.
 //
-// Files are read again and again and compared by their bytes, because no watch of the kernel follows what tools do to them: certbot turns
-// a symbolic link, others rename a folder, a network file system tells nothing.
-// Invariant: what is shown is a certificate with its key. Files that do not fit each other, or are gone, change nothing and are logged.
+// The files are polled and compared by content, because a file watch misses common updates: certbot replaces
+// a symbolic link, other tools rename a directory, and a network file system sends no events.
+//
+// Invariant: the served certificate always matches its key. If the files are missing or do not match, the
+// node logs a warning and keeps the current certificate.
 
 import { X509Certificate } from 'node:crypto';
 import { open } from 'node:fs/promises';

@@ -1,6 +1,7 @@
-// Access keys made, limited and revoked while the cluster runs: what operators say, checked and written to the metadata.
+// Creates, lists, restricts and revokes access keys at run time. It validates an operator's request and
+// writes the result to the metadata.
 //
-// Invariant: a secret leaves this file sealed, or once to whoever asked for the key.
+// Invariant: a secret key leaves this module only encrypted, except once in the reply to its creation.
 
 import { parseIdentityPolicy, PolicyProblem } from '../../auth/policy/document.ts';
 import { policyWithScope, scopeOf } from '../../auth/policy/key-scope.ts';

@@ -1,4 +1,5 @@
-// Where a node finds the records of access keys: in its view of the metadata, or, without one, at the leader of their stream.
+// Looks up the records of access keys. A node reads its metadata view. A gateway without a view asks the
+// leader of the metadata stream and caches the result briefly.
 
 import type { AccessKeyRecords } from '../../auth/access-keys.ts';
 import type { KvReader } from '../../bus/kv-reader.ts';

@@ -1,6 +1,8 @@
-// The ring that is in force: that of the metadata once there is one, that of the configuration until then.
+// Tracks the current placement ring: the ring in the metadata if there is one, otherwise the ring of the
+// configuration file.
 //
-// Invariant: a change is in force on this node as soon as its view was given it; new writes use it at once.
+// Invariant: a ring change takes effect on this node as soon as its view receives it, and new writes use it
+// at once.
 
 import type { RingMember, RingRecord } from '../../contracts/records.ts';
 import { storageNodes, type Config } from '../../config/config.ts';

@@ -1,6 +1,7 @@
-// A node that stops says so. UDP tells nobody that it is gone: the others would dial it, and hold up every write meanwhile.
+// Announces the shutdown of a node over NATS. UDP gives peers no sign that a node is gone, so they would
+// redial it and delay every write meanwhile.
 //
-// A farewell is a hint. One that is lost costs that wait, and a probe corrects one that comes late.
+// The notice is only a hint. A lost notice costs that delay, and a probe corrects the effect of a late one.
 
 import type { BusConnection } from '../../bus/connection.ts';
 import { nodeId, type NodeId } from '../../core/ids.ts';

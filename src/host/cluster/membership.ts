@@ -1,8 +1,9 @@
-// Who is in the cluster: the configuration says where nodes are, the members' own records say which key each has, and where
-// those are that joined after the file was written.
+// Resolves the address and public key of each storage node. Addresses come from the configuration file, or
+// from the member record for a node that the file does not list. Keys come from the member records, unless
+// the file pins them.
 //
-// Invariant: a key is known from the configuration (`peer_id`) or from a record that only holders of the cluster's NATS
-// credentials can write; every other identity is a stranger.
+// Invariant: a key is trusted only if the configuration pins it (`peer_id`) or it is in a member record,
+// which only holders of the cluster's NATS credentials can write. No other peer is a member.
 
 import { storageNodes, type Config, type StorageNode } from '../../config/config.ts';
 import { PredastoreError } from '../../core/errors.ts';

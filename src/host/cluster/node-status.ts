@@ -1,4 +1,5 @@
-// How this node is: for `s3.admin.status`, whose field names are the status contract of Spinifex, and for probes.
+// Reports the status and readiness of this node, for `s3.admin.status` and for health checks. The field names
+// of the status are a contract with Spinifex.
 
 import type { Bus } from '../../bus/connection.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';

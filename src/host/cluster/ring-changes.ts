@@ -1,10 +1,13 @@
-// Nodes join, drain, leave and come back with another key: what an operator says, checked and written by compare-and-set.
+// Adds, drains and removes nodes, and lets a node rejoin with a new key. It validates an operator's request
+// and writes the new ring by compare-and-set.
 //
 // Invariants:
 //   1. A ring that is written has at least K + M active nodes.
-//   2. A node is removed only when no record names it, or by force when it is gone for good; then its shards are rebuilt elsewhere.
-//   3. Of two changes at once one fails, and says so.
-//   4. The count that permits a removal begins when the node can no longer record a move to itself (maintenance/shard-mender.ts).
+//   2. A node is removed only when no record refers to it, or by force when it is permanently lost. Its
+//      shards are then rebuilt on other nodes.
+//   3. Of two concurrent changes, one fails with an error.
+//   4. The shard count that permits a removal starts only when the node can no longer record a move to itself
+//      (maintenance/shard-mender.ts).
 
 import { messageOf } from '../../core/errors.ts';
 import { nodeId, type NodeId } from '../../core/ids.ts';

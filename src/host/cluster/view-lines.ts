@@ -1,9 +1,11 @@
-// Carries a view from node to node over the shard transport. Through NATS it costs two or three times the CPU, and commits wait behind its pieces.
+// Transfers a metadata view between nodes over the shard transport. A transfer through NATS costs two to
+// three times the CPU, and commits queue behind its chunks.
 //
-// A node without a view knows no members, and with an empty disk it is none. So it comes as a guest, with a key for this one fetch, which it
-// has named over NATS, where only nodes may ask.
+// A node without a view knows no members, and a node with an empty disk is not a member itself. The receiver
+// therefore connects as a guest: it authenticates with a one-time key that it has announced over NATS, on a
+// subject that only nodes may use.
 //
-// Invariant: a guest gets pieces of a view and nothing else, and only as long as that view is handed over.
+// Invariant: a guest can read only chunks of a view, and only while that view is being transferred.
 
 import { storageNodes, type Config } from '../../config/config.ts';
 import { bodyBuffers } from '../../core/buffer-pool.ts';

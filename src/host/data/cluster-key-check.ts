@@ -1,10 +1,13 @@
-// Whether the other nodes have our cluster key, asked of their NATS servers while this node starts.
+// Detects at startup that other nodes have a different cluster key.
 //
-// Nodes with different keys never find each other, and JetStream has no more to say of it than that it is not available yet. So a
-// node that waits tries its own login at the others: who refuses it has another key.
+// Nodes with different keys never form a cluster, and JetStream reports only that it is not available yet. A
+// waiting node therefore tries its own login on the other NATS servers. A server that rejects the login has a
+// different key.
+//
 // Invariants:
-//   1. A node ends only when those who refuse it leave too few for a quorum; else it says whom it misses, and goes on.
-//   2. Silence is no proof: a server that is down, or behind a firewall, has refused nothing.
+//   1. Startup fails only if the servers that reject the login leave too few for a quorum. Otherwise the node
+//      logs them and keeps waiting.
+//   2. A server that does not answer, because it is down or behind a firewall, does not count as a mismatch.
 
 import { deriveNkey } from '../../bus/nkey.ts';
 import { probeLogin } from '../../bus/login-probe.ts';

@@ -1,8 +1,8 @@
-// The directory of one node: what lies where, and who may use it.
+// Defines the layout of a node's data directory and claims the directory for one process.
 //
 // Invariants:
-//   1. One process per data directory: a second one is refused while the first lives.
-//   2. Nobody but the owner may look inside.
+//   1. Only one process uses a data directory. A second one is rejected while the first is running.
+//   2. The directory is created with mode 0700, and one that belongs to another user is rejected.
 
 import { existsSync } from 'node:fs';
 import { lstat, mkdir, rm } from 'node:fs/promises';

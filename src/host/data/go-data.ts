@@ -1,6 +1,7 @@
-// Data of the Go Predastore, which this version cannot read.
+// Detects data of the Go Predastore, which this version cannot read.
 //
-// A node that came up empty beside it would look as if everything were lost, and take new writes that make the way back harder.
+// A node that started empty next to such data would look as if everything were lost, and would accept new
+// writes that make a rollback harder.
 
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';

@@ -1,11 +1,12 @@
-// The secrets a node reads from key files, and forgets once its parts have what they derive from them.
+// Loads a node's keys from their files, and zeroes them once the components have derived their own secrets.
 //
-// The encryption key wraps the data keys of this node's store. The logins of the embedded NATS servers, on which all nodes have to
-// agree at every moment, come from the cluster key: the same file unless the encryption key has been changed since.
+// The encryption key wraps the data keys of this node's store. The logins of the embedded NATS servers, on
+// which all nodes must always agree, are derived from the cluster key. By default both keys come from the
+// same file; they differ once the encryption key has been rotated.
 //
-// Spinifex makes an encryption key of its own on every machine, and one key that all machines share: that of `[iam]`. Where its file is
-// used, the cluster key is the shared one. A directory that an earlier version began keeps the encryption key, because the logins that
-// were derived from it are in other people's hands.
+// Spinifex generates a separate encryption key on every machine, and one key that all machines share, that of
+// `[iam]`. With a Spinifex configuration file, the shared key is the cluster key. A data directory created by
+// an earlier version keeps using the encryption key, because clients hold logins derived from it.
 
 import { existsSync } from 'node:fs';
 import type { Config } from '../../config/config.ts';

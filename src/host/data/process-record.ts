@@ -1,8 +1,8 @@
-// Which process we started, written down so that a later one can find it again and stop exactly that one.
+// Records a process in a PID file, so that a later process can find and stop exactly that one.
 //
 // Invariants:
-//   1. A process is signalled only when its start time is the recorded one: a reused pid is never hit.
-//   2. Where start times cannot be read (no /proc) nothing is taken for ours.
+//   1. A process is signalled only if its start time matches the record, which guards against PID reuse.
+//   2. Where start times cannot be read (no /proc), no process matches a record.
 
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';

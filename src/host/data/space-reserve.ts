@@ -1,12 +1,14 @@
-// Room kept back on every file system of a node, for the start on a disk that something else filled to its last byte.
+// Reserves disk space on every file system of a node, so that the node can start after another program has
+// filled the disk.
 //
-// A start needs a few blocks: the record of the process, a new state file, pages of LMDB. A node that cannot start cannot
-// delete anything either, so nobody could make room through it.
+// A start needs a few blocks for the process record, a new state file and LMDB pages. A node that cannot
+// start cannot delete objects either, so an operator could not free space through it.
 //
 // Invariants:
-//   1. One file of RESERVE_BYTES on each file system under the node's directories, never more.
-//   2. It is given up only before a start that would fail without, and made again only when there is plenty of room.
-//   3. Without it everything works as before: no failure to make or keep it is a failure of the node.
+//   1. Each file system under the node's directories has at most one reserve file of RESERVE_BYTES.
+//   2. The reserve is released only before a start that might otherwise fail, and is recreated only when
+//      there is ample free space.
+//   3. The reserve is optional. A failure to create or release it is logged and does not stop the node.
 
 import { randomFillSync } from 'node:crypto';
 import { stat } from 'node:fs/promises';

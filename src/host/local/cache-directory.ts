@@ -1,7 +1,7 @@
-// Where a fetched nats-server is kept: the first place that we may write.
+// Chooses the directory for a downloaded nats-server: the first candidate that is writable.
 //
-// A checkout keeps it inside, for its tests too. An installed package may belong to somebody else, so there it is the cache of
-// the user, and for a service without a home the folder of the data.
+// A Git checkout uses its own `.cache`, which the tests share. An installed package may belong to another
+// user, so it uses the user's cache directory. A service without a home directory uses the data directory.
 
 import { access, constants, mkdir } from 'node:fs/promises';
 import { existsSync } from 'node:fs';

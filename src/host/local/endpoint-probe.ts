@@ -1,4 +1,4 @@
-// Looking at a node's S3 endpoint from outside, as a client or a load balancer does.
+// Probes a node's S3 endpoint from outside, as a client or the health check of a load balancer does.
 
 import { request, type RequestOptions } from 'node:https';
 import { request as plainRequest } from 'node:http';

@@ -1,4 +1,4 @@
-// Whether a node can listen where it is told to: asked before anything of it is written or started.
+// Checks that a node can bind all of its listen addresses, before the node writes or starts anything.
 
 import { createSocket } from 'node:dgram';
 import { createServer, isIPv6 } from 'node:net';

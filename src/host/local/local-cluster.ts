@@ -1,10 +1,11 @@
-// A whole cluster on this machine, as separate processes: for development, for scripts and for tests.
+// Runs a whole cluster as separate processes on this machine, for development, scripts and tests.
 //
-// Owns: one directory with everything of the cluster. `logs/`, `run/` (which processes are ours), `certs/`,
-// `encryption.key`, `node-<id>/`.
+// One directory holds the cluster: `logs/`, `run/` (the process records), `certs/`, `encryption.key` and
+// `node-<id>/`.
+//
 // Invariants:
-//   1. Processes are stopped by their records, never by name; a process of somebody else is never hit.
-//   2. Nothing here is needed to run a cluster in earnest: `s3d` is all there is.
+//   1. Processes are stopped by their records, never by name, so an unrelated process is never signalled.
+//   2. A production cluster needs only `s3d` and nothing of this class.
 
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// The end of a log, for whoever has to find out why.
+// Reads the end of a log file for use in error messages.
 
 import { open } from 'node:fs/promises';
 import { messageOf, systemCodeOf } from '../../core/errors.ts';

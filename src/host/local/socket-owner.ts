@@ -1,4 +1,4 @@
-// Which process listens at an address, as far as the kernel tells this user (Linux).
+// Finds the process that listens on an address, as far as Linux's /proc shows it to this user.
 
 import { readFile, readdir, readlink } from 'node:fs/promises';
 import { isIPv4 } from 'node:net';

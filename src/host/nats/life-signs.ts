@@ -1,11 +1,14 @@
-// Whether a process still does something: the bound for work that takes longer the more data there is.
+// A watchdog that detects a hung process from its CPU time and I/O. It replaces a fixed timeout for work
+// whose duration grows with the data.
 //
-// A nats-server reads all its streams before it listens, and writes their state before it ends. That is seconds for a million
-// records and an hour for a thousand million, on a slow card longer; whoever kills it in between makes the next start longer still. So
-// its silence is bounded, not its work.
+// A nats-server reads all its streams before it listens, and writes their state before it exits. That takes
+// seconds for a million records, an hour for a billion, and longer on slow flash. Killing it midway makes the
+// next start slower still. The watchdog therefore limits the time without progress, not the total time.
+//
 // Invariants:
-//   1. Time in which we did not look counts as one look: whoever was frozen together with the process does not take it for dead.
-//   2. Where a process cannot be seen into (no /proc) it is never silent: it lives, and that is all that is known.
+//   1. A gap between two samples counts as at most two intervals, so a watchdog that was suspended together
+//      with the process does not declare it hung.
+//   2. A process that cannot be inspected (no /proc) is never declared hung.
 
 import { readFile, readdir } from 'node:fs/promises';
 import { systemCodeOf } from '../../core/errors.ts';

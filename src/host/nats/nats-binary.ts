@@ -1,11 +1,13 @@
-// Where the nats-server binary comes from.
+// Finds a nats-server binary, or downloads the pinned version. The search order is $NATS_SERVER_BIN, PATH,
+// the cache directory, and Debian's package archive.
 //
-// Owns: the search order (named by the operator, PATH, project cache, Debian's package) and the pinned version.
-// Refuses: starting the server (nats-supervisor.ts) and touching the system: apt runs with private lists, caches and
-// sources, as whoever we are; nothing is installed.
-//   B1. A downloaded package is unpacked only when its SHA-256 is the pinned one, or, for a version we have no sum
-//       of, when apt verified it against the signed index of the archive.
-//   B2. The cache appears by rename, so that two processes that fetch at once do not see half a binary.
+// The download installs nothing and does not change the system: apt runs as the current user with private
+// lists, caches and sources.
+//
+// Invariants:
+//   B1. A downloaded package is unpacked only if its SHA-256 matches the pinned one or, for a version without
+//       a pinned checksum, if apt verified it against the signed index of the archive.
+//   B2. A binary enters the cache by an atomic rename, so concurrent processes never see a partial file.
 
 import { execFile } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';

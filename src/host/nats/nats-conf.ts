@@ -1,10 +1,14 @@
-// The configuration of the NATS server that a node runs for itself.
+// Generates `nats.conf` for a node's embedded NATS server.
 //
 // Invariants:
-//   1. Fail closed: without a derived NKEY nobody connects, without the derived password no server joins the cluster.
-//   2. The file holds public NKEYs only; the one secret in it is the route password, so it is written with mode 0600.
-//   3. Where TLS is on nothing of a server is to be had without it, and servers show each other certificates of the cluster.
-//   4. `sync_interval: always` unless the operator gave it up in so many words: JetStream then acknowledges after its fsync.
+//   1. Authentication fails closed: a client needs a derived NKEY to connect, and a server needs the derived
+//      route password to join the cluster.
+//   2. The file contains only public NKEYs. Its one secret is the route password, so it is written with mode
+//      0600.
+//   3. If TLS is enabled, client and route connections require it, and routes use mutual TLS with
+//      certificates of the cluster.
+//   4. `sync_interval: always` is set unless the operator explicitly opts out, so JetStream acknowledges a
+//      write only after its fsync.
 
 import { isIPv6 } from 'node:net';
 import { deriveNkey, type NatsRole } from '../../bus/nkey.ts';

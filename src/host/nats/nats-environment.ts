@@ -1,4 +1,5 @@
-// What a nats-server of ours is started with beside its configuration: bounds for Go's run time. An operator's own values stand.
+// Builds the environment of an embedded nats-server, with limits for the Go runtime. Values that the operator
+// has set take precedence.
 
 /** Threads that run Go code at once, at least: with two of them a small message waits behind bulk for Go's time slice of 10 ms, at each of its turns. */
 const PROCESSORS_MIN = 4;

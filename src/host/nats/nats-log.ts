@@ -1,4 +1,4 @@
-// What the log of a nats-server says of its start.
+// Extracts the startup progress of a nats-server from its log.
 
 const STREAM = /(Starting restore|Restored .*) for stream '([^']+)'/;
 /** Process, time and level: our own log has them already. */

@@ -1,8 +1,8 @@
-// What somebody else's NATS server says of itself on its monitoring port: whether it has a record on disk before it acknowledges it,
-// and how full it is.
+// Queries the monitoring ports of external NATS servers for whether they fsync a write before acknowledging
+// it, and how much of their storage is used.
 //
-// A client of a NATS server cannot see either; without that port the operator's word is all we have. Refuses: servers of our own, whose
-// configuration we wrote.
+// A NATS client can see neither, so without a monitoring port the node has to trust the configuration.
+// Embedded servers are not queried, because the node writes their configuration itself.
 
 import { readFile } from 'node:fs/promises';
 import { get as getPlain } from 'node:http';

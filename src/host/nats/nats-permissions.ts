@@ -1,11 +1,14 @@
-// What each role may publish and subscribe to on NATS: for the embedded servers, and ready made for somebody else's.
+// Defines the NATS subjects that each role may publish and subscribe to. The permissions are rendered for
+// `nats.conf` or as `nsc` commands, for the embedded servers and for external ones.
 //
-// Owns the templates and their two forms, nats.conf and `nsc`. Invariants:
-//  1. Everything that is not listed is refused by the server itself.
-//  2. Nobody hears requests, and nobody but nodes writes records, journals or events; nobody hears another role's replies.
-//  3. Wildcards are whole tokens: NATS takes `_INBOX*` for a literal.
-//  4. A client never reaches JetStream: it sends what it answers to any reply subject that it is told, also into the metadata. The
-//     key of an operator or a gateway, who look at streams, has to be guarded like that of a node.
+// Invariants:
+//   1. The NATS server denies everything that is not listed.
+//   2. Only nodes receive requests and write records, journals or events. No role can subscribe to the
+//      replies of another role.
+//   3. Wildcards are whole tokens, because NATS treats `_INBOX*` as a literal.
+//   4. The client role has no access to JetStream, which sends its replies to any subject that the caller
+//      names, including those of the metadata. Operators and gateways can read streams, so their keys must be
+//      protected like a node's key.
 
 import { IAM_BUCKETS } from '../../auth/iam/records.ts';
 import type { NatsRole } from '../../bus/nkey.ts';

@@ -1,11 +1,13 @@
-// The NATS server that belongs to this process: started, watched, restarted, stopped.
+// Starts, monitors, restarts and stops the embedded NATS server of this process.
 //
 // Invariants:
-//   1. At most one server runs on a data directory: one left over from a run that was killed is ended first, found by its
-//      process record and never by name.
-//   2. A server that dies is started again, later each time; it is never left dead while this process lives.
-//   3. `stop` ends it, whatever state it is in; a process that exits in any way but kill -9 takes it along.
-//   4. Reading and writing its state may take it as long as there is metadata: only one that does nothing is given up (life-signs.ts).
+//   1. At most one server runs on a data directory. A server left over from a killed run is stopped first; it
+//      is found by its process record, never by name.
+//   2. A server that exits is restarted with exponential backoff for as long as this process runs. Only
+//      repeated exits before it was ever ready fail the start.
+//   3. `stop` ends the server in any state. The server also ends when this process exits, except by kill -9.
+//   4. Startup and shutdown have no fixed timeout, because their duration grows with the metadata. The
+//      supervisor gives up only on a server that makes no progress (life-signs.ts).
 
 import { spawn, type ChildProcess } from 'node:child_process';
 import { mkdir, open, rm } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-// The NATS server of this node, when the configuration gives it one.
+// Starts the embedded NATS server of this node, if the configuration gives it one.
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
-// How many replicas the streams of a cluster have, which servers should hold them, and what that tolerates.
+// Computes the replica count of the cluster's streams, the servers that should hold the replicas, and the
+// failures that this layout tolerates.
 
 import { natsNodes, type Config, type NatsNode } from '../../config/config.ts';
 

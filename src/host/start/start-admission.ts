@@ -1,4 +1,4 @@
-// Admission control of this node, and the watch over the resources of its process.
+// Starts this node's admission control and the monitoring of resource pressure on its process.
 
 import { Admission } from '../../admission/admission.ts';
 import { budgetBytesFor } from '../../admission/memory-budget.ts';

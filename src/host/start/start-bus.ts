@@ -1,4 +1,5 @@
-// The connection to NATS: our own server first, with derived credentials; or the operator's, with theirs.
+// Connects to NATS: to the embedded servers with derived credentials, this node's own server first, or to
+// external servers with the configured credentials.
 
 import { connectBus, type Bus, type BusAuth, type BusTls } from '../../bus/connection.ts';
 import { deriveNkey, type KeyRole } from '../../bus/nkey.ts';

@@ -1,4 +1,4 @@
-// The publisher of bucket events of this node: at work when it has the lease.
+// Starts this node's publisher of bucket events, which is active only while it holds the lease.
 
 import type { Bus } from '../../bus/connection.ts';
 import { KvBucket } from '../../bus/kv-bucket.ts';

@@ -1,4 +1,5 @@
-// The S3 endpoint of this node: one or two listeners in front of one gateway.
+// Starts the S3 gateway of this node and its listeners: the S3 endpoint and, where enabled, plain HTTP,
+// websites, and QUIC for replication from other sites.
 
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';

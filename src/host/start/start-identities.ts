@@ -1,5 +1,6 @@
-// Who may come in: the keys of the configuration, those made while the cluster ran, and Spinifex's identities where `[iam]` names
-// them; and by what processes of the cluster know each other's word on the bus.
+// Sets up authentication. Credentials come from the configuration file, from access keys created at run time,
+// and from Spinifex if `[iam]` is configured. It also creates the signer with which processes of the cluster
+// authenticate the origin of a request on the bus.
 
 import { AccessKeys, revokedKeys } from '../../auth/access-keys.ts';
 import {

@@ -1,4 +1,5 @@
-// The work of this node that nobody asks for.
+// Starts this node's background tasks (repair, scrubbing, orphan collection, lifecycle rules and metadata
+// backups), and answers `s3.admin.maintenance`.
 
 import { storageNodes, type Config } from '../../config/config.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';

@@ -1,4 +1,4 @@
-// The metadata plane of this node.
+// Opens this node's metadata plane, and starts the task that maintains the replicas of the streams.
 
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-// What objects and buckets are, on top of this node's planes.
+// Builds the object, multipart and bucket stores on top of this node's metadata plane and shard client.
 
 import { BodyTurns } from '../../objects/body-turns.ts';
 import { CommitTurns } from '../../objects/commit/commit-turns.ts';

@@ -1,4 +1,4 @@
-// The operations of this node on NATS.
+// Starts the NATS service that handles this node's S3 and admin operations.
 
 import { withAccessLog } from '../../access-log/service-calls.ts';
 import type { Admission } from '../../admission/admission.ts';

@@ -1,5 +1,5 @@
-// `spinifex.storage.config`: the shape of the store, which Spinifex's daemons answer from our configuration file. Where none runs,
-// we do.
+// Answers `spinifex.storage.config`, which describes the topology of the store. Spinifex's daemons normally
+// answer it from Predastore's configuration file; a node answers only if none of them is running.
 
 import type { Bus } from '../../bus/connection.ts';
 import { FallbackAnswer } from '../../bus/fallback-answer.ts';

@@ -1,4 +1,4 @@
-// The shards of this node: the engine under them, and the face they show to the other nodes.
+// Opens this node's shard store, and creates the transport that connects it to other nodes.
 
 import type { Config } from '../../config/config.ts';
 import { isPredastoreError } from '../../core/errors.ts';

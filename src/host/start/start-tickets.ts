@@ -1,6 +1,8 @@
-// The door for bodies that go past NATS: a QUIC listener of its own for clients with a ticket (docs/decisions/0022-quic-tickets.md).
+// Starts the QUIC listener through which clients with a ticket transfer bodies directly instead of over NATS
+// (docs/decisions/0022-quic-tickets.md).
 //
-// Its identity is made at every start and named in every ticket: what members prove to each other is never shown to clients.
+// The listener gets a new key at every start, and every ticket names it. The key that authenticates the node
+// to other members is never presented to clients.
 
 import { TicketRegistry } from '../../bus/ticket-registry.ts';
 import { TICKET_CONNECTIONS_MAX } from '../../core/limits.ts';

@@ -1,4 +1,5 @@
-// Export of traces as OpenTelemetry has it: its own variables switch it on and say where, what and how much.
+// Exports traces with OpenTelemetry. The standard OTEL_* environment variables enable the export and
+// configure its endpoint and sampling.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Context, Span as OpenSpan, Tracer as OpenTracer } from '@opentelemetry/api';

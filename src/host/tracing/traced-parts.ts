@@ -1,4 +1,4 @@
-// Operations and shard transfers of a node, each with a span around it.
+// Wraps a node's operation handlers and shard transfers in tracing spans.
 
 import type { OperationHandler } from '../../bus/operation.ts';
 import { isPredastoreError } from '../../core/errors.ts';

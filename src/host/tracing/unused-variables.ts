@@ -1,4 +1,5 @@
-// Which OpenTelemetry variables are set and have no effect: the exporter implements only a part of the standard.
+// Reports OpenTelemetry variables that are set but have no effect, because the exporter implements only part
+// of the standard.
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

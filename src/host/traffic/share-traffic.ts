@@ -1,8 +1,8 @@
-// Every node tells the others what it did, sample by sample, and hears what they did: any of them can then say how the last hour was,
-// also for one that is down.
+// Exchanges traffic samples between nodes, so that any node can report the last hour of the whole cluster,
+// including the traffic of a node that is now down.
 //
-// Told on `s3.traffic.<node id>`. A node that starts asks the others for the hour before it, on `s3.traffic.hour.any`. Who tells and asks
-// is a node: nobody else may publish there.
+// Each node publishes its samples on `s3.traffic.<node id>`. A node that starts requests the preceding hour
+// on `s3.traffic.hour.any`. Only nodes may publish on these subjects.
 
 import type { Bus } from '../../bus/connection.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';

@@ -1,6 +1,7 @@
-// What all nodes together did in the last hour, in samples of a quarter of a minute.
+// Holds the traffic of the whole cluster for the last hour, in samples of 15 seconds.
 //
-// Every node keeps the same sums, so that one that is gone takes nothing with it. Memory: an hour of samples, however many nodes there are.
+// Every node keeps the same totals, so the loss of a node loses no history. Memory use is one hour of
+// samples, regardless of the number of nodes.
 
 import type { NodeId } from '../../core/ids.ts';
 import { TRAFFIC_SAMPLES_MAX } from '../../core/limits.ts';
