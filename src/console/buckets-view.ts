@@ -118,13 +118,13 @@ function create({ session }: App): void {
     {},
     'Name',
     field,
-    h('small', {}, '3 to 63 small letters, digits, dots and hyphens'),
+    h('small', {}, '3 to 63 lowercase letters, digits, dots and hyphens'),
   );
   const form = h(
     'form',
     { submit },
     label,
-    h('label', { class: 'check' }, lock, 'Its objects can be locked'),
+    h('label', { class: 'check' }, lock, 'Enable Object Lock'),
     h('footer', {}, h('button', { class: 'primary' }, 'Make bucket')),
   );
   const dialog = openDialog('New bucket', [form], 'small');

@@ -24,9 +24,9 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
       await Promise.all(
         up.map(({ id }) => session.admin('AdminMaintenance', { start: 'repair' }, { node: id })),
       );
-      note('Every node looks through its shards now.');
+      note('A repair sweep has started on every node.');
     });
-  const sentence = h('h1', { 'aria-live': 'polite' }, 'Asking the nodes …');
+  const sentence = h('h1', { 'aria-live': 'polite' }, 'Loading the cluster status …');
   const reason = h('p');
   const outlook = h('section', { class: 'outlook' }, sentence, reason);
   const attention = h('ul', { class: 'attention', hidden: true });
@@ -48,7 +48,7 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
   };
   watch.onChange();
   attempt(() => watch.look());
-  const look = button('Look through all shards now', lookNow);
+  const look = button('Start a repair sweep', lookNow);
   const repairs = h('div', { class: 'row' }, h('h2', {}, 'Repairs and moves'), look);
   const lastHour = h('div', { class: 'row' }, h('h2', {}, 'The last hour'), counted);
   return h(
@@ -64,15 +64,15 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
 
 function outlookNow({ health, lookedMs }: ClusterWatch): Outlook {
   if (Date.now() - lookedMs <= STALE_MS) return outlookOf(health);
-  const sentence = `Nobody has answered this page since ${clockText(lookedMs)}.`;
-  return { tone: 'bad', sentence, reasons: ['Open it at another node. What is below may have changed.'] };
+  const sentence = `The node has not responded since ${clockText(lookedMs)}.`;
+  return { tone: 'bad', sentence, reasons: ['Open the console on another node. The data below may be out of date.'] };
 }
 
 function chartsOf(charts: readonly HTMLElement[]): HTMLElement {
   return h('div', { class: 'charts' }, ...charts);
 }
 
-const COLUMNS = ['Node', 'State', 'Free space', 'Owed shards', 'Last scrub', 'Certificate until', 'Version'];
+const COLUMNS = ['Node', 'State', 'Free space', 'Pending repairs', 'Last scrub', 'Certificate expires', 'Version'];
 
 function nodeTable(nodes: readonly SeenNode[]): HTMLElement {
   const rows = nodes.map((node) => {
@@ -102,7 +102,7 @@ function stateOf(node: SeenNode): readonly [word: string, tone: string] {
   const { status, state } = node;
   if (status === undefined) return ['does not answer', 'bad'];
   if (!isUp(node)) return [status.not_ready ?? 'not ready', 'bad'];
-  if (state === 'draining') return ['being emptied', 'careful'];
+  if (state === 'draining') return ['draining', 'careful'];
   return state === 'outside' ? ['up, takes no shards', 'careful'] : ['up', 'good'];
 }
 
@@ -156,7 +156,7 @@ function sweepOf(repair: NonNullable<SeenNode['maintenance']>['repair']): readon
     eta_seconds: leftS = 0,
   } = repair;
   const bar = h('progress', { max: String(Math.max(1, total)), value: String(seen) });
-  return [' looks through its shards ', bar, ` ${moving.toLocaleString()} to move, ${spanText(leftS)} left;`];
+  return [' is checking its shards ', bar, ` ${moving.toLocaleString()} to move, ${spanText(leftS)} left;`];
 }
 
 function stockText(nodes: readonly SeenNode[]): string {
@@ -178,10 +178,10 @@ function attentionOf({ id, status, maintenance }: SeenNode): readonly string[] {
   const endsMs = Date.parse(status?.certificate_expires ?? '') - Date.now();
   const damaged = maintenance?.scrub.damaged ?? 0;
   const told: readonly (readonly [boolean, string])[] = [
-    [percent >= METADATA_LOW_PERCENT, `The room for metadata is ${percent} % full.`],
+    [percent >= METADATA_LOW_PERCENT, `The metadata storage is ${percent} % full.`],
     [
       endsMs < CERTIFICATE_SOON_MS,
-      `Its certificate ends in ${Math.max(0, Math.floor(endsMs / DAY_MS))} days.`,
+      `Its certificate expires in ${Math.max(0, Math.floor(endsMs / DAY_MS))} days.`,
     ],
     [(status?.free_fraction ?? 1) < FREE_LOW, 'Its disk is nearly full.'],
     [damaged > 0, `Its last scrub found ${countText(damaged, 'damaged shard')}.`],
@@ -194,8 +194,8 @@ function heldOf(maintenance: SeenNode['maintenance']): readonly (readonly [boole
   const { orphans, lifecycle, copies } = maintenance ?? {};
   const tasks = [
     ['Orphaned shards are kept', orphans?.held],
-    ['Lifecycle rules wait', lifecycle?.held],
-    ['No copy of the metadata is made', copies?.held],
+    ['Lifecycle rules are paused', lifecycle?.held],
+    ['Metadata backups are paused', copies?.held],
   ] as const;
   return tasks.map(([what, held = '']) => [held !== '', `${what}: ${held}`]);
 }

@@ -39,15 +39,15 @@ async function keyTable(session: Session, reload: () => void): Promise<Child> {
     keys.push(...page.keys);
     after = page.next;
   }
-  if (keys.length === 0) return h('p', { class: 'empty' }, 'No key was made here yet.');
-  const names = ['Name', 'Key', 'Account', 'May do', 'Ends', ''];
+  if (keys.length === 0) return h('p', { class: 'empty' }, 'No access keys have been created yet.');
+  const names = ['Name', 'Key', 'Account', 'Permissions', 'Expires', ''];
   const head = h('tr', {}, ...names.map((name) => h('th', { scope: 'col' }, name)));
   const rows = keys.map((key) => {
     const cells: readonly Child[] = [
       key.name === '' ? '–' : key.name,
       h('code', {}, key.access_key_id),
       key.account,
-      key.limited ? 'what its policy says' : 'whatever its account may',
+      key.limited ? 'as defined by its policy' : 'all permissions of its account',
       key.expires === '' ? 'never' : dayText(key.expires),
       [
         button('Change', () => attempt(() => openForm(session, key, reload)), { class: 'link' }),
@@ -71,7 +71,7 @@ async function keyTable(session: Session, reload: () => void): Promise<Child> {
 
 function revoke(session: Session, { access_key_id: id, name }: Key, reload: () => void): void {
   attempt(async () => {
-    const text = `Every node refuses ${name === '' ? id : name} from now on. A revoked key does not come back.`;
+    const text = `Every node refuses ${name === '' ? id : name} from now on. This cannot be undone.`;
     if (!(await ask({ title: 'Revoke the key?', text, action: 'Revoke', isHarmful: true }))) return;
     await session.admin('AdminRevokeKey', { access_key_id: id });
     note('The key is revoked.');
@@ -93,7 +93,7 @@ async function openForm(session: Session, key: Key | undefined, reload: () => vo
   const warning = h(
     'p',
     { class: 'problem', hidden: true },
-    'Without limits a key of this account operates the whole cluster.',
+    'An unrestricted key of this account can administer the whole cluster.',
   );
   const warn = (): void => {
     warning.hidden = (key?.account ?? account.value) !== OPERATOR_ACCOUNT || limits.rights.policy !== '';
@@ -147,7 +147,7 @@ class LimitFields {
     this.#rights = () =>
       known === undefined ? { policy: text.value.trim() } : rightsOf(buckets.value, readOnly.checked);
     const simple = [
-      h('label', {}, 'Only these buckets', buckets, h('small', {}, 'their names, with spaces between')),
+      h('label', {}, 'Only these buckets', buckets, h('small', {}, 'bucket names, separated by spaces')),
       h('label', { class: 'check' }, readOnly, 'May only read'),
     ];
     const end = h('label', {}, 'Ends on', this.#end, h('small', {}, 'empty: never'));
@@ -177,7 +177,7 @@ function prettyJson(text: string): string {
 
 function secretOf(made: ReplyOf<'AdminCreateKey'>, close: () => void): Child {
   return [
-    h('p', {}, 'The secret is told this once. Keep it now.'),
+    h('p', {}, 'The secret key is shown only once. Save it now.'),
     copyable('Access key', made.access_key_id),
     copyable('Secret', made.secret_access_key),
     h('footer', {}, button('I have it', close, { class: 'primary' })),

@@ -30,7 +30,7 @@ export function repairCharts(hour: Hour): readonly HTMLElement[] {
 /** What the charts show. Nodes that were started within the hour, all of them, know less. */
 export function hourText(hour: Hour): string {
   const untilMs = Date.parse(hour.until);
-  if (Number.isNaN(untilMs)) return 'The nodes have just begun to count.';
+  if (Number.isNaN(untilMs)) return 'No traffic has been recorded yet.';
   const since = clockText(untilMs - hour.samples.length * hour.seconds * 1000);
   const isWhole = hour.samples.length >= placesOf(hour);
   return isWhole
@@ -66,7 +66,7 @@ function latency(hour: Hour): Series {
     'request',
   );
   return {
-    title: 'Time of a request',
+    title: 'Request latency',
     values,
     places: placesOf(hour),
     now: latest === undefined ? '–' : millisecondsText(latest),

@@ -74,7 +74,7 @@ async function watchOf(session: Session): Promise<ClusterWatch | undefined> {
 function show(app: App): void {
   const { session, uploads, cluster } = app;
   const place = h('main', {});
-  const tabs = h('nav', { 'aria-label': 'Parts of the page' });
+  const tabs = h('nav', { 'aria-label': 'Sections' });
   const names = cluster === undefined ? ['buckets'] : ['cluster', 'buckets', 'keys'];
   const links = names.map((name) => h('a', { href: `#${name}` }, titled(name)));
   fill(tabs, links);

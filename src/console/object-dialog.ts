@@ -91,7 +91,7 @@ function shareForm(linkFor: (lifeS: number) => string): HTMLElement {
   const share = (event: Event): void => {
     event.preventDefault();
     const untilMs = Date.now() + Number(life.value) * 1000;
-    const words = `Whoever has this link can read the object until ${timeText(new Date(untilMs).toISOString())}.`;
+    const words = `Anyone with this link can read the object until ${timeText(new Date(untilMs).toISOString())}.`;
     fill(place, copyable('Link', linkFor(Number(life.value))), h('small', {}, words));
   };
   const label = h('label', {}, 'Share for', life);
@@ -169,9 +169,9 @@ function versionRow(opened: Opened, { version, isLatest, isDeletion, bytes, modi
   const remove = (): void =>
     attempt(async () => {
       const text = isDeletion
-        ? 'The object comes back as it was before.'
-        : 'This version will be gone for good.';
-      const action = isDeletion ? 'Bring it back' : 'Delete for good';
+        ? 'The object will be restored to its previous version.'
+        : 'This version will be permanently deleted.';
+      const action = isDeletion ? 'Restore' : 'Delete permanently';
       if (await ask({ title: `${action}?`, text, action, isHarmful: !isDeletion }))
         await drop(opened, version);
     });

@@ -177,7 +177,7 @@ export class ObjectsView {
     const nothing =
       this.#search.value === ''
         ? 'Nothing here yet. Drop files to upload them.'
-        : 'Nothing begins with that.';
+        : 'No object has this prefix.';
     this.#card.classList.toggle('vacant', this.#count === 0);
     const count = countText(this.#count, 'entry', 'entries');
     const told = next === undefined ? count : `The first ${count}`;

@@ -182,9 +182,9 @@ const PLAIN_WORDS: Readonly<Record<string, string>> = {
   SlowDown: 'The store is busy. Try again in a moment.',
   ServiceUnavailable: 'The store cannot do that now. Try again in a moment.',
   BucketNotEmpty: 'The bucket is not empty. Old versions and unfinished uploads count too.',
-  BucketAlreadyExists: 'Somebody else has a bucket of this name.',
+  BucketAlreadyExists: 'Another account owns a bucket with this name.',
   BucketAlreadyOwnedByYou: 'You have a bucket of this name already.',
-  InvalidBucketName: 'A bucket name has 3 to 63 small letters, digits, dots and hyphens.',
+  InvalidBucketName: 'A bucket name has 3 to 63 lowercase letters, digits, dots and hyphens.',
 };
 
 /** What to tell people of a failure. */

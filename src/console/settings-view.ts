@@ -24,7 +24,7 @@ interface Setting {
 const SETTINGS: readonly Setting[] = [
   {
     title: 'Policy',
-    about: 'Who else may do what here, as JSON.',
+    about: 'The bucket policy, as JSON.',
     name: 'policy',
     isJson: true,
     example: `{
@@ -51,7 +51,7 @@ const SETTINGS: readonly Setting[] = [
 </LifecycleConfiguration>`,
   },
   {
-    title: 'Web pages that may use it (CORS)',
+    title: 'CORS',
     about: 'Which other web sites may read or write here from a browser.',
     name: 'cors',
     example: `<CORSConfiguration>
@@ -64,7 +64,7 @@ const SETTINGS: readonly Setting[] = [
   {
     title: 'Lock',
     about:
-      'How long new objects can be neither changed nor deleted. The bucket must have been made with a lock.',
+      'How long new objects can be neither changed nor deleted. The bucket must have Object Lock enabled.',
     name: 'object-lock',
     isLasting: true,
     example: `<ObjectLockConfiguration>
@@ -91,7 +91,7 @@ export function settingsView(app: App, bucket: string): HTMLElement {
     card('Versions', 'Keeps what is overwritten or deleted.', later(versioning(app, bucket))),
     app.cluster === undefined
       ? undefined
-      : card('Quota', 'How much may be in it.', later(quota(app, bucket))),
+      : card('Quota', 'Limits on the size and the number of objects.', later(quota(app, bucket))),
     card('Tags', 'One on each line: name = value.', later(tags(app, bucket))),
     ...SETTINGS.map((setting) =>
       card(setting.title, setting.about, later(documentForm(app, bucket, setting))),
@@ -103,7 +103,7 @@ export function settingsView(app: App, bucket: string): HTMLElement {
     ),
     card(
       'Delete the bucket',
-      'Only an empty one can go.',
+      'Only an empty bucket can be deleted.',
       button('Delete bucket', () => remove(app, bucket), { class: 'harmful' }),
     ),
   );
@@ -284,7 +284,7 @@ async function unfinished({ session }: App, bucket: string): Promise<Child> {
 
 function remove({ session }: App, bucket: string): void {
   attempt(async () => {
-    const question = { title: 'Delete the bucket?', text: `${bucket} and its settings will be gone.` };
+    const question = { title: 'Delete the bucket?', text: `${bucket} and its settings will be permanently deleted.` };
     if (!(await ask({ ...question, action: 'Delete', isHarmful: true }))) return;
     await deleteBucket(session, bucket);
     location.hash = '#buckets';

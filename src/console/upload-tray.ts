@@ -75,7 +75,7 @@ export class UploadTray {
       this.#uploads = this.#uploads.filter(({ state }) => state.kind !== 'done');
       this.#draw();
     };
-    const title = left === 0 ? 'Everything has arrived' : `${left} of ${this.#uploads.length} on their way`;
+    const title = left === 0 ? 'Everything has arrived' : `${left} of ${this.#uploads.length} in progress`;
     const head = h('header', {}, h('h2', {}, title), button('Clear', clear, { class: 'quiet' }));
     fill(this.element, head, h('ul', {}, ...this.#shown.map((upload) => this.#row(upload))));
   }
