@@ -24,7 +24,7 @@ export function warningsAboutNode(version: string, nowMs: number): readonly stri
   const warnings: string[] = [];
   if (SLOW.some(([slow, first, last]) => major === slow && minor >= first && minor <= last)) {
     warnings.push(
-      `Node.js ${version} encrypts shards at a third of the usual speed: run the newest ${major}, which is fast again`,
+      `Node.js ${version} encrypts shards at a third of the usual speed: upgrade to the latest ${major}, which is fast again`,
     );
   }
   const lastDay = LAST_DAYS[major];

@@ -16,7 +16,7 @@ export async function requireStartRoom(files: Files, directories: readonly strin
     const { availableBytes } = await files.statfs(await standing(resolve(directory)));
     if (availableBytes >= START_ROOM_BYTES_MIN) continue;
     const free = `no space for ${directory}: ${Math.floor(availableBytes / KIB)} KiB are free there`;
-    const mend = 'Free some on that file system, or choose a directory on another one.';
+    const mend = 'Free space on that file system, or choose a directory on another one.';
     throw new PredastoreError(
       'store-full',
       `${free}, and a start needs ${START_ROOM_BYTES_MIN / KIB}. ${mend}`,

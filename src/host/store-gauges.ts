@@ -15,7 +15,7 @@ export function startStoreGauges(store: ShardStore, { clock, log, metrics }: Run
   const gauges = {
     freeFraction: metrics.gauge(
       'predastore_segments_free_fraction',
-      'Free part of the disk under the shards',
+      'Free fraction of the disk that holds the shards',
     ),
     segments: metrics.gauge('predastore_segments_files', 'Segment files'),
     pinnedSegments: metrics.gauge('predastore_segments_pinned', 'Segments with an open reader or writer'),
@@ -32,7 +32,7 @@ export function startStoreGauges(store: ShardStore, { clock, log, metrics }: Run
           gauges[name].set(status[name]);
         }
       } catch (error) {
-        log.warn('the shard store does not say how it is', { reason: messageOf(error) });
+        log.warn('failed to read the status of the shard store', { reason: messageOf(error) });
       }
       await clock.sleep(INTERVAL_MS, stopping.signal);
     }

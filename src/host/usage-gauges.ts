@@ -49,11 +49,11 @@ function gaugesOf(metrics: Metrics): Gauges {
       'Bytes of the objects, versions and open uploads of a bucket',
       ['bucket'],
     ),
-    bucketQuota: metrics.gauge('predastore_bucket_quota_used_fraction', "Used part of a bucket's quota", [
+    bucketQuota: metrics.gauge('predastore_bucket_quota_used_fraction', "Used fraction of a bucket's quota", [
       'bucket',
       'unit',
     ]),
-    accountQuota: metrics.gauge('predastore_account_quota_used_fraction', "Used part of an account's quota", [
+    accountQuota: metrics.gauge('predastore_account_quota_used_fraction', "Used fraction of an account's quota", [
       'account',
       'unit',
     ]),

@@ -114,7 +114,7 @@ async function openAuthorityKey(keyFile: string, caFile: string): Promise<webcry
 }
 
 function unusable(file: string, problem: string, cause?: unknown): PredastoreError {
-  const mend = `Bring the file back, or move ca.pem and ca.key aside and let clients trust the cluster's authority (predastore ca)`;
+  const mend = `Restore the file, or move ca.pem and ca.key aside and let clients trust the cluster CA (predastore ca)`;
   return new PredastoreError('invalid-key-file', `${file}: ${problem}. ${mend}.`, cause);
 }
 

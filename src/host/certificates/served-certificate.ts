@@ -53,10 +53,10 @@ export class ServedCertificate {
     this.#runtime = runtime;
     this.#expires = runtime.metrics.gauge(
       'predastore_certificate_expires_seconds',
-      'When the certificate of the S3 endpoint ends, in seconds since 1970',
+      'Expiry time of the certificate of the S3 endpoint, in seconds since 1970',
     );
     this.#current = current;
-    this.#tell('the S3 endpoint has a certificate');
+    this.#tell('loaded the TLS certificate of the S3 endpoint');
   }
 
   /** Throws `invalid-config` where there is no certificate to begin with. */
@@ -107,14 +107,14 @@ export class ServedCertificate {
       if (!next.cert.equals(this.#current.cert) || !next.key.equals(this.#current.key)) {
         for (const take of this.#followers) take(next);
         this.#current = next;
-        this.#tell('the S3 endpoint has another certificate');
+        this.#tell('reloaded the TLS certificate of the S3 endpoint');
       }
       this.#problem = '';
     } catch (error) {
       const problem = messageOf(error);
       if (problem === this.#problem) return;
       this.#problem = problem;
-      this.#runtime.log.warn('the S3 endpoint keeps the certificate that it has', { problem });
+      this.#runtime.log.warn('failed to reload the TLS certificate; the S3 endpoint keeps the current one', { problem });
     }
   }
 
@@ -158,7 +158,7 @@ async function load(source: CertificateSource): Promise<TlsMaterial> {
     return { cert, key };
   } catch (error) {
     const { certFile, keyFile } = files;
-    const mend = 'Name a certificate and its key with --tls-cert and --tls-key, or neither to have them made';
+    const mend = 'Pass a certificate and its key with --tls-cert and --tls-key, or omit both to have them generated';
     const problem = `TLS: ${certFile} and ${keyFile} cannot be used: ${messageOf(error)}. ${mend}.`;
     throw new PredastoreError('invalid-config', problem, error);
   }

@@ -51,8 +51,8 @@ export class AccessKeyChanges implements AdminKeys {
     if (keys.list().length >= ACCESS_KEYS_MAX) throw refusal(`there are ${ACCESS_KEYS_MAX} keys already`);
     const { access_key_id: id = newId(random), name = '', account } = request;
     if ((request.access_key_id === undefined) !== (request.secret_access_key === undefined))
-      throw refusal('a key that programs have already needs its id and its secret');
-    if (isConfigured(id)) throw refusal(`${id} is a key of the configuration`);
+      throw refusal('importing an existing key needs its id and its secret');
+    if (isConfigured(id)) throw refusal(`${id} is already defined in the configuration file`);
     const secret = request.secret_access_key ?? random.bytes(SECRET_BYTES).toString('base64url');
     const record: AccessKeyRecord = {
       v: 1,
@@ -64,7 +64,7 @@ export class AccessKeyChanges implements AdminKeys {
       ...this.#limits(request, {}),
     };
     if (!(await keys.add(record))) throw refusal(`there is a key ${id} already`);
-    log.warn('an access key was made', { id, account, name });
+    log.warn('an access key was created', { id, account, name });
     return { ...describe(record), secret_access_key: secret };
   };
 
@@ -162,7 +162,7 @@ function newId(random: Random): string {
 }
 
 function noSuchKey(id: string): S3Error {
-  return refusal(`there is no key ${id} that was made while the cluster ran`);
+  return refusal(`there is no key ${id} among the keys created at run time`);
 }
 
 function refusal(message: string): S3Error {

@@ -167,7 +167,7 @@ function judge(status: PlaneStatus, { config, membership, metadata }: StatusSour
       reason: `${membership.knownNodes} of ${writeFloor} needed storage nodes have joined`,
     };
   }
-  if (status.rotten) return { ready: true, reason: 'ready, but part of the metadata view has rotted' };
+  if (status.rotten) return { ready: true, reason: 'ready, but part of the metadata view is corrupt' };
   return room.isLow ? { ready: true, reason: `ready, but ${describeRoom(room)}` } : { ready: true };
 }
 
@@ -177,5 +177,5 @@ function percentOf({ usedFraction }: RoomReport): number {
 
 function describeRoom(room: RoomReport): string {
   const used = room.of === 'unknown' ? 'used up' : `${percentOf(room)}% used`;
-  return `the room for metadata is ${used}${room.isFull ? ': new objects are refused' : ''}`;
+  return `the metadata storage is ${used}${room.isFull ? ': new objects are refused' : ''}`;
 }

@@ -21,7 +21,7 @@ import type { Logger } from '../../platform/log.ts';
 import type { ClusterRing } from './cluster-ring.ts';
 
 const BREATH_MS = 1;
-const CHANGED_MEANWHILE = 'somebody else changed the ring at the same time; look again';
+const CHANGED_MEANWHILE = 'the ring was changed by a concurrent request; check the nodes and try again';
 
 export interface RingChangeParts {
   readonly metadata: MetadataPlane;
@@ -76,7 +76,7 @@ export class RingChanges {
     if (named > 0) {
       const isActive = ring.members.get(id)?.state === 'active';
       const remedy = isActive ? 'drain it first' : 'it is draining, so wait until they have moved';
-      throw refusal(`${named} shards are on node ${id}: ${remedy}, or force it when it is gone for good`);
+      throw refusal(`${named} shards are on node ${id}: ${remedy}, or force the removal if the node is permanently lost`);
     }
     if (ring.record.epoch !== epoch) throw refusal(CHANGED_MEANWHILE);
   }
@@ -85,7 +85,7 @@ export class RingChanges {
     const { metadata, ring, logger } = this.#parts;
     if (action === 'accept') {
       if (!(await metadata.members.forget(id))) throw refusal(`node ${id} is not a member`);
-      logger.warn('a member is forgotten: its id may come back with another key', { member: id });
+      logger.warn('removed a member record: the node may rejoin with a new key', { member: id });
       return;
     }
     const before = ring.record;
@@ -112,9 +112,9 @@ export class RingChanges {
     const { ring, metadata } = this.#parts;
     const { nodes, epoch } = ring.record;
     const known = nodes.find((node) => node.id === id);
-    if (known?.state === 'active') throw refusal(`node ${id} takes shards already`);
+    if (known?.state === 'active') throw refusal(`node ${id} is already active`);
     if (!metadata.members.list().some((member) => member.id === id))
-      throw refusal(`node ${id} has not introduced itself: start it first`);
+      throw refusal(`node ${id} has not registered with the cluster: start it first`);
     const { weight = known?.weight ?? 1, domain = known?.domain } = request;
     const place = domain === undefined ? {} : { domain };
     // Also one that was draining is new: what left it in the meantime comes back.

@@ -114,7 +114,7 @@ export class ShardViewLines implements ViewLines {
         return await this.#receive(stream, PIECE_ANSWER_BYTES_MAX);
       } catch (error) {
         hasFailed = true;
-        this.#runtime.log.warn('the rest of the metadata view comes through NATS', {
+        this.#runtime.log.warn('the direct transfer of the metadata view failed; continuing through NATS', {
           reason: messageOf(error),
         });
         return undefined;
@@ -125,13 +125,13 @@ export class ShardViewLines implements ViewLines {
 
   /** All of a stream, in one of `bodyBuffers`. */
   async #receive(stream: TransportStream, limitBytes: number): Promise<Buffer> {
-    const silent = (): Error => new PredastoreError('peer-stalled', 'a piece of a view stalls');
+    const silent = (): Error => new PredastoreError('peer-stalled', 'the transfer of a metadata view timed out');
     const whole = bodyBuffers.take(limitBytes);
     for (let filled = 0; ;) {
       const portion = await within(this.#runtime.clock, SILENCE_MS, stream.read(), silent);
       if (portion === null) return whole.subarray(0, filled);
       if (filled + portion.length > limitBytes)
-        throw new PredastoreError('peer-protocol', `more than ${limitBytes} bytes about a view`);
+        throw new PredastoreError('peer-protocol', `more than ${limitBytes} bytes in a view transfer message`);
       whole.set(portion, filled);
       filled += portion.length;
       bodyBuffers.give(portion);

@@ -103,9 +103,9 @@ async function findStrangers(
 function differentKeys(strangers: readonly NodeId[], clusterKeyFile: string): PredastoreError {
   const ids = strangers.toSorted((a, b) => a - b);
   const who = ids.length === 1 ? `node ${ids.join()} has` : `nodes ${ids.join(', ')} have`;
-  const mend = 'Name one file that is the same on every node with --cluster-key-file';
+  const mend = 'Pass the same key file to every node with --cluster-key-file';
   return new PredastoreError(
     'invalid-key-file',
-    `${who} another cluster key: this node has that of ${clusterKeyFile}. ${mend}`,
+    `${who} another cluster key: this node uses ${clusterKeyFile}. ${mend}`,
   );
 }

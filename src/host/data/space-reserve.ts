@@ -56,9 +56,9 @@ export class SpaceReserve {
         const { availableBytes } = await files.statfs(directory);
         if (availableBytes >= START_ROOM_BYTES || !(await isThere(join(directory, RESERVE_FILE)))) continue;
         await files.unlink(join(directory, RESERVE_FILE));
-        log.warn('the disk is full: the space reserve was given up for this start', { directory });
+        log.warn('the disk is full: the space reserve was released for this start', { directory });
       } catch (error) {
-        log.warn('the space reserve cannot be given up', { directory, reason: messageOf(error) });
+        log.warn('failed to release the space reserve', { directory, reason: messageOf(error) });
       }
     }
   }
@@ -85,7 +85,7 @@ export class SpaceReserve {
         const { availableBytes } = await files.statfs(directory);
         if (availableBytes >= PLENTY_BYTES) await this.#make(directory);
       } catch (error) {
-        log.warn('the space reserve cannot be made', { directory, reason: messageOf(error) });
+        log.warn('failed to create the space reserve', { directory, reason: messageOf(error) });
       }
     }
   }

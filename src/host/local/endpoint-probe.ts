@@ -70,7 +70,7 @@ export function probeEndpoint({ endpoint, path, ca, names }: ProbePlan): Promise
       let body = '';
       response.on('data', (chunk: Buffer) => {
         body += chunk.toString();
-        if (body.length > PROBE_BYTES_MAX) sent.destroy(new Error('its answer does not end'));
+        if (body.length > PROBE_BYTES_MAX) sent.destroy(new Error('the response is too large'));
       });
       response.once('end', () => resolve({ kind: 'answer', status: response.statusCode ?? 0, body }));
       response.once('error', fail);

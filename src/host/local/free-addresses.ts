@@ -69,10 +69,10 @@ function placesOf({ config, node }: ListeningNode, isNatsLeft: boolean): readonl
     const { host, port, clusterPort, monitorPort } = server;
     places.push({ host, port, protocol: 'tcp', what: 'NATS' });
     if (natsNodes(config).length > 1) {
-      places.push({ host, port: clusterPort, protocol: 'tcp', what: 'the routes of NATS' });
+      places.push({ host, port: clusterPort, protocol: 'tcp', what: 'NATS routes' });
     }
     if (monitorPort !== undefined) {
-      places.push({ host, port: monitorPort, protocol: 'tcp', what: 'the monitoring of NATS' });
+      places.push({ host, port: monitorPort, protocol: 'tcp', what: 'NATS monitoring' });
     }
   }
   if (storage === undefined) return places;
@@ -114,17 +114,17 @@ export async function obstacleAt(place: ListeningPlace, error: Error): Promise<A
       return taken(place, await ownerOf(place));
     case 'EADDRNOTAVAIL':
       return {
-        problem: `${host} for ${what} is no address of this machine`,
-        mend: 'Correct it in the configuration; or is --node that of another machine?',
+        problem: `${host} for ${what} is not an address of this machine`,
+        mend: 'Correct it in the configuration, or check that --node names a node of this machine.',
       };
     case 'EACCES':
       return {
-        problem: `port ${port} for ${what} is kept for root`,
-        mend: 'Choose one above 1023, or allow it: AmbientCapabilities=CAP_NET_BIND_SERVICE in a unit of systemd.',
+        problem: `port ${port} for ${what} is a privileged port`,
+        mend: 'Choose one above 1023, or allow it: AmbientCapabilities=CAP_NET_BIND_SERVICE in the systemd unit.',
       };
     default:
       return {
-        problem: `${nameOf(place)} cannot be had (${messageOf(error)})`,
+        problem: `${nameOf(place)} cannot be bound (${messageOf(error)})`,
         mend: 'Correct the address.',
       };
   }

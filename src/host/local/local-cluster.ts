@@ -193,7 +193,7 @@ export class LocalCluster {
         tell?.(`node ${id} is not ready yet: ${lastMessageOf(tail)}`);
         return nowMs - saidAtMs > SILENCE_MAX_MS;
       };
-      await this.#whileNotReady(id, isSilent, 'is not ready and has nothing to say');
+      await this.#whileNotReady(id, isSilent, 'is not ready and has stopped logging');
     }
   }
 
@@ -236,7 +236,7 @@ export class LocalCluster {
   async stop(id: NodeId): Promise<boolean> {
     const { clock, tell } = this.#options;
     const stoppingServer = stoppingNats(clock, () =>
-      tell?.(`node ${id}: its nats-server writes its state before it ends`),
+      tell?.(`node ${id}: waiting for its nats-server to write its state and exit`),
     );
     let serverEndedMs = Infinity;
     // A node that is still there after its grace waits for its NATS server, or hangs; either way the server ends in its own time.
@@ -326,7 +326,7 @@ export class LocalCluster {
 /** What a node said last: a line for people when it ended, else an entry of its log without the fields around it. */
 function lastMessageOf(log: string): string {
   const line = log.trimEnd().split('\n').at(-1) ?? '';
-  if (line === '') return 'it has said nothing';
+  if (line === '') return 'its log is empty';
   return /"msg":"((?:[^"\\]|\\.)*)"\}$/.exec(line)?.[1] ?? line.replace(/^s3d: /, '');
 }
 

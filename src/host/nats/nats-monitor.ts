@@ -35,7 +35,7 @@ export async function syncsEveryWrite({ monitorUrls, tls }: NatsConfig, log: Log
         return { url, ...(await variablesAt(url, ca)) };
       } catch (error) {
         const message =
-          'the monitoring port of NATS cannot be asked: sync_interval_always is believed as configured';
+          'cannot query the NATS monitoring port: trusting sync_interval_always as configured';
         log.warn(message, { url, reason: messageOf(error) });
         return undefined;
       }
@@ -90,7 +90,7 @@ function textAt(url: string, ca: Buffer | undefined): Promise<string> {
       response.on('data', (chunk: string) => {
         text += chunk;
         if (text.length > ANSWER_BYTES_MAX)
-          asked.destroy(new PredastoreError('peer-protocol', 'it does not stop'));
+          asked.destroy(new PredastoreError('peer-protocol', 'the response is too large'));
       });
       response.once('end', () => resolve(text));
     });

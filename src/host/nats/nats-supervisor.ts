@@ -130,7 +130,7 @@ export class NatsSupervisor {
   #patience(whom: string): StopOptions {
     const { clock, log } = this.#options;
     return stoppingNats(clock, (waitedMs) =>
-      log.info(`${whom} writes its state before it ends: waiting for that`, { waitedS: inSeconds(waitedMs) }),
+      log.info(`${whom} is writing its state: waiting for it to exit`, { waitedS: inSeconds(waitedMs) }),
     );
   }
 
@@ -146,7 +146,7 @@ export class NatsSupervisor {
       attempt = clock.monotonicMs() - startedMs > HEALTHY_UPTIME_MS ? 0 : attempt + 1;
       const { least, base, max } = RESTART_DELAY_MS;
       const delayMs = least + backoffMs(random, attempt, base, max);
-      log.error('nats-server ended, starting it again', { ending, delayMs, output: await this.#logTail() });
+      log.error('nats-server exited; restarting it', { ending, delayMs, output: await this.#logTail() });
       await clock.sleep(delayMs, this.#stopping.signal);
     }
   }
@@ -179,7 +179,7 @@ export class NatsSupervisor {
     try {
       await writeRecord(natsRecordFile(this.#options.directory), pid);
     } catch (error) {
-      this.#options.log.error('the process of nats-server was not recorded', { pid, error });
+      this.#options.log.error('failed to write the process record of nats-server', { pid, error });
     }
   }
 
@@ -188,7 +188,7 @@ export class NatsSupervisor {
     const watch = new WorkWatch(clock, (waitedMs) => {
       const waiting = async (): Promise<void> => {
         const says = presentWorkIn(await tailOf(this.#logFile));
-        log.info('nats-server reads its streams before it answers: waiting for that', {
+        log.info('waiting for nats-server to load its streams', {
           waitedS: inSeconds(waitedMs),
           says,
         });
@@ -198,9 +198,9 @@ export class NatsSupervisor {
     while (this.#exits < EARLY_EXITS_MAX) {
       if ((await serverNameAt(host, port)) === serverName) return;
       if (this.#isStopping())
-        throw new PredastoreError('cancelled', 'told to end while nats-server was starting');
+        throw new PredastoreError('cancelled', 'shutdown was requested while nats-server was starting');
       if (this.pid !== undefined && (await watch.isSilent(this.pid))) {
-        const silence = `does not answer on ${host}:${port} and has done nothing for ${inSeconds(SILENCE_MAX_MS)} s`;
+        const silence = `does not answer on ${host}:${port} and has made no progress for ${inSeconds(SILENCE_MAX_MS)} s`;
         throw await this.#unsuitable(silence);
       }
       await clock.sleep(READY_POLL_MS);

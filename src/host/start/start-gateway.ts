@@ -166,7 +166,7 @@ async function openQuicHost(
     const options = { host: at.host, port, ...certificate.current, clock, logger: log, onSocket };
     return await QuicHost.open(nativeCore, options);
   } catch (error) {
-    log.warn('copies from other sites come over HTTPS only', { udpPort: port, reason: messageOf(error) });
+    log.warn('cannot open the QUIC listener: replication from other sites uses HTTPS only', { udpPort: port, reason: messageOf(error) });
     return undefined;
   }
 }
@@ -186,7 +186,7 @@ function forOperators(
       if (may && CHANGES.has(operation)) {
         const { principalArn, origin } = context;
         const caller = { operation, principal: principalArn, from: origin?.sourceIp };
-        log.warn('an operator changes something over HTTP', caller);
+        log.warn('an operator requested an administrative change over HTTP', caller);
       }
       return may;
     },
@@ -204,7 +204,7 @@ async function listen(
     return await gateway.listen(options, site);
   } catch (error) {
     if (systemCodeOf(error) !== 'EADDRINUSE') throw error;
-    const who = 'another program has it, or another node of this machine';
+    const who = 'another program or another node on this machine is listening there';
     const problem = `${setting}: ${options.host}:${options.port} is taken: ${who}`;
     throw new PredastoreError(
       'internal',

@@ -72,7 +72,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     keepForStragglers: FOR_STRAGGLERS * config.nats.streamMessages,
     publishedTo: () =>
       publishedTo(leases).catch((error: unknown) => {
-        runtime.log.warn('nobody says how far events are published: records wait for them', { error });
+        runtime.log.warn('cannot read the position of the event publisher: truncation of the metadata stream waits', { error });
         return 0;
       }),
     durability: await durabilityOf(config, runtime.log),

@@ -75,7 +75,7 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
     everyAccountPrincipals: principalsWith(config, 'everyAccount'),
     unlimitedPages: runtime.metrics.counter(
       'predastore_unlimited_listings_total',
-      'Listings that gave more than 1000 entries because of unlimited_list_accounts or unlimited_list.',
+      'Listings that returned more than 1000 entries because of unlimited_list_accounts or unlimited_list.',
     ),
     adminStatus: plan.adminStatus,
     adminHealth: plan.adminHealth,

@@ -35,11 +35,11 @@ export async function startStore(plan: StorePlan, runtime: Runtime): Promise<Sha
   } catch (error) {
     if (!isPredastoreError(error) || !['index-missing', 'store-rewound'].includes(error.code)) throw error;
     const { logger } = options;
-    logger.error('the index of the shards is missing or outdated: it is made anew from the sidecars', {
+    logger.error('the index of the shards is missing or outdated: rebuilding it from the sidecars', {
       cause: error.message,
     });
     const report = await rebuildIndex({ ...options, files: systemFiles, openIndexTables: openLmdbTables });
-    logger.warn('the index was made anew', { ...report });
+    logger.warn('the index was rebuilt', { ...report });
     return openSegmentStore(options);
   }
 }

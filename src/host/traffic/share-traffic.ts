@@ -122,7 +122,7 @@ export class TrafficShare {
     try {
       this.#hour.inherit(samplesIn(await control.ask(HOUR, '', ANSWER_LIMIT_MS)), clock.nowMs());
     } catch (error) {
-      log.debug('no other node knows how the last hour was', { reason: messageOf(error) });
+      log.debug('no other node sent the traffic history', { reason: messageOf(error) });
     }
     if (this.#isStopping()) return;
     const onMessage = (question: { respond(payload: string): boolean }): void => {

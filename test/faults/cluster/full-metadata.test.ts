@@ -69,7 +69,7 @@ test('at the limit of the metadata new objects get 507, the rest goes on, and tr
   await bus.close();
   await cluster.stop(3);
   await fill(86);
-  expect(await cluster.probe(1, '/-/readyz')).toMatch(/^ready, but the room for metadata is \d+% used\n$/);
+  expect(await cluster.probe(1, '/-/readyz')).toMatch(/^ready, but the metadata storage is \d+% used\n$/);
   expect((await cluster.predastore('status')).text).toMatch(/METADATA \d+% FULL/);
   expect(await cluster.log(1)).toContain('little room is left for metadata');
 

@@ -65,9 +65,9 @@ test('so is the UDP port of shards', async () => {
 });
 
 test.each([
-  ['EADDRNOTAVAIL', '192.0.2.1 for S3 is no address of this machine', '--node'],
-  ['EACCES', 'port 443 for S3 is kept for root', 'above 1023'],
-  ['ENOTFOUND', '192.0.2.1:443 for S3 cannot be had (no luck)', 'Correct the address'],
+  ['EADDRNOTAVAIL', '192.0.2.1 for S3 is not an address of this machine', '--node'],
+  ['EACCES', 'port 443 for S3 is a privileged port', 'above 1023'],
+  ['ENOTFOUND', '192.0.2.1:443 for S3 cannot be bound (no luck)', 'Correct the address'],
 ])('what stands against listening is named with its mend: %s', async (code, problem, mend) => {
   // From the block that is kept for documentation.
   const place = { host: '192.0.2.1', port: 443, protocol: 'tcp', what: 'S3' };

@@ -66,6 +66,6 @@ test('where nobody answers the configuration is believed, and that is said', asy
   const strangers = [await monitorOf({ hello: 'world' }), await monitorOf(LAZY, 403), 'http://127.0.0.1:9'];
   expect(await syncsEveryWrite(configured(...strangers), log)).toBe(false);
   expect(lines).toHaveLength(3);
-  expect(lines[0]).toMatch(/cannot be asked/);
+  expect(lines[0]).toMatch(/cannot query/);
   expect(await syncsEveryWrite(configured(), log)).toBe(false);
 });

@@ -130,7 +130,7 @@ test('a server with another key is no member', async () => {
     return withOneClusterKey(plan, { clock, random: systemRandom, log: silentLogger }, work);
   };
   await expect(withKey(2, STRANGER_KEY, () => new Promise(() => undefined))).rejects.toThrow(
-    /^nodes 1, 2 have another cluster key: this node has that of \/a\.key\. .*--cluster-key-file/,
+    /^nodes 1, 2 have another cluster key: this node uses \/a\.key\. .*--cluster-key-file/,
   );
   await expect(withKey(0, CLUSTER_KEY, () => clock.sleep(10_000))).resolves.toBeUndefined();
 }, 60_000);

@@ -78,7 +78,7 @@ test('a server that reads for an hour before it answers is waited for, and the o
   await until('reading');
   await pass(HOUR_MS);
   expect(seen.ending).toBe('');
-  expect(lines.join()).toMatch(/reads its streams/);
+  expect(lines.join()).toMatch(/load its streams/);
   say('listen');
   expect((await starting).exits).toBe(0);
 });
@@ -92,7 +92,7 @@ test('a server that writes for an hour before it ends is left to it', async () =
   await until('writing');
   await pass(HOUR_MS);
   expect(seen.ending).toBe('');
-  expect(lines.join()).toMatch(/writes its state/);
+  expect(lines.join()).toMatch(/is writing its state/);
   say('end');
   await stopping;
   expect(existsSync(join(directory, 'written'))).toBe(true);
@@ -106,7 +106,7 @@ test('a server that does nothing is given up after a minute, at its start and at
   const isOver = (): boolean => seen.ending !== '';
   await pass(HOUR_MS, isOver);
   while (!isOver()) await pass(HOUR_MS, isOver);
-  expect(seen.ending).toMatch(/has done nothing for 60 s/);
+  expect(seen.ending).toMatch(/has made no progress for 60 s/);
   expect(existsSync(join(directory, 'written'))).toBe(false);
 });
 
@@ -118,6 +118,6 @@ test('a process that is told to end takes along a server that is still reading',
   say('end');
   await stopping;
   await pass(1_000);
-  expect(seen.ending).toMatch(/told to end/);
+  expect(seen.ending).toMatch(/shutdown was requested/);
   expect(existsSync(join(directory, 'written'))).toBe(true);
 });

@@ -44,7 +44,7 @@ test('a removal does not undo what was changed while it counted', async () => {
   await clock.advance(5);
   await ask({ action: 'drain', node: 2 });
   await clock.advance(PAGES);
-  expect((await removal).message).toContain('somebody else changed the ring');
+  expect((await removal).message).toContain('changed by a concurrent request');
   expect(ring.record.nodes.map(({ state }) => state)).toEqual(['active', 'draining', 'draining']);
 });
 
