@@ -1,4 +1,4 @@
-// Access control lists as records keep them. A published shape never changes meaning.
+// Defines the stored form of an access control list (ACL). A released field never changes its meaning.
 
 export type AclPermission = 'FULL_CONTROL' | 'READ' | 'WRITE' | 'READ_ACP' | 'WRITE_ACP';
 

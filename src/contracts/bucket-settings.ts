@@ -1,9 +1,9 @@
-// What can be configured of a bucket, as its record keeps it: one table, from which the types and the check
-// of stored records follow. A setting that is absent was never configured, or was deleted.
+// Declares the settings in a bucket record. Both the types and the validation of stored records derive from
+// this table. An absent setting was never configured, or was deleted.
 //
-// Settings are documents of the client, given back as they came, so their fields have the names of the AWS
-// API. The service has checked them against AWS's rules; a decoder asks for these types and no more. It keeps
-// fields that it does not know, so that an older node that changes one setting does not lose a newer one.
+// Settings are client documents that are returned as received, so their fields have the names of the AWS API.
+// The service has validated them against AWS's rules, so the decoder checks only their types. It preserves
+// unknown fields, so that an older node that changes one setting does not drop a newer one.
 
 import { BUCKET_POLICY_BYTES_MAX } from '../core/limits.ts';
 import type { AclRecord } from './acl-record.ts';

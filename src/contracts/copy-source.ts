@@ -1,4 +1,4 @@
-// The source of a copy as messages name it: `[/]bucket/key[?versionId=…]`, percent-encoded as a path is.
+// Parses the source of a copy: `[/]bucket/key[?versionId=…]`, percent-encoded like a URL path.
 
 import { decodedPath } from '../core/text.ts';
 import { invalidArgument, S3Error } from './s3-errors.ts';

@@ -1,5 +1,5 @@
-// How large the document of a request may be, in XML or JSON. The limits follow from the operation's schema, so
-// that an oversized document is refused after no more work than a legal one needs.
+// Computes the size limits of a request document, in XML or JSON. The limits derive from the operation's
+// schema, so rejecting an oversized document costs no more than parsing a valid one.
 
 import { DOCUMENT_BYTES_MAX } from '../core/limits.ts';
 import { operations, type OperationName } from './operations.ts';

@@ -1,4 +1,4 @@
-// Which events this store publishes, and to which targets.
+// Lists the bucket events that the store publishes, and identifies the targets that receive them.
 
 /** Without `s3:`, as event messages name them. */
 export const EVENT_NAMES = [

@@ -1,4 +1,4 @@
-// Members that several operations of the S3 API have in common.
+// Declares the request and reply members that several S3 operations share.
 
 import {
   text,
@@ -73,7 +73,7 @@ const commonPrefix = object({ Prefix: text([1, 16_384], 'Everything up to the de
 export const bucket = text([1, 255], 'Name of the bucket.');
 export const key = text(
   [1, 16_384],
-  'Key of the object; at most 1024 bytes of UTF-8, longer ones are KeyTooLongError.',
+  'Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.',
 );
 export const expectedBucketOwner = text(64, 'Account that must own the bucket, else AccessDenied.')
   .header('x-amz-expected-bucket-owner')
@@ -100,20 +100,20 @@ export const ifNoneMatch = text([1, 8192], 'One entity tag, a list of them, or `
   .optional();
 export const expiration = text(
   4096,
-  'When a lifecycle rule ends the object, and which one, as in AWS\'s `x-amz-expiration`: `expiry-date="<HTTP date>", rule-id="<encoded id>"`. Absent: none does.',
+  'Lifecycle expiry, as in AWS\'s `x-amz-expiration`: `expiry-date="<HTTP date>", rule-id="<encoded id>"`. Absent if no rule applies.',
 )
   .header('x-amz-expiration')
   .optional();
 export const etag = text([2, 128], 'Entity tag, quoted.').header('etag');
-export const isTruncated = flag('There is more.');
+export const isTruncated = flag('More pages follow.');
 export const bypassGovernance = flag(
-  'Lifts a GOVERNANCE retention, for callers with s3:BypassGovernanceRetention; without effect for others.',
+  'Bypasses GOVERNANCE retention. Ignored unless the caller has s3:BypassGovernanceRetention.',
 )
   .header('x-amz-bypass-governance-retention')
   .optional();
 export const bodyInMessage = base64(
   700_000,
-  'The bytes in base64, up to 512 KiB of them; larger bodies travel as a stream.',
+  'The body in base64, up to 512 KiB; larger bodies are streamed.',
 ).optional();
 export const uploadId = text([1, 1024], 'Id of the upload, from CreateMultipartUpload.').query('uploadId');
 export const encodingType = oneOf(
@@ -127,7 +127,7 @@ export const echoedEncoding = oneOf(
   'Asks for URL encoding of names in XML; echoed, applied by the gateway only.',
 ).optional();
 
-export const requestPayer = text(64, '`requester`: the caller pays, where the bucket asks for that.')
+export const requestPayer = text(64, '`requester` accepts the charges of a Requester Pays bucket.')
   .header('x-amz-request-payer')
   .optional();
 export const requestCharged = oneOf(['requester'], 'The caller was charged for the request.')
@@ -144,7 +144,7 @@ export const ofObject = { ...ofBucket, Key: key, RequestPayer: requestPayer } as
 export const replica = {
   ReplicaVersionId: text(
     64,
-    'A copy of this version of another site: keeps its name, needs s3:ReplicateObject.',
+    'Source version id, which the replica keeps. Needs s3:ReplicateObject.',
   )
     .header('x-predastore-replica-version')
     .optional(),
@@ -177,10 +177,10 @@ export const replicaInParts = {
 
 /** A key that the client brings (SSE-C). */
 export const customerKey = {
-  SSECustomerAlgorithm: text(64, '`AES256`: the client brings the key (SSE-C).')
+  SSECustomerAlgorithm: text(64, '`AES256`, for a customer key (SSE-C).')
     .header('x-amz-server-side-encryption-customer-algorithm')
     .optional(),
-  SSECustomerKey: text(128, 'The key: base64 of 32 bytes. Use it over connections that nobody listens on.')
+  SSECustomerKey: text(128, 'The key: 32 bytes in base64. Send it only over encrypted connections.')
     .header('x-amz-server-side-encryption-customer-key')
     .optional(),
   SSECustomerKeyMD5: text(64, 'Base64 of the MD5 of the key.')
@@ -197,7 +197,7 @@ export const KMS_ERRORS = [
 
 /** What the reply to a write says beside `usedKey`. */
 export const usedContext = {
-  SSEKMSEncryptionContext: text(8192, 'As it was given.')
+  SSEKMSEncryptionContext: text(8192, 'As in the request.')
     .header('x-amz-server-side-encryption-context')
     .optional(),
 } as const;
@@ -206,23 +206,23 @@ export const usedContext = {
 export const usedKey = {
   ServerSideEncryption: oneOf(
     ['aws:kms', 'aws:kms:dsse'],
-    'The object is encrypted under a key of the cluster; absent: under those of the store, or of the client.',
+    'Present if the object uses a KMS key; absent for SSE-S3 and SSE-C.',
   )
     .header('x-amz-server-side-encryption')
     .optional(),
-  SSEKMSKeyId: text(2048, 'ARN of that key.')
+  SSEKMSKeyId: text(2048, 'KMS key ARN.')
     .header('x-amz-server-side-encryption-aws-kms-key-id')
     .optional(),
-  BucketKeyEnabled: flag('It was asked for.')
+  BucketKeyEnabled: flag('As requested.')
     .header('x-amz-server-side-encryption-bucket-key-enabled')
     .optional(),
   SSECustomerAlgorithm: oneOf(
     ['AES256'],
-    'The object is encrypted with a key of the client; absent: with keys of the store, AES-256 as well.',
+    'Present if the object uses a customer key (SSE-C). Other objects use AES-256 too.',
   )
     .header('x-amz-server-side-encryption-customer-algorithm')
     .optional(),
-  SSECustomerKeyMD5: text(64, 'MD5 of that key, as it was given.')
+  SSECustomerKeyMD5: text(64, 'MD5 of the customer key, as sent.')
     .header('x-amz-server-side-encryption-customer-key-md5')
     .optional(),
 } as const;
@@ -254,21 +254,21 @@ export const grants = {
 
 /** Headers that are kept with an object and given back. */
 export const contentHeaders = {
-  CacheControl: text(8192, 'Kept and given back on reads.', HEADER_TEXT).header('cache-control').optional(),
-  ContentDisposition: text(8192, 'Kept and given back on reads.', HEADER_TEXT)
+  CacheControl: text(8192, 'Stored and returned on reads.', HEADER_TEXT).header('cache-control').optional(),
+  ContentDisposition: text(8192, 'Stored and returned on reads.', HEADER_TEXT)
     .header('content-disposition')
     .optional(),
   ContentEncoding: text(
     8192,
-    'Kept and given back on reads; without `aws-chunked`, which is framing.',
+    'Stored and returned on reads, without `aws-chunked`, which is framing.',
     HEADER_TEXT,
   )
     .header('content-encoding')
     .optional(),
-  ContentLanguage: text(8192, 'Kept and given back on reads.', HEADER_TEXT)
+  ContentLanguage: text(8192, 'Stored and returned on reads.', HEADER_TEXT)
     .header('content-language')
     .optional(),
-  Expires: text(8192, 'Kept and given back on reads.', HEADER_TEXT).header('expires').optional(),
+  Expires: text(8192, 'Stored and returned on reads.', HEADER_TEXT).header('expires').optional(),
 } as const;
 
 /** What a client says of an object that it makes, by whatever operation. */
@@ -283,7 +283,7 @@ export const newObject = {
     .optional(),
   ACL: text(
     64,
-    'Canned list: private, public-read, public-read-write, authenticated-read, aws-exec-read, bucket-owner-read, bucket-owner-full-control.',
+    'Canned ACL: private, public-read, public-read-write, authenticated-read, aws-exec-read, bucket-owner-read, bucket-owner-full-control.',
   )
     .header('x-amz-acl')
     .optional(),
@@ -293,13 +293,13 @@ export const newObject = {
     .optional(),
   ObjectLockMode: text(
     64,
-    'Retention of the new version: GOVERNANCE or COMPLIANCE, beside ObjectLockRetainUntilDate. In buckets with object lock only.',
+    'Retention mode: GOVERNANCE or COMPLIANCE. Needs ObjectLockRetainUntilDate and a bucket with Object Lock.',
   )
     .header('x-amz-object-lock-mode')
     .optional(),
   ObjectLockRetainUntilDate: text(
     64,
-    'Until when the new version cannot be deleted: ISO 8601, in the future.',
+    'End of the retention period: ISO 8601, in the future.',
   )
     .header('x-amz-object-lock-retain-until-date')
     .optional(),
@@ -308,28 +308,28 @@ export const newObject = {
     .optional(),
   ServerSideEncryption: text(
     64,
-    '`aws:kms` or `aws:kms:dsse`: under a key of the cluster; `AES256`: under those of the store. Absent: as the bucket has it.',
+    '`aws:kms` or `aws:kms:dsse` for a KMS key, `AES256` for SSE-S3. Absent: the default of the bucket.',
   )
     .header('x-amz-server-side-encryption')
     .optional(),
-  SSEKMSKeyId: text(2048, 'Which key of the cluster: id, ARN or alias. Absent: that of the account.')
+  SSEKMSKeyId: text(2048, 'KMS key id, ARN or alias. Absent: the default key of the account.')
     .header('x-amz-server-side-encryption-aws-kms-key-id')
     .optional(),
-  SSEKMSEncryptionContext: text(8192, 'Kept and told again: base64 of JSON.')
+  SSEKMSEncryptionContext: text(8192, 'JSON in base64; stored and returned.')
     .header('x-amz-server-side-encryption-context')
     .optional(),
-  BucketKeyEnabled: flag('Told again; every key of the cluster is as cheap.')
+  BucketKeyEnabled: flag('Stored and returned; has no effect on cost.')
     .header('x-amz-server-side-encryption-bucket-key-enabled')
     .optional(),
   StorageClass: text(
     64,
-    'Kept by name, nothing else depends on it: STANDARD, STANDARD_IA, ONEZONE_IA, INTELLIGENT_TIERING, REDUCED_REDUNDANCY or GLACIER_IR; others are InvalidStorageClass.',
+    'Stored as a label, with no other effect: STANDARD, STANDARD_IA, ONEZONE_IA, INTELLIGENT_TIERING, REDUCED_REDUNDANCY or GLACIER_IR; others are InvalidStorageClass.',
   )
     .header('x-amz-storage-class')
     .optional(),
   WebsiteRedirectLocation: text(
     2048,
-    'Where a website sends those who ask for the object: begins with `/`, `http://` or `https://`.',
+    'Website redirect target of the object: begins with `/`, `http://` or `https://`.',
   )
     .header('x-amz-website-redirect-location')
     .optional(),
@@ -342,12 +342,12 @@ export const copySource = {
     [3, 16_384],
     '`bucket/key` or `/bucket/key`, percent-encoded; `?versionId=null` is allowed.',
   ).header('x-amz-copy-source'),
-  CopySourceIfMatch: text([1, 8192], 'Of the source: One entity tag, a list of them, or `*`; quoted or bare.')
+  CopySourceIfMatch: text([1, 8192], 'For the source: one entity tag, a list of them, or `*`; quoted or bare.')
     .header('x-amz-copy-source-if-match')
     .optional(),
   CopySourceIfNoneMatch: text(
     [1, 8192],
-    'Of the source: One entity tag, a list of them, or `*`; quoted or bare.',
+    'For the source: one entity tag, a list of them, or `*`; quoted or bare.',
   )
     .header('x-amz-copy-source-if-none-match')
     .optional(),
@@ -362,13 +362,13 @@ export const copySource = {
     .optional(),
   CopySourceSSECustomerAlgorithm: text(
     64,
-    '`AES256`: the source has a key that the client brings the key (SSE-C).',
+    '`AES256`, if the source has a customer key (SSE-C).',
   )
     .header('x-amz-copy-source-server-side-encryption-customer-algorithm')
     .optional(),
   CopySourceSSECustomerKey: text(
     128,
-    'The key of the source: base64 of 32 bytes. Use it over connections that nobody listens on.',
+    'Key of the source: 32 bytes in base64. Send it only over encrypted connections.',
   )
     .header('x-amz-copy-source-server-side-encryption-customer-key')
     .optional(),
@@ -399,7 +399,7 @@ export const storedChecksums = { ...checksums('Computed %, base64.') } as const;
 /** Which keys a listing is about. */
 export const namedKeys = {
   Prefix: text(16_384, 'Only keys that start with this.').query('prefix').optional(),
-  Delimiter: text(1024, 'Rolls keys up at its first occurrence after the prefix.')
+  Delimiter: text(1024, 'Groups keys by its first occurrence after the prefix.')
     .query('delimiter')
     .optional(),
   EncodingType: encodingType,
@@ -408,10 +408,10 @@ export const namedKeys = {
 
 /** What a listing repeats of its request, and the keys that it rolled up. */
 export const listedKeys = {
-  Prefix: text(16_384, 'Echo.'),
-  Delimiter: text(1024, 'Echo.').optional(),
+  Prefix: text(16_384, 'As requested.'),
+  Delimiter: text(1024, 'As requested.').optional(),
   EncodingType: echoedEncoding,
-  CommonPrefixes: list(100_000, commonPrefix, 'Keys rolled up at the delimiter.')
+  CommonPrefixes: list(100_000, commonPrefix, 'Keys grouped by the delimiter.')
     .element('CommonPrefixes')
     .optional(),
 } as const;

@@ -1,5 +1,5 @@
-// Messages that belong to no operation: the headers around requests, what streams of bodies say, events,
-// answers for Spinifex.
+// Declares the messages that belong to no operation: envelope headers, the error reply, control messages of
+// body streams, bucket events, and the storage configuration reply for Spinifex.
 
 import { EVENT_NAMES } from './event-types.ts';
 import {
@@ -35,11 +35,11 @@ function message<M extends Members>(
 export const acceptHeader = message(
   'accept-header.v1',
   'AcceptHeader',
-  'Header `S3-Accept` of a request on `s3.*`, as JSON: what the caller understands of replies.',
+  'Header `S3-Accept` of a request on `s3.*`, as JSON: the reply formats that the caller supports.',
   {
     v: integer([1, 1], 'Version of the envelope.'),
     stream: flag('Raw bodies and body streams.').optional(),
-    alive: integer([1, 600_000], 'A sign of life is wanted every so many milliseconds.').optional(),
+    alive: integer([1, 600_000], 'Requested heartbeat interval in milliseconds.').optional(),
     local: text(64, "Id of the caller's process, for a gateway in the node's own process only.").optional(),
     quic: text(
       64,
@@ -52,7 +52,7 @@ export const acceptHeader = message(
 export const bodyHeader = message(
   'body-header.v1',
   'BodyHeader',
-  'Header `S3-Body` of a reply of `s3.*`, as JSON: how the body comes.',
+  'Header `S3-Body` of a reply of `s3.*`, as JSON: how the body is sent.',
   {
     v: integer([1, 1], 'Version of the envelope.'),
     kind: oneOf(
@@ -61,14 +61,14 @@ export const bodyHeader = message(
     ),
     length: integer(Number.MAX_SAFE_INTEGER, 'Bytes of the body.'),
     ack: text(512, '`stream`: base subject of the node.').optional(),
-    chunk: integer([1024, 1_048_576], '`stream`: most bytes of one chunk.').optional(),
-    window: integer([1, 64], '`stream`: most chunks without an acknowledgement.').optional(),
+    chunk: integer([1024, 1_048_576], '`stream`: maximum bytes per chunk.').optional(),
+    window: integer([1, 64], '`stream`: maximum unacknowledged chunks.').optional(),
     token: text(64, '`local`: the offer.').optional(),
     quic: object(
       {
         address: text(300, '`host:port` (UDP) of the node.'),
-        peer: text(64, 'Who answers there: its ed25519 public key, in hex.', '^[0-9a-f]{64}$'),
-        ticket: text(43, '32 bytes in base64url, good once, for 30 s.', '^[A-Za-z0-9_-]{43}$'),
+        peer: text(64, 'The ed25519 public key of the node, in hex.', '^[0-9a-f]{64}$'),
+        ticket: text(43, '32 bytes in base64url; single use, 30 s.', '^[A-Za-z0-9_-]{43}$'),
       },
       '`stream`, for callers that named `quic`: the body may be fetched there instead.',
     ).optional(),
@@ -91,7 +91,7 @@ export const errorReply = message(
   'Reply on every `s3.*` subject when the operation failed. Exactly these two fields: Go callers decode strictly, and one more field makes them read an error as a success.',
   {
     Code: text([1, 64], 'S3 error code.', '^[A-Za-z0-9]+$'),
-    Message: text([1, 4096], 'The error in words; never empty.'),
+    Message: text([1, 4096], 'Error message; never empty.'),
   },
 );
 
@@ -102,13 +102,13 @@ export const grantHeader = message(
   {
     v: integer([1, 1], 'Version of the envelope.'),
     to: text(512, 'Data subject of the node.'),
-    chunk: integer([1024, 1_048_576], 'Most bytes of one chunk.'),
-    window: integer([1, 64], 'Most chunks without an acknowledgement.'),
+    chunk: integer([1024, 1_048_576], 'Maximum bytes per chunk.'),
+    window: integer([1, 64], 'Maximum unacknowledged chunks.'),
     quic: object(
       {
         address: text(300, '`host:port` (UDP) of the node.'),
-        peer: text(64, 'Who answers there: its ed25519 public key, in hex.', '^[0-9a-f]{64}$'),
-        ticket: text(43, '32 bytes in base64url, good once, for 30 s.', '^[A-Za-z0-9_-]{43}$'),
+        peer: text(64, 'The ed25519 public key of the node, in hex.', '^[0-9a-f]{64}$'),
+        ticket: text(43, '32 bytes in base64url; single use, 30 s.', '^[A-Za-z0-9_-]{43}$'),
       },
       'For callers that named `quic`: the body may go there instead.',
     ).optional(),
@@ -133,17 +133,17 @@ export const objectEvent = message(
             '^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]{12}Z$',
           ),
           eventName: oneOf(EVENT_NAMES, 'What happened, without `s3:`.'),
-          userIdentity: object({ principalId: text(64, 'Account id of 12 digits.') }, 'Who owns the bucket.'),
+          userIdentity: object({ principalId: text(64, 'Account id of 12 digits.') }, 'Bucket owner.'),
           requestParameters: object(
             { sourceIPAddress: text(64, 'Empty: it is not kept.') },
-            'The request behind it.',
+            'The causing request.',
           ),
           responseElements: object(
             {
               'x-amz-request-id': text(128, 'Request id; empty where it is not kept.'),
               'x-amz-id-2': text(128, 'Empty.'),
             },
-            'The answer to it.',
+            'The response.',
           ),
           s3: object(
             {
@@ -154,7 +154,7 @@ export const objectEvent = message(
                   name: text(63, 'Its name.'),
                   ownerIdentity: object(
                     { principalId: text(64, 'Account id of 12 digits.') },
-                    'Who owns the bucket.',
+                    'Bucket owner.',
                   ),
                   arn: text(128, '`arn:aws:s3:::` and its name.'),
                 },
@@ -163,11 +163,11 @@ export const objectEvent = message(
               object: object(
                 {
                   key: text(3072, 'Key, encoded as in a form: a space is `+`.'),
-                  size: integer(Number.MAX_SAFE_INTEGER, 'Bytes; absent where the object went.').optional(),
-                  eTag: text(64, 'Entity tag without quotes; absent where the object went.').optional(),
+                  size: integer(Number.MAX_SAFE_INTEGER, 'Bytes; absent for a deletion.').optional(),
+                  eTag: text(64, 'Entity tag without quotes; absent for a deletion.').optional(),
                   versionId: text(
                     64,
-                    'Version that was made or went; absent in a bucket that was never versioned.',
+                    'Version created or deleted; absent in a bucket that was never versioned.',
                   ).optional(),
                   sequencer: text(
                     24,
@@ -191,7 +191,7 @@ export const objectEvent = message(
 export const sendHeader = message(
   'send-header.v1',
   'SendHeader',
-  'Header `S3-Send` of a request on `s3.*`, as JSON: how a body or a large document comes.',
+  'Header `S3-Send` of a request on `s3.*`, as JSON: how a body or large document is sent.',
   {
     v: integer([1, 1], 'Version of the envelope.'),
     kind: oneOf(
@@ -224,7 +224,7 @@ export const sendHeader = message(
 export const storageConfigReply = message(
   'storage-config.reply.v1',
   'StorageConfigReply',
-  "Reply on `spinifex.storage.config`, which is Spinifex's subject and not one of `s3.*`: the shape of the store, as its daemons tell it.",
+  "Reply on `spinifex.storage.config`, which is Spinifex's subject and not one of `s3.*`: the layout of the store.",
   {
     encoding: object(
       { data_shards: integer([1, 255], 'K.'), parity_shards: integer(255, 'M.') },
@@ -252,7 +252,7 @@ export const storageConfigReply = message(
         },
         'One of them.',
       ),
-      'Nodes that keep shards.',
+      'Storage nodes.',
     ),
     buckets: list(
       100_000,
@@ -265,7 +265,7 @@ export const storageConfigReply = message(
 export const streamEnd = message(
   'stream-end.v1',
   'StreamEnd',
-  'Payload of the message with the header `S3-Stream: end`: that was all. See `s3.io.*`, `s3.*`.',
+  'Payload of the message with the header `S3-Stream: end`, which ends a body. See `s3.io.*`, `s3.*`.',
   {
     chunks: integer(Number.MAX_SAFE_INTEGER, 'Chunks sent.'),
     bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes sent.'),
@@ -288,8 +288,8 @@ export const streamStart = message(
   'StreamStart',
   'Payload of the message on `<ack base>.0` that starts a body from the node; may be empty. See `s3.io.*`, `s3.*`.',
   {
-    chunk: integer([1024, 1_048_576], 'Smaller chunks are wanted.').optional(),
-    window: integer([1, 64], 'A smaller window is wanted.').optional(),
+    chunk: integer([1024, 1_048_576], 'Requests smaller chunks.').optional(),
+    window: integer([1, 64], 'Requests a smaller window.').optional(),
   },
 );
 

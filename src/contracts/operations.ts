@@ -1,4 +1,4 @@
-// Every operation of the NATS API, and the types of its messages.
+// Collects the declarations of all operations of the NATS API, and derives their request and reply types.
 
 import { assert } from '../core/assert.ts';
 import type { NodeId } from '../core/ids.ts';

@@ -1,5 +1,5 @@
-// Where the rate limits of the cluster are stored. A bucket's limit is one of its settings, so it ends with the
-// bucket. An account's limit is a record of its own.
+// Defines the interface to the stored rate limits. A bucket's limit is one of its settings, so it is deleted
+// with the bucket. An account's limit is a separate record.
 
 import type { RateLimit } from './bucket-settings.ts';
 import type { BucketRecord } from './records.ts';

@@ -1,6 +1,6 @@
-// What metadata keeps: one record per bucket and one per object key, JSON with a version, small enough to
-// read by eye in `nats kv get`. A published version never changes meaning; new fields need a new version or a
-// safe default.
+// Defines the metadata records: buckets, objects, uploads, keys, nodes and cluster state. Each record is JSON
+// with a format version. A released version never changes its meaning, so a new field needs a new version or
+// a safe default.
 
 import type { DigestAlgorithm } from '../core/body.ts';
 import type { NodeId, WriteId } from '../core/ids.ts';
@@ -31,10 +31,7 @@ export interface BucketRecord {
   readonly settings?: BucketSettings;
 }
 
-/**
- * What is kept of a key that a client brings with every request (SSE-C): nothing from which it could be
- * found.
- */
+/** The stored data of a customer-provided key (SSE-C). The key cannot be derived from it. */
 export interface CustomerKeyRecord {
   readonly algorithm: 'AES256';
   /** Base64: what keys are derived from, beside the client's. */
@@ -61,7 +58,7 @@ export interface KmsUse {
   readonly bucketKey?: true;
 }
 
-/** What can be changed without writing the bytes anew, and travels. */
+/** The properties that can change without rewriting the data. Their changes are replicated. */
 export type RevisedProperty = 'tags' | 'acl' | 'retention' | 'legalHold';
 
 /** The state of the copy of a version at one destination. */
@@ -97,7 +94,7 @@ export interface ObjectProperties {
   readonly acl?: AclRecord;
   /** Absent: the bytes are encrypted with the keys of the store alone. */
   readonly customerKey?: CustomerKeyRecord;
-  /** Present: what `customerKey` tells of is a key of the cluster's key service, which no client has. */
+  /** If present, `customerKey` describes a KMS key rather than a client's key. */
   readonly kms?: KmsUse;
   /** As AWS names it; echoed, nothing else depends on it. Absent: `STANDARD`. */
   readonly storageClass?: string;
@@ -115,7 +112,7 @@ export interface ObjectProperties {
   readonly legalHold?: 'ON' | 'OFF';
 }
 
-/** Where the shards of one write lie. Readers use this, never the ring. */
+/** The location of the shards of one write. Readers use this, never the ring. */
 export interface BlobRecord {
   readonly write: WriteId;
   readonly size: number;
@@ -290,7 +287,9 @@ export type SuccessionRecord = {
     }
 );
 
-/** Up to where records may have left the metadata stream. 0: none has, and all nodes have to reckon with it. */
+/**
+ * The sequence up to which the metadata stream may be truncated. 0: nothing yet, but nodes must expect it.
+ */
 export interface TruncationRecord {
   readonly v: 1;
   readonly upTo: number;

@@ -1,4 +1,5 @@
-// Where copies of objects go, as the rules of a bucket name it.
+// Parses the destination ARN of a replication rule, and defines the headers that identify a bucket to another
+// site.
 
 /** Headers of the reply to GetBucketVersioning. Another site recognizes the origin of a replica by them. */
 export const BUCKET_ID_HEADER = 'x-predastore-bucket-id';

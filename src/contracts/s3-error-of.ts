@@ -1,5 +1,5 @@
-// What an S3 client is told of an internal failure. Total by type: a new internal code without an S3 answer
-// does not compile.
+// Maps internal errors to the S3 errors that clients receive. The mapping is exhaustive: an internal code
+// without an S3 code does not compile.
 
 import {
   errorCodeOf,
@@ -46,7 +46,7 @@ const S3_CODE_OF: Readonly<Record<ErrorCode, S3ErrorCode>> = {
   internal: 'InternalError',
 };
 
-/** Faults of the sender: our words help to find them. The words of other failures stay in the log. */
+/** Client errors, whose message helps the client. The messages of other failures appear only in the log. */
 const SENDER_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'body-incomplete',
   'body-too-long',

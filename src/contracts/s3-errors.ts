@@ -1,7 +1,8 @@
-// The S3 error codes we answer with, their HTTP status and their usual words.
+// Lists the S3 error codes that the store returns, with their HTTP status and default message.
 //
-// Source: https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html (plus `InsufficientStorage`, a
-// contract with Viperblock). The words are never empty: the AWS CLI crashes on an empty <Message>.
+// Source: https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html, plus codes of this store, such
+// as `InsufficientStorage`, which Viperblock relies on. A message is never empty, because the AWS CLI crashes
+// on an empty <Message>.
 
 export const S3_ERRORS = {
   AccessControlListNotSupported: { status: 400, message: 'The bucket does not allow ACLs.' },

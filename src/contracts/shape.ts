@@ -1,14 +1,12 @@
-// The shapes of messages: JSON Schema (draft 2020-12) from which TypeScript infers what fits it, and where
-// each member travels in HTTP.
+// A schema builder for messages. A `Shape` holds a JSON Schema (draft 2020-12), the TypeScript type inferred
+// from it, and the HTTP binding of each member (header, query parameter or XML element).
 //
-// Written here rather than taken from a library: those tried cost every command 0.15 s or more at start.
+// The module uses no schema library, because those measured added at least 0.15 s to the start of every
+// command.
 
 export type JsonSchema = Readonly<Record<string, unknown>>;
 
-/**
- * Where a member travels between an S3 client and the gateway; a member without a place is an element of the
- * document, by its own name.
- */
+/** The HTTP binding of a member. A member without one is an XML element with the member's name. */
 export interface Place {
   readonly header?: string;
   /** All headers that begin with this: a dictionary. */

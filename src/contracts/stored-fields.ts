@@ -1,5 +1,5 @@
-// Checks of stored JSON, declared field by field. A check asks for types and no more, and leaves alone what it does not know:
-// an older node reads what a newer one wrote, and loses nothing of it when it writes it back.
+// Provides validators for stored JSON, declared field by field. They check types and preserve unknown fields,
+// so an older node can read and rewrite a record of a newer node without losing data.
 
 import { PredastoreError } from '../core/errors.ts';
 
@@ -19,7 +19,7 @@ type FieldsOf<Needed extends Checks, Others extends Checks> = Flat<
 >;
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** Whoever declares it says the type. */
+/** Makes a check from a predicate. The type comes from the declaration that it is assigned to. */
 export function is(holds: (value: unknown) => boolean): Check<never> {
   return (value) => (holds(value) ? undefined : '');
 }

@@ -1,6 +1,6 @@
-// How much each bucket has, and how much accounts may have: for quotas and for those who ask.
+// Defines the interface to bucket usage and account quotas, for quota enforcement and usage reports.
 //
-// The quota of a bucket is one of its settings; that of an account is a note of the cluster about itself.
+// A bucket's quota is one of its settings. An account's quota is a separate record.
 
 import type { Quota } from './bucket-settings.ts';
 import type { BucketRecord } from './records.ts';

@@ -1,9 +1,9 @@
-// Checks messages of the NATS API against their schemas. The only user of ajv.
+// Validates messages of the NATS API against their schemas. This is the only module that uses ajv.
 //
-// `null` means absent: Go's SDK structs send every field. So nulls are removed first (`withoutNulls`), then
-// whatever is unknown is refused. Names are case-exact. A schema is compiled when its first message comes (5
-// ms; all of them take a second of a start), and checking stops at the first error, so that a hostile message
-// costs little.
+// `null` means absent, because Go's SDK structs send every field. Callers therefore remove nulls first
+// (`withoutNulls`). Unknown members are rejected, and names are case-sensitive. A schema is compiled on first
+// use (5 ms), because compiling all of them would add a second to startup. Validation stops at the first
+// error, which bounds the cost of a hostile message.
 
 import { Ajv2020, type ErrorObject, type ValidateFunction } from 'ajv/dist/2020.js';
 import { isOperationName, operations, type OperationName } from './operations.ts';
