@@ -1,4 +1,4 @@
-// Accounts as replies show them: the id, and the name beside it.
+// Formats an account for replies, as its id and display name.
 
 import type { AclRecord, BucketRecord } from '../contracts/records.ts';
 import { accessOf } from './access/access.ts';

@@ -1,5 +1,5 @@
-// Operations on the record of a bucket, most often on one setting of it, with S3's words for what can go
-// wrong.
+// Provides helpers for operations on a bucket record: they authorize the caller, change one setting, and map
+// failures to S3 errors.
 
 import type { BucketSettings } from '../contracts/bucket-settings.ts';
 import type { OperationHandler } from '../bus/operation.ts';

@@ -1,4 +1,4 @@
-// What S3 answers when an object could not be committed; alike for bodies, completed uploads and copies.
+// Maps a rejected object commit to its S3 error, for PutObject, CompleteMultipartUpload and CopyObject.
 
 import { S3Error } from '../contracts/s3-errors.ts';
 import { noSuchBucket } from './access/access.ts';

@@ -1,5 +1,5 @@
-// What a handler of one operation looks like inside this room: the same as on the bus, with the types of its
-// messages.
+// Defines the typed form of an operation handler, its adapter to the untyped handlers of bus/, and the
+// dependencies that handlers receive (`ServiceParts`).
 
 import type { OperationCall, OperationHandler, OperationReply } from '../bus/operation.ts';
 import type { ObjectOwnership, ReplicationRule } from '../contracts/bucket-settings.ts';

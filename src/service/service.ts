@@ -1,7 +1,7 @@
-// The NATS face of a node: one handler per operation, and nothing else. Subscribing and envelopes are the
-// bus's.
+// Builds a node's table of handlers, one per operation, and wraps it in the access guards and rate limits.
 //
-// Translates between S3 and the rooms below. Not here: where bytes lie, how messages travel.
+// Handlers translate between the S3 API and the modules below, such as objects/ and buckets/. Subscriptions
+// and message envelopes belong to bus/.
 import type { OperationHandler } from '../bus/operation.ts';
 import type { OperationName } from '../contracts/operations.ts';
 import { guarded } from './access/guards.ts';

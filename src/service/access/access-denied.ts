@@ -1,4 +1,4 @@
-// The words of AccessDenied. Only callers of the account that owns the bucket are told the reason.
+// Builds the AccessDenied error. Only callers in the account that owns the bucket are given the reason.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/troubleshoot-403-errors.html (access denied
 // message examples).

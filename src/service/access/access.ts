@@ -1,12 +1,12 @@
-// Authorization, which every operation begins with: finds the bucket and the identity of the caller, and asks
-// whether the caller may do it. The same for HTTP and NATS.
+// Authorizes requests, identically for HTTP and NATS. A handler first calls this module, which resolves the
+// bucket and the caller's identity and evaluates policies and ACLs.
 //
 // Invariants:
-//  1. Fails closed: a request without an account is anonymous; a malformed account or a principal of another
-//     account is refused; a principal that no source knows has no permissions.
-//  2. A failure of an identity source is thrown (503); it neither allows nor denies.
-//  3. A credential for every account stands for the account that owns the bucket, and for no other.
-//  4. Whether a key exists is told only to those who may list the bucket, as AWS has it.
+//  1. Authorization fails closed. A request without an account is anonymous. A malformed account, or a
+//     principal of another account, is denied. An unknown principal has no permissions.
+//  2. If an identity source fails, the request fails with 503. It is neither allowed nor denied.
+//  3. An `every_account` credential acts as the account that owns the bucket, and as no other.
+//  4. As on AWS, only callers who may list the bucket learn whether a key exists.
 
 import type { CallContext, OperationCall } from '../../bus/operation.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
@@ -46,7 +46,7 @@ export async function enterBucket(
   return admit(parts, call, { request, action, bucket: await parts.buckets.resolve(request.Bucket) });
 }
 
-/** The same from the leader, for operations on the bucket itself. */
+/** Like `enterBucket`, but with an up-to-date record, for operations on the bucket itself. */
 export async function enterCurrentBucket(
   parts: ServiceParts,
   call: OperationCall,
@@ -57,7 +57,7 @@ export async function enterCurrentBucket(
   return admit(parts, call, { request, action, bucket: await parts.buckets.head(request.Bucket) });
 }
 
-/** The same for its policy, which no other account gets at, whatever it says of them. */
+/** Like `enterCurrentBucket`, for policy operations. Other accounts are rejected regardless of the policy. */
 export async function enterOwnBucket(
   parts: ServiceParts,
   call: OperationCall,
@@ -71,7 +71,7 @@ export async function enterOwnBucket(
   return bucket;
 }
 
-/** The bucket of a request whose items are judged one by one (`mayOnKey`): nothing is allowed by this yet. */
+/** Resolves the bucket without authorizing anything. The caller then checks each key (`mayOnKey`). */
 export async function findBucket(parts: ServiceParts, request: BucketRequest): Promise<BucketRecord> {
   requireBucketName(request.Bucket);
   const bucket = await parts.buckets.resolve(request.Bucket);
@@ -80,7 +80,7 @@ export async function findBucket(parts: ServiceParts, request: BucketRequest): P
   return bucket;
 }
 
-/** For operations without an existing bucket: who asks, once it is clear that they may. */
+/** Authorizes an operation that has no existing bucket, and returns the caller's account. */
 export async function requireAccount(
   parts: ServiceParts,
   call: OperationCall,
@@ -101,7 +101,7 @@ export async function requireAccount(
 }
 
 const ACCOUNT_OF_KEY = /^arn:aws:kms:[^:]*:(\d{12}):key\//;
-/** The key that an account has without asking. At AWS its own policy lets every caller of the account use it. */
+/** An account's default KMS key. On AWS, its key policy lets every principal of the account use it. */
 const USUAL_KEY = 'alias/aws/s3';
 
 /** What anonymous callers are told where a key of the cluster is needed. */
@@ -119,7 +119,7 @@ export interface KeyQuestion {
   readonly object: { readonly bucketName: string; readonly key: string };
 }
 
-/** Refuses who may not encrypt or decrypt under a key: it is its account's alone. */
+/** Throws unless the caller may use the KMS key. Only the key's own account can. */
 export async function requireKmsKey(
   parts: ServiceParts,
   call: OperationCall,
@@ -145,7 +145,7 @@ function aliasesOf({ keyService }: ServiceParts, owner = '', key: string): reado
   return alias === '' ? [] : [alias];
 }
 
-/** As S3 tells it to a key service: what the client says, and the object, or its bucket where that has a key. */
+/** The encryption context: the client's pairs plus the object's ARN, or the bucket's with a bucket key. */
 function keyContextOf(
   { context, bucketKey }: KeyQuestion['use'],
   { bucketName, key }: KeyQuestion['object'],
@@ -305,7 +305,7 @@ export function isOfEveryAccount(
   return principalArn !== undefined && parts.everyAccountPrincipals?.has(principalArn) === true;
 }
 
-/** The caller's identity in a bucket. What narrows a credential narrows it everywhere. */
+/** The caller's effective identity in a bucket. A credential's policies restrict it in every account. */
 export function standingIn(
   parts: ServiceParts,
   context: CallContext,
@@ -316,10 +316,7 @@ export function standingIn(
   return { ...identity, caller: accountCaller(bucket.account, identity.caller.arns) };
 }
 
-/**
- * Nearly every request: an account in its own bucket, where nothing was set that could narrow or widen
- * anything.
- */
+/** The fast path: an account in its own bucket, with no setting that could change the decision. */
 function isPlainlyOwn(parts: ServiceParts, identity: Identity | undefined, bucket: BucketRecord): boolean {
   return (
     identity !== undefined &&
@@ -336,7 +333,7 @@ interface Question {
   readonly request: Readonly<Record<string, unknown>>;
 }
 
-/** The first question that is answered with no; undefined: the caller may. */
+/** Returns the first denied access check, or undefined if the request is allowed. */
 async function refusalOf(
   parts: ServiceParts,
   call: OperationCall,
@@ -344,7 +341,7 @@ async function refusalOf(
 ): Promise<AccessQuestion | undefined> {
   const refusal = await firstRefusal(parts, call, question);
   if (refusal === undefined || question.action !== 's3:PutObject') return refusal;
-  // Parts do not say how they are encrypted, because their upload did: policies go by that.
+  // Parts carry no encryption headers, so policies are evaluated against those of their upload.
   const encryption = await encryptionOfUpload(parts, question);
   if (encryption === undefined) return refusal;
   return firstRefusal(parts, call, { ...question, request: { ...question.request, ...encryption } });

@@ -1,5 +1,5 @@
-// Judges an anonymous request before the gateway reads its document. The decision on the request itself needs the
-// document, so this refuses only where the bucket grants the action to no anonymous caller, for any key.
+// Screens an anonymous request before the gateway reads its document. Full authorization needs the document,
+// so this check denies only if the bucket grants the action to no anonymous caller for any key.
 
 import { aclGrants, bucketPermissionFor, objectPermissionFor } from '../../auth/acl.ts';
 import type { BucketAccess } from '../../auth/bucket-access.ts';

@@ -1,11 +1,11 @@
-// Authenticates callers on the bus: gateways of the cluster by the key of the cluster, others by a signature
-// (AWS Signature Version 4 over the message), and, where the operator trusts everyone who holds NATS
-// credentials, the headers as they are.
+// Authenticates NATS callers. The cluster's gateways prove their identity with the cluster key, and other
+// callers sign the message with AWS Signature Version 4. If the operator trusts every holder of NATS
+// credentials (`header`), unsigned identity headers are accepted too.
 //
 // Invariants:
-//  1. A signature that is there must hold: it is never fallen back from.
-//  2. What comes out of a request signed for one account never names another one.
-//  3. How a request came in (RequestOrigin) is believed from gateways alone.
+//  1. A request with an invalid SigV4 signature is rejected. It never falls back to the headers.
+//  2. A request signed for one account never yields the identity of another.
+//  3. Only gateways are trusted to state how a request arrived (`RequestOrigin`).
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { SignatureVerifier } from '../../auth/sigv4.ts';
@@ -67,7 +67,7 @@ export class BusCallers implements CallerCheck {
     const isOther =
       (context.accountId ?? accountId) !== accountId ||
       (context.principalArn ?? principalArn) !== principalArn;
-    if (isOther) throw new S3Error('AccessDenied', 'The request is signed by somebody else than it names.');
+    if (isOther) throw new S3Error('AccessDenied', 'The signature does not belong to the caller named in the headers.');
     return { ...context, accountId, principalArn };
   }
 }

@@ -1,5 +1,6 @@
-// Checks around every operation: what needs an account, who has to pay, which keys may be told to be missing,
-// and whether there is room.
+// Wraps the operations in common checks: some operations require an account, Requester Pays buckets require
+// consent, a missing key is hidden from callers who may not list the bucket, and new records require free
+// metadata capacity.
 
 import type { OperationCall, OperationHandler } from '../../bus/operation.ts';
 import { parseCopySource } from '../../contracts/copy-source.ts';
@@ -19,9 +20,8 @@ export function guarded(parts: ServiceParts, table: Table): Table {
 
 const NO_API = 'Anonymous users cannot invoke this API. Please authenticate.';
 /**
- * What nobody does without an account, whatever a policy or an access control list allows: it leaves
- * something behind that has an owner (buckets, copies, uploads), or says who may do what. AWS answers in
- * these words before it looks at the request any further.
+ * Operations that require an account regardless of policies and ACLs, because they create something with an
+ * owner or change permissions. The messages are AWS's, which checks this first.
  */
 export const NEEDS_ACCOUNT: ReadonlyMap<string, string> = new Map<OperationName, string>([
   ['CopyObject', 'Anonymous users cannot copy objects. Please authenticate.'],
@@ -104,7 +104,7 @@ async function isCharged(parts: ServiceParts, { context, parameters }: Operation
 
 const TELLING: ReadonlySet<string> = new Set(['NoSuchKey', 'NoSuchVersion']);
 
-/** The key that an operation could give away. */
+/** The key whose existence the operation's error could reveal. */
 function toldKey({ parameters }: OperationCall): Hidden | undefined {
   const { Bucket: bucketName, Key: key, CopySource: source } = parameters;
   if (typeof source === 'string') return parseCopySource(source);
@@ -132,13 +132,12 @@ function concealKeys(parts: ServiceParts, table: Table): Table {
   return Object.fromEntries(guarded) as Table;
 }
 
-// While the metadata has no room left, requests that would add records are answered 507 before their body is
-// sent.
+// While the metadata store is full, requests that would add records fail with 507 before their body is sent.
 //
-// The rest goes on. Reads need no room; deletions, ended uploads, changed policies and locks are how room is
-// made, and use what the metadata plane keeps for that (metadata/space/metadata-room.ts).
+// Other requests continue. Reads need no capacity. Deletions, ended uploads, and changes of policies and
+// locks are how capacity is freed, so they use a reserve (metadata/space/metadata-room.ts).
 
-/** What the metadata plane says of its room; throws where there is none for that. */
+/** Checks the capacity of the metadata store. `require` throws if it is full. */
 export interface RecordRoom {
   require(use: 'object'): void;
 }

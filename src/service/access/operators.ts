@@ -1,8 +1,8 @@
-// Whether an access key may ask what operators ask, for requests that came in over HTTP. On the bus the
-// permissions of NATS decide.
+// Decides whether an access key may call admin operations over HTTP. For NATS callers, NATS permissions
+// decide.
 //
-// Invariant: it fails closed. An account of tenants, an unknown principal and a policy that does not name the
-// action are all refused.
+// Invariant: the check fails closed. It denies tenant accounts, unknown principals, and policies that do not
+// allow the action.
 
 import type { CallContext } from '../../bus/operation.ts';
 import { evaluate } from '../../auth/policy/document.ts';

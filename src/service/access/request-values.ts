@@ -1,7 +1,7 @@
-// What a request says of itself, in the condition keys of policies.
+// Supplies the values of policy condition keys, such as `aws:SourceIp`, for a request.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/amazon-s3-policy-keys.html. A key that is not
-// here has no value; policies say themselves what that means.
+// listed here has no value, and the condition operator determines the result.
 
 import type { CallContext } from '../../bus/operation.ts';
 import { parseCopySource } from '../../contracts/copy-source.ts';

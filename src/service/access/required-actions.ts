@@ -1,6 +1,6 @@
-// Which permissions a request needs beside the one of its operation: AWS names those for single versions
-// apart, and asks one more for each thing that a new object brings, and that of reading where a condition
-// asks what the object is.
+// Lists the IAM actions that a request needs. AWS has separate actions for requests that name a version. It
+// also requires one action for each extra of a new object or bucket (tags, ACL, lock), and read permission if
+// a precondition would reveal properties of the object.
 //
 // Sources: https://docs.aws.amazon.com/AmazonS3/latest/userguide/using-with-s3-policy-actions.html, and of
 // conditions

@@ -1,4 +1,4 @@
-// How what a request writes will be encrypted, for policies that ask for it.
+// Determines how a write will be encrypted, for policies with conditions on encryption.
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { MULTIPART_PARTS_MAX } from '../../core/limits.ts';

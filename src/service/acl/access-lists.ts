@@ -1,9 +1,10 @@
-// Access control lists in S3's words: what a request asks for as a list to keep, and a list as a reply.
+// Converts between the S3 forms of an access control list (canned ACL, grant headers, document) and its
+// stored form.
 //
 // Invariants:
-//  1. A list that is kept names accounts and groups only, never addresses or access keys.
-//  2. Where ownership disables lists, a request that asks for one that would change nothing passes, any other
-//     is refused.
+//  1. A stored ACL names only accounts and groups, never e-mail addresses or access keys.
+//  2. If object ownership disables ACLs, a new object may carry only an ACL that would change nothing. Any
+//     other ACL is rejected.
 
 import type { OperationCall } from '../../bus/operation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';

@@ -1,4 +1,4 @@
-// Access control lists: what the operations say and hear.
+// Declares the operations on access control lists (ACLs).
 
 import { operation } from '../../contracts/declaration.ts';
 import {
@@ -21,7 +21,7 @@ const grantee = object({
   ID: text(128, 'Of a canonical user: the account id.').optional(),
   DisplayName: text(256).optional(),
   URI: text(256, 'Of a group.').optional(),
-  EmailAddress: text(320, 'Of an account of the configuration; answered as its canonical user.').optional(),
+  EmailAddress: text(320, 'Address of a configured account; returned as its canonical user.').optional(),
 });
 
 const grant = object({
@@ -31,7 +31,7 @@ const grant = object({
 
 const accessControlPolicy = object(
   { Owner: owner.optional(), Grants: list(100, grant).wrapping('Grant').optional() },
-  'The whole list; its owner cannot be changed.',
+  'The whole ACL; its owner cannot be changed.',
 );
 
 const shownVersion = text(1024, 'Version of the object; absent: the current one.')
@@ -39,7 +39,7 @@ const shownVersion = text(1024, 'Version of the object; absent: the current one.
   .optional();
 
 export const getBucketAcl = operation('GetBucketAcl', {
-  about: 'Answers the access control list of a bucket.',
+  about: 'Returns the access control list of a bucket.',
   support: { remark: 'canonical ids are account ids' },
   http: 'GET bucket?acl',
   action: 's3:GetBucketAcl',
@@ -50,7 +50,7 @@ export const getBucketAcl = operation('GetBucketAcl', {
 });
 
 export const putBucketAcl = operation('PutBucketAcl', {
-  about: 'Gives a bucket an access control list: canned, grant by grant, or as a whole.',
+  about: 'Sets the ACL of a bucket from a canned ACL, grant headers or a document.',
   http: 'PUT bucket?acl',
   action: 's3:PutBucketAcl',
   errors: [
@@ -69,7 +69,7 @@ export const putBucketAcl = operation('PutBucketAcl', {
     ...ofBucket,
     ACL: text(
       64,
-      'Canned list: private, public-read, public-read-write, authenticated-read, aws-exec-read, log-delivery-write.',
+      'Canned ACL: private, public-read, public-read-write, authenticated-read, aws-exec-read, log-delivery-write.',
     )
       .header('x-amz-acl')
       .optional(),
@@ -81,7 +81,7 @@ export const putBucketAcl = operation('PutBucketAcl', {
 });
 
 export const getObjectAcl = operation('GetObjectAcl', {
-  about: 'Answers the access control list of an object.',
+  about: 'Returns the access control list of an object.',
   http: 'GET object?acl',
   action: 's3:GetObjectAcl',
   readOnly: true,
@@ -101,7 +101,7 @@ export const getObjectAcl = operation('GetObjectAcl', {
 });
 
 export const putObjectAcl = operation('PutObjectAcl', {
-  about: 'Gives an object an access control list: canned, grant by grant, or as a whole.',
+  about: 'Sets the ACL of an object from a canned ACL, grant headers or a document.',
   http: 'PUT object?acl',
   action: 's3:PutObjectAcl',
   errors: [
@@ -126,7 +126,7 @@ export const putObjectAcl = operation('PutObjectAcl', {
     VersionId: text(1024, 'Version of the object; absent: the current one.').query('versionId').optional(),
     ACL: text(
       64,
-      'Canned list: private, public-read, public-read-write, authenticated-read, aws-exec-read, bucket-owner-read, bucket-owner-full-control.',
+      'Canned ACL: private, public-read, public-read-write, authenticated-read, aws-exec-read, bucket-owner-read, bucket-owner-full-control.',
     )
       .header('x-amz-acl')
       .optional(),

@@ -1,4 +1,4 @@
-// Access control lists of buckets and of objects: read and set.
+// Handles the operations that read and set the ACLs of buckets and objects.
 
 import { enterBucket } from '../access/access.ts';
 import { onBucket, storeSetting } from '../bucket-settings.ts';

@@ -1,4 +1,5 @@
-// What operators ask of nodes: what the operations say and hear.
+// Declares the admin operations for status, health, traffic, maintenance, membership, access keys and KMS
+// keys.
 
 import { operation } from '../../contracts/declaration.ts';
 import {
@@ -12,53 +13,53 @@ import { text, oneOf, integer, number, flag, list, object } from '../../contract
 
 const lifecycle = object(
   {
-    running: flag('This node is at it.'),
-    examined: integer(Number.MAX_SAFE_INTEGER, 'Versions and uploads that this node looked at.'),
-    expired: integer(Number.MAX_SAFE_INTEGER, 'Objects that it removed.'),
-    marked: integer(Number.MAX_SAFE_INTEGER, 'Delete markers that it put over expired objects.'),
-    noncurrent: integer(Number.MAX_SAFE_INTEGER, 'Noncurrent versions that it removed for good.'),
-    markers: integer(Number.MAX_SAFE_INTEGER, 'Delete markers with nothing behind them that it removed.'),
-    uploads: integer(Number.MAX_SAFE_INTEGER, 'Uploads that it aborted.'),
+    running: flag('This node runs a pass.'),
+    examined: integer(Number.MAX_SAFE_INTEGER, 'Versions and uploads that this node examined.'),
+    expired: integer(Number.MAX_SAFE_INTEGER, 'Objects expired.'),
+    marked: integer(Number.MAX_SAFE_INTEGER, 'Delete markers created for expired objects.'),
+    noncurrent: integer(Number.MAX_SAFE_INTEGER, 'Noncurrent versions permanently deleted.'),
+    markers: integer(Number.MAX_SAFE_INTEGER, 'Expired delete markers removed.'),
+    uploads: integer(Number.MAX_SAFE_INTEGER, 'Uploads aborted.'),
     passed_over: integer(
       Number.MAX_SAFE_INTEGER,
-      'What was due and changed, or was locked, before it could be ended; it is judged anew by the next pass.',
+      'Due items skipped because they changed or were locked. The next pass evaluates them again.',
     ),
-    holder: text(64, 'Node that is at it, or was last, as far as this one knows; empty: none.'),
-    held: text(1024, 'Why nothing is ended; empty: it is.'),
+    holder: text(64, 'Last node known to run a pass; empty if none.'),
+    held: text(1024, 'Why expiry is paused, else empty.'),
     completed: text(
       64,
       'When the last pass over all buckets ended, on whichever node. ISO 8601; empty: never.',
     ),
   },
-  'Carrying out lifecycle rules, which one node at a time does for all buckets.',
+  'Lifecycle processing. One node at a time runs it for all buckets.',
 );
 
 const repair = object(
   {
-    running: flag('A sweep is under way.'),
+    running: flag('A sweep is running.'),
     rebuilt_shards: integer(Number.MAX_SAFE_INTEGER, 'Shards rebuilt.'),
-    rebuilt_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of them.'),
-    failures: integer(Number.MAX_SAFE_INTEGER, 'Tries that failed; they are made again.'),
-    journal_paid: integer(Number.MAX_SAFE_INTEGER, 'Entries of the repair journal that are done with.'),
-    journal_postponed: integer(Number.MAX_SAFE_INTEGER, 'Times that an entry was given back for later.'),
-    sweep_blobs: integer(Number.MAX_SAFE_INTEGER, 'Blobs looked at by the sweep under way, or the last one.'),
+    rebuilt_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes rebuilt.'),
+    failures: integer(Number.MAX_SAFE_INTEGER, 'Failed attempts, which are retried.'),
+    journal_paid: integer(Number.MAX_SAFE_INTEGER, 'Repair journal entries completed.'),
+    journal_postponed: integer(Number.MAX_SAFE_INTEGER, 'Times that an entry was postponed.'),
+    sweep_blobs: integer(Number.MAX_SAFE_INTEGER, 'Blobs examined by the current or last sweep.'),
     sweep_lost: integer(Number.MAX_SAFE_INTEGER, 'Shards it found absent from this disk.'),
     sweep_owed: integer(Number.MAX_SAFE_INTEGER, 'Shards it found recorded as missing.'),
     sweep_failed: integer(Number.MAX_SAFE_INTEGER, 'Shards it could not rebuild yet.'),
     sweep_completed: text(64, 'When the last sweep ended. ISO 8601; empty: never.'),
-    sweep_total: integer(Number.MAX_SAFE_INTEGER, 'Blobs that a sweep looks at, about.').optional(),
+    sweep_total: integer(Number.MAX_SAFE_INTEGER, 'Estimated blobs in a full sweep.').optional(),
     sweep_moving: integer(
       Number.MAX_SAFE_INTEGER,
-      'Shards that this sweep took over from other nodes, or is about to.',
+      'Shards that this sweep moved or will move here from other nodes.',
     ).optional(),
     eta_seconds: integer(
       Number.MAX_SAFE_INTEGER,
-      'Time to the end of the sweep at its pace so far; 0: it is over.',
+      'Estimated time left in the sweep; 0 when it has finished.',
     ).optional(),
-    moved_shards: integer(Number.MAX_SAFE_INTEGER, 'Shards taken over from other nodes.').optional(),
-    moved_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of them.').optional(),
+    moved_shards: integer(Number.MAX_SAFE_INTEGER, 'Shards moved here from other nodes.').optional(),
+    moved_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes moved.').optional(),
   },
-  'Rebuilding of shards.',
+  'Shard repair.',
 );
 
 const metadataServers = list(
@@ -69,12 +70,12 @@ const metadataServers = list(
 const metadataNodes = list(
   65_535,
   integer([1, 65_535]),
-  'The nodes that run those servers; empty with NATS servers of your own.',
+  'The nodes that run those servers; empty with external NATS.',
 ).optional();
 
 export const adminStatus = operation('AdminStatus', {
   about:
-    'Says how a node is; the field names are the status contract of Spinifex. Every node answers: gather the replies.',
+    'Returns the status of a node, with the field names that Spinifex expects. Every node replies.',
   subject: 's3.admin.status',
   everyNode: true,
   readOnly: true,
@@ -88,7 +89,7 @@ export const adminStatus = operation('AdminStatus', {
     ),
     leader: text(255, 'Name of the server that leads the metadata stream; empty when there is none.'),
     leader_addr: text(255, 'Its address where known, else empty.'),
-    term: text(255, 'Decimal; 0 where the metadata plane does not tell.'),
+    term: text(255, 'Always 0; present for Spinifex.'),
     commit_index: text(255, 'Last sequence of the metadata stream, decimal.'),
     applied_index: text(255, "Sequence up to which this node's view is complete, decimal."),
     is_leader: flag("This node's own server leads the metadata stream."),
@@ -96,7 +97,7 @@ export const adminStatus = operation('AdminStatus', {
     buckets: integer(Number.MAX_SAFE_INTEGER, 'Buckets in the view of this node.').optional(),
     metadata_used_percent: integer(
       1000,
-      'How full the store of the metadata is, by the limit that is nearest; at 100 new objects are refused.',
+      'Metadata store usage against its nearest limit; at 100, new objects are rejected.',
     ).optional(),
     version: text(255, 'Version of the software.').optional(),
     native_core: text(
@@ -104,20 +105,20 @@ export const adminStatus = operation('AdminStatus', {
       '`loaded`, or why the native core is not: `disabled`, `missing`, `damaged` or `incompatible`.',
     ).optional(),
     native_core_problem: text(1024, 'The cause and the remedy; absent if the core is loaded.').optional(),
-    ready: flag('The node can serve requests: what `/-/readyz` says.').optional(),
-    not_ready: text(1024, 'Why it cannot; absent where it can.').optional(),
-    free_fraction: number([0, 1], 'Free part of the disk under its shards.').optional(),
+    ready: flag('The node can serve requests, as in `/-/readyz`.').optional(),
+    not_ready: text(1024, 'Why the node is not ready, if so.').optional(),
+    free_fraction: number([0, 1], 'Free fraction of the shard disk.').optional(),
     certificate_expires: text(
       64,
-      'When the certificate of its S3 endpoint ends, ISO 8601; absent where it has none.',
+      'Expiry of the S3 endpoint certificate, ISO 8601; absent without one.',
     ).optional(),
     data_shards: integer(SHARDS_MAX, 'K: shards that are needed to read an object written now.').optional(),
-    parity_shards: integer(SHARDS_MAX, 'M: how many more it has.').optional(),
-    metadata_replicas: integer(65_535, 'Copies of the metadata that JetStream should have.').optional(),
-    metadata_replicas_following: integer(65_535, 'How many of them keep up now.').optional(),
+    parity_shards: integer(SHARDS_MAX, 'M: its parity shards.').optional(),
+    metadata_replicas: integer(65_535, 'Configured replicas of the metadata stream.').optional(),
+    metadata_replicas_following: integer(65_535, 'Replicas that are up to date.').optional(),
     repairs_owed: integer(
       Number.MAX_SAFE_INTEGER,
-      'Entries of the repair journal for this node; absent where the journal does not answer.',
+      'Pending repairs of this node; absent if the repair journal is unavailable.',
     ).optional(),
     caught_up: flag(
       'This node is known to have all its shards, and all metadata replicas are up to date. `s3.admin.health` answers for the cluster.',
@@ -159,7 +160,7 @@ export const adminStatus = operation('AdminStatus', {
 
 export const adminHealth = operation('AdminHealth', {
   about:
-    'Says how many more node failures the cluster tolerates right now, and why. Any node answers, after asking all the others.',
+    'Reports how many more node failures the cluster tolerates right now, and why. Any node answers, after asking all the others.',
   subject: 's3.admin.health',
   readOnly: true,
   errors: ['ServiceUnavailable'],
@@ -181,7 +182,7 @@ export const adminHealth = operation('AdminHealth', {
       'The same with all nodes up and nothing missing; absent while it is not known.',
     ).optional(),
     unprotected_objects: flag('Some stored objects have no parity, although new ones get some.').optional(),
-    summary: text(1024, 'The verdict, for people.'),
+    summary: text(1024, 'Human-readable summary.'),
     reasons: list(100, text(2048), 'What is missing, what is not known yet, and what limits the layout.'),
     metadata_servers: metadataServers,
     metadata_nodes: metadataNodes,
@@ -190,46 +191,46 @@ export const adminHealth = operation('AdminHealth', {
 
 export const adminTraffic = operation('AdminTraffic', {
   about:
-    'Says what all nodes together did in the last hour: requests over HTTP, and repairs. Any node answers, also for those that are down.',
+    'Reports the HTTP requests and repairs of the whole cluster in the last hour. Any node answers, also for nodes that are down.',
   subject: 's3.admin.traffic',
   readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {},
   reply: {
-    seconds: integer([1, 3600], 'How long each sample is.'),
-    until: text(64, 'When the last one ended, ISO 8601; empty: there is none yet.'),
+    seconds: integer([1, 3600], 'Duration of each sample.'),
+    until: text(64, 'End of the last sample, ISO 8601; empty if there is none.'),
     samples: list(
       TRAFFIC_SAMPLES_MAX,
       object({
-        requests: integer(Number.MAX_SAFE_INTEGER, 'Requests that ended.'),
-        errors: integer(Number.MAX_SAFE_INTEGER, 'Those of them that were answered with 5xx.'),
+        requests: integer(Number.MAX_SAFE_INTEGER, 'Completed requests.'),
+        errors: integer(Number.MAX_SAFE_INTEGER, 'Requests that failed with 5xx.'),
         received_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of request bodies.'),
         sent_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of reply bodies.'),
-        busy_ms: integer(Number.MAX_SAFE_INTEGER, 'The time of all requests together.'),
-        repaired_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of shards that were rebuilt or taken over.'),
+        busy_ms: integer(Number.MAX_SAFE_INTEGER, 'Total duration of all requests.'),
+        repaired_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of shards rebuilt or moved.'),
         failed_repairs: integer(
           Number.MAX_SAFE_INTEGER,
-          'Tries of repairs that failed; they are made again.',
+          'Failed repair attempts, which are retried.',
         ),
       }),
-      'One after the other, the oldest first.',
+      'Consecutive samples, oldest first.',
     ),
   },
 });
 
 export const adminMaintenance = operation('AdminMaintenance', {
   about:
-    'Says how repair, scrubbing, the search for orphans and lifecycle rules are doing, and may have one of them run now. Every node answers: gather the replies.',
+    'Reports on repair, scrubbing, orphan collection, lifecycle rules and metadata backups, and can start one of them. Every node replies.',
   subject: 's3.admin.maintenance',
   everyNode: true,
   errors: ['ServiceUnavailable'],
   request: {
     start: oneOf(
       ['repair', 'scrub', 'orphans', 'lifecycle', 'copies'],
-      'Has this task run now; absent: only tells.',
+      'Task to start now; absent: only report.',
     ).optional(),
     accept: flag(
-      'With `start` = `orphans`: what is held back may go, an operator has looked at it. Default false.',
+      'With `start` = `orphans`: confirms that the shards held back may be deleted. Default false.',
     ).optional(),
   },
   reply: {
@@ -237,73 +238,73 @@ export const adminMaintenance = operation('AdminMaintenance', {
     repair: repair,
     scrub: object(
       {
-        running: flag('A pass is under way.'),
+        running: flag('A pass is running.'),
         shards: integer(Number.MAX_SAFE_INTEGER, 'Shards read in this pass, or the last one.'),
         shards_in_store: integer(Number.MAX_SAFE_INTEGER, 'Shards of this node.'),
-        damaged: integer(Number.MAX_SAFE_INTEGER, 'Of those read, how many were damaged.'),
-        bytes_per_second: number([0, 9007199254740991], 'The pace.'),
+        damaged: integer(Number.MAX_SAFE_INTEGER, 'Corrupt shards among those read.'),
+        bytes_per_second: number([0, 9007199254740991], 'Read rate.'),
         started: text(64, 'When the pass began. ISO 8601; empty: never.'),
         completed: text(64, 'When the last pass ended. ISO 8601; empty: never.'),
       },
-      'Reading of every shard.',
+      'Shard verification.',
     ),
     orphans: object(
       {
-        running: flag('A search is under way.'),
+        running: flag('A search is running.'),
         shards: integer(
           Number.MAX_SAFE_INTEGER,
-          'Shards looked at by the search under way, or the last one.',
+          'Shards examined by the current or last search.',
         ),
         suspects: integer(
           Number.MAX_SAFE_INTEGER,
-          'Shards that no record named when last looked at, in their grace.',
+          'Unreferenced shards still in their grace period.',
         ),
         collected: integer(Number.MAX_SAFE_INTEGER, 'Shards deleted.'),
-        held: text(1024, 'Why nothing is collected; empty: it is.'),
+        held: text(1024, 'Why collection is paused, else empty.'),
         completed: text(64, 'When the last search ended. ISO 8601; empty: never.'),
       },
-      'Shards that no record names.',
+      'Unreferenced shards.',
     ),
     lifecycle: lifecycle.optional(),
     copies: object(
       {
-        running: flag('One is being made.'),
-        kept: integer(Number.MAX_SAFE_INTEGER, 'Copies there are.'),
-        newest: text(64, 'When the newest was made. ISO 8601; empty: there is none.'),
-        applied: integer(Number.MAX_SAFE_INTEGER, 'The last change of the metadata that is in the newest.'),
+        running: flag('A backup is running.'),
+        kept: integer(Number.MAX_SAFE_INTEGER, 'Backups kept.'),
+        newest: text(64, 'Time of the newest backup, ISO 8601; empty if none.'),
+        applied: integer(Number.MAX_SAFE_INTEGER, 'Last metadata sequence in the newest backup.'),
         records: integer(Number.MAX_SAFE_INTEGER, 'Records in the newest.'),
-        failures: integer(Number.MAX_SAFE_INTEGER, 'Tries that made none, since the node was started.'),
-        held: text(1024, 'Why the last try made none; empty: it made one.'),
+        failures: integer(Number.MAX_SAFE_INTEGER, 'Failed attempts since the node started.'),
+        held: text(1024, 'Why the last attempt made no backup, else empty.'),
       },
-      'Copies of all metadata that this node keeps beside its view.',
+      'Metadata backups on this node.',
     ).optional(),
   },
 });
 
 export const adminMembership = operation('AdminMembership', {
   about:
-    'Says which nodes take shards, and changes that. Every node answers on the general subject: ask one node for a change.',
+    'Lists or changes the nodes that store shards. Every node replies on the general subject, so send a change to one node.',
   subject: 's3.admin.membership',
   everyNode: true,
   errors: ['InvalidRequest', 'ServiceUnavailable'],
   request: {
     action: oneOf(
       ['add', 'drain', 'remove', 'accept'],
-      '`add`: a node that has introduced itself takes shards (also: ends its draining). `drain`: it takes no new ones and the others take over what it has. `remove`: it leaves the ring. `accept`: its id may come back with another key. Absent: only tells.',
+      '`add`: a registered node starts to store shards, or stops draining. `drain`: it takes no new shards, and its shards move to other nodes. `remove`: it leaves the ring. `accept`: its id may rejoin with a new key. Absent: only report.',
     ).optional(),
-    node: integer([1, 65_535], 'The node it is about.').optional(),
+    node: integer([1, 65_535], 'The node to change.').optional(),
     weight: number([0.01, 64], 'With `add`: share of the data relative to the others. Default 1.').optional(),
-    domain: text([1, 255], 'With `add`: what fails together with it.').optional(),
+    domain: text([1, 255], 'With `add`: its failure domain.').optional(),
     force: flag(
-      'With `remove`: although records name it, because it is gone for good. Its shards are rebuilt elsewhere. Default false.',
+      'With `remove`: removes a permanently lost node that records still reference. Its shards are rebuilt. Default false.',
     ).optional(),
-    count: flag('Counts the shards of every node; takes a look at every record. Default false.').optional(),
+    count: flag('Counts the shards of every node by scanning all records. Default false.').optional(),
   },
   reply: {
-    epoch: integer(Number.MAX_SAFE_INTEGER, 'Epoch of the ring in force.'),
+    epoch: integer(Number.MAX_SAFE_INTEGER, 'Current ring epoch.'),
     source: oneOf(
       ['configuration', 'metadata'],
-      'Where the ring comes from: the metadata wins once it has one.',
+      'Source of the ring; a ring in the metadata takes precedence.',
     ),
     changed: text(64, 'When it was last changed. ISO 8601; empty: never.'),
     nodes: list(
@@ -312,12 +313,12 @@ export const adminMembership = operation('AdminMembership', {
         node: integer([1, 65_535], 'Its id.'),
         state: oneOf(['active', 'draining', 'outside'], '`outside`: a member that takes no shards.'),
         weight: number([0, 9007199254740991], 'Share of the data relative to the others.'),
-        domain: text(255, 'What fails together with it; empty: it fails alone.'),
+        domain: text(255, 'Failure domain; empty: the node is its own domain.'),
         since: integer(Number.MAX_SAFE_INTEGER, 'Epoch in which it joined.'),
-        address: text(255, 'Where its shards are served; empty: it has not introduced itself.'),
+        address: text(255, 'Address of its shard server; empty if it has not registered.'),
         shards: integer(
           Number.MAX_SAFE_INTEGER,
-          'Blobs that have a shard on it; only when it was asked to count.',
+          'Blobs with a shard on this node; only with `count`.',
         ).optional(),
       }),
       'In the order of their ids.',
@@ -328,9 +329,9 @@ export const adminMembership = operation('AdminMembership', {
 const accessKeyId = text([3, 128], 'The id of the key.', '^[A-Za-z0-9._@+-]+$');
 const keyPolicy = text(
   BUCKET_POLICY_BYTES_MAX,
-  'What the key may do, as IAM writes policies of users: JSON. Empty: whatever its account may do.',
+  'IAM user policy of the key, as JSON. Empty: all permissions of its account.',
 );
-const keyEnd = text(64, 'When the key ends, ISO 8601. Empty: never.');
+const keyEnd = text(64, 'Key expiry, ISO 8601. Empty: never.');
 const keyBuckets = list(
   1000,
   text([1, 255]),
@@ -346,7 +347,7 @@ const keyScope = {
 const accessKey = {
   access_key_id: accessKeyId,
   account: text([12, 12], 'Twelve digits.'),
-  name: text(128, 'What people call it; may be empty.'),
+  name: text(128, 'Display name; may be empty.'),
   created: text(64, 'ISO 8601.'),
   expires: keyEnd,
   limited: flag('It has a policy.'),
@@ -357,62 +358,62 @@ const accessKey = {
 };
 
 export const adminCreateKey = operation('AdminCreateKey', {
-  about: 'Makes an access key for S3, which every node knows at once.',
+  about: 'Creates an S3 access key, valid on every node at once.',
   subject: 's3.admin.createkey',
   errors: ['InvalidRequest', 'ServiceUnavailable'],
   request: {
-    account: text([12, 12], 'Whose it is: twelve digits.', '^[0-9]{12}$'),
-    name: text(128, 'What people call it.').optional(),
+    account: text([12, 12], 'Owner: twelve digits.', '^[0-9]{12}$'),
+    name: text(128, 'Display name.').optional(),
     policy: keyPolicy.optional(),
     ...keyScope,
     expires: keyEnd.optional(),
     access_key_id: accessKeyId.optional(),
-    secret_access_key: text([8, 128], 'Of a key that programs have already. Absent: a new one.').optional(),
+    secret_access_key: text([8, 128], 'An existing secret to import. Absent: one is generated.').optional(),
   },
   reply: {
     ...accessKey,
-    secret_access_key: text(128, 'Told this once, and never again.'),
+    secret_access_key: text(128, 'Returned only in this reply.'),
   },
 });
 
 export const adminKms = operation('AdminKms', {
-  about: 'Says which keys there are to encrypt objects under (SSE-KMS), and changes them.',
+  about: 'Lists or changes the KMS keys that encrypt objects (SSE-KMS).',
   subject: 's3.admin.kms',
   errors: ['InvalidRequest', 'NotImplemented', 'ServiceUnavailable'],
   request: {
     action: oneOf(
       ['create', 'rotate', 'disable', 'enable', 'delete', 'restore'],
-      '`rotate`: what is new gets a new secret, the others stay for what there is. `delete`: after `days` everything under the key is unreadable for good; `restore` ends the wait. Absent: only tells.',
+      '`rotate`: new objects use a new secret; existing ones keep theirs. `delete`: after `days`, all data under the key is permanently unreadable; `restore` cancels that. Absent: only list.',
     ).optional(),
-    key: text([1, 2048], 'Id, ARN or alias; needed by all but `create`. Absent: tells of all.').optional(),
-    account: text([12, 12], 'Whose key it is or will be: twelve digits.', '^[0-9]{12}$').optional(),
+    key: text([1, 2048], 'Id, ARN or alias; every action but `create` needs it. Absent: all keys.').optional(),
+    account: text([12, 12], 'Account that owns the key: twelve digits.', '^[0-9]{12}$').optional(),
     alias: text([1, 250], 'With `create`: another name of the key.', '^[A-Za-z0-9/_-]+$').optional(),
-    description: text(8192, 'With `create`: what people say of it.').optional(),
+    description: text(8192, 'With `create`: a description.').optional(),
     guard: text(
       [1, 250],
       'With `create`: the transit key in Vault that wraps it.',
       '^[A-Za-z0-9._-]+$',
     ).optional(),
-    days: integer([7, 30], 'With `delete`: how long it waits. Default 30.').optional(),
-    after: text(64, 'Goes on after this key: `next` of the page before.').optional(),
+    days: integer([7, 30], 'With `delete`: waiting period. Default 30.').optional(),
+    after: text(64, 'Page cursor: `next` of the previous page.').optional(),
   },
   reply: {
     keys: list(
       ACCESS_KEYS_PER_PAGE_MAX,
       object({
         key_id: text(64, 'A UUID.'),
-        arn: text(2048, 'As S3 tells it.'),
+        arn: text(2048, 'ARN of the key.'),
         account: text([12, 12], 'Twelve digits.'),
         alias: text(256, 'Another name, as `alias/NAME`; empty: none.'),
-        description: text(8192, 'What people say of it.'),
+        description: text(8192, 'Free-form description.'),
         created: text(64, 'ISO 8601.'),
         state: oneOf(['enabled', 'disabled', 'deleting', 'deleted'], 'Whether it encrypts and decrypts.'),
-        deletes: text(64, 'When it is gone for good, ISO 8601; empty: never.'),
+        deletes: text(64, 'Time of deletion, ISO 8601; empty: never.'),
         guard: text(
           250,
           'The transit key in Vault that wraps it; absent if the cluster key does.',
         ).optional(),
-        rotations: integer(Number.MAX_SAFE_INTEGER, 'How often it got a new secret.'),
+        rotations: integer(Number.MAX_SAFE_INTEGER, 'Number of rotations.'),
         erasure: object(
           {
             pending: list(16, text(1024), 'Where its secrets may still be; empty if the node found none.'),
@@ -425,54 +426,54 @@ export const adminKms = operation('AdminKms', {
       }),
       'By id.',
     ),
-    next: text(64, 'Where the next page begins; empty: this was the last.'),
+    next: text(64, 'Cursor of the next page; empty on the last page.'),
   },
 });
 
 export const adminKmsUse = operation('AdminKmsUse', {
   about:
-    'Counts what is encrypted under a key (SSE-KMS), and what would be lost with it. Looks at every record: in pages, whose numbers add up.',
+    'Counts the data encrypted under a KMS key, which would be lost with the key. Scans all records in pages; add up their counts.',
   subject: 's3.admin.kmsuse',
   readOnly: true,
   errors: ['InvalidRequest', 'NotImplemented', 'ServiceUnavailable'],
   request: {
     key: text([1, 2048], 'Id, ARN or alias.'),
-    account: text([12, 12], 'Whose key, where an alias names it: twelve digits.', '^[0-9]{12}$').optional(),
-    after: text(4096, 'Goes on there: `next` of the page before.').optional(),
+    account: text([12, 12], 'Account of the alias: twelve digits.', '^[0-9]{12}$').optional(),
+    after: text(4096, 'Page cursor: `next` of the previous page.').optional(),
   },
   reply: {
-    arn: text(2048, 'As S3 tells it.'),
-    objects: integer(Number.MAX_SAFE_INTEGER, 'Current ones.'),
-    bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of them.'),
-    versions: integer(Number.MAX_SAFE_INTEGER, 'Older versions.'),
-    version_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of them.'),
+    arn: text(2048, 'ARN of the key.'),
+    objects: integer(Number.MAX_SAFE_INTEGER, 'Current objects.'),
+    bytes: integer(Number.MAX_SAFE_INTEGER, 'Current object bytes.'),
+    versions: integer(Number.MAX_SAFE_INTEGER, 'Noncurrent versions.'),
+    version_bytes: integer(Number.MAX_SAFE_INTEGER, 'Noncurrent bytes.'),
     uploads: integer(Number.MAX_SAFE_INTEGER, 'Open uploads.'),
     buckets: list(
       KEY_BUCKETS_MAX,
       text([1, 255]),
-      'Buckets whose default is the key: without it they take no objects. Only on the first page, and no more than these.',
+      'Buckets that use the key by default and reject writes without it. First page only; the list may be truncated.',
     ),
-    next: text(4096, 'Where the next page begins; empty: this was the last.'),
+    next: text(4096, 'Cursor of the next page; empty on the last page.'),
   },
 });
 
 export const adminListKeys = operation('AdminListKeys', {
-  about: 'Says which access keys there are beside those of the configuration, without their secrets.',
+  about: 'Lists access keys without their secrets. Keys of the configuration file are omitted.',
   subject: 's3.admin.listkeys',
   readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {
     access_key_id: text(128, 'Only this key, and its policy too.').optional(),
-    after: text(128, 'Goes on after this key: `next` of the page before.').optional(),
+    after: text(128, 'Page cursor: `next` of the previous page.').optional(),
   },
   reply: {
     keys: list(ACCESS_KEYS_PER_PAGE_MAX, object({ ...accessKey, policy: keyPolicy.optional() }), 'By id.'),
-    next: text(128, 'Where the next page begins; empty: this was the last.'),
+    next: text(128, 'Cursor of the next page; empty on the last page.'),
   },
 });
 
 export const adminLimitKey = operation('AdminLimitKey', {
-  about: 'Changes what an access key may do, and until when. What is absent stays as it is.',
+  about: 'Changes the permissions or expiry of an access key. Omitted fields are kept.',
   subject: 's3.admin.limitkey',
   errors: ['InvalidRequest', 'ServiceUnavailable'],
   request: {
@@ -485,7 +486,7 @@ export const adminLimitKey = operation('AdminLimitKey', {
 });
 
 export const adminRevokeKey = operation('AdminRevokeKey', {
-  about: 'Ends an access key for good: from now on every node refuses it.',
+  about: 'Permanently revokes an access key on every node at once.',
   subject: 's3.admin.revokekey',
   errors: ['InvalidRequest', 'ServiceUnavailable'],
   request: { access_key_id: accessKeyId },

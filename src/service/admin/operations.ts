@@ -1,4 +1,5 @@
-// What operators ask of nodes. Who may ask is a matter of NATS permissions.
+// Handles the admin operations by delegating to the node's components. NATS permissions restrict who may call
+// them; over HTTP, ../access/operators.ts does.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
@@ -26,11 +27,11 @@ export const adminOperations = (parts: ServiceParts & HealthSource) => {
       result: await parts.adminMembership(request),
     })),
     AdminCreateKey: untyped<'AdminCreateKey'>(async (request, { context }) => {
-      // Remembered answers lie in a stream: one with a secret must not.
+      // Replies to idempotent requests are stored in a stream, and a secret must not be.
       if (context.idempotencyKey !== undefined)
         throw new S3Error(
           'InvalidRequest',
-          'A key is not made twice by a repeated request: name its id and secret.',
+          'Creating an access key does not accept an idempotency key. Give the id and secret instead.',
         );
       return { result: await adminKeys.create(request) };
     }),

@@ -1,4 +1,4 @@
-// Buckets: made, found, listed, taken away: what the operations say and hear.
+// Declares the operations that create, inspect, list and delete buckets.
 
 import { operation } from '../../contracts/declaration.ts';
 import { bucket, grants, identity, ofBucket } from '../../contracts/members.ts';
@@ -16,12 +16,12 @@ export const listBuckets = operation('ListBuckets', {
   replyDocument: 'ListAllMyBucketsResult',
   request: {
     Prefix: text(255, 'Only names that start with this.').query('prefix').optional(),
-    ContinuationToken: text(32_768, 'Opaque; from the reply before.').query('continuation-token').optional(),
+    ContinuationToken: text(32_768, 'Opaque pagination token.').query('continuation-token').optional(),
     MaxBuckets: integer([1, 10_000], 'Page size; all buckets when absent.').query('max-buckets').optional(),
     BucketRegion: text(64, 'Only buckets of this region.').query('bucket-region').optional(),
     OwnerAccountId: text(
       12,
-      'Whose buckets, where it is not the caller: for credentials with `every_account`.',
+      'Account to list instead of the caller; needs `every_account` credentials.',
       '^[0-9]{12}$',
     ).optional(),
   },
@@ -36,8 +36,8 @@ export const listBuckets = operation('ListBuckets', {
       'In name order.',
     ).wrapping('Bucket'),
     Owner: owner,
-    Prefix: text(255, 'Echo.').optional(),
-    ContinuationToken: text(32_768, 'Opaque; from the reply before.').optional(),
+    Prefix: text(255, 'As requested.').optional(),
+    ContinuationToken: text(32_768, 'Opaque pagination token.').optional(),
   },
 });
 
@@ -65,7 +65,7 @@ export const createBucket = operation('CreateBucket', {
         Tags: list(
           1000,
           object({ Key: text(1024, 'Name of the tag.'), Value: text(1024, 'Value of the tag.') }),
-          'Tags of the bucket from its creation on, as PutBucketTagging takes them.',
+          'Initial tags of the bucket, as for PutBucketTagging.',
         )
           .wrapping('Tag')
           .optional(),
@@ -77,19 +77,19 @@ export const createBucket = operation('CreateBucket', {
       .optional(),
     ACL: text(
       64,
-      'Canned list: private, public-read, public-read-write, authenticated-read, aws-exec-read, log-delivery-write.',
+      'Canned ACL: private, public-read, public-read-write, authenticated-read, aws-exec-read, log-delivery-write.',
     )
       .header('x-amz-acl')
       .optional(),
     ...grants,
     ObjectOwnership: oneOf(
       ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'],
-      'Who owns new objects, and whether access control lists count (they do not with BucketOwnerEnforced).',
+      'Who owns new objects, and whether ACLs apply. BucketOwnerEnforced disables them.',
     )
       .header('x-amz-object-ownership')
       .optional(),
     ObjectLockEnabledForBucket: flag(
-      'Object lock from the start, and with it versioning that cannot be suspended.',
+      'Enables Object Lock, and versioning that cannot be suspended.',
     )
       .header('x-amz-bucket-object-lock-enabled')
       .optional(),
@@ -101,7 +101,7 @@ export const createBucket = operation('CreateBucket', {
 });
 
 export const headBucket = operation('HeadBucket', {
-  about: 'Says whether a bucket exists and may be used.',
+  about: 'Reports whether a bucket exists and may be used.',
   http: 'HEAD bucket',
   action: 's3:ListBucket',
   readOnly: true,
@@ -112,7 +112,7 @@ export const headBucket = operation('HeadBucket', {
 
 export const deleteBucket = operation('DeleteBucket', {
   about: 'Deletes an empty bucket.',
-  support: { remark: 'ends open uploads; configured buckets: 403' },
+  support: { remark: 'aborts open uploads; configured buckets: 403' },
   http: 'DELETE bucket',
   action: 's3:DeleteBucket',
   errors: ['AccessDenied', 'BucketNotEmpty', 'NoSuchBucket', 'OperationAborted'],
@@ -121,7 +121,7 @@ export const deleteBucket = operation('DeleteBucket', {
 });
 
 export const getBucketLocation = operation('GetBucketLocation', {
-  about: 'Names the region of a bucket.',
+  about: 'Returns the region of a bucket.',
   http: 'GET bucket?location',
   action: 's3:GetBucketLocation',
   readOnly: true,

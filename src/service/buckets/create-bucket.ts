@@ -1,4 +1,4 @@
-// CreateBucket: a bucket for the calling account, in the one region there is.
+// Handles CreateBucket, which creates a bucket for the calling account in the store's only region.
 
 import { isDeepStrictEqual } from 'node:util';
 import { S3Error } from '../../contracts/s3-errors.ts';
@@ -39,10 +39,7 @@ export function createBucket(parts: ServiceParts): TypedHandler<'CreateBucket'> 
   };
 }
 
-/**
- * A bucket that is there already: AWS takes a second creation for the first one in its first region, and
- * refuses it in any other.
- */
+/** Handles an existing bucket. As on AWS, a repeated creation by the owner succeeds only in us-east-1. */
 function again(
   { region }: ServiceParts,
   record: BucketRecord,

@@ -1,4 +1,4 @@
-// Buckets: made, found, listed, deleted.
+// Handles the operations that create, inspect, list and delete buckets.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
@@ -30,7 +30,7 @@ export const bucketOperations = (parts: ServiceParts) => ({
   ListBuckets: untyped(listBuckets(parts)),
 });
 
-// DeleteBucket: only empty ones, and never one that the configuration declares.
+// DeleteBucket deletes only empty buckets, and never one that the configuration file declares.
 
 const VERSIONS_LEFT =
   'The bucket you tried to delete is not empty. You must delete all versions in the bucket.';
@@ -56,7 +56,7 @@ export function deleteBucket(parts: ServiceParts): TypedHandler<'DeleteBucket'> 
   };
 }
 
-// ListBuckets: the buckets of the calling account, or of the one that a credential for every account names.
+// ListBuckets lists the caller's buckets. An `every_account` credential may name another account.
 
 export function listBuckets(parts: ServiceParts): TypedHandler<'ListBuckets'> {
   return async (request, call) => {

@@ -1,4 +1,4 @@
-// What browsers may do in a bucket (CORS): what the operations say and hear.
+// Declares the operations on a bucket's CORS configuration, and the CORS preflight.
 
 import { operation } from '../../contracts/declaration.ts';
 import { bucket, ofBucket } from '../../contracts/members.ts';
@@ -23,9 +23,9 @@ const corsRule = (leastAgeS: number) =>
       ExposeHeaders: list(1000, text(1024, 'A header.'), 'Reply headers that scripts may read.')
         .element('ExposeHeader')
         .optional(),
-      MaxAgeSeconds: integer([leastAgeS, INT32_MAX], 'How long browsers keep a preflight.').optional(),
+      MaxAgeSeconds: integer([leastAgeS, INT32_MAX], 'How long browsers cache a preflight.').optional(),
     },
-    'Who may do what from a browser.',
+    'A CORS rule.',
   );
 
 export const getBucketCors = operation('GetBucketCors', {
@@ -36,7 +36,7 @@ export const getBucketCors = operation('GetBucketCors', {
   errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchCORSConfiguration'],
   request: ofBucket,
   replyDocument: 'CORSConfiguration',
-  reply: { CORSRules: list(1000, corsRule(0), 'Rules; the first that fits decides.').element('CORSRule') },
+  reply: { CORSRules: list(1000, corsRule(0), 'Rules; the first match applies.').element('CORSRule') },
 });
 
 export const putBucketCors = operation('PutBucketCors', {
@@ -49,7 +49,7 @@ export const putBucketCors = operation('PutBucketCors', {
     ...ofBucket,
     CORSConfiguration: object(
       {
-        CORSRules: list(1000, corsRule(-INT32_MAX), 'Rules; the first that fits decides.').element(
+        CORSRules: list(1000, corsRule(-INT32_MAX), 'Rules; the first match applies.').element(
           'CORSRule',
         ),
       },
@@ -60,7 +60,7 @@ export const putBucketCors = operation('PutBucketCors', {
 });
 
 export const deleteBucketCors = operation('DeleteBucketCors', {
-  about: 'Deletes the CORS configuration of a bucket; deleting what is not there succeeds.',
+  about: 'Deletes the CORS configuration of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?cors',
   action: 's3:PutBucketCORS',
   errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
@@ -76,16 +76,16 @@ export const optionsObject = operation('OptionsObject', {
   request: {
     Bucket: bucket,
     Origin: text(2048, 'Origin of the script.'),
-    RequestMethod: text(64, 'Method that it means to use.'),
-    RequestHeaders: list(1000, text(1024, 'A header.'), 'Headers that it means to send.').optional(),
+    RequestMethod: text(64, 'Intended request method.'),
+    RequestHeaders: list(1000, text(1024, 'A header.'), 'Intended request headers.').optional(),
     Key: text(1024, 'Key of the object; absent for the bucket.').optional(),
   },
   reply: {
-    AllowOrigin: text(2048, 'Who may.'),
-    AllowMethods: list(100, text(64, 'A method.'), 'What with.'),
+    AllowOrigin: text(2048, 'Allowed origin.'),
+    AllowMethods: list(100, text(64, 'A method.'), 'Allowed methods.'),
     AllowHeaders: list(1000, text(1024, 'A header.'), 'Which headers may be sent.'),
     ExposeHeaders: list(1000, text(1024, 'A header.'), 'Which headers may be read.'),
-    MaxAgeSeconds: integer(INT32_MAX, 'How long the answer holds.').optional(),
-    AllowCredentials: flag('Whether cookies may travel.'),
+    MaxAgeSeconds: integer(INT32_MAX, 'How long to cache this.').optional(),
+    AllowCredentials: flag('Whether cookies are allowed.'),
   },
 });

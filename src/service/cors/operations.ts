@@ -1,4 +1,4 @@
-// The CORS rules of a bucket: read, set, taken away.
+// Handles the operations that read, set and delete a bucket's CORS configuration.
 
 import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
 import type { ServiceParts } from '../handler.ts';

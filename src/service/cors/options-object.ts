@@ -1,4 +1,5 @@
-// OptionsObject: what a script of another origin may do with a bucket. Browsers ask it without a signature.
+// Handles OptionsObject, the CORS preflight. It needs no authentication, because browsers do not sign
+// preflights.
 
 import type { CorsRule } from '../../contracts/bucket-settings.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
@@ -49,8 +50,8 @@ function forbidden(
   return new S3Error('AccessForbidden', words, { fields });
 }
 
-// Which CORS rule a request of a browser falls under. Source: the page "CORS" of the S3 user guide: the first
-// rule whose origins, methods and headers all allow the request decides.
+// Finds the CORS rule for a request: the first one that allows its origin, method and headers. Source: the
+// page "CORS" of the S3 user guide.
 
 export interface CrossOriginRequest {
   readonly origin: string;

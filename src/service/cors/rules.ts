@@ -1,4 +1,4 @@
-// What AWS accepts as CORS rules of a bucket.
+// Validates a bucket's CORS rules as AWS does.
 
 import type { BucketSettings, CorsRule } from '../../contracts/bucket-settings.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';

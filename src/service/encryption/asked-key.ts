@@ -1,4 +1,4 @@
-// Which key of the cluster a write asks for: by what it says, else by what its bucket says.
+// Determines which KMS key a write requests. The request's headers take precedence over the bucket's default.
 
 import type { BucketRecord, KmsUse } from '../../contracts/records.ts';
 

@@ -1,4 +1,4 @@
-// The default encryption of a bucket, and that of a stored object: what the operations say and hear.
+// Declares the operations on a bucket's default encryption, and UpdateObjectEncryption.
 
 import { operation } from '../../contracts/declaration.ts';
 import {
@@ -30,11 +30,11 @@ export const getBucketEncryption = operation('GetBucketEncryption', {
                 {
                   SSEAlgorithm: oneOf(
                     ['AES256', 'aws:kms', 'aws:kms:dsse'],
-                    'AES-256 happens to every object; the others add a key of the cluster.',
+                    'AES-256 applies to every object; the others add a KMS key.',
                   ),
-                  KMSMasterKeyID: text(2048, 'Which one, as it was set.').optional(),
+                  KMSMasterKeyID: text(2048, 'The KMS key, as set.').optional(),
                 },
-                'What encrypts.',
+                'Default encryption.',
               ).optional(),
               BucketKeyEnabled: flag('As it was set.').optional(),
               BlockedEncryptionTypes: object(
@@ -42,10 +42,10 @@ export const getBucketEncryption = operation('GetBucketEncryption', {
                   EncryptionType: list(
                     100,
                     oneOf(['SSE-C', 'NONE']),
-                    '`SSE-C`: they may not (AccessDenied); `NONE`: they may.',
+                    '`SSE-C` blocks them (AccessDenied); `NONE` allows them.',
                   ),
                 },
-                'Whether objects may be stored under keys of clients.',
+                'Whether writes may use customer keys (SSE-C).',
               ).optional(),
             },
             'A rule.',
@@ -84,21 +84,21 @@ export const putBucketEncryption = operation('PutBucketEncryption', {
                   SSEAlgorithm: text(64, '`AES256`, `aws:kms` or `aws:kms:dsse`.'),
                   KMSMasterKeyID: text(
                     2048,
-                    'Key of the cluster: id, ARN or alias. Absent: that of the account.',
+                    'KMS key id, ARN or alias. Absent: the default key of the account.',
                   ).optional(),
                 },
-                'What encrypts.',
+                'Default encryption.',
               ).optional(),
-              BucketKeyEnabled: flag('Told again; every key of the cluster is as cheap.').optional(),
+              BucketKeyEnabled: flag('Stored and returned; has no effect on cost.').optional(),
               BlockedEncryptionTypes: object(
                 {
                   EncryptionType: list(
                     100,
                     text(64),
-                    '`SSE-C`: they may not (AccessDenied); `NONE`: they may.',
+                    '`SSE-C` blocks them (AccessDenied); `NONE` allows them.',
                   ),
                 },
-                'Whether objects may be stored under keys of clients. Absent: that stays as it is.',
+                'Whether writes may use customer keys (SSE-C). Absent: unchanged.',
               ).optional(),
             },
             'A rule.',
@@ -113,8 +113,8 @@ export const putBucketEncryption = operation('PutBucketEncryption', {
 });
 
 export const deleteBucketEncryption = operation('DeleteBucketEncryption', {
-  about: 'Deletes the default encryption of a bucket; deleting what is not there succeeds.',
-  support: { remark: 'what is blocked stays blocked' },
+  about: 'Deletes the default encryption of a bucket; succeeds if there is none.',
+  support: { remark: 'SSE-C stays blocked if it was' },
   http: 'DELETE bucket?encryption',
   action: 's3:PutEncryptionConfiguration',
   errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
@@ -123,8 +123,8 @@ export const deleteBucketEncryption = operation('DeleteBucketEncryption', {
 });
 
 export const updateObjectEncryption = operation('UpdateObjectEncryption', {
-  about: 'Puts a stored version under another key of the cluster. Its ETag, its time and all else stay.',
-  support: { remark: 'an object under no key of the cluster is written anew on the server' },
+  about: 'Re-encrypts a version under another KMS key. Its ETag, time and other metadata are kept.',
+  support: { remark: 'an object without a KMS key is rewritten on the server' },
   http: 'PUT object?encryption',
   action: 's3:UpdateObjectEncryption',
   errors: [
@@ -144,14 +144,14 @@ export const updateObjectEncryption = operation('UpdateObjectEncryption', {
         SSEKMS: object(
           {
             KMSKeyArn: text(2048, 'ARN of the key, which belongs to the account of the bucket.').optional(),
-            BucketKeyEnabled: flag('Told again; every key of the cluster is as cheap.').optional(),
+            BucketKeyEnabled: flag('Stored and returned; has no effect on cost.').optional(),
           },
-          'A key of the cluster.',
+          'A KMS key.',
         )
           .element('SSE-KMS')
           .optional(),
       },
-      'What shall encrypt it.',
+      'The new encryption.',
     ).document('ObjectEncryption', { whenMissing: 'MalformedXML' }),
   },
   reply: { RequestCharged: requestCharged },

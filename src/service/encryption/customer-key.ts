@@ -1,7 +1,7 @@
-// Encryption as S3 says it: keys that the client brings (SSE-C), and the one kind of encryption that there is
-// without them.
+// Validates the server-side encryption fields of a request, including customer-provided keys (SSE-C), and
+// builds the matching reply fields and errors.
 //
-// The key itself goes to objects/ and nowhere else: it is in no reply, no error and no log.
+// A customer key is passed only to objects/. It never appears in a reply, an error or a log.
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';

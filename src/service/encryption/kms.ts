@@ -1,4 +1,5 @@
-// Encryption under keys of the cluster (SSE-KMS), as S3 says it.
+// Implements the S3 side of SSE-KMS: it selects the KMS key of a new object and checks the caller's
+// permission to encrypt or decrypt with a key.
 
 import type { OperationCall } from '../../bus/operation.ts';
 import type { BucketRecord, KmsUse } from '../../contracts/records.ts';
@@ -52,7 +53,7 @@ function requireReadableByOwner(bucket: BucketRecord, account: string): void {
   );
 }
 
-/** What a request shows to read an object that is under a key of the cluster. */
+/** The callback that checks `kms:Decrypt` when an object has a KMS key. */
 export function kmsPermit(
   parts: ServiceParts,
   call: OperationCall,
@@ -61,7 +62,7 @@ export function kmsPermit(
   return { permitKms: (use) => requireKmsKey(parts, call, { action: 'kms:Decrypt', use, object }) };
 }
 
-/** Whether the caller may learn what only the plain bytes tell, such as their checksums. */
+/** Whether the caller may see values derived from the plaintext, such as checksums. */
 export async function mayDecrypt(
   parts: ServiceParts,
   call: OperationCall,

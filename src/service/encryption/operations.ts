@@ -1,5 +1,5 @@
-// What a bucket says of encryption, and what is done to that of a stored object. Every object is sealed at rest whatever
-// they say.
+// Handles the operations on a bucket's default encryption, and UpdateObjectEncryption. Every object is
+// encrypted at rest regardless of these settings.
 
 import { changeBucket, notConfigured, onBucket, withSetting } from '../bucket-settings.ts';
 import { untyped, type ServiceParts } from '../handler.ts';

@@ -1,5 +1,5 @@
-// What a bucket may say of encryption: under keys of the store, which is what happens to every object, or
-// under one of the cluster besides; and whether clients may bring keys of their own.
+// Validates a bucket's encryption configuration. It selects SSE-S3, which applies to every object, or SSE-KMS
+// in addition, and it can block customer-provided keys (SSE-C).
 
 import type { BucketSettings, EncryptionRule } from '../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../contracts/operations.ts';

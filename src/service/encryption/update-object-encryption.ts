@@ -1,4 +1,4 @@
-// UpdateObjectEncryption: a stored version under another key of the cluster.
+// Handles UpdateObjectEncryption, which re-encrypts a stored version under another KMS key.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_UpdateObjectEncryption.html, for permissions and refusals.
 

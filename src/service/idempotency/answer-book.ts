@@ -1,10 +1,13 @@
-// Decides what a request with an idempotency key is: the first of its kind, a repetition of one that is under
-// way, or of one that was done.
+// Classifies a request with an idempotency key as the first attempt, a retry of a request in progress, or a
+// retry of a completed request.
 //
-//   1. Of requests with the same key one is at work at a time, whichever nodes they reach.
-//   2. A claim whose sequence does not move for IDEMPOTENCY_LEASE_MS, watched by our own monotonic clock,
-//      belongs to a dead node and is taken over by compare-and-set. Clocks of nodes are not compared.
-//   3. Other parameters under the same key are refused, whether the first request is done or not.
+// Invariants:
+//  1. Across all nodes, only one request holds the claim on a key at a time.
+//  2. A claim whose sequence does not advance for IDEMPOTENCY_LEASE_MS is considered abandoned, and a retry
+//     takes it over by compare-and-set. The waiting node uses its own monotonic clock, so clock skew does not
+//     matter.
+//  3. A request that reuses a key with different parameters is rejected, whether or not the first has
+//     completed.
 
 import { IDEMPOTENCY_LEASE_MS, IDEMPOTENCY_WAITERS_MAX, IDEMPOTENCY_WAIT_MS } from '../../core/limits.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
@@ -85,12 +88,12 @@ function standingOf(last: LastMessage | undefined, print: string): Standing | 'f
   if (last === undefined || last.payload.length === 0) return 'free';
   const record = decodeRecord(last.payload);
   if (record === 'unreadable')
-    throw new S3Error('InternalError', 'What is remembered under this idempotency key cannot be read.');
+    throw new S3Error('InternalError', 'The stored record of this idempotency key is unreadable.');
   if (record.print !== print) throw new S3Error('IdempotentParameterMismatch');
   return record.state === 'done' ? { kind: 'done', record } : undefined;
 }
 
 function inProgress(): S3Error {
-  const words = 'A request with this idempotency key is still being worked on. Please try again.';
+  const words = 'A request with this idempotency key is still in progress. Please try again.';
   return new S3Error('OperationAborted', words, { headers: { 'Retry-After': '1' } });
 }

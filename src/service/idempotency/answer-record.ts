@@ -1,6 +1,7 @@
-// What is remembered of a request with an idempotency key, as it lies in the stream. Version 1.
+// Encodes and decodes the stored record of a request with an idempotency key (format version 1).
 //
-// Anything that does not read as a record is `unreadable`: the key is then refused, never treated as fresh.
+// A record that cannot be decoded is `unreadable`. Requests with its key then fail; the key is never treated
+// as unused.
 
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { IDEMPOTENCY_ANSWER_BYTES_MAX, RESULT_BYTES_MAX } from '../../core/limits.ts';

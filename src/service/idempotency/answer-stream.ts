@@ -1,8 +1,7 @@
-// Where answers to requests with an idempotency key are remembered: the last message of one subject per key,
-// in a stream of its own that forgets after IDEMPOTENCY_WINDOW_MS. It is a KV bucket to NATS tools (`nats kv
-// ls s3_answers`).
+// Configures the NATS KV bucket that stores the replies to requests with an idempotency key (`nats kv ls
+// s3_answers`). It keeps one record per key, and records expire after IDEMPOTENCY_WINDOW_MS.
 //
-// The stream is made when the first key comes: a cluster without keys has none.
+// The bucket is created on first use, so a cluster whose clients send no idempotency keys has none.
 
 import type { BusConnection } from '../../bus/connection.ts';
 import { KvBucket } from '../../bus/kv-bucket.ts';

@@ -1,8 +1,9 @@
-// A request with an idempotency key that this node is at work on.
+// Holds the lease on an idempotency key while this node executes the request.
 //
-//   1. While it runs the claim is renewed, so that repetitions elsewhere wait for it and do not take it over.
-//   2. It ends in one write: the answer, or the key taken back. Both fail quietly when another node took the
-//      request over, which happens only when nothing was heard of us for IDEMPOTENCY_LEASE_MS.
+// Invariants:
+//  1. The lease is renewed while the request runs, so retries on other nodes wait instead of taking over.
+//  2. One write ends the claim: it stores the reply or releases the key. If another request has taken over,
+//     which requires IDEMPOTENCY_LEASE_MS without a renewal, the write has no effect and does not throw.
 
 import { IDEMPOTENCY_RENEW_MS } from '../../core/limits.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
@@ -62,7 +63,7 @@ export class Claim {
     try {
       await this.#write(record);
     } catch (error) {
-      this.#parts.log.error('the outcome of a request with an idempotency key was not remembered', { error });
+      this.#parts.log.error('failed to store the outcome of an idempotent request', { error });
     }
   }
 
@@ -77,7 +78,7 @@ export class Claim {
     try {
       await this.#write(encodeClaim(this.#record));
     } catch (error) {
-      this.#parts.log.warn('a claim was not renewed', { error });
+      this.#parts.log.warn('failed to renew the lease on an idempotency key', { error });
     }
     if (!this.#lost && !this.#ended) this.#renewLater();
   }
@@ -93,7 +94,7 @@ export class Claim {
       return;
     }
     this.#lost = true;
-    this.#parts.log.warn('a request with an idempotency key was taken over while we were silent', {
+    this.#parts.log.warn('a request with an idempotency key was taken over after its lease expired', {
       claim: this.#record.claim,
     });
   }

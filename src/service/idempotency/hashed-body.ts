@@ -1,4 +1,5 @@
-// A body that is hashed on its way through: what tells a repetition from another request under the same key.
+// Hashes a request body as it streams. The digest distinguishes a retry from a different request with the
+// same idempotency key.
 
 import { createHash } from 'node:crypto';
 import type { IncomingBody } from '../../core/body.ts';

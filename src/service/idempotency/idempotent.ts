@@ -1,8 +1,9 @@
-// Makes an operation answer a repetition of a request, known by its idempotency key, without doing it twice.
+// Makes mutating operations idempotent: a retry with the same idempotency key receives the stored reply and
+// is not executed again. Requests without a key pass through unchanged.
 //
-// Owns: what counts as the same request (account, caller, operation, key; then parameters and body), and
-// which answers are remembered: successes. A request that failed has changed nothing or may safely be judged
-// anew, so its key is free again. Requests without a key pass through untouched.
+// A key is scoped to the account, principal and operation, and a retry must have the same parameters and
+// body. Only successful replies are stored. A failed request has changed nothing or is safe to run again, so
+// it releases its key.
 
 import { createHash } from 'node:crypto';
 import type { CallContext, OperationCall, OperationHandler, OperationReply } from '../../bus/operation.ts';
@@ -88,7 +89,7 @@ async function replay(record: DoneRecord, call: OperationCall): Promise<Operatio
   if (record.answer !== undefined) return record.answer;
   throw new S3Error(
     'InvalidRequest',
-    'The request was done before; its answer was too large to be remembered.',
+    'The request already succeeded, but its reply was too large to store.',
   );
 }
 

@@ -1,4 +1,4 @@
-// Lifecycle rules: what the operations say and hear.
+// Declares the operations on a bucket's lifecycle rules.
 
 import { operation } from '../../contracts/declaration.ts';
 import { ofBucket } from '../../contracts/members.ts';
@@ -7,8 +7,8 @@ import { flag, INT32_MAX, integer, list, object, text, type Shape } from '../../
 const tag = object({ Key: text(1024, 'Name.'), Value: text(1024, 'Value.') }, 'A tag.');
 
 const abortIncompleteMultipartUpload = object(
-  { DaysAfterInitiation: integer([-2_147_483_647, INT32_MAX], 'Days after their beginning.').optional() },
-  'When unfinished uploads go.',
+  { DaysAfterInitiation: integer([-2_147_483_647, INT32_MAX], 'Days after initiation.').optional() },
+  'Aborts unfinished uploads.',
 );
 
 const transition = object(
@@ -25,7 +25,7 @@ const noncurrentVersionExpiration = object(
     NoncurrentDays: integer([-2_147_483_647, INT32_MAX], 'Days after they were replaced.').optional(),
     NewerNoncurrentVersions: integer([-2_147_483_647, INT32_MAX], 'How many are kept.').optional(),
   },
-  'When replaced versions go.',
+  'Expires noncurrent versions.',
 );
 
 const lifecycleExpiration = object(
@@ -34,7 +34,7 @@ const lifecycleExpiration = object(
     Date: text(64, 'ISO 8601, midnight UTC.').trimmed().optional(),
     ExpiredObjectDeleteMarker: flag('Removes delete markers without older versions.').optional(),
   },
-  'When current versions go.',
+  'Expires current versions.',
 );
 
 const noncurrentVersionTransition = object(
@@ -48,7 +48,7 @@ const noncurrentVersionTransition = object(
 
 const lifecycleRuleAndOperator = object(
   {
-    Prefix: text(1024, 'Beginning of the keys.').optional(),
+    Prefix: text(1024, 'Key prefix.').optional(),
     ObjectSizeGreaterThan: integer(Number.MAX_SAFE_INTEGER, 'Bytes.').optional(),
     ObjectSizeLessThan: integer(Number.MAX_SAFE_INTEGER, 'Bytes.').optional(),
     Tags: list(1000, tag, 'Tags that an object must have.').element('Tag').optional(),
@@ -58,7 +58,7 @@ const lifecycleRuleAndOperator = object(
 
 const lifecycleRuleFilter = object(
   {
-    Prefix: text(1024, 'Beginning of the keys.').optional(),
+    Prefix: text(1024, 'Key prefix.').optional(),
     ObjectSizeGreaterThan: integer(Number.MAX_SAFE_INTEGER, 'Bytes.').optional(),
     ObjectSizeLessThan: integer(Number.MAX_SAFE_INTEGER, 'Bytes.').optional(),
     Tag: tag.optional(),
@@ -83,7 +83,7 @@ const lifecycleRule = <Needed extends boolean>(ID: Shape<string, Needed>) =>
       Transitions: list(
         16,
         transition,
-        'When current versions change their storage class. Kept; this store has one class and moves nothing.',
+        'Storage class transitions of current versions. Stored without effect: there is one class.',
       )
         .element('Transition')
         .optional(),
@@ -99,7 +99,7 @@ const bucketLifecycleConfiguration = object(
   'The configuration.',
 );
 
-const minimumSize = text(64, '`all_storage_classes_128K` or `varies_by_storage_class`; kept, without effect.')
+const minimumSize = text(64, '`all_storage_classes_128K` or `varies_by_storage_class`; stored without effect.')
   .header('x-amz-transition-default-minimum-object-size')
   .optional();
 
@@ -118,8 +118,8 @@ export const getBucketLifecycleConfiguration = operation('GetBucketLifecycleConf
 });
 
 export const putBucketLifecycleConfiguration = operation('PutBucketLifecycleConfiguration', {
-  about: 'Sets the lifecycle rules of a bucket, in place of those before.',
-  support: { partly: 'transitions are kept and move nothing' },
+  about: 'Replaces the lifecycle rules of a bucket.',
+  support: { partly: 'transitions are stored but move no data' },
   http: 'PUT bucket?lifecycle',
   action: 's3:PutLifecycleConfiguration',
   errors: [
@@ -142,7 +142,7 @@ export const putBucketLifecycleConfiguration = operation('PutBucketLifecycleConf
 });
 
 export const deleteBucketLifecycle = operation('DeleteBucketLifecycle', {
-  about: 'Deletes the lifecycle rules of a bucket; deleting what is not there succeeds.',
+  about: 'Deletes the lifecycle rules of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?lifecycle',
   action: 's3:PutLifecycleConfiguration',
   errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],

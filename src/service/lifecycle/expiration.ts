@@ -1,7 +1,7 @@
-// What replies say of lifecycle rules: when the object at hand expires, when the upload at hand is aborted.
+// Computes the lifecycle fields of replies: when an object expires, and when an upload will be aborted.
 //
-// Dates are those of AWS's days, also where a debug setting has rules act sooner: what a client reads here is
-// what the rule says.
+// The dates always use 24-hour days, as on AWS, even if a debug setting makes rules act sooner. A client
+// therefore sees the date that the rule specifies.
 
 import type { BucketRecord, ObjectRecord, UploadRecord } from '../../contracts/records.ts';
 import { AWS_CALENDAR, currentExpiry, uploadExpiry } from '../../objects/expiry.ts';

@@ -1,4 +1,5 @@
-// The lifecycle rules of a bucket: read, set, taken away. `maintenance/` carries them out.
+// Handles the operations that read, set and delete a bucket's lifecycle rules. maintenance/ applies the
+// rules.
 
 import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';

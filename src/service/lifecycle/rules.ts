@@ -1,4 +1,4 @@
-// What AWS accepts as lifecycle rules of a bucket (maintenance/lifecycle.ts carries them out).
+// Validates a bucket's lifecycle rules as AWS does. maintenance/lifecycle.ts applies them.
 
 import { createHash } from 'node:crypto';
 import type { LifecycleFilter, LifecycleRule } from '../../contracts/bucket-settings.ts';
@@ -40,7 +40,7 @@ export function checkedLifecycle(rules: readonly GivenRule[]): readonly Lifecycl
   });
 }
 
-/** Where nothing moves it decides nothing; tools wait until it reads as they set it. */
+/** The value has no effect here, but tools poll until they read back what they set. */
 export function checkedMinimumSize(given: string | undefined): string {
   if (given === undefined || given === '') return MINIMUM_SIZE_DEFAULT;
   if (MINIMUM_SIZES.has(given)) return given;

@@ -1,6 +1,6 @@
-// What AWS accepts as transitions of a lifecycle rule. They are kept and given back, and move nothing: this
-// store has one storage class (docs/decisions/0016-lifecycle.md). Refusing them would break tools that set whole
-// configurations at once.
+// Validates the transitions of a lifecycle rule as AWS does. They are stored and returned but move no data,
+// because the store has one storage class (docs/decisions/0016-lifecycle.md). Rejecting them would break
+// tools that set a whole configuration at once.
 
 import type { LifecycleRule } from '../../contracts/bucket-settings.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';

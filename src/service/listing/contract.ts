@@ -1,4 +1,4 @@
-// Listings of the objects and versions of a bucket: what the operations say and hear.
+// Declares the operations that list the objects and versions of a bucket.
 
 import { operation } from '../../contracts/declaration.ts';
 import {
@@ -19,7 +19,7 @@ const listedObject = object({
   LastModified: text([20, 64], 'ISO 8601 with milliseconds.'),
   ETag: text([2, 128], 'Entity tag, quoted.'),
   Size: integer(Number.MAX_SAFE_INTEGER, 'Bytes.'),
-  StorageClass: text(64, 'The class it was stored with.'),
+  StorageClass: text(64, 'Storage class.'),
   Owner: owner.optional(),
   ChecksumAlgorithm: list(5, oneOf(CHECKSUM_ALGORITHMS), 'Algorithms of the stored checksums.')
     .element('ChecksumAlgorithm')
@@ -36,10 +36,10 @@ export const listObjectsV2 = operation('ListObjectsV2', {
   request: {
     ...ofBucket,
     ...namedKeys,
-    StartAfter: text(16_384, 'Only keys after this one; ignored beside a token.')
+    StartAfter: text(16_384, 'Only keys after this one; ignored with a token.')
       .query('start-after')
       .optional(),
-    ContinuationToken: text(32_768, 'Opaque; from the reply before.').query('continuation-token').optional(),
+    ContinuationToken: text(32_768, 'Opaque pagination token.').query('continuation-token').optional(),
     MaxKeys: integer(
       [-INT32_MAX - 1, INT32_MAX],
       'Objects and common prefixes in a page; above 1000 counts as 1000, below 0 is InvalidArgument.',
@@ -59,9 +59,9 @@ export const listObjectsV2 = operation('ListObjectsV2', {
       .element('Contents')
       .optional(),
     KeyCount: integer(100_000, 'Objects and common prefixes of this page.'),
-    StartAfter: text(16_384, 'Echo.').optional(),
-    ContinuationToken: text(32_768, 'Opaque; from the reply before.').optional(),
-    NextContinuationToken: text(32_768, 'Opaque; from the reply before.').optional(),
+    StartAfter: text(16_384, 'As requested.').optional(),
+    ContinuationToken: text(32_768, 'Opaque pagination token.').optional(),
+    NextContinuationToken: text(32_768, 'Opaque pagination token.').optional(),
   },
 });
 
@@ -92,8 +92,8 @@ export const listObjects = operation('ListObjects', {
     Contents: list(100_000, listedObject, 'Objects in UTF-8 byte order of their keys.')
       .element('Contents')
       .optional(),
-    Marker: text(16_384, 'Echo.'),
-    NextMarker: text(16_384, 'Where to go on; only with a delimiter, as at AWS.').optional(),
+    Marker: text(16_384, 'As requested.'),
+    NextMarker: text(16_384, 'Marker of the next page; set on every truncated page.').optional(),
   },
 });
 
@@ -127,8 +127,8 @@ export const listObjectVersions = operation('ListObjectVersions', {
     RequestCharged: requestCharged,
     Name: text([1, 255], 'Bucket.'),
     ...listedKeys,
-    KeyMarker: text(16_384, 'As asked.'),
-    VersionIdMarker: text(1024, 'As asked.'),
+    KeyMarker: text(16_384, 'As requested.'),
+    VersionIdMarker: text(1024, 'As requested.'),
     NextKeyMarker: text([1, 16_384], 'KeyMarker of the next page.').optional(),
     NextVersionIdMarker: text(
       [1, 1024],
@@ -145,7 +145,7 @@ export const listObjectVersions = operation('ListObjectVersions', {
         LastModified: text([20, 64], 'ISO 8601 with milliseconds.'),
         ETag: text([2, 128], 'Entity tag, quoted.'),
         Size: integer(Number.MAX_SAFE_INTEGER, 'Bytes.'),
-        StorageClass: text(64, 'The class it was stored with.'),
+        StorageClass: text(64, 'Storage class.'),
         ChecksumAlgorithm: list(5, oneOf(CHECKSUM_ALGORITHMS), 'Algorithms of the stored checksums.')
           .element('ChecksumAlgorithm')
           .optional(),

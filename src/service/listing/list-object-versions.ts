@@ -1,4 +1,4 @@
-// ListObjectVersions: every version and delete marker, by key, newest first.
+// Handles ListObjectVersions, which lists versions and delete markers by key, newest first.
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';

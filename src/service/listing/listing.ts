@@ -1,8 +1,8 @@
-// One page of a bucket, as both versions of ListObjects show it.
+// Handles ListObjects and ListObjectsV2.
 //
-// The size of a page is bounded by its entries (MaxKeys) and by its bytes: the reply is one NATS message, and
-// a page may always be shorter than asked for. Pages of those with unlimited listing are the exception: cut
-// short they would mislead the very programs they exist for, so they are whole or fail.
+// A page is limited by MaxKeys and by its size in bytes, because the reply is one NATS message and S3 allows
+// short pages. Callers with unlimited listing are the exception. They never request a second page, so a page
+// cut short for its size would mislead them: theirs is returned whole or the request fails.
 
 import type { OperationCall } from '../../bus/operation.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
@@ -156,9 +156,8 @@ function nameOf(entry: ListEntry): string {
   return entry.kind === 'object' ? entry.object.key : entry.prefix;
 }
 
-// ListObjects, version 1: pages by name. AWS says where to go on of delimited pages only, and lets clients
-// take the last key of others; other stores always say it and clients rely on that, so it is said of every
-// page that is not the last.
+// ListObjects (version 1) paginates by key. AWS returns NextMarker only with a delimiter. Other stores always
+// return it and clients rely on that, so every truncated page has it here.
 
 export function listObjects(parts: ServiceParts): TypedHandler<'ListObjects'> {
   return async (request, call) => {
@@ -170,7 +169,7 @@ export function listObjects(parts: ServiceParts): TypedHandler<'ListObjects'> {
   };
 }
 
-// ListObjectsV2: pages by an opaque token. Whenever there is more, the reply carries the next token.
+// ListObjectsV2 paginates by an opaque token, which every truncated page carries.
 
 export function listObjectsV2(parts: ServiceParts): TypedHandler<'ListObjectsV2'> {
   return async (request, call) => {
@@ -189,9 +188,8 @@ export function listObjectsV2(parts: ServiceParts): TypedHandler<'ListObjectsV2'
   };
 }
 
-// Where a listing goes on, as an opaque token: base64url of one version byte and the last name in UTF-8.
-//
-// Tokens are by name, not by position: objects that come and go between two pages shift nothing.
+// A continuation token is the base64url of one version byte and the last name in UTF-8. It holds a name
+// rather than an offset, so objects created or deleted between two pages do not shift the listing.
 
 const VERSION = 1;
 const BASE64URL = /^[A-Za-z0-9_-]+$/;

@@ -1,4 +1,4 @@
-// Where accesses to a bucket are logged: what the operations say and hear.
+// Declares the operations on a bucket's server access logging.
 
 import { operation } from '../../contracts/declaration.ts';
 import { ofBucket } from '../../contracts/members.ts';
@@ -10,17 +10,17 @@ const keyFormat = object(
     PartitionedPrefix: object({
       PartitionDateSource: oneOf(
         ['EventTime', 'DeliveryTime'],
-        'Both are the time of delivery here.',
+        'Both use the delivery time.',
       ).optional(),
     }).optional(),
   },
-  'How the keys of logs are made.',
+  'Key format of log objects.',
 );
 
 const enabled = {
   LoggingEnabled: object({
     TargetBucket: text(255, 'Where the logs go: a bucket of the same account.'),
-    TargetPrefix: text(1024, 'What their keys begin with.'),
+    TargetPrefix: text(1024, 'Key prefix of the logs.'),
     TargetObjectKeyFormat: keyFormat.optional(),
   })
     // The policy of the target says who may read logs.
@@ -29,7 +29,7 @@ const enabled = {
 };
 
 export const getBucketLogging = operation('GetBucketLogging', {
-  about: 'Answers where accesses to a bucket are logged.',
+  about: 'Returns the access logging settings of a bucket.',
   http: 'GET bucket?logging',
   action: 's3:GetBucketLogging',
   readOnly: true,
@@ -41,7 +41,7 @@ export const getBucketLogging = operation('GetBucketLogging', {
 
 export const putBucketLogging = operation('PutBucketLogging', {
   about:
-    'Has accesses logged into a bucket that the caller may write to, in the format of AWS. Best effort, within minutes.',
+    'Sends access logs in AWS format to a bucket that the caller may write to. Best effort, within minutes.',
   support: { partly: 'no grants for the logs' },
   http: 'PUT bucket?logging',
   action: 's3:PutBucketLogging',

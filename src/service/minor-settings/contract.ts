@@ -1,12 +1,12 @@
-// Small settings of a bucket, many of them without effect here: what the operations say and hear. Tools
-// such as Terraform ask for all of them after creating a bucket.
+// Declares the operations on minor bucket settings, most of which have no effect here. Tools such as
+// Terraform read all of them after creating a bucket.
 
 import { operation } from '../../contracts/declaration.ts';
 import { ofBucket } from '../../contracts/members.ts';
 import { flag, object, oneOf, text } from '../../contracts/shape.ts';
 
 export const getBucketAccelerateConfiguration = operation('GetBucketAccelerateConfiguration', {
-  about: 'Answers that a bucket has no accelerated endpoint.',
+  about: 'Reports that a bucket has no accelerated endpoint.',
   support: { partly: 'there is no accelerated endpoint' },
   http: 'GET bucket?accelerate',
   action: 's3:GetAccelerateConfiguration',
@@ -18,7 +18,7 @@ export const getBucketAccelerateConfiguration = operation('GetBucketAccelerateCo
 });
 
 export const putBucketAccelerateConfiguration = operation('PutBucketAccelerateConfiguration', {
-  about: 'Takes a configuration without acceleration.',
+  about: 'Accepts only disabled acceleration.',
   support: { partly: 'only `Suspended`' },
   http: 'PUT bucket?accelerate',
   action: 's3:PutAccelerateConfiguration',
@@ -36,11 +36,11 @@ export const putBucketAccelerateConfiguration = operation('PutBucketAccelerateCo
 
 const payer = oneOf(
   ['BucketOwner', 'Requester'],
-  'Requester: other accounts are refused unless they say that they pay.',
+  'Requester: other accounts are denied unless they agree to pay.',
 );
 
 export const getBucketRequestPayment = operation('GetBucketRequestPayment', {
-  about: 'Answers who pays for requests to a bucket.',
+  about: 'Returns who pays for requests to a bucket.',
   http: 'GET bucket?requestPayment',
   action: 's3:GetBucketRequestPayment',
   readOnly: true,
@@ -51,7 +51,7 @@ export const getBucketRequestPayment = operation('GetBucketRequestPayment', {
 });
 
 export const putBucketRequestPayment = operation('PutBucketRequestPayment', {
-  about: 'Says who pays for requests to a bucket.',
+  about: 'Sets who pays for requests to a bucket.',
   support: { remark: 'other accounts need `x-amz-request-payer`; nobody is billed' },
   http: 'PUT bucket?requestPayment',
   action: 's3:PutBucketRequestPayment',
@@ -72,7 +72,7 @@ const listed = {
     Id: text(64, 'Asks for one of them: NoSuchConfiguration.').query('id').optional(),
     ContinuationToken: text(32_768, 'Ignored: there is one page.').query('continuation-token').optional(),
   },
-  reply: { IsTruncated: flag('There is more.') },
+  reply: { IsTruncated: flag('More pages follow.') },
 } as const;
 
 export const listBucketAnalyticsConfigurations = operation('ListBucketAnalyticsConfigurations', {

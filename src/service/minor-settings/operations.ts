@@ -1,5 +1,5 @@
-// Small settings: who pays for requests, and those without effect here, which answer AWS's default and refuse
-// anything else.
+// Handles Requester Pays and the unsupported bucket settings. The latter return AWS's default and reject any
+// other value.
 
 import type { OperationHandler } from '../../bus/operation.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';

@@ -1,4 +1,4 @@
-// AbortMultipartUpload: ends an upload and forgets its parts.
+// Handles AbortMultipartUpload, which ends an upload and discards its parts.
 
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import type { ServiceParts, TypedHandler } from '../handler.ts';

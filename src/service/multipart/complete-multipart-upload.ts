@@ -1,4 +1,4 @@
-// CompleteMultipartUpload: makes the parts of an upload one object.
+// Handles CompleteMultipartUpload, which assembles the parts of an upload into one object.
 
 import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';

@@ -1,4 +1,4 @@
-// Uploads in parts: what the operations say and hear.
+// Declares the multipart upload operations.
 
 import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import { operation } from '../../contracts/declaration.ts';
@@ -36,7 +36,7 @@ import {
 } from '../../contracts/members.ts';
 import { text, oneOf, integer, list, object, INT32_MAX } from '../../contracts/shape.ts';
 
-const initiator = identity('Who began the upload.');
+const initiator = identity('Upload initiator.');
 
 const owner = identity('Who will own the object.');
 
@@ -66,7 +66,7 @@ const completedMultipartUpload = object(
 );
 
 export const createMultipartUpload = operation('CreateMultipartUpload', {
-  about: 'Begins an upload in parts.',
+  about: 'Starts a multipart upload.',
   aliases: ['s3.multipart.init'],
   http: 'POST object?uploads',
   action: 's3:PutObject',
@@ -107,21 +107,21 @@ export const createMultipartUpload = operation('CreateMultipartUpload', {
     Bucket: bucket,
     Key: key,
     UploadId: text([1, 1024], 'Id of the upload, from CreateMultipartUpload.'),
-    ChecksumAlgorithm: oneOf(CHECKSUM_ALGORITHMS, 'Echo.').header('x-amz-checksum-algorithm').optional(),
+    ChecksumAlgorithm: oneOf(CHECKSUM_ALGORITHMS, 'As requested.').header('x-amz-checksum-algorithm').optional(),
     ChecksumType: oneOf(['FULL_OBJECT', 'COMPOSITE'], 'How the checksum of the object will be made.')
       .header('x-amz-checksum-type')
       .optional(),
-    AbortDate: text(64, 'When a lifecycle rule aborts the upload. ISO 8601; absent: none does.')
+    AbortDate: text(64, 'When a lifecycle rule will abort the upload, if any. ISO 8601.')
       .header('x-amz-abort-date')
       .optional(),
-    AbortRuleId: text(1024, 'Which rule that is.').header('x-amz-abort-rule-id').optional(),
+    AbortRuleId: text(1024, 'Id of that rule.').header('x-amz-abort-rule-id').optional(),
     ...usedKey,
     ...usedContext,
   },
 });
 
 export const uploadPart = operation('UploadPart', {
-  about: 'Stores one part of an upload, in place of an earlier one of its number.',
+  about: 'Stores one part of an upload, replacing any part with the same number.',
   aliases: ['s3.multipart.upload'],
   http: 'PUT object?uploadId',
   action: 's3:PutObject',
@@ -210,7 +210,7 @@ export const uploadPartCopy = operation('UploadPartCopy', {
 });
 
 export const completeMultipartUpload = operation('CompleteMultipartUpload', {
-  about: 'Makes the parts of an upload one object.',
+  about: 'Assembles uploaded parts into an object.',
   support: { remark: 'repeatable; over NATS an empty list means all parts' },
   aliases: ['s3.multipart.complete'],
   http: 'POST object?uploadId',
@@ -274,7 +274,7 @@ export const completeMultipartUpload = operation('CompleteMultipartUpload', {
 });
 
 export const abortMultipartUpload = operation('AbortMultipartUpload', {
-  about: 'Ends an upload and forgets its parts.',
+  about: 'Aborts an upload and deletes its parts.',
   aliases: ['s3.multipart.abort'],
   http: 'DELETE object?uploadId',
   action: 's3:AbortMultipartUpload',
@@ -284,7 +284,7 @@ export const abortMultipartUpload = operation('AbortMultipartUpload', {
     UploadId: uploadId,
     IfMatchInitiatedTime: text(
       [1, 64],
-      'Abort only what was begun at this time: RFC 3339 or RFC 9110, compared to the second; one that is yet to come is ignored.',
+      'Abort only if the upload began at this time: RFC 3339 or RFC 9110, compared to the second. A future time is ignored.',
     )
       .header('x-amz-if-match-initiated-time')
       .optional(),
@@ -324,28 +324,28 @@ export const listParts = operation('ListParts', {
     Key: key,
     UploadId: text([1, 1024], 'Id of the upload, from CreateMultipartUpload.'),
     EncodingType: echoedEncoding,
-    PartNumberMarker: text(32, 'Echo, `0` by default.'),
-    NextPartNumberMarker: text(32, 'The last part of the page, where the next one goes on.').optional(),
+    PartNumberMarker: text(32, 'As requested, or `0`.'),
+    NextPartNumberMarker: text(32, 'Marker of the next page: the last part of this one.').optional(),
     MaxParts: integer(10_000, 'The page size that was used.'),
     IsTruncated: isTruncated,
     Parts: list(10_000, part, 'In the order of their numbers.').element('Part').optional(),
     Initiator: initiator.optional(),
     Owner: owner.optional(),
-    StorageClass: text(64, 'The class it was stored with.'),
+    StorageClass: text(64, 'Storage class.'),
     ChecksumAlgorithm: oneOf(CHECKSUM_ALGORITHMS, 'Of the upload.').optional(),
     ChecksumType: oneOf(
       ['FULL_OBJECT', 'COMPOSITE'],
       'How the checksum of the object will be made.',
     ).optional(),
-    AbortDate: text(64, 'When a lifecycle rule aborts the upload. ISO 8601; absent: none does.')
+    AbortDate: text(64, 'When a lifecycle rule will abort the upload, if any. ISO 8601.')
       .header('x-amz-abort-date')
       .optional(),
-    AbortRuleId: text(1024, 'Which rule that is.').header('x-amz-abort-rule-id').optional(),
+    AbortRuleId: text(1024, 'Id of that rule.').header('x-amz-abort-rule-id').optional(),
   },
 });
 
 export const listMultipartUploads = operation('ListMultipartUploads', {
-  about: 'Lists the uploads of a bucket that are under way.',
+  about: 'Lists the open multipart uploads of a bucket.',
   http: 'GET bucket?uploads',
   action: 's3:ListBucketMultipartUploads',
   readOnly: true,
@@ -369,12 +369,12 @@ export const listMultipartUploads = operation('ListMultipartUploads', {
     RequestCharged: requestCharged,
     Bucket: text([1, 255], 'Bucket.'),
     ...listedKeys,
-    KeyMarker: text(16_384, 'Echo.'),
-    UploadIdMarker: text(1024, 'Echo.'),
-    NextKeyMarker: text(16_384, 'With IsTruncated: where to go on.').optional(),
+    KeyMarker: text(16_384, 'As requested.'),
+    UploadIdMarker: text(1024, 'As requested.'),
+    NextKeyMarker: text(16_384, 'With IsTruncated: the next marker.').optional(),
     NextUploadIdMarker: text(
       1024,
-      'With IsTruncated: where to go on; empty after a common prefix.',
+      'With IsTruncated: the next marker; empty after a common prefix.',
     ).optional(),
     MaxUploads: integer(100_000, 'The page size that was used.'),
     IsTruncated: isTruncated,
@@ -383,11 +383,11 @@ export const listMultipartUploads = operation('ListMultipartUploads', {
       object({
         Key: text(
           [1, 16_384],
-          'Key of the object; at most 1024 bytes of UTF-8, longer ones are KeyTooLongError.',
+          'Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.',
         ),
         UploadId: text([1, 1024], 'Id of the upload, from CreateMultipartUpload.'),
         Initiated: text([20, 64], 'When the upload began: ISO 8601 with milliseconds.'),
-        StorageClass: text(64, 'The class it was stored with.'),
+        StorageClass: text(64, 'Storage class.'),
         Initiator: initiator.optional(),
         Owner: owner.optional(),
         ChecksumAlgorithm: oneOf(CHECKSUM_ALGORITHMS, 'Of the upload.').optional(),

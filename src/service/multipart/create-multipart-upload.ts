@@ -1,5 +1,5 @@
-// CreateMultipartUpload: begins an upload. What the object will be called, carry and be checked by is fixed
-// here.
+// Handles CreateMultipartUpload. It fixes the key, metadata, encryption and checksum algorithm of the future
+// object.
 
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { ObjectProperties } from '../../contracts/records.ts';

@@ -1,4 +1,4 @@
-// ListMultipartUploads and ListParts: the uploads of a bucket, and the parts of one, a page at a time.
+// Handles ListMultipartUploads and ListParts, both paginated.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { BucketRecord, UploadRecord } from '../../contracts/records.ts';

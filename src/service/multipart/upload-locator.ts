@@ -1,4 +1,5 @@
-// Which upload a request is about, once it is clear that the caller may.
+// Authorizes a request on a multipart upload and identifies the upload. It also validates part numbers and
+// pagination parameters.
 
 import type { OperationCall } from '../../bus/operation.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
@@ -51,7 +52,7 @@ export function noSuchUpload(uploadId: string): S3Error {
   return new S3Error('NoSuchUpload', undefined, { fields: { UploadId: uploadId } });
 }
 
-// Numbers that page and address parts and uploads, and what S3 answers to those out of bounds.
+// Validation of part numbers and pagination parameters.
 
 export function requirePartNumber(number: number): void {
   if (number >= 1 && number <= MULTIPART_PARTS_MAX) return;

@@ -1,4 +1,4 @@
-// UploadPart and UploadPartCopy: one part of an upload, from a body or from an object.
+// Handles UploadPart and UploadPartCopy, which store one part from a request body or from an existing object.
 
 import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import { invalidArgument } from '../../contracts/s3-errors.ts';

@@ -1,4 +1,4 @@
-// Who hears of events in a bucket: what the operations say and hear.
+// Declares the operations on a bucket's event notifications.
 
 import { operation } from '../../contracts/declaration.ts';
 import { ofBucket } from '../../contracts/members.ts';
@@ -13,7 +13,7 @@ const s3KeyFilter = object(
   {
     FilterRules: list(100, filterRule, 'At most one prefix and one suffix.').element('FilterRule').optional(),
   },
-  'By their beginning and end.',
+  'By prefix and suffix.',
 );
 
 const notificationConfigurationFilter = object(
@@ -42,12 +42,12 @@ const configurations = <Needed extends boolean>(Id: Shape<string, Needed>) => {
     LambdaFunctionConfigurations: list(100, lambda, 'Functions.')
       .element('CloudFunctionConfiguration')
       .optional(),
-    EventBridgeConfiguration: object({}, 'Every event to the bus.').optional(),
+    EventBridgeConfiguration: object({}, 'Stored without effect.').optional(),
   };
 };
 
 export const getBucketNotificationConfiguration = operation('GetBucketNotificationConfiguration', {
-  about: 'Reads which events of a bucket go where.',
+  about: 'Returns the event notifications of a bucket.',
   http: 'GET bucket?notification',
   action: 's3:GetBucketNotification',
   readOnly: true,
@@ -58,8 +58,8 @@ export const getBucketNotificationConfiguration = operation('GetBucketNotificati
 });
 
 export const putBucketNotificationConfiguration = operation('PutBucketNotificationConfiguration', {
-  about: 'Sets which events of a bucket go where; an empty configuration turns them off.',
-  support: { remark: '[to NATS](nats-api.md#events); others only kept' },
+  about: 'Sets the event notifications of a bucket; an empty configuration disables them.',
+  support: { remark: '[to NATS](nats-api.md#events); others only stored' },
   http: 'PUT bucket?notification',
   action: 's3:PutBucketNotification',
   errors: [
@@ -75,7 +75,7 @@ export const putBucketNotificationConfiguration = operation('PutBucketNotificati
     NotificationConfiguration: object(configurations(id.optional()), 'The configuration.').document(
       'NotificationConfiguration',
     ),
-    SkipDestinationValidation: flag('Accepted: destinations are never asked.')
+    SkipDestinationValidation: flag('Ignored: no destination is contacted.')
       .header('x-amz-skip-destination-validation')
       .optional(),
   },

@@ -1,4 +1,5 @@
-// Which events of a bucket go where. An empty configuration turns them off, and is no error when read.
+// Handles the operations on a bucket's event notifications. An empty configuration disables them, and reading
+// an empty one is not an error.
 
 import { onBucket, storeSetting } from '../bucket-settings.ts';
 import type { ServiceParts } from '../handler.ts';

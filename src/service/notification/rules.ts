@@ -1,4 +1,4 @@
-// What AWS accepts as the notification configuration of a bucket.
+// Validates a bucket's notification configuration as AWS does.
 
 import { createHash } from 'node:crypto';
 import type { NotificationFilter, NotificationSettings } from '../../contracts/bucket-settings.ts';

@@ -1,4 +1,4 @@
-// Object lock: defaults of a bucket, retention and legal holds of versions: what the operations say and hear.
+// Declares the Object Lock operations: bucket defaults, and the retention and legal hold of a version.
 
 import { operation } from '../../contracts/declaration.ts';
 import {
@@ -16,7 +16,7 @@ const defaultRetention = object(
   {
     Mode: oneOf(
       ['GOVERNANCE', 'COMPLIANCE'],
-      'GOVERNANCE: those with s3:BypassGovernanceRetention may lift it. COMPLIANCE: nobody may.',
+      'GOVERNANCE can be lifted with s3:BypassGovernanceRetention. COMPLIANCE cannot be lifted.',
     ),
     Days: integer([-INT32_MAX - 1, INT32_MAX], '1 to 36500; others are InvalidArgument.').optional(),
     Years: integer(
@@ -29,7 +29,7 @@ const defaultRetention = object(
 
 const objectLockRule = object(
   { DefaultRetention: defaultRetention },
-  'What new versions get that bring no retention of their own; absent: nothing.',
+  'Default retention of new versions that specify none; optional.',
 );
 
 export const getObjectLockConfiguration = operation('GetObjectLockConfiguration', {
@@ -42,16 +42,16 @@ export const getObjectLockConfiguration = operation('GetObjectLockConfiguration'
   reply: {
     ObjectLockConfiguration: object(
       {
-        ObjectLockEnabled: oneOf(['Enabled'], 'Object lock cannot be taken away again.'),
+        ObjectLockEnabled: oneOf(['Enabled'], 'Object Lock cannot be disabled.'),
         Rule: objectLockRule.optional(),
       },
-      'As it was put.',
+      'As it was set.',
     ).document('ObjectLockConfiguration'),
   },
 });
 
 export const putObjectLockConfiguration = operation('PutObjectLockConfiguration', {
-  about: 'Turns object lock of a bucket on, and says what new versions get.',
+  about: 'Enables Object Lock on a bucket and sets its default retention.',
   support: { remark: 'also for existing buckets with versioning' },
   http: 'PUT bucket?object-lock',
   action: 's3:PutBucketObjectLockConfiguration',
@@ -68,12 +68,12 @@ export const putObjectLockConfiguration = operation('PutObjectLockConfiguration'
     ...ofBucket,
     ObjectLockConfiguration: object(
       {
-        ObjectLockEnabled: oneOf(['Enabled'], 'Object lock cannot be taken away again.'),
+        ObjectLockEnabled: oneOf(['Enabled'], 'Object Lock cannot be disabled.'),
         Rule: objectLockRule.optional(),
       },
-      'Turns object lock on, for a bucket whose versioning is Enabled, and says what new versions get.',
+      'Enables Object Lock and sets the default retention. Versioning must be Enabled.',
     ).document('ObjectLockConfiguration'),
-    Token: text(8192, 'Accepted and not needed: AWS once gave tokens out for existing buckets.')
+    Token: text(8192, 'Ignored. AWS used to require a token for existing buckets.')
       .header('x-amz-bucket-object-lock-token')
       .optional(),
   },
@@ -92,18 +92,18 @@ export const getObjectRetention = operation('GetObjectRetention', {
       {
         Mode: oneOf(
           ['GOVERNANCE', 'COMPLIANCE'],
-          'GOVERNANCE: those with s3:BypassGovernanceRetention may lift it. COMPLIANCE: nobody may.',
+          'GOVERNANCE can be lifted with s3:BypassGovernanceRetention. COMPLIANCE cannot be lifted.',
         ),
-        RetainUntilDate: text([1, 64], 'Until when the version cannot be deleted: ISO 8601.').trimmed(),
+        RetainUntilDate: text([1, 64], 'End of the retention period: ISO 8601.').trimmed(),
       },
-      'The retention of the version, also when it is over.',
+      'The retention of the version, even if expired.',
     ).document('Retention'),
   },
 });
 
 export const putObjectRetention = operation('PutObjectRetention', {
-  about: 'Sets, extends or takes away the retention of a version.',
-  support: { remark: 'both modes; an empty document takes it away' },
+  about: 'Sets, extends or removes the retention of a version.',
+  support: { remark: 'both modes; an empty document removes it' },
   http: 'PUT object?retention',
   action: 's3:PutObjectRetention',
   errors: [...VERSION_ERRORS, 'InvalidRequest', 'MalformedXML', 'OperationAborted'],
@@ -115,13 +115,13 @@ export const putObjectRetention = operation('PutObjectRetention', {
       {
         Mode: oneOf(
           ['GOVERNANCE', 'COMPLIANCE'],
-          'GOVERNANCE: those with s3:BypassGovernanceRetention may lift it. COMPLIANCE: nobody may.',
+          'GOVERNANCE can be lifted with s3:BypassGovernanceRetention. COMPLIANCE cannot be lifted.',
         ).optional(),
-        RetainUntilDate: text([1, 64], 'Until when the version cannot be deleted: ISO 8601.')
+        RetainUntilDate: text([1, 64], 'End of the retention period: ISO 8601.')
           .trimmed()
           .optional(),
       },
-      'Both fields, or neither of them, which takes the retention away.',
+      'Both fields, or neither to remove the retention.',
     )
       .lacking('EventHold', 'EventHoldDuration')
       .document('Retention', { whenMissing: 'MalformedXML' }),
@@ -131,7 +131,7 @@ export const putObjectRetention = operation('PutObjectRetention', {
 });
 
 export const getObjectLegalHold = operation('GetObjectLegalHold', {
-  about: 'Says whether a version has a legal hold.',
+  about: 'Reports whether a version has a legal hold.',
   http: 'GET object?legal-hold',
   action: 's3:GetObjectLegalHold',
   readOnly: true,

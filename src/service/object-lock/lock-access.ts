@@ -1,4 +1,4 @@
-// Who may do what with the locks of versions, and where there are any.
+// Authorizes Object Lock requests, and checks that the bucket has Object Lock enabled.
 
 import type { OperationCall } from '../../bus/operation.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
@@ -76,7 +76,7 @@ async function requireLocks({ buckets }: ServiceParts, bucket: BucketRecord, wor
   throw new S3Error('InvalidRequest', words);
 }
 
-/** Whether a retention of mode GOVERNANCE does not count: for those who say so and may. */
+/** Whether the caller asked to bypass GOVERNANCE retention and is allowed to. */
 export async function bypassesGovernance(
   parts: ServiceParts,
   call: OperationCall,
@@ -90,7 +90,7 @@ export async function bypassesGovernance(
 
 const BLIND: LockSight = { retention: false, legalHold: false };
 
-/** What a reader may see of locks: what it might ask for by itself. */
+/** The lock fields that a reader may see: those that it is allowed to request separately. */
 export function lockSightOf(
   parts: ServiceParts,
   call: OperationCall,

@@ -1,5 +1,4 @@
-// Object lock in AWS words: what requests ask for, what S3 answers to those that do not fit, what replies say
-// of it.
+// Validates the Object Lock fields of requests, and builds the matching reply fields and errors.
 
 import type { BucketRecord, ObjectProperties, RetentionRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';

@@ -1,4 +1,5 @@
-// Object lock: what a bucket gives its new versions, and retention and legal holds of single ones.
+// Handles the Object Lock operations: a bucket's default retention, and the retention and legal hold of a
+// version.
 
 import type { DefaultRetention, ObjectLockSettings } from '../../contracts/bucket-settings.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
@@ -63,7 +64,7 @@ export const objectLockOperations = (parts: ServiceParts) => ({
   }),
 });
 
-// What AWS accepts as the object lock configuration of a bucket.
+// Validation of a bucket's Object Lock configuration, as on AWS.
 
 /** The configuration as it may be kept; or the error that AWS answers. */
 export function checkedObjectLock(given: ObjectLockSettings): ObjectLockSettings {

@@ -1,5 +1,5 @@
-// Digests in AWS words: what a request claims of its body, its object or its parts, and what is told of what
-// is stored.
+// Converts between S3's checksum fields and internal digests. It parses the checksums that a request claims
+// for a body, object or part, and formats stored checksums for replies.
 
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { RequestOf } from '../../contracts/operations.ts';

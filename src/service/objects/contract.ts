@@ -1,4 +1,4 @@
-// Objects: written, copied, deleted: what the operations say and hear.
+// Declares the operations that write, copy, delete and restore objects.
 
 import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import { operation } from '../../contracts/declaration.ts';
@@ -40,7 +40,7 @@ const copyObjectResult = object(
 );
 
 export const putObject = operation('PutObject', {
-  about: 'Stores an object under a key, in place of the one before.',
+  about: 'Stores an object under a key, replacing the current one.',
   support: { remark: 'conditions, checksums, tags, ACL, SSE-C and SSE-KMS, object lock' },
   http: 'PUT object',
   action: 's3:PutObject',
@@ -93,8 +93,8 @@ export const putObject = operation('PutObject', {
 });
 
 export const copyObject = operation('CopyObject', {
-  about: 'Makes an object of the bytes of another one.',
-  support: { partly: 'moves no bytes: ETag and parts stay' },
+  about: 'Creates a copy of an object.',
+  support: { partly: 'moves no data; keeps ETag and parts' },
   http: 'PUT+copy object',
   action: 's3:PutObject',
   replyHeaders: ['X-Spx-Degraded-Write', OBJECT_SIZE_HEADER],
@@ -128,7 +128,7 @@ export const copyObject = operation('CopyObject', {
     ...newObject,
     ChecksumAlgorithm: oneOf(
       CHECKSUM_ALGORITHMS,
-      'A checksum that the copy shall have, computed when the source has another one.',
+      'Checksum algorithm of the copy; computed if the source uses another.',
     )
       .header('x-amz-checksum-algorithm')
       .optional(),
@@ -158,7 +158,7 @@ export const copyObject = operation('CopyObject', {
 });
 
 export const deleteObject = operation('DeleteObject', {
-  about: 'Deletes an object; deleting what is not there succeeds.',
+  about: 'Deletes an object; succeeds if there is none.',
   support: { remark: 'conditions on entity tag, time and size; no MFA' },
   http: 'DELETE object',
   action: 's3:DeleteObject',
@@ -179,17 +179,17 @@ export const deleteObject = operation('DeleteObject', {
     IfMatch: ifMatch,
     VersionId: text(
       [1, 1024],
-      'The version to delete for good; absent: the current one, of which a versioned bucket keeps the record.',
+      'The version to delete permanently. Absent: the current one; a versioned bucket adds a delete marker.',
     )
       .query('versionId')
       .optional(),
     IfMatchLastModifiedTime: text(
       [1, 64],
-      'Delete only what was last modified at this time: RFC 3339 or RFC 9110, compared to the second.',
+      'Delete only if last modified at this time: RFC 3339 or RFC 9110, compared to the second.',
     )
       .header('x-amz-if-match-last-modified-time')
       .optional(),
-    IfMatchSize: integer(Number.MAX_SAFE_INTEGER, 'Delete only what has this many bytes.')
+    IfMatchSize: integer(Number.MAX_SAFE_INTEGER, 'Delete only if the size matches.')
       .header('x-amz-if-match-size')
       .optional(),
     BypassGovernanceRetention: bypassGovernance,
@@ -224,12 +224,12 @@ export const deleteObjects = operation('DeleteObjects', {
           object({
             Key: text(
               [1, 16_384],
-              'Key of the object; at most 1024 bytes of UTF-8, longer ones are KeyTooLongError.',
+              'Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.',
             ).emptyIsNone(),
             ETag: text([1, 8192], 'Deletes only this one; as IfMatch of DeleteObject.').optional(),
-            VersionId: text([1, 1024], 'The version to delete for good.').emptyIsNone().optional(),
-            LastModifiedTime: text([1, 64], 'Delete only what was last modified at this time.').optional(),
-            Size: integer(Number.MAX_SAFE_INTEGER, 'Delete only what has this many bytes.').optional(),
+            VersionId: text([1, 1024], 'Version to delete permanently.').emptyIsNone().optional(),
+            LastModifiedTime: text([1, 64], 'Delete only if last modified at this time.').optional(),
+            Size: integer(Number.MAX_SAFE_INTEGER, 'Delete only if the size matches.').optional(),
           }),
           'What to delete.',
         ).element('Object'),
@@ -250,7 +250,7 @@ export const deleteObjects = operation('DeleteObjects', {
         DeleteMarker: flag('A delete marker was made, or the deleted version was one.').optional(),
         DeleteMarkerVersionId: text([1, 1024], 'The version of that marker.').optional(),
       }),
-      'What is gone; absent when Quiet.',
+      'Deleted objects; absent when Quiet.',
     )
       .element('Deleted')
       .optional(),
@@ -259,10 +259,10 @@ export const deleteObjects = operation('DeleteObjects', {
       object({
         Key: text([1, 16_384], 'Key.'),
         Code: text([1, 64], 'S3 error code.'),
-        Message: text([1, 1024], 'In words.'),
+        Message: text([1, 1024], 'Error message.'),
         VersionId: text([1, 1024], 'The version that was asked for.').optional(),
       }),
-      'What is not.',
+      'Failures.',
     )
       .element('Error')
       .optional(),
@@ -270,7 +270,7 @@ export const deleteObjects = operation('DeleteObjects', {
 });
 
 export const restoreObject = operation('RestoreObject', {
-  about: 'Asks for an archived object to be made readable; no object here is archived.',
+  about: 'Restores an archived object. Always fails, because no object is archived.',
   support: { partly: 'always 403: archive classes are refused when written' },
   http: 'POST object?restore',
   status: 202,
@@ -290,7 +290,7 @@ export const restoreObject = operation('RestoreObject', {
         Tier: oneOf(['Standard', 'Bulk', 'Expedited'], 'How fast.').optional(),
         Description: text(1024, 'What it is for.').optional(),
       },
-      'For how long, and how fast. Checked and of no further use: no object here is archived.',
+      'Restore duration and tier. Validated but unused, because no object is archived.',
     )
       .lacking('Type', 'SelectParameters', 'OutputLocation')
       .document('RestoreRequest', { whenMissing: 'MalformedXML' })

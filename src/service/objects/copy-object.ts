@@ -1,4 +1,4 @@
-// CopyObject: makes an object of the bytes of another one.
+// Handles CopyObject, which creates an object from the data of another.
 
 import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';

@@ -1,5 +1,4 @@
-// Where a copy reads from: the CopySource of a request, whether the caller may read it, and what S3 says when
-// it cannot be read.
+// Resolves the source of a copy, checks that the caller may read it, and maps read failures to S3 errors.
 
 import type { OperationCall } from '../../bus/operation.ts';
 import { parseCopySource } from '../../contracts/copy-source.ts';

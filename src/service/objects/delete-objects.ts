@@ -1,4 +1,4 @@
-// Deletions: of one object, or of many keys, each with its own outcome.
+// Handles DeleteObject and DeleteObjects. In DeleteObjects, each key succeeds or fails independently.
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
@@ -137,7 +137,7 @@ export function deleteObject(parts: ServiceParts): TypedHandler<'DeleteObject'> 
   };
 }
 
-// Removals in AWS words: their conditions, and what S3 answers to their endings.
+// The preconditions of a deletion, and the S3 replies and errors for its outcomes.
 
 type Gone = RemoveOutcome & { readonly kind: 'removed' | 'absent' };
 type Refused = Exclude<RemoveOutcome, Gone>;

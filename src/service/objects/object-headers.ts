@@ -1,4 +1,5 @@
-// The headers an object keeps: content headers and user metadata, from AWS names to the record's and back.
+// Converts an object's content headers, user metadata, storage class and website redirect between AWS's
+// fields and the stored record. It also validates object keys.
 
 import type { ObjectProperties, ObjectRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
@@ -73,8 +74,7 @@ function httpDateOf(text: string): string {
   return Number.isNaN(time.getTime()) ? text : time.toUTCString();
 }
 
-// What a client asks for beside the bytes and headers of an object: the name of its storage class, and where
-// a website would send those who ask for it.
+// The storage class and website redirect of an object.
 
 export interface PropertyFields {
   readonly StorageClass?: string;
@@ -122,8 +122,7 @@ export function propertyFieldsOf({ storageClass, websiteRedirect }: ObjectProper
   });
 }
 
-// What a key may be: any text that has a UTF-8 form, of bounded length. Nothing else is refused: keys are
-// opaque.
+// Keys are opaque: any text of bounded length that can be encoded as UTF-8 is valid.
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
 

@@ -1,5 +1,5 @@
-// Changing what a version of an object has beside its bytes, as the operations on tags do. A change that
-// gives nothing is refused by the lock of the version.
+// Changes the tags, ACL or lock of a stored version without rewriting its data. If the change function
+// returns undefined, the request is denied as a violation of Object Lock.
 
 import type { OperationCall } from '../../bus/operation.ts';
 import type { BucketRecord } from '../../contracts/records.ts';

@@ -1,8 +1,9 @@
-// PutObject: stores a body under a key.
+// Handles PutObject.
 //
-// A barrier of its own would be a large part of the cost of a small PUT. So a small PUT is admitted on the view as it
-// is, and again after its barrier, before the commit. By then the commit of another request has usually served as that
-// barrier. While this node is the only writer, the PUT's own commit does: it expects the stream to end where the view does.
+// A dedicated metadata barrier would be a large part of the cost of a small PUT. A small PUT is therefore
+// authorized twice: first against the local view as it is, and again after its barrier, before the commit. By
+// then another request's commit has usually served as that barrier. While this node is the only writer, the
+// PUT's own commit serves, because it is conditional on the stream ending where the view does.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { OperationCall } from '../../bus/operation.ts';
@@ -157,7 +158,7 @@ async function admit(
   const bucket = await enterBucket(parts, call, request, 's3:PutObject');
   const key = await writeEncryptionOf(parts, call, bucket, request);
   await requireLockable(parts, call, bucket, lock);
-  // Whoever copies an upload in parts knows no digest of the whole.
+  // The sender of a multipart replica has no digest of the whole object.
   if (request.ReplicaVersionId === undefined) requireDigest(bucket, lock, { request, body });
   return { bucket, key, acl: newObjectAcl(parts, call, bucket, request) };
 }

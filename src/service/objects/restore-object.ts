@@ -1,5 +1,5 @@
-// RestoreObject: archived objects are made readable. There are none: archive classes are refused when an
-// object is written, and every other object is readable as it is, which AWS says in these words.
+// Handles RestoreObject. Writes reject the archive storage classes, so no object is archived, and the handler
+// returns AWS's error for an object that needs no restore.
 
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { enterBucket } from '../access/access.ts';

@@ -1,4 +1,4 @@
-// Who owns the objects of a bucket: what the operations say and hear.
+// Declares the operations on a bucket's object ownership controls.
 
 import { operation } from '../../contracts/declaration.ts';
 import { ofBucket, digestOfDocument } from '../../contracts/members.ts';
@@ -7,14 +7,14 @@ import { oneOf, list, object } from '../../contracts/shape.ts';
 const ownershipControlsRule = object({
   ObjectOwnership: oneOf(
     ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'],
-    'Who owns new objects, and whether access control lists count (they do not with BucketOwnerEnforced).',
+    'Who owns new objects, and whether ACLs apply. BucketOwnerEnforced disables them.',
   ),
 });
 
 const ownershipControls = object({ Rules: list([1, 1], ownershipControlsRule).element('Rule') });
 
 export const getBucketOwnershipControls = operation('GetBucketOwnershipControls', {
-  about: 'Answers who owns new objects of a bucket.',
+  about: 'Returns who owns new objects of a bucket.',
   http: 'GET bucket?ownershipControls',
   action: 's3:GetBucketOwnershipControls',
   readOnly: true,
@@ -24,7 +24,7 @@ export const getBucketOwnershipControls = operation('GetBucketOwnershipControls'
 });
 
 export const putBucketOwnershipControls = operation('PutBucketOwnershipControls', {
-  about: 'Says who owns new objects of a bucket, and whether access control lists count.',
+  about: 'Sets who owns new objects of a bucket, and whether ACLs apply.',
   http: 'PUT bucket?ownershipControls',
   action: 's3:PutBucketOwnershipControls',
   errors: ['AccessDenied', 'NoSuchBucket', 'InvalidBucketAclWithObjectOwnership', 'OperationAborted'],
@@ -37,7 +37,7 @@ export const putBucketOwnershipControls = operation('PutBucketOwnershipControls'
 });
 
 export const deleteBucketOwnershipControls = operation('DeleteBucketOwnershipControls', {
-  about: 'Takes the ownership controls of a bucket away.',
+  about: 'Deletes the ownership controls of a bucket.',
   http: 'DELETE bucket?ownershipControls',
   action: 's3:PutBucketOwnershipControls',
   errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],

@@ -1,4 +1,4 @@
-// Who owns new objects of a bucket, and whether access control lists count.
+// Handles a bucket's ownership controls, which determine who owns new objects and whether ACLs apply.
 
 import { OWNERSHIP_DEFAULT } from '../../auth/bucket-access.ts';
 import type { BucketRecord } from '../../contracts/records.ts';

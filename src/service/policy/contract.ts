@@ -1,11 +1,11 @@
-// Bucket policies: what the operations say and hear.
+// Declares the operations on bucket policies.
 
 import { operation } from '../../contracts/declaration.ts';
 import { ofBucket, digestOfDocument } from '../../contracts/members.ts';
 import { text, flag, object } from '../../contracts/shape.ts';
 
 export const getBucketPolicy = operation('GetBucketPolicy', {
-  about: 'Answers the policy of a bucket as it was put.',
+  about: 'Returns the policy of a bucket as it was put.',
   http: 'GET bucket?policy',
   action: 's3:GetBucketPolicy',
   readOnly: true,
@@ -15,7 +15,7 @@ export const getBucketPolicy = operation('GetBucketPolicy', {
 });
 
 export const putBucketPolicy = operation('PutBucketPolicy', {
-  about: 'Gives a bucket a policy.',
+  about: 'Sets a bucket policy.',
   support: { remark: '20 KiB; enforced over HTTP and NATS' },
   http: 'PUT bucket?policy',
   action: 's3:PutBucketPolicy',
@@ -34,7 +34,7 @@ export const putBucketPolicy = operation('PutBucketPolicy', {
 });
 
 export const deleteBucketPolicy = operation('DeleteBucketPolicy', {
-  about: 'Takes the policy of a bucket away.',
+  about: 'Deletes the policy of a bucket.',
   http: 'DELETE bucket?policy',
   action: 's3:DeleteBucketPolicy',
   errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
@@ -43,7 +43,7 @@ export const deleteBucketPolicy = operation('DeleteBucketPolicy', {
 });
 
 export const getBucketPolicyStatus = operation('GetBucketPolicyStatus', {
-  about: 'Says whether the policy of a bucket is public.',
+  about: 'Reports whether the policy of a bucket is public.',
   http: 'GET bucket?policyStatus',
   action: 's3:GetBucketPolicyStatus',
   readOnly: true,

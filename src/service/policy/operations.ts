@@ -1,5 +1,5 @@
-// The policy of a bucket: read as it was put, set, taken away, judged. Only the account of the bucket gets at
-// it.
+// Handles the operations on a bucket policy. Only the account that owns the bucket may read, set or delete
+// the policy, which is returned exactly as it was set.
 
 import { parseBucketPolicy, PolicyProblem, type Policy } from '../../auth/policy/document.ts';
 import { isPublicPolicy } from '../../auth/policy/public-policy.ts';

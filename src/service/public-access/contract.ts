@@ -1,4 +1,4 @@
-// A bucket's block of public access: what the operations say and hear.
+// Declares the operations on a bucket's Block Public Access settings.
 
 import { operation } from '../../contracts/declaration.ts';
 import { ofBucket, digestOfDocument } from '../../contracts/members.ts';
@@ -6,16 +6,16 @@ import { flag, object } from '../../contracts/shape.ts';
 
 const publicAccessBlockConfiguration = object(
   {
-    BlockPublicAcls: flag('Refuse new access control lists that grant to everybody.').optional(),
-    IgnorePublicAcls: flag('Treat grants to everybody as if they were not there.').optional(),
-    BlockPublicPolicy: flag('Refuse policies that are public.').optional(),
-    RestrictPublicBuckets: flag('Keep a bucket with a public policy inside its account.').optional(),
+    BlockPublicAcls: flag('Reject new public ACLs.').optional(),
+    IgnorePublicAcls: flag('Ignore public grants in ACLs.').optional(),
+    BlockPublicPolicy: flag('Reject public policies.').optional(),
+    RestrictPublicBuckets: flag('Restrict a bucket with a public policy to its account.').optional(),
   },
-  'Absent switches are off.',
+  'Omitted settings are off.',
 );
 
 export const getPublicAccessBlock = operation('GetPublicAccessBlock', {
-  about: 'Answers how public access to a bucket is blocked.',
+  about: 'Returns the public access block of a bucket.',
   http: 'GET bucket?publicAccessBlock',
   action: 's3:GetBucketPublicAccessBlock',
   readOnly: true,
@@ -27,8 +27,8 @@ export const getPublicAccessBlock = operation('GetPublicAccessBlock', {
 });
 
 export const putPublicAccessBlock = operation('PutPublicAccessBlock', {
-  about: 'Switches public access to a bucket off, in four ways.',
-  support: { remark: 'of buckets, not of accounts' },
+  about: 'Sets the public access block of a bucket.',
+  support: { remark: 'per bucket, not per account' },
   http: 'PUT bucket?publicAccessBlock',
   action: 's3:PutBucketPublicAccessBlock',
   errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
@@ -44,7 +44,7 @@ export const putPublicAccessBlock = operation('PutPublicAccessBlock', {
 });
 
 export const deletePublicAccessBlock = operation('DeletePublicAccessBlock', {
-  about: 'Takes the public-access block of a bucket away.',
+  about: 'Deletes the public access block of a bucket.',
   http: 'DELETE bucket?publicAccessBlock',
   action: 's3:PutBucketPublicAccessBlock',
   errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],

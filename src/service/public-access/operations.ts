@@ -1,4 +1,4 @@
-// How public access to a bucket is blocked. Switches that are not named are open.
+// Handles a bucket's Block Public Access settings. Omitted settings default to false.
 
 import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
 import type { ServiceParts } from '../handler.ts';

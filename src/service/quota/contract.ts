@@ -1,4 +1,4 @@
-// How much buckets and accounts have, and may have: what operators say and hear, and what everybody hears of their own.
+// Declares the operations that report usage and set quotas.
 
 import { operation } from '../../contracts/declaration.ts';
 import { integer, list, object, text } from '../../contracts/shape.ts';
@@ -9,13 +9,13 @@ const bucketName = text(255, 'The bucket.');
 const accountId = text(64, 'The account.');
 
 const quota = {
-  quota_bytes: integer(COUNT, 'Bytes that it may have; absent: any number.').optional(),
-  quota_objects: integer(COUNT, 'Objects and versions that it may have; absent: any number.').optional(),
+  quota_bytes: integer(COUNT, 'Maximum bytes; absent: unlimited.').optional(),
+  quota_objects: integer(COUNT, 'Maximum objects and versions; absent: unlimited.').optional(),
 };
 
 export const adminUsage = operation('AdminUsage', {
   about:
-    'Says how much is in each bucket, and which quotas there are. It includes every acknowledged write, unless the metadata is unavailable: the node then answers from what it has.',
+    'Reports bucket usage and quotas. It includes every acknowledged write, unless the metadata is unavailable: the node then answers from its local view.',
   subject: 's3.admin.usage',
   readOnly: true,
   errors: ['ServiceUnavailable'],
@@ -31,23 +31,23 @@ export const adminUsage = operation('AdminUsage', {
         bucket: bucketName,
         account: accountId,
         objects: integer(COUNT, 'Current objects.'),
-        bytes: integer(COUNT, 'Bytes of them.'),
-        versions: integer(COUNT, 'Older versions.'),
-        version_bytes: integer(COUNT, 'Bytes of them.'),
+        bytes: integer(COUNT, 'Current object bytes.'),
+        versions: integer(COUNT, 'Noncurrent versions.'),
+        version_bytes: integer(COUNT, 'Noncurrent bytes.'),
         uploads: integer(COUNT, 'Open uploads.'),
-        part_bytes: integer(COUNT, 'Bytes of their parts.'),
+        part_bytes: integer(COUNT, 'Open upload bytes.'),
         ...quota,
       }),
       'By name.',
     ),
     accounts: list(COUNT, object({ account: accountId, ...quota }), 'Accounts that have a quota.'),
-    next: text(255, 'Where the next page begins; empty: this was the last one.'),
+    next: text(255, 'Cursor of the next page; empty on the last page.'),
   },
 });
 
 export const adminSetQuota = operation('AdminSetQuota', {
   about:
-    'Limits what a bucket or an account may have, in the place of the limits it had. A request without numbers lifts them.',
+    'Replaces the quota of a bucket or an account. A request without numbers removes it.',
   subject: 's3.admin.setquota',
   errors: ['InvalidRequest', 'NoSuchBucket', 'ServiceUnavailable'],
   request: { bucket: bucketName.optional(), account: accountId.optional(), ...quota },
@@ -56,8 +56,8 @@ export const adminSetQuota = operation('AdminSetQuota', {
 
 export const listBucketUsage = operation('ListBucketUsage', {
   about:
-    'Says how much is in the buckets of the calling account, as far as the caller may list them. It includes every acknowledged write.',
-  support: { remark: "this store's own: `GET /?usage`" },
+    'Reports the usage of those buckets of the calling account that the caller may list. It includes every acknowledged write.',
+  support: { remark: "an extension: `GET /?usage`" },
   http: 'GET service?usage',
   action: 's3:ListBucket',
   readOnly: true,
@@ -65,7 +65,7 @@ export const listBucketUsage = operation('ListBucketUsage', {
   replyDocument: 'ListBucketUsageResult',
   request: {
     BucketName: text(255, 'Only this one.').query('bucket').optional(),
-    ContinuationToken: text(32_768, 'Opaque; from the reply before.').query('continuation-token').optional(),
+    ContinuationToken: text(32_768, 'Opaque pagination token.').query('continuation-token').optional(),
   },
   reply: {
     Buckets: list(
@@ -73,16 +73,16 @@ export const listBucketUsage = operation('ListBucketUsage', {
       object({
         Name: text([1, 255], 'Name.'),
         Objects: integer(COUNT, 'Current objects.'),
-        Bytes: integer(COUNT, 'Bytes of them.'),
-        Versions: integer(COUNT, 'Older versions.'),
-        VersionBytes: integer(COUNT, 'Bytes of them.'),
+        Bytes: integer(COUNT, 'Current object bytes.'),
+        Versions: integer(COUNT, 'Noncurrent versions.'),
+        VersionBytes: integer(COUNT, 'Noncurrent bytes.'),
         Uploads: integer(COUNT, 'Open uploads.'),
-        PartBytes: integer(COUNT, 'Bytes of their parts.'),
-        QuotaBytes: integer(COUNT, 'Bytes that it may have; absent: any number.').optional(),
-        QuotaObjects: integer(COUNT, 'Objects and versions that it may have; absent: any number.').optional(),
+        PartBytes: integer(COUNT, 'Open upload bytes.'),
+        QuotaBytes: integer(COUNT, 'Maximum bytes; absent: unlimited.').optional(),
+        QuotaObjects: integer(COUNT, 'Maximum objects and versions; absent: unlimited.').optional(),
       }),
       'In name order.',
     ).wrapping('Bucket'),
-    ContinuationToken: text(32_768, 'Where the next page begins; absent: this was the last.').optional(),
+    ContinuationToken: text(32_768, 'Cursor of the next page; absent on the last page.').optional(),
   },
 });

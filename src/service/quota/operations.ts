@@ -1,4 +1,4 @@
-// Usage and quotas, as operators ask for them, and everybody of their own.
+// Handles the admin operations that report usage and set quotas. own-usage.ts reports usage to tenants.
 
 import type { Quota } from '../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../contracts/operations.ts';

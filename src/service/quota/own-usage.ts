@@ -1,7 +1,7 @@
-// ListBucketUsage: how much is in the buckets of the calling account.
+// Handles ListBucketUsage, which reports the usage of the calling account's buckets.
 //
-// Who may list a bucket could count what is in it, and is told the sums: the same question is asked of the same
-// policies. Buckets of other accounts are left out, whatever their policies say.
+// It requires `s3:ListBucket` on each bucket, because a caller who may list a bucket could compute the totals
+// anyway. Buckets of other accounts are omitted regardless of their policies.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';

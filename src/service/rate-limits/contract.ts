@@ -1,4 +1,4 @@
-// The operations by which operators set and list the rate limits of accounts and buckets.
+// Declares the admin operations that set and list the rate limits of accounts and buckets.
 
 import { operation } from '../../contracts/declaration.ts';
 import { integer, list, object, text } from '../../contracts/shape.ts';
@@ -9,10 +9,10 @@ const bucket = text([1, 255], 'The bucket.');
 const account = text(12, 'The account: twelve digits.', '^[0-9]{12}$');
 
 const limit = {
-  requests_per_second: integer([1, COUNT], 'Requests, on all nodes together; absent: any number.').optional(),
+  requests_per_second: integer([1, COUNT], 'Requests, across all nodes; absent: unlimited.').optional(),
   bytes_per_second: integer(
     [RATE_LIMIT_BYTES_MIN, COUNT],
-    'Bytes of objects uploaded, downloaded and copied, on all nodes together; absent: any number.',
+    'Bytes of objects uploaded, downloaded and copied, across all nodes; absent: unlimited.',
   ).optional(),
 };
 

@@ -1,4 +1,4 @@
-// Objects: read: what the operations say and hear.
+// Declares GetObject, HeadObject and GetObjectAttributes.
 
 import { operation } from '../../contracts/declaration.ts';
 import {
@@ -33,10 +33,10 @@ import {
 const getObjectAttributesParts = object(
   {
     TotalPartsCount: integer(10_000, 'Parts of the object (`PartsCount` in XML).').element('PartsCount'),
-    PartNumberMarker: text(32, 'Echo, `0` by default.'),
-    NextPartNumberMarker: text(32, 'The last part of the page, where the next one goes on.').optional(),
+    PartNumberMarker: text(32, 'As requested, or `0`.'),
+    NextPartNumberMarker: text(32, 'Marker of the next page: the last part of this one.').optional(),
     MaxParts: integer(10_000, 'The page size that was used.'),
-    IsTruncated: flag('There is more.'),
+    IsTruncated: flag('More pages follow.'),
     Parts: list(
       10_000,
       object({
@@ -84,10 +84,10 @@ const objectHead = {
   TagCount: integer([1, 10], 'How many tags the object has; absent when none.')
     .header('x-amz-tagging-count')
     .optional(),
-  StorageClass: text(64, 'The class it was stored with; absent: STANDARD.')
+  StorageClass: text(64, 'Storage class; absent for STANDARD.')
     .header('x-amz-storage-class')
     .optional(),
-  WebsiteRedirectLocation: text(2048, 'Where a website sends those who ask for the object.')
+  WebsiteRedirectLocation: text(2048, 'Website redirect target of the object.')
     .header('x-amz-website-redirect-location')
     .optional(),
   ObjectLockMode: oneOf(
@@ -98,7 +98,7 @@ const objectHead = {
     .optional(),
   ObjectLockRetainUntilDate: text(
     [1, 64],
-    'Until when the version cannot be deleted: ISO 8601 with milliseconds.',
+    'End of the retention period: ISO 8601 with milliseconds.',
   )
     .header('x-amz-object-lock-retain-until-date')
     .optional(),
@@ -111,7 +111,7 @@ const objectHead = {
   ...usedKey,
   ReplicationStatus: oneOf(
     ['PENDING', 'COMPLETED', 'FAILED', 'REPLICA'],
-    'Whether the version was copied to another site; `REPLICA`: it came from one.',
+    'Replication state of the version; `REPLICA`: it came from another site.',
   )
     .header('x-amz-replication-status')
     .optional(),
@@ -185,7 +185,7 @@ export const headObject = operation('HeadObject', {
 });
 
 export const getObjectAttributes = operation('GetObjectAttributes', {
-  about: 'Tells chosen facts of an object, its parts among them.',
+  about: 'Returns selected attributes of an object, such as parts.',
   http: 'GET object?attributes',
   action: 's3:GetObjectAttributes',
   readOnly: true,
@@ -195,7 +195,7 @@ export const getObjectAttributes = operation('GetObjectAttributes', {
     ObjectAttributes: list(
       16,
       oneOf(['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize']),
-      'What to tell.',
+      'Attributes to return.',
     ).header('x-amz-object-attributes'),
     MaxParts: integer(
       [-INT32_MAX - 1, INT32_MAX],
@@ -218,7 +218,7 @@ export const getObjectAttributes = operation('GetObjectAttributes', {
   reply: {
     RequestCharged: requestCharged,
     LastModified: text([20, 64], 'ISO 8601 with milliseconds.').header('last-modified'),
-    ETag: text([2, 128], 'Entity tag, without quotes, as AWS has it here.').optional(),
+    ETag: text([2, 128], 'Entity tag, without quotes, as on AWS.').optional(),
     Checksum: object(
       {
         ...checksumElements('Of the object: %, base64.'),
@@ -227,7 +227,7 @@ export const getObjectAttributes = operation('GetObjectAttributes', {
       'Stored checksum of the object.',
     ).optional(),
     ObjectParts: getObjectAttributesParts.optional(),
-    StorageClass: text(64, 'The class it was stored with.').optional(),
+    StorageClass: text(64, 'Storage class.').optional(),
     ObjectSize: integer(Number.MAX_SAFE_INTEGER, 'Bytes.').optional(),
     VersionId: storedVersion,
   },

@@ -1,4 +1,4 @@
-// GetObjectAttributes: chosen facts of an object, its parts among them.
+// Handles GetObjectAttributes, which returns selected attributes of an object, including its parts.
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';

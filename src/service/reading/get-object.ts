@@ -1,4 +1,4 @@
-// GetObject and HeadObject: an object, or a range of it, with or without the bytes.
+// Handles GetObject and HeadObject, for a whole object, a range or a part.
 
 import { mayDecrypt } from '../encryption/kms.ts';
 import type { ServiceParts, TypedHandler } from '../handler.ts';

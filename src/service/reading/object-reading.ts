@@ -1,5 +1,5 @@
-// What GetObject and HeadObject share: the question to the object store, the description of what it found,
-// its refusals.
+// Holds the steps that GetObject and HeadObject share: it authorizes and builds the read request, describes
+// the object found, and maps failures to S3 errors.
 
 import { partOf } from '../../objects/read/part-range.ts';
 import type { OperationCall } from '../../bus/operation.ts';

@@ -11,16 +11,16 @@ const status = object({ Status: oneOf(['Enabled', 'Disabled'], 'Whether they are
 const rule = object(
   {
     ID: text(255, 'Name of the rule.').optional(),
-    Priority: integer([0, INT32_MAX], 'Of rules that take the same object, the highest counts.').optional(),
-    Status: oneOf(['Enabled', 'Disabled'], 'Whether the rule counts.'),
+    Priority: integer([0, INT32_MAX], 'If several rules match an object, the highest wins.').optional(),
+    Status: oneOf(['Enabled', 'Disabled'], 'Whether the rule applies.'),
     Prefix: text(1024, 'Older form of a filter.').optional(),
     Filter: object(
       {
-        Prefix: text(1024, 'Beginning of the keys.').optional(),
+        Prefix: text(1024, 'Key prefix.').optional(),
         Tag: tag.optional(),
         And: object(
           {
-            Prefix: text(1024, 'Beginning of the keys.').optional(),
+            Prefix: text(1024, 'Key prefix.').optional(),
             Tags: list(1000, tag, 'Tags that an object must have.').element('Tag').optional(),
           },
           'Several conditions.',
@@ -36,35 +36,35 @@ const rule = object(
           1024,
           '`arn:aws:s3:::BUCKET`, or `arn:aws:s3:SITE::BUCKET` where the bucket may use several sites.',
         ),
-        StorageClass: text(64, 'Of the copies.').optional(),
-        Account: text(64, 'With AccessControlTranslation: must own the bucket there.').optional(),
+        StorageClass: text(64, 'Class of the replicas.').optional(),
+        Account: text(64, 'With AccessControlTranslation: owner of the destination.').optional(),
         AccessControlTranslation: object(
-          { Owner: oneOf(['Destination'], 'Who owns the bucket there owns the copies.') },
-          'Access control lists stay here.',
+          { Owner: oneOf(['Destination'], 'The destination owner owns the replicas.') },
+          'ACLs are not replicated.',
         ).optional(),
         EncryptionConfiguration: object(
-          { ReplicaKmsKeyID: text(2048, 'A key there, for copies of objects under keys.').optional() },
+          { ReplicaKmsKeyID: text(2048, 'Destination KMS key for SSE-KMS objects.').optional() },
           'With SseKmsEncryptedObjects.',
         ).optional(),
         Metrics: object(
           {
-            Status: oneOf(['Enabled', 'Disabled'], 'Kept; metrics are always there.'),
+            Status: oneOf(['Enabled', 'Disabled'], 'Stored; metrics are always on.'),
             EventThreshold: object(
-              { Minutes: integer(INT32_MAX, 'Kept.').optional() },
-              'Nobody is told.',
+              { Minutes: integer(INT32_MAX, 'Stored.').optional() },
+              'Emits no event.',
             ).optional(),
           },
-          'Kept.',
+          'Stored.',
         ).optional(),
       },
-      'Where to.',
+      'Destination.',
     ).lacking('ReplicationTime'),
     SourceSelectionCriteria: object(
       {
         SseKmsEncryptedObjects: status.optional(),
         ReplicaModifications: status.optional(),
       },
-      'Also objects under keys of the key service; also later changes of what came from another site.',
+      'Whether to replicate SSE-KMS objects, and later changes to replicas.',
     ).optional(),
   },
   'A rule.',
@@ -79,7 +79,7 @@ const configuration = object(
 );
 
 export const getBucketReplication = operation('GetBucketReplication', {
-  about: 'Reads which objects are copied to another site.',
+  about: 'Returns the replication rules of a bucket.',
   http: 'GET bucket?replication',
   action: 's3:GetReplicationConfiguration',
   readOnly: true,
@@ -91,7 +91,7 @@ export const getBucketReplication = operation('GetBucketReplication', {
 export const putBucketReplication = operation('PutBucketReplication', {
   about:
     'Replicates objects to a site that serves the bucket. The caller must be allowed to read and decrypt them.',
-  support: { partly: 'no time that is promised (`ReplicationTime`)' },
+  support: { partly: 'no time guarantee (`ReplicationTime`)' },
   http: 'PUT bucket?replication',
   action: 's3:PutReplicationConfiguration',
   errors: [
@@ -111,7 +111,7 @@ export const putBucketReplication = operation('PutBucketReplication', {
 });
 
 export const deleteBucketReplication = operation('DeleteBucketReplication', {
-  about: 'Ends the copying. What was copied stays.',
+  about: 'Stops replication. Replicas are kept.',
   http: 'DELETE bucket?replication',
   action: 's3:PutReplicationConfiguration',
   errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],

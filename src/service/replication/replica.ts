@@ -1,4 +1,5 @@
-// Versions that another site sends: what they say of themselves, and whether the caller may.
+// Validates the replica headers that another site sends with a version or a change, and checks that the
+// caller may replicate.
 
 import type { OperationCall } from '../../bus/operation.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
@@ -36,7 +37,7 @@ export async function replicaIn(
   const { ReplicaVersionId: versionId, ReplicaModified: modified = '', ReplicaETag: etag } = request;
   if (versionId === undefined) return {};
   await requireVersioning(parts, await requireReplicaPermission(parts, call, request, action));
-  if (!isVersionId(versionId)) throw invalidArgument('a replica has the id of a version', HEADER, versionId);
+  if (!isVersionId(versionId)) throw invalidArgument('The replica version id is not valid.', HEADER, versionId);
   requireNotAhead(parts, versionIdTimeMs(versionId), HEADER, versionId);
   if (etag !== undefined && !ENTITY_TAG.test(etag))
     throw invalidArgument('an entity tag has 32 hex digits', 'x-predastore-replica-etag', etag);
@@ -90,7 +91,7 @@ export async function changeOfReplica(
 function timeIn(parts: ServiceParts, text: string): string {
   const timeMs = Date.parse(text);
   if (Number.isNaN(timeMs) || timeMs < 0)
-    throw invalidArgument('a replica has a time', MODIFIED_HEADER, text);
+    throw invalidArgument('The replica time is not valid.', MODIFIED_HEADER, text);
   requireNotAhead(parts, timeMs, MODIFIED_HEADER, text);
   return new Date(timeMs).toISOString();
 }

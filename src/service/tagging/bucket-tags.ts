@@ -1,4 +1,4 @@
-// What AWS accepts as tags of a bucket.
+// Validates bucket tags as AWS does. Object tags share the rules for names and values.
 
 import type { Tag } from '../../contracts/bucket-settings.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';

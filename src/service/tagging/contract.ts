@@ -1,4 +1,4 @@
-// Tags of buckets and objects: what the operations say and hear.
+// Declares the operations on the tags of buckets and objects.
 
 import { operation } from '../../contracts/declaration.ts';
 import {
@@ -30,7 +30,7 @@ export const getBucketTagging = operation('GetBucketTagging', {
 });
 
 export const putBucketTagging = operation('PutBucketTagging', {
-  about: 'Sets the tags of a bucket, in place of those before.',
+  about: 'Replaces the tags of a bucket.',
   support: { remark: '50 tags' },
   http: 'PUT bucket?tagging',
   action: 's3:PutBucketTagging',
@@ -54,7 +54,7 @@ export const putBucketTagging = operation('PutBucketTagging', {
 });
 
 export const deleteBucketTagging = operation('DeleteBucketTagging', {
-  about: 'Deletes the tags of a bucket; deleting what is not there succeeds.',
+  about: 'Deletes the tags of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?tagging',
   action: 's3:PutBucketTagging',
   errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
@@ -85,7 +85,7 @@ export const putObjectTagging = operation('PutObjectTagging', {
     VersionId: chosenVersion,
     Tagging: object(
       { TagSet: list(50, objectTag, 'Tags, each name once.').wrapping('Tag') },
-      'The tags that the object shall have, instead of those it has.',
+      'The new tags, which replace all current ones.',
     ).document('Tagging'),
   },
   reply: { VersionId: storedVersion },

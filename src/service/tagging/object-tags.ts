@@ -1,4 +1,4 @@
-// Tags of objects: what AWS accepts of them, in a header and as a list.
+// Parses and validates object tags, from the `x-amz-tagging` header or from a tag set.
 
 import type { ObjectProperties, ObjectRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';

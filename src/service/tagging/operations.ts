@@ -1,4 +1,4 @@
-// Tags of buckets and of objects: read, set, taken away.
+// Handles the operations that read, set and delete the tags of buckets and objects.
 
 import { enterBucket } from '../access/access.ts';
 import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';

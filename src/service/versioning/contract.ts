@@ -1,4 +1,4 @@
-// Versioning of a bucket: what the operations say and hear.
+// Declares the operations on a bucket's versioning state.
 
 import { operation } from '../../contracts/declaration.ts';
 import { ofBucket } from '../../contracts/members.ts';
@@ -6,7 +6,7 @@ import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../../contracts/replica
 import { text, oneOf, object } from '../../contracts/shape.ts';
 
 export const getBucketVersioning = operation('GetBucketVersioning', {
-  about: 'Says whether a bucket is versioned.',
+  about: 'Reports whether a bucket is versioned.',
   http: 'GET bucket?versioning',
   action: 's3:GetBucketVersioning',
   readOnly: true,
@@ -18,7 +18,7 @@ export const getBucketVersioning = operation('GetBucketVersioning', {
 });
 
 export const putBucketVersioning = operation('PutBucketVersioning', {
-  about: 'Turns versioning of a bucket on, or suspends it.',
+  about: 'Enables or suspends versioning of a bucket.',
   support: { partly: 'no MFA delete' },
   http: 'PUT bucket?versioning',
   action: 's3:PutBucketVersioning',
@@ -39,14 +39,14 @@ export const putBucketVersioning = operation('PutBucketVersioning', {
           ['Enabled', 'Suspended'],
           'Enabled or Suspended; once set, a bucket never becomes unversioned again.',
         ).optional(),
-        MFADelete: oneOf(['Enabled', 'Disabled'], 'Only Disabled: deletion by MFA is not offered.')
+        MFADelete: oneOf(['Enabled', 'Disabled'], 'Only Disabled: MFA delete is not supported.')
           .element('MfaDelete')
           .refused('Enabled')
           .optional(),
       },
-      'The state that versioning shall have.',
+      'The new versioning state.',
     ).document('VersioningConfiguration', { whenMissing: 'MalformedXML' }),
-    MFA: text(256, 'The MFA device and its code; not offered.').header('x-amz-mfa').refused().optional(),
+    MFA: text(256, 'MFA device and code; not supported.').header('x-amz-mfa').refused().optional(),
   },
   reply: {},
 });

@@ -1,5 +1,5 @@
-// Whether a bucket is versioned. Once it was, it never becomes unversioned again, and one with object lock
-// or a replication configuration cannot be suspended.
+// Handles a bucket's versioning state. A versioned bucket never becomes unversioned again, and versioning
+// cannot be suspended while the bucket has Object Lock or a replication configuration.
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../../contracts/replica.ts';

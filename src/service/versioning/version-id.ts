@@ -1,4 +1,4 @@
-// Version ids in requests and replies.
+// Validates version ids in requests and formats them for replies.
 
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';

@@ -1,20 +1,20 @@
-// The website settings of a bucket: what the operations say and hear.
+// Declares the operations on a bucket's static website configuration.
 
 import { operation } from '../../contracts/declaration.ts';
 import { ofBucket } from '../../contracts/members.ts';
 import { WEBSITE_DOCUMENT_BYTES_MAX } from '../../core/limits.ts';
 import { text, list, object } from '../../contracts/shape.ts';
 
-const errorDocument = object({ Key: text(2048, 'Key.') }, 'What is shown for 4xx.');
+const errorDocument = object({ Key: text(2048, 'Key.') }, 'Page for 4xx errors.');
 
 const indexDocument = object(
   { Suffix: text(1024, 'Name, such as `index.html`.') },
-  'What stands for a directory.',
+  'Index page of a directory.',
 );
 
 const redirectAllRequestsTo = object(
   { HostName: text(1024, 'Host.'), Protocol: text(16, 'http or https.').optional() },
-  'One host for everything.',
+  'Redirects all requests.',
 );
 
 const redirectCondition = object(
@@ -22,7 +22,7 @@ const redirectCondition = object(
     HttpErrorCodeReturnedEquals: text(16, 'Status.').optional(),
     KeyPrefixEquals: text(1024, 'Prefix.').optional(),
   },
-  'When.',
+  'Condition.',
 );
 
 const redirect = object(
@@ -33,7 +33,7 @@ const redirect = object(
     ReplaceKeyPrefixWith: text(1024, 'Prefix.').optional(),
     ReplaceKeyWith: text(1024, 'Key.').optional(),
   },
-  'Where to.',
+  'Destination.',
 );
 
 const routingRule = object({ Condition: redirectCondition.optional(), Redirect: redirect }, 'A redirect.');
@@ -90,7 +90,7 @@ export const putBucketWebsite = operation('PutBucketWebsite', {
 });
 
 export const deleteBucketWebsite = operation('DeleteBucketWebsite', {
-  about: 'Deletes the website configuration of a bucket; deleting what is not there succeeds.',
+  about: 'Deletes the website configuration of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?website',
   action: 's3:DeleteBucketWebsite',
   errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],

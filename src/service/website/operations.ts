@@ -1,4 +1,4 @@
-// The website configuration of a bucket. src/website/ serves the site.
+// Handles the operations on a bucket's website configuration. src/website/ serves the site.
 
 import type { WebsiteSettings } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../contracts/records.ts';

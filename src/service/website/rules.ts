@@ -1,4 +1,4 @@
-// What AWS accepts as the website configuration of a bucket.
+// Validates a bucket's website configuration as AWS does.
 
 import type { WebsiteRoutingRule, WebsiteSettings } from '../../contracts/bucket-settings.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
