@@ -1,4 +1,4 @@
-// What reading and writing blobs needs from the process around it.
+// The dependencies that the code for reading and writing blobs receives from its process.
 
 import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';

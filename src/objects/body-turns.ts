@@ -1,9 +1,11 @@
-// Long bodies take turns on the event loop while short ones are about.
+// Makes large transfers yield the event loop while small requests are active.
 //
-// A short request needs four or five turns of the loop, and a turn is long when every body moves a portion in it: a guest would wait for
-// its disk behind all of them. Portions one by one cost up to a tenth more CPU, so long bodies among themselves never wait.
+// A small request needs four or five iterations of the event loop. If every large body moves a portion in
+// each iteration, iterations become long and a guest's disk I/O waits behind all of them. Moving one portion
+// per iteration costs up to 10 % more CPU, so large bodies never wait when there are no small ones.
 //
-// Invariant: who waits goes on in order, at the end of a turn, and at the latest with the first one that ends after WAIT_MS_MAX.
+// Invariant: waiting transfers resume in FIFO order at the end of an iteration, at the latest in the first
+// iteration that ends after WAIT_MS_MAX.
 
 import { afterTurn, type Clock } from '../platform/clock.ts';
 

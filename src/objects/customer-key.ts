@@ -1,14 +1,16 @@
-// Encryption under a key that the client brings with every request and the store forgets (SSE-C), or under one of the cluster's
-// key service (SSE-KMS), which takes the place of the client's.
+// Server-side encryption with a key that the client sends with every request and the store does not keep
+// (SSE-C), or with a key of the cluster's KMS (SSE-KMS), which takes the place of the client's key.
 //
-// A body is enciphered with AES-256-CTR before it becomes shards, so that sizes, ranges and parts stay what they are. Where the bytes rest
-// they are sealed again, with integrity, as every fragment is. docs/decisions/0011-customer-keys.md says why.
+// A body is encrypted with AES-256-CTR before it is split into shards, so sizes, ranges and parts do not
+// change. Integrity comes from the encryption at rest that every fragment gets in addition
+// (docs/decisions/0011-customer-keys.md).
 //
 // Invariants:
-//   1. The client's key enciphers nothing itself: every blob has a key of its own, derived from it, the salt of the object and the
-//      write id of the blob. So no key stream is used twice, also when a part is uploaded again.
-//   2. A record holds a salt and a check value, from which the key cannot be found; a wrong key is refused before a byte is read.
-//   3. When another key of the cluster takes the place of one, the salt that the first one needs is forgotten, and no blob changes.
+//   1. The client's key encrypts no data itself. Every blob has its own key, derived from the client's key,
+//      the object's salt and the blob's write id. No keystream is reused, even if a part is uploaded again.
+//   2. A record holds a salt and a check value that do not reveal the key. A wrong key is rejected before any
+//      data is read.
+//   3. When one KMS key replaces another, the salt that the old key needs is discarded, and no blob changes.
 
 import { createCipheriv, createDecipheriv, createHmac, timingSafeEqual, type Cipher } from 'node:crypto';
 import { assert } from '../core/assert.ts';

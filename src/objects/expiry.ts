@@ -1,9 +1,12 @@
-// When the lifecycle rules of a bucket end an object, a version or an upload. Pure: rules and times in, times and rule ids out.
+// Computes when the lifecycle rules of a bucket expire an object, a version or an upload. The functions are
+// pure: they take rules and times, and return times and rule ids.
+//
+// If several rules apply, the earliest expiry wins. A delete marker has neither size nor tags, so a rule that
+// filters on either does not match it.
 //
 // Sources: AWS, "Lifecycle configuration elements" and "Expiring objects"
-// (https://docs.aws.amazon.com/AmazonS3/latest/userguide/intro-lifecycle-rules.html, lifecycle-expire-general-considerations.html).
-// Where several rules end the same thing, the earliest does. A delete marker has neither size nor tags: a rule that asks for one of
-// them is not about it.
+// (https://docs.aws.amazon.com/AmazonS3/latest/userguide/intro-lifecycle-rules.html,
+// lifecycle-expire-general-considerations.html).
 
 import type { LifecycleConditions, LifecycleRule, Tag } from '../contracts/bucket-settings.ts';
 

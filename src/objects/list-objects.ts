@@ -1,4 +1,4 @@
-// Listing: a page of the ordered view, after a barrier (metadata/ does the work and keeps the promise).
+// Lists objects. metadata/ reads a page of the view after a read barrier, which makes the listing consistent.
 
 import type { ObjectContext } from './object-context.ts';
 import type { ListOutcome, ListRequest } from './object-store.ts';

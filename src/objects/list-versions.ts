@@ -1,4 +1,5 @@
-// Listing versions: a page of the ordered view, after a barrier (metadata/ does the work and keeps the promise).
+// Lists versions. metadata/ reads a page of the view after a read barrier, which makes the listing
+// consistent.
 
 import type { ObjectContext } from './object-context.ts';
 import type { ListVersionsOutcome, ListVersionsRequest } from './object-store.ts';

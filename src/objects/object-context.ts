@@ -1,4 +1,4 @@
-// What operations on objects need beside blobs: the metadata plane.
+// The dependencies of object operations: those of blobs (blob-context.ts), plus the metadata store.
 
 import type { BlobContext } from './blob-context.ts';
 import type { CommitTurns } from './commit/commit-turns.ts';

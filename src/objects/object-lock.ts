@@ -1,7 +1,8 @@
-// Object lock: whether a version may be deleted, which changes its retention takes, and what a bucket gives new versions.
+// Object Lock rules: whether a version may be deleted, how its retention may change, and which default
+// retention a bucket gives to new versions.
 //
-// Pure decisions on records. Whoever acts on one makes its commit conditional on the record it was made from. A lock opens by the
-// clock of the node that is asked.
+// The functions are pure. A caller that acts on a result makes its commit conditional on the record that it
+// passed in. Retention expires by the clock of the node that handles the request.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-lock.html.
 
 import type { ObjectLockSettings } from '../contracts/bucket-settings.ts';

@@ -1,4 +1,4 @@
-// What an object has beside bytes, headers and metadata, and how it travels from one record to another.
+// Copies the attributes of an object other than its data, headers and user metadata from record to record.
 
 import type { ObjectProperties } from '../contracts/records.ts';
 

@@ -1,7 +1,8 @@
-// What an object store does, in its own words: requests and expected endings. S3's words are `service/` and `gateway/`.
+// The interface of the object store: its requests and their expected outcomes. service/ and gateway/
+// translate them to and from S3.
 //
-// Failures that are nobody's answer (a plane unreachable, a body cut short, a digest that does not match) are thrown
-// PredastoreErrors; after any of them the object is what it was before.
+// Unexpected failures (unreachable metadata or shards, a truncated body, a digest mismatch) are thrown as
+// PredastoreErrors. A failure before the commit leaves the object unchanged.
 
 import type { BodyAdmission } from '../core/body-admission.ts';
 import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../core/body.ts';

@@ -1,4 +1,4 @@
-// The object store over metadata and shards: which file does what.
+// Builds the ObjectStore by binding each operation to the module that implements it.
 
 import { EarlyReads } from './read/early-read.ts';
 import { getObject, headObject } from './read/get-object.ts';

@@ -1,8 +1,10 @@
-// After a commit: was the bucket still there? The other half of "Deleting a bucket" in docs/architecture.md.
+// Checks after a commit that the bucket still existed. This is the writer's half of "Deleting a bucket" in
+// docs/architecture.md.
 //
-// Buckets and objects share one stream, so the order of sequences is the order of events. A commit that came after the
-// closing mark of a deletion takes the mark back: then the deletion's last step, a compare-and-set on its mark, fails. So either
-// the write stands or the deletion does, never both, and a mark left behind by a crash does no harm.
+// Buckets and objects share one stream, so sequence numbers order their events. If the commit came after a
+// deletion marked the bucket, the writer removes the mark. The deletion's last step, a compare-and-set on
+// that mark, then fails. Either the write or the deletion succeeds, never both, and a mark left behind by a
+// crash is harmless.
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { MetadataStore, Versioned } from '../../metadata/metadata-store.ts';

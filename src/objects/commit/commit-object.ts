@@ -1,11 +1,14 @@
-// The commit of an object record: conditions before it, compare-and-set, the bucket's survival after it.
+// Commits an object record: evaluates the request's preconditions, writes the record by compare-and-set, and
+// then checks that the bucket still exists.
 //
-// Whoever makes an object (a body, a completed upload, a copy, a delete marker) commits it here, so that conditions and versions mean
-// the same for all. In a bucket that is or was versioned the current record moves to the archive in the same step.
+// Every operation that creates an object (PUT, completed upload, copy, delete marker) commits here, so that
+// preconditions and versioning behave the same for all. If the bucket is or was versioned, the current record
+// moves to the archive in the same step.
 //
-// A writer can be paused for any time before its commit. Every commit therefore has a condition that the stream
-// enforces (metadata/log/guards.ts): the bucket settings are those that it was decided on (bucket-condition.ts), and
-// the shards that it names cannot have been deleted (`CommitTarget.condition`). Otherwise it is `raced`.
+// A writer can be paused for any time before its commit. Every commit therefore has a condition that the
+// stream enforces (metadata/log/guards.ts): the bucket settings are those that it was decided on
+// (bucket-condition.ts), and the shards that it names cannot have been deleted (`CommitTarget.condition`).
+// Otherwise the result is `raced`.
 
 import { bucketStillThere } from './bucket-check.ts';
 import { bucketUnchanged, enforceVersioning } from './bucket-condition.ts';

@@ -1,10 +1,10 @@
-// Writers of one key of a versioned bucket, one after the other within a node.
+// Serializes, within one node, the commits to one key of a versioned bucket.
 //
-// Every commit there is made from the current version, so of many at once all but one are in vain, and who comes last may lose for
-// long. In a line each commits at its first try, unless another node is in the way. Writers of an unversioned bucket overwrite each other
-// unseen and need none.
+// Each such commit is based on the current version, so all but one of several concurrent commits fail, and a
+// writer can starve. With a queue, each succeeds at its first attempt unless another node writes the key.
+// Unversioned buckets need no queue, because their writes replace the record without reading it.
 //
-// Invariant: a key has an entry exactly while somebody is at it or waits; there are as many as requests under way.
+// Invariant: a key has an entry only while a commit runs or waits, so running requests bound the map's size.
 
 export class CommitTurns {
   /** When the last one in line is through. */

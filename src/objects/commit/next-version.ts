@@ -1,10 +1,11 @@
-// What becomes of the current version of a key when another one is written (AWS: "Adding objects to versioning-enabled buckets" and
-// "... versioning-suspended buckets").
+// Decides what happens to the current version of a key when a new one is written (AWS: "Adding objects to
+// versioning-enabled buckets" and "... versioning-suspended buckets").
 //
-//   Enabled    the current version is archived, whatever it is; the new one has an id.
-//   Suspended  a current version with an id is archived; the version named `null`, wherever it is, is replaced by the new one.
+//   Enabled    The current version is always archived. The new version gets an id.
+//   Suspended  A current version with an id is archived. The new version replaces the version named `null`,
+//              whether that is current or archived.
 //
-// A new version that brings no retention gets the default of its bucket here, whoever makes it.
+// A new version without a retention gets the bucket's default here, whichever operation creates it.
 
 import { composeVersionId, isLaterVersion, NULL_VERSION } from '../../core/ids.ts';
 import { defaultRetention, lockVerdict } from '../object-lock.ts';

@@ -1,7 +1,8 @@
-// DeleteObject. Without a version: a tombstone in a bucket that was never versioned, a delete marker in one that is or was. With a
-// version: that version goes for good, and the newest one that is left becomes current in the same step.
+// Implements DeleteObject. Without a version id, it writes a tombstone if the bucket was never versioned, and
+// a delete marker otherwise. With a version id, it deletes that version permanently, and the newest remaining
+// version becomes current in the same step.
 //
-// Shards follow through the reclaim queue of every node's view.
+// Each node deletes the shards later, from the reclaim queue of its view.
 
 import { bucketUnchanged } from './bucket-condition.ts';
 import { commitOnce, decideCommit, inTurn, judgeCommit, type CommitDecision } from './commit-object.ts';

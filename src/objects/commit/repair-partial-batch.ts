@@ -1,9 +1,10 @@
-// A version that is current and archived at once, made whole again.
+// Repairs a version that is both current and archived after a partly written batch.
 //
-// What moves a version is one atomic batch of the stream. A stream of one replica has no log of its own below that: nats-server writes the
-// messages of a batch one after the other, and a power cut may keep the first of them only (docs/architecture.md, "Versions"). The order
-// within a batch is such that nothing is lost then: the current version stays current, and what was to leave the archive is still in it. Left
-// alone, that copy would refuse every later attempt to archive the version.
+// One atomic batch of the stream moves a version. A stream with one replica has no Raft log, so nats-server
+// writes the messages of a batch one by one, and a power loss may keep only the first. The order within the
+// batch ensures that nothing is lost: the current version stays current, and a version that was to leave the
+// archive is still there. Without this repair, the duplicate would make every later attempt to archive the
+// version fail.
 
 import { REVISED } from '../../metadata/log/event-note.ts';
 import { versionName } from '../../metadata/subjects.ts';

@@ -1,4 +1,4 @@
-// Tries a commit again that lost a race.
+// Retries a commit that lost a race, with backoff and a limited number of attempts.
 
 import { PredastoreError } from '../../core/errors.ts';
 import { unconditional } from '../read/conditions.ts';
@@ -30,5 +30,5 @@ export async function retryCommit<T extends { readonly kind: string }>(
     await context.clock.sleep(backoffMs(context.random, tries, RETRY_BASE_MS, RETRY_MAX_MS));
   }
   if (isConditional) return { kind: 'conflict' };
-  throw new PredastoreError('metadata-unavailable', 'others keep changing the object');
+  throw new PredastoreError('metadata-unavailable', 'concurrent writes keep changing the object');
 }

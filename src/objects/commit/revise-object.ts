@@ -1,5 +1,5 @@
-// What a version has beside its bytes, changed in place: its record is replaced by compare-and-set, wherever it lies by then; bytes, ETag
-// and time stay.
+// Updates the attributes of a version in place. The record, current or archived, is replaced by
+// compare-and-set. The data, the ETag and the modification time do not change.
 
 import { enforceVersioning } from './bucket-condition.ts';
 import { addressOf, findRecord, findVersion, type FoundRecord } from '../read/find-record.ts';

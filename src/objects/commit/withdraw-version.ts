@@ -1,4 +1,5 @@
-// A version taken away for good, wherever it lies. If it is current, the newest one that is left takes its place in the same step.
+// Deletes a version permanently, whether it is current or archived. If it is current, the newest remaining
+// version becomes current in the same step.
 
 import { versionName } from '../../metadata/subjects.ts';
 import { repairPartialBatch } from './repair-partial-batch.ts';

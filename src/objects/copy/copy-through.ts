@@ -1,5 +1,5 @@
-// CopyObject where a client's key is involved: the bytes are read, deciphered, enciphered anew and stored. Copying by reference would leave
-// them under the key of the source.
+// Implements CopyObject when a customer key is involved or the source uses a KMS key: the data is read,
+// decrypted, encrypted as requested and stored. A copy by reference would keep the key of the source.
 
 import { algorithmOf } from './copy-checksums.ts';
 import { putObject } from '../write/put-object.ts';

@@ -1,7 +1,8 @@
-// A stored version under another key of the cluster, in its place: name, time, ETag and whatever else it has stay.
+// Re-encrypts a stored version under another KMS key, in place. Its name, modification time, ETag and other
+// attributes do not change.
 //
-// Where it is under such a key already, what its blobs are enciphered with is wrapped anew and no byte moves. Otherwise the bytes are read and
-// stored once more, enciphered, and the record then names those.
+// If the version already uses a KMS key, only the key of its blobs is wrapped again, and no data moves.
+// Otherwise the data is read, encrypted and stored as new blobs, and the record is changed to name those.
 
 import { assert } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -88,7 +89,7 @@ async function underNextKey(
 ): Promise<Encryption> {
   const cipher = await unlockObject(kmsSecrets, record, { permitKms });
   if (cipher === undefined || isKeyRefusal(cipher))
-    throw new PredastoreError('metadata-corrupt', 'an object does not open with the key that it names');
+    throw new PredastoreError('metadata-corrupt', 'the object cannot be decrypted with the KMS key in its record');
   const context = record.kms?.context;
   return {
     kms: { ...kms, ...(context !== undefined && { context }) },

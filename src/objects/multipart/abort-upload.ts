@@ -1,4 +1,5 @@
-// AbortMultipartUpload: removes the upload; its parts and their blobs follow in every view.
+// Implements AbortMultipartUpload by removing the upload record. Every view then drops the parts and queues
+// their blobs for reclamation.
 
 import { uploadAddressOf } from './upload-part.ts';
 import type { AbortUploadOutcome, AbortUploadRequest } from './multipart-store.ts';

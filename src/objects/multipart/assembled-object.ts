@@ -1,4 +1,4 @@
-// The object that the parts of an upload make: by a completion, or when metadata is made anew from shards.
+// Builds an object record from the parts of an upload, on completion or when metadata is rebuilt from shards.
 
 import { createHash } from 'node:crypto';
 import { propertiesOf } from '../object-properties.ts';

@@ -1,10 +1,12 @@
-// CompleteMultipartUpload: the parts become one object by one commit. No byte is moved.
+// Implements CompleteMultipartUpload. One commit turns the parts into an object; no data is moved.
 //
 // Invariants:
-//   C1. The object is committed before the upload ends: a crash between the two leaves both, and completing again finds the
-//       object it made and only ends the upload.
-//   C2. The commit has the condition that the upload is open and its parts are unchanged, so no blob can have been reclaimed.
-// A completion and an abort at the same moment may both succeed: then the object stands.
+//   C1. The object is committed before the upload is removed. A crash in between leaves both; a repeated
+//       completion finds the object and only removes the upload.
+//   C2. The commit has the condition that the upload is open and its parts are unchanged, so no blob can have
+//       been reclaimed.
+//
+// A concurrent completion and abort may both succeed. The object then exists.
 
 import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX } from '../../core/limits.ts';
 import { nextTurn } from '../../platform/clock.ts';

@@ -1,4 +1,4 @@
-// Which parts an object is made of: what the client lists, held against what was uploaded.
+// Selects the parts of a completed upload by validating the client's list against the uploaded parts.
 
 import { PART_BYTES_MIN } from '../../core/limits.ts';
 import type { PartRecord } from '../../contracts/records.ts';

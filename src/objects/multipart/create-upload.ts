@@ -1,4 +1,4 @@
-// CreateMultipartUpload: a record that parts can be attached to.
+// Implements CreateMultipartUpload by committing the upload record that parts refer to.
 
 import { composeWriteId } from '../../core/ids.ts';
 import { newKeyRecord } from '../customer-key.ts';

@@ -1,5 +1,5 @@
-// ListParts: what has been uploaded so far. The upload is looked up after the page, so that a page of an upload that ended
-// meanwhile is never taken for an upload without parts.
+// Implements ListParts. The upload is looked up after the page is read, so an upload that ended meanwhile is
+// never reported as an upload without parts.
 
 import { uploadAddressOf } from './upload-part.ts';
 import type { ListPartsOutcome, UploadLocator } from './multipart-store.ts';

@@ -1,4 +1,4 @@
-// ListMultipartUploads: a page of the ordered view, after a barrier.
+// Implements ListMultipartUploads by reading a page of the view after a read barrier.
 
 import type { ListUploadsOutcome, ListUploadsRequest } from './multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';

@@ -1,4 +1,5 @@
-// Multipart uploads and copies, in the words of the objects room. Failures that are nobody's answer are thrown, as in object-store.ts.
+// The interface for multipart uploads and copies: its requests and their expected outcomes. Unexpected
+// failures are thrown, as in object-store.ts.
 
 import type {
   KmsUse,

@@ -1,7 +1,7 @@
-// The checksum of an object from those of its parts.
+// Computes the checksum of an object from the checksums of its parts.
 //
-// COMPOSITE: the digest of the parts' digests, with their number behind a hyphen. FULL_OBJECT: what the digest of the whole
-// body would be, which only CRCs can be combined to.
+// A COMPOSITE checksum is the digest of the parts' digests, followed by a hyphen and the number of parts. A
+// FULL_OBJECT checksum equals the digest of the whole body; only CRCs can be combined in this way.
 
 import { createDigest } from '../../platform/digests.ts';
 import { CrcCombination, isCrcAlgorithm } from './crc-combine.ts';

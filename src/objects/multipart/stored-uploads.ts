@@ -1,4 +1,4 @@
-// Multipart uploads and copies over metadata and shards: which file does what.
+// Builds the MultipartStore by binding each operation to the module that implements it.
 
 import { abortUpload } from './abort-upload.ts';
 import { completeUpload } from './complete-upload.ts';

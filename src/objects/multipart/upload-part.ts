@@ -1,7 +1,7 @@
-// UploadPart: the body becomes a blob, the blob is committed as a part.
+// Implements UploadPart: stores the body as a blob and commits the blob as a part.
 //
-// The stream of metadata orders the part against the end of its upload: every view queues a part that came too late for
-// reclaim. The writer never deletes the shards of a part that it committed.
+// The metadata stream orders the part against the end of its upload, and every view queues a late part for
+// reclamation. The writer never deletes the shards of a part that it committed.
 
 import { isQuotaRefusal, withRoomForPart } from '../commit/within-quota.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from '../write/after-write.ts';

@@ -1,4 +1,4 @@
-// Conditional requests by RFC 9110 section 13.2.2, on the record that a decision is based on.
+// Evaluates the preconditions of a request against an object record, as in RFC 9110 section 13.2.2.
 
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { Conditions } from '../object-store.ts';

@@ -1,11 +1,14 @@
-// A read that begins before it is known to be right: the shards are opened while the stream leader is still being asked.
+// Speculative reads: opens the shards of an object while the read barrier is still in progress.
 //
-// The view of this node nearly always has the record that the leader is about to name. Asking the leader and opening the
-// shards one after the other is what a small GET waits for; side by side it waits for the slower of the two.
+// The barrier asks the stream leader for its position and waits until the local view has reached it. It
+// rarely changes the record that the view already has. A small GET spends its time on the barrier and on
+// opening the shards; if both run concurrently, it waits only for the slower one.
 //
-//   E1. Nothing of an early opening is used unless the leader named the very record (revision and request) it was opened for.
-//   E2. At most EARLY_READS_MAX GETs of a process do so at once.
-//   E3. An opening that is not used is closed, whatever becomes of it; how it fails is nobody's business.
+// Invariants:
+//   E1. The opened shards are used only if the record after the barrier is the one that they were opened for
+//       (same revision and request).
+//   E2. At most EARLY_READS_MAX GETs of a process read speculatively at once.
+//   E3. Shards that are not used are closed, and an error in opening them is ignored.
 
 import { EARLY_READS_MAX } from '../../core/limits.ts';
 import { settled } from '../../platform/supervise.ts';

@@ -1,4 +1,4 @@
-// The record behind a key, or behind one version of it; or why there is none.
+// Looks up the record of a key or of one of its versions, or reports why there is none.
 
 import { isLive } from '../commit/next-version.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -61,7 +61,7 @@ export async function lookUpVersion(
     if (again?.revision === current?.revision) return undefined;
     current = again;
   }
-  throw new PredastoreError('metadata-unavailable', 'the versions of the object keep moving');
+  throw new PredastoreError('metadata-unavailable', 'concurrent writes keep changing the versions of the object');
 }
 
 export function addressOf({ bucket, key }: ObjectLocator): ObjectAddress {

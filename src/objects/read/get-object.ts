@@ -1,7 +1,7 @@
-// GetObject and HeadObject: the record decides, the shards deliver.
+// Implements GetObject and HeadObject: evaluates the request against the record, then reads the shards.
 //
-// A record may be replaced between reading it and opening its shards; then the shards may be gone. No byte has left by
-// then, so the read starts again with the new record.
+// The record may be replaced, and its shards deleted, between the lookup and the opening of the shards. No
+// data has been sent by then, so the read restarts with the new record.
 
 import { PredastoreError } from '../../core/errors.ts';
 import { judgeRead } from './conditions.ts';

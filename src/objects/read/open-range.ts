@@ -1,4 +1,4 @@
-// The bytes of a range of an object, from the blobs that hold it.
+// Reads a byte range of an object from the blobs that hold it.
 
 import type { Cipher } from 'node:crypto';
 import { PredastoreError } from '../../core/errors.ts';

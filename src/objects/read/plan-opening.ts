@@ -1,8 +1,8 @@
-// The shards of one read plan on their way to being open.
+// Opens the shards of one read plan.
 //
 // Invariants:
-//   P1. A session exists when every shard of the plan is open; when one cannot be opened the others are let go.
-//   P2. Whoever is given up is cancelled as soon as it opens: nothing is left running for nobody.
+//   P1. A session exists once every shard of the plan is open. If one fails to open, the others are released.
+//   P2. An abandoned shard is cancelled as soon as it opens, so no download runs without a reader.
 
 import { SHARD_READ_STALL_MS } from '../../core/limits.ts';
 import { settledWithin, type Clock } from '../../platform/clock.ts';

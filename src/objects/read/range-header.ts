@@ -1,4 +1,4 @@
-// The Range header of RFC 9110 section 14.2, as AWS S3 reads it: one byte range; anything else is as if it were absent.
+// Parses the Range header (RFC 9110 section 14.2) as AWS S3 does: anything but one byte range is ignored.
 
 import type { ByteRange } from '../../core/body.ts';
 

@@ -1,9 +1,9 @@
-// Reads a range of one blob: opens the planned shards, streams, rebuilds what is missing, and changes to other shards
-// when one fails, stalls or turns out rotten midway.
+// Reads a range of one blob. The reader opens the planned shards, streams them and reconstructs missing
+// cells. It fails over to other shards when one fails, stalls or turns out to be corrupt during the read.
 //
 // Invariants:
 //   R1. `openBlob` resolves only when every shard of its first plan is open.
-//   R2. Bytes leave in order and once; after a change of shards reading goes on at the next byte that has not left.
+//   R2. Each byte is delivered once and in order. After a failover, reading resumes at the next byte.
 //   R3. Every download is cancelled when the reader stops, for whatever reason.
 
 import { bodyBuffers } from '../../core/buffer-pool.ts';
@@ -173,7 +173,7 @@ class BlobReading {
         session.sources.forEach((source) => source.cancel());
         const next = await this.open({ start: position, end: range.end });
         if (next === 'gone')
-          throw new PredastoreError('shards-unavailable', 'the blob is gone while it is read');
+          throw new PredastoreError('shards-unavailable', 'the blob disappeared during the read');
         session = next;
       }
     } finally {
@@ -291,7 +291,7 @@ class BlobReading {
     this.#lastFailure = error;
     if (errorCodeOf(error) === 'shard-corrupt') this.#context.damage?.report(this.#blob, index);
     const node = this.#nodeOf(index);
-    this.#context.logger.warn('a shard is read from elsewhere', {
+    this.#context.logger.warn('failed to read a shard; trying other shards', {
       write: this.#blob.write,
       index,
       node,

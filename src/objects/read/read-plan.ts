@@ -1,8 +1,9 @@
-// Which shards a read should touch, and how much of each.
+// Chooses which shards a read uses, and which range of each.
 //
-// Two plans are weighed: `direct` reads just the data cells asked for; `rebuild` reads the same columns of any K shards and
-// computes what is not among them. Bytes from this very node cost a fraction of bytes from another one and arithmetic costs
-// next to nothing (docs/decisions/0004-read-local-parity.md), so a local parity shard is preferred to a remote data shard when a range covers all data shards.
+// The planner compares the cost of two plans. `direct` reads only the requested data cells. `rebuild` reads
+// the same columns of any K shards and reconstructs the other cells. A local read costs a fraction of a
+// remote one and decoding is cheap, so a local parity shard is preferred to a remote data shard when a range
+// covers all data shards (docs/decisions/0004-read-local-parity.md).
 
 import { present } from '../../core/assert.ts';
 import type { BlobRecord } from '../../contracts/records.ts';

@@ -1,4 +1,4 @@
-// The source of a copy: found, held against its conditions, opened.
+// Looks up the source of a copy, evaluates its preconditions and opens it.
 
 import { PredastoreError } from '../../core/errors.ts';
 import { judgeRead } from './conditions.ts';

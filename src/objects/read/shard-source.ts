@@ -1,4 +1,4 @@
-// One shard of a read: bytes in portions of exactly the size that the stripe arithmetic asks for.
+// Reads one shard in portions of exactly the sizes that the stripe layout requires.
 
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError, wrapError } from '../../core/errors.ts';
@@ -72,7 +72,7 @@ export class ShardSource {
       while (this.isDry) {
         const step = await within(this.#clock, this.#stallMs, this.#chunks.next(), stalled);
         if (step.done === true)
-          throw new PredastoreError('peer-protocol', `shard ${this.index} is shorter than promised`);
+          throw new PredastoreError('peer-protocol', `shard ${this.index} is shorter than expected`);
         this.#rest = step.value;
       }
     } catch (error) {

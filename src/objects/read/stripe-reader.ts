@@ -1,8 +1,8 @@
-// Cuts an incoming body into runs of stripes, laid out shard by shard, with digests computed on the way.
+// Splits an incoming body into runs of stripes, laid out shard by shard, and feeds its digests meanwhile.
 //
-// What handing on a piece of a shard costs hardly depends on its length, here and on the node that takes it: so several stripes travel together.
-// The body's exact length is known from the start; a body that ends early or goes on is an error, and a digest that does
-// not match is found here, after the last byte and before anybody commits.
+// Stripes are batched because the cost of sending a piece of a shard, on both nodes, hardly depends on its
+// length. The exact length of the body is known in advance, and a shorter or longer body is an error. A
+// digest mismatch is detected after the last byte and before any commit.
 
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';

@@ -1,7 +1,9 @@
-// What readers found: shards that a node should have and does not give, written into the repair journal of that node.
+// Adds shards that a read found missing or corrupt to the repair journal of the node that should hold them.
 //
-// A node that cannot be reached is no finding: only its own answer ("absent", "corrupt") is.
-// Invariant: a shard is reported at most once per REPORT_INTERVAL_MS by this node, and memory stays below REPORTS_MAX entries.
+// Only the node's own answer ("absent", "corrupt") counts. An unreachable node is not reported.
+//
+// Invariant: this node reports a shard at most once per REPORT_INTERVAL_MS, and remembers at most REPORTS_MAX
+// reports.
 
 import { errorCodeOf, messageOf } from '../../core/errors.ts';
 import { shardKeyText } from '../../core/shard-key.ts';
@@ -41,7 +43,7 @@ export class DamageReports implements DamageReporter {
     this.#reportedMs.set(name, nowMs);
     metadata.oweRepair({ v: 1, blob, damaged: [index] }).catch((error: unknown) => {
       const fields = { write: blob.write, index, code: errorCodeOf(error), reason: messageOf(error) };
-      logger.warn('a damaged shard could not be journalled; scrubbing will find it', fields);
+      logger.warn('failed to queue the repair of a damaged shard; scrubbing will find it', fields);
     });
   }
 }

@@ -1,11 +1,12 @@
-// Makes one shard of a blob anew, out of any K others, and stores it on a node.
+// Reconstructs one shard of a blob from any K others and stores it on a node.
 //
-// The shard is the same to the last byte as the one that was lost: same write id, same object hash, same sealed record. What is
-// read was authenticated where it lay (S2), and what was written is read back once before anybody is told.
+// The new shard is identical to the lost one: same bytes, write id, object hash and embedded record. The
+// nodes that hold the source shards authenticate them as they read, and the new shard is read back once
+// before the rebuild reports success.
 //
 // Invariants:
-//   D1. Nothing is changed unless every byte of K other shards could be read; a failure leaves no shard behind.
-//   D2. Memory is a few stripes, whatever the size of the blob.
+//   D1. Nothing changes unless K other shards could be read completely. A failure leaves no shard behind.
+//   D2. A rebuild holds a few stripes in memory, whatever the size of the blob.
 
 import { present } from '../../core/assert.ts';
 import { bodyBuffers } from '../../core/buffer-pool.ts';
@@ -118,7 +119,7 @@ export async function describeBlob(
       failure = error;
     }
   }
-  throw new PredastoreError('shards-unavailable', 'no node describes the blob', failure);
+  throw new PredastoreError('shards-unavailable', 'no node returned the embedded record of the blob', failure);
 }
 
 function cellsOf(context: BlobContext, { k, m }: BlobRecord, index: number, run: StripeRun): Uint8Array {
@@ -140,7 +141,7 @@ async function readBack(
   try {
     let left = lengthBytes;
     for await (const chunk of outcome.download.bytes) left -= chunk.length;
-    if (left !== 0) throw new PredastoreError('shard-corrupt', 'the rebuilt shard has another length');
+    if (left !== 0) throw new PredastoreError('shard-corrupt', 'the rebuilt shard has the wrong length');
   } finally {
     outcome.download.cancel();
   }

@@ -1,10 +1,11 @@
-// Which shard of a blob belongs to another node after the set of nodes changed: a pure question, answered alike on every node.
+// Computes which shards of a blob must move to another node after a membership change. The function is pure.
 //
 // Invariants:
-//   V1. Nothing moves towards a node because of a ring that the blob was written, or last moved, under.
+//   V1. The ring under which a blob was written or last moved causes no rebalancing of that blob.
 //   V2. A move never puts two shards of a blob on one node.
-//   V3. Shards leave nodes that are draining or gone; towards a node that joined only what it would have been given moves.
-//   V4. Everybody computes the same moves from the same record and ring, so each mover can do its own without asking.
+//   V3. Shards leave nodes that are draining or removed. A node that joined receives only the shards that
+//       placement would have given it.
+//   V4. All nodes compute the same moves from the same record and ring, so they need no coordination.
 
 import { createHash } from 'node:crypto';
 import type { BlobRecord, RingMember } from '../../contracts/records.ts';

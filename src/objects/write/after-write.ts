@@ -1,4 +1,4 @@
-// What is left to do for blobs after a write: shards that are still owed, shards that nobody will ever reference.
+// Cleans up after a write: queues the repair of missing shards, and deletes shards that no record will name.
 
 import { errorCodeOf } from '../../core/errors.ts';
 import { settled } from '../../platform/supervise.ts';
@@ -21,7 +21,7 @@ export function journalMissing(
     if (blob.missing === undefined) continue;
     context.metadata.oweRepair({ v: 1, ...addressOf(object), blob }).catch((error: unknown) => {
       const fields = { bucket: object.bucket.name, write: blob.write, code: errorCodeOf(error) };
-      context.logger.warn('a degraded write could not be journalled; the sweep will find it', fields);
+      context.logger.warn('failed to queue the repair of a degraded write; the sweep will find it', fields);
     });
   }
 }

@@ -1,4 +1,4 @@
-// The one place where a body is held against what its sender said of it.
+// Verifies a body against the digests that its sender declared. No other module does so for object data.
 
 import { timingSafeEqual } from 'node:crypto';
 import { present } from '../../core/assert.ts';

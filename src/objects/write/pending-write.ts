@@ -1,8 +1,8 @@
-// Shards that are stored, but that no record names yet.
+// Protects the commit of shards that are stored but not yet named by a record.
 //
-// The orphan collector deletes such shards after a grace period, and a paused writer can be later than that. The
-// collector first condemns the write with a mark in the stream. The writer makes its commit conditional on not having
-// seen that mark, and the stream enforces the condition (metadata/log/guards.ts).
+// The orphan collector deletes such shards after a grace period, and a paused writer can be later than that.
+// The collector therefore first marks the write as an orphan in the stream. The writer makes its commit
+// conditional on the absence of that mark, and the stream enforces the condition (metadata/log/guards.ts).
 
 import { PredastoreError } from '../../core/errors.ts';
 import type { WriteId } from '../../core/ids.ts';

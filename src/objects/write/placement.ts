@@ -1,7 +1,8 @@
-// Which node takes which shard of a new blob.
+// Assigns the shards of a new blob to nodes.
 //
-// The ring gives an order of preference; nodes that are up come first in that order, the others fill up. Shards that hold
-// bytes are given to nodes that are up before empty ones are, data before parity, so that what a missing node costs is parity.
+// The ring gives an order of preference. Nodes that are up come first, in that order, and the others fill the
+// remaining places. Non-empty shards are assigned before empty ones and data before parity, so an unavailable
+// node costs a parity shard rather than a data shard.
 
 import type { NodeId } from '../../core/ids.ts';
 import { shardBytes, type BlobShape } from '../layout.ts';

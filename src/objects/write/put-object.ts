@@ -1,7 +1,8 @@
-// PutObject: the body becomes a blob, the blob is committed under its key.
+// Implements PutObject: stores the body as a blob and commits the blob under its key.
 //
-// The order is what makes an overwrite atomic: shards durable first, then one metadata commit. Until that commit readers see
-// the old object; when anything fails before it the new shards are taken back and the old object was never touched.
+// An overwrite is atomic because the shards become durable first and one metadata commit follows. Until that
+// commit, readers see the old object. If anything fails before it, the new shards are deleted and the old
+// object is untouched.
 
 import { assert } from '../../core/assert.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from './after-write.ts';

@@ -1,13 +1,15 @@
-// What lies sealed beside every shard: the record that the write was to become, so that metadata can be made anew from shards alone.
+// The embedded record: a copy of the write's metadata record that is stored, encrypted, with every shard, so
+// that metadata can be rebuilt from the shards alone.
 //
-//   { "bucket": <id>, "key", "record": <ObjectRecord>, "in": <SealedBucket> }                          a plain object
-//   { "bucket": <id>, "key", "upload", "record": <PartRecord>, "of": <UploadRecord>, "in" }            a part of an upload
+//   object: { "bucket": <id>, "key", "record": <ObjectRecord>, "in": <SealedBucket> }
+//   part:   { "bucket": <id>, "key", "upload", "record": <PartRecord>, "of": <UploadRecord>, "in" }
 //
-// `in`, `of` and `left` came later: shards of an earlier version lack them. The seal is written before the commit, once: what happens to
-// the object afterwards (tags, ACL, copies, completion, deletion) is not in it.
-// Invariants:
-//   1. It has at most SHARD_RECORD_BYTES_MAX bytes, whatever a client sends: what is too much is left out, and `left` says so. What is
-//       needed to read the bytes and to know them (key, size, ETag, checksums, blobs, customer key) is never left out.
+// Shards written by earlier versions lack `in`, `of` and `left`. The record is written once, before the
+// commit, so it does not reflect later changes (tags, ACL, copies, completion, deletion).
+//
+// Invariant: the record has at most SHARD_RECORD_BYTES_MAX bytes, whatever a client sends. Fields that do not
+// fit are omitted and listed in `left`. The fields needed to read and identify the data (key, size, ETag,
+// checksums, blobs, customer key) are never omitted.
 
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { anyFields, checked, fields, list, text, type Fields } from '../../contracts/stored-fields.ts';
@@ -65,7 +67,7 @@ export function encodeSealedRecord(sealed: SealedRecord): Buffer {
     const bytes = Buffer.from(JSON.stringify(left.length === 0 ? sealed : without(sealed, left)));
     if (bytes.length <= SHARD_RECORD_BYTES_MAX) return bytes;
   }
-  throw new PredastoreError('internal', 'what identifies an object does not fit a seal');
+  throw new PredastoreError('internal', 'the embedded record of the object exceeds its size limit');
 }
 
 function without(sealed: SealedRecord, left: readonly string[]): Fields {

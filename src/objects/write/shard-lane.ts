@@ -1,8 +1,9 @@
-// One shard on its way to one node: a short queue of cells and a pump that feeds the upload.
+// Uploads one shard to one node through a short queue of cells. write-blob.ts decides what a failed upload
+// means for the write.
 //
-// Owns: the upload. Refuses: deciding what its failure means (write-blob.ts does).
 // Invariants:
-//   N1. At most LANE_RUNS_MAX runs of cells wait; `push` beyond that makes the caller wait in `room`.
+//   N1. At most LANE_RUNS_MAX runs of cells are queued. Beyond that, the caller waits in `room`
+//       (backpressure).
 //   N2. After a failure nothing more is sent, the upload is aborted, and every waiter is released.
 
 import { LANE_RUNS_MAX } from '../../core/limits.ts';

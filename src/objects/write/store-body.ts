@@ -1,4 +1,4 @@
-// A body becomes blobs: one, or none when it is empty. The record that describes it is sealed beside every shard.
+// Stores a body as one blob, or as none if it is empty. Its metadata record is embedded in every shard.
 
 import { PredastoreError } from '../../core/errors.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';

@@ -1,10 +1,11 @@
-// Writes one blob: stripes in, parity added, K + M shards out to their nodes, durable on enough of them.
+// Writes one blob: adds parity to its stripes, sends the K + M shards to their nodes, and waits until enough
+// of them are durable. The caller then commits the metadata record that makes the blob visible.
 //
-// Owns: the lanes of one write. Refuses: metadata (the caller commits the record that makes the blob exist).
 // Invariants:
-//   W1. Memory is bounded by the lanes' queues, whatever the size of the body.
-//   W2. A node that fails, stalls or is full costs its shard, not the write, as long as the floor holds.
-//   W3. When a write throws, every shard that might be durable has been told to go away.
+//   W1. The upload queues of the shards bound the memory, whatever the size of the body.
+//   W2. A node that fails, stalls or is full loses only its shard. The write succeeds as long as it reaches
+//       the write floor (the minimum number of durable shards).
+//   W3. When a write throws, deletion has been requested for every shard that might be durable.
 
 import { hash } from 'node:crypto';
 import { present } from '../../core/assert.ts';
@@ -203,7 +204,7 @@ class BlobWriting {
     for (const lane of this.#lanes) {
       if (!lane.full) continue;
       const stalled = (): Error =>
-        new PredastoreError('peer-stalled', `node ${lane.node} does not take its shard`);
+        new PredastoreError('peer-stalled', `node ${lane.node} timed out receiving its shard`);
       try {
         await within(this.#context.clock, SHARD_WRITE_STALL_MS, lane.room(), stalled);
       } catch (error) {
@@ -233,7 +234,7 @@ class BlobWriting {
     for (const lane of this.#lanes) {
       if (lane.committed || lane.failure !== undefined) continue;
       this.#context.shards.stalled(lane.node);
-      lane.fail(new PredastoreError('peer-stalled', `node ${lane.node} does not commit its shard`));
+      lane.fail(new PredastoreError('peer-stalled', `node ${lane.node} timed out committing its shard`));
     }
   }
 
