@@ -1,4 +1,4 @@
-// What access logs know about a request that has ended.
+// Describes a finished request for the access logs.
 
 import type { RequestOrigin } from '../core/request-origin.ts';
 import type { HttpExchange } from './http-exchange.ts';

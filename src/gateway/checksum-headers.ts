@@ -1,4 +1,4 @@
-// Checksums as S3 names them: in headers and in trailers.
+// Parses the checksum headers and trailers of S3 requests.
 
 import type { CHECKSUM_ALGORITHMS } from '../contracts/members.ts';
 import { S3Error } from '../contracts/s3-errors.ts';

@@ -1,8 +1,9 @@
-// `/-/console`: the files of the page in src/console/, and the headers that keep it to itself.
+// Serves the files of src/console/ at `/-/console`, with the security headers that isolate the page.
 //
-// Objects of every account come from the same origin as this page. So `'self'` means nothing to its policy:
-// scripts and styles run by a nonce that is new in each reply, no frame may hold the page, and no window that
-// an object opened can reach into it. object-sandbox.ts keeps the objects themselves from running.
+// Objects of every account are served from the same origin as this page, so its Content-Security-Policy
+// cannot trust `'self'`. Scripts and styles need a nonce that is new in each reply, the page cannot be
+// framed, and a window that an object opened cannot access it. object-sandbox.ts keeps the objects themselves
+// from running.
 
 import { createHash } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';

@@ -1,7 +1,6 @@
-// Access-Control-… headers: what a script of another origin may see of a reply.
+// CORS: produces the Access-Control-* headers of replies and answers preflight requests.
 //
-// Replies to requests with an `Origin` carry them, errors too: without them a browser hides from the script
-// why it was refused.
+// Error replies carry the headers too. Without them, a browser hides the cause of the error from the script.
 
 import type { IncomingHttpHeaders } from 'node:http';
 import type { ReplyOf } from '../contracts/operations.ts';

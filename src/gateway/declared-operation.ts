@@ -1,8 +1,8 @@
-// Operations that are no more than their declaration: where each member travels is said there, and what
-// happens is the service's.
+// The generic handler for operations that their declaration describes completely. The declaration maps each
+// member to HTTP, and the service implements the behavior.
 //
-// Not here: bodies, browser forms, listings and whatever else has rules of its own in HTTP; those are under
-// operations/, and use the same codecs.
+// Operations with their own HTTP rules (bodies, browser forms, listings) have handlers in operations/, which
+// use the same codecs.
 
 import { operations, type OperationName } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';

@@ -1,7 +1,7 @@
-// Between documents and messages: what an element says in the words of a member, and the other way round.
-// Shapes tell the names.
+// Converts between XML documents and the members of messages, using the element names in the declared shapes.
 //
-// What does not fit the schema of AWS is MalformedXML. Further rules are the service's.
+// A document that does not match AWS's schema is rejected as MalformedXML. The service does further
+// validation.
 
 import { operations, type OperationName, type RequestOf } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';

@@ -1,6 +1,7 @@
-// Express gives every request and response another prototype when it arrives, which costs each of them its
-// hidden class: measured, a request of an Express server takes 240 µs of CPU that takes 65 µs without. Here
-// the server makes its messages with Express's prototypes from the start, so that there is nothing to change.
+// Creates requests and responses that have Express's prototypes from the start.
+//
+// Express otherwise replaces the prototype of each one on arrival, which invalidates its V8 hidden class. A
+// request was measured at 240 µs of CPU with that replacement and 65 µs without.
 
 import type { Express } from 'express';
 import { IncomingMessage, ServerResponse } from 'node:http';

@@ -1,7 +1,7 @@
-// Between HTTP and messages: what path, headers and query say in the words of members, and the headers of a
-// reply. Declarations tell which member travels where.
+// Converts the path, headers and query of a request to the members of a message, and the members of a reply
+// to headers. The operation's declaration gives the HTTP location of each member.
 //
-// Not here: documents (document-codec.ts), and bodies with what is claimed of them (upload.ts).
+// document-codec.ts handles XML documents, and upload.ts handles bodies and their declared digests.
 
 import { sentBody } from '../contracts/members.ts';
 import { operationNames, operations, type OperationName, type RequestOf } from '../contracts/operations.ts';

@@ -1,13 +1,12 @@
-// The S3 face over HTTP: one request from its headers to the last byte of its reply.
-//
-// Owns the order of things: parse the target, find the operation, verify the signature, run the operation,
-// answer. Not here: decisions about objects and buckets; the service makes them, behind the client.
+// The S3 HTTP gateway. It handles each request in this order: parse the target, find the operation, verify
+// the signature, run the operation, send the reply. The service, which the gateway calls through the client,
+// makes all decisions about objects and buckets.
 //
 // Invariants:
-//  1. Nothing of a body is read, and no `100 Continue` is sent, before the signature of the headers is
-//     verified.
-//  2. Only operations of the route table reach the client, in the name of the verified credential.
-//  3. Every request ends: with a whole reply, or with its connection cut.
+//   1. No part of a body is read, and no `100 Continue` is sent, before the signature of the headers is
+//      verified.
+//   2. Only operations of the route table reach the client, on behalf of the verified credential.
+//   3. Every request ends, either with a complete reply or with its connection closed.
 
 import express, { type Express, type Request, type Response } from 'express';
 import type { IncomingHttpHeaders, IncomingMessage, RequestListener, ServerResponse } from 'node:http';
@@ -327,7 +326,7 @@ class RequestHandler {
     if (reason === undefined) return;
     // A kept connection holds a descriptor and memory; a client that retries opens a new one.
     response.shouldKeepAlive = false;
-    throw new PredastoreError('overloaded', `no work is taken: ${reason}`);
+    throw new PredastoreError('overloaded', `the node is not accepting requests: ${reason}`);
   }
 
   async #run(operation: Operation, request: GatewayRequest, body: SocketBody): Promise<GatewayReply> {
@@ -381,7 +380,7 @@ class RequestHandler {
       const sent = withoutDraining(withResource(shown, entry), request, entry.operation);
       await sendRefusal(exchange, sent);
     } catch (failure) {
-      this.#options.logger.error('an error could not be answered', {
+      this.#options.logger.error('failed to send an error reply', {
         error: failure,
         requestId: entry.requestId,
       });

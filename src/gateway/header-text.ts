@@ -1,4 +1,4 @@
-// Text in HTTP headers. Node hands header bytes over as latin1; S3 means UTF-8.
+// Converts the encoding of HTTP header values. Node exposes header bytes as latin1, and S3 uses UTF-8.
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { bytesOfText, textOfBytes } from '../core/text.ts';

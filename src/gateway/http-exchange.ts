@@ -1,4 +1,4 @@
-// One request and its response, as far as writing the answer is concerned.
+// The state of one request and its response that is needed to write the reply.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../platform/clock.ts';

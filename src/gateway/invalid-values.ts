@@ -1,4 +1,4 @@
-// Headers and parameters that are refused, in the words of S3.
+// Builds the S3 errors for missing, invalid and unsupported headers and query parameters.
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { CHECKSUM_ALGORITHMS } from '../contracts/members.ts';

@@ -1,9 +1,7 @@
-// The HTTP or HTTPS server under the gateway: its bounds against slow and numerous clients, and its orderly
-// end.
+// The HTTP or HTTPS server of the gateway, with its timeouts, connection limit and graceful shutdown.
 //
-// There is no bound on the duration of a request, because objects may be large and lines slow: what is
-// bounded is the time a client may spend without progress, on headers here and on bodies in socket-body.ts
-// and send-reply.ts.
+// A request has no overall timeout, because objects may be large and links slow. Only the time without
+// progress is limited: for headers here, and for bodies in socket-body.ts and send-body.ts.
 
 import { createServer, type RequestListener, type Server, type ServerOptions } from 'node:http';
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https';

@@ -1,15 +1,15 @@
-// Forms of browser uploads (multipart/form-data): small fields first, then the file.
+// Parses the framing of browser uploads (multipart/form-data): small fields first, then the file.
 //
-// Only the framing; the file is never held in memory: the length of a file is nowhere in a form, but it
-// follows from the length of the request when the file is the last field and the form ends in the usual way,
-// CRLF included. That is what browsers, curl and the common libraries send. It is assumed for a long file and
-// verified at its end; a short one is read first, and its form may end in any way and have fields after the
-// file, which S3 ignores.
+// A large file is streamed, so its length must be known in advance, but a form does not state it. The length
+// follows from that of the request if the file is the last field and the closing boundary ends with CRLF,
+// which is what browsers, curl and the common libraries send. The parser assumes this for a large file and
+// verifies it at the end. A small file is buffered first, so its form may end in any way and have fields
+// after the file, which S3 ignores.
 //
 // Invariants:
-//  1. What waits in memory is FORM_FIELDS_BYTES_MAX of fields and FORM_FILE_BUFFER_BYTES_MAX of a file, plus
-//     one socket read.
-//  2. The bytes of a file end without a throw only when the delimiter follows them and is not among them.
+//   1. The parser buffers at most FORM_FIELDS_BYTES_MAX of fields and FORM_FILE_BUFFER_BYTES_MAX of a file,
+//      plus one socket read.
+//   2. A file ends without an error only if the delimiter follows it and does not occur in it.
 
 import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';
 import { collect, once, type OutgoingBody } from '../core/body.ts';

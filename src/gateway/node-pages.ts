@@ -49,7 +49,7 @@ export class NodePages {
       else if (pages !== undefined && CONSOLE_URL.test(url)) await pages.answer(url, request, response);
       else await answerProbe(request, response, this.#probes);
     } catch (error) {
-      logger.error('a probe or a page failed', { error });
+      logger.error('failed to serve a health check, metrics or the console', { error });
       response.destroy();
     }
     return true;

@@ -1,4 +1,4 @@
-// An S3 operation as the gateway runs it: from a verified request to a reply.
+// The types of an S3 operation in the gateway: the verified request, its handler and its reply.
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isLegacyForm } from '../auth/signature-claim.ts';

@@ -1,10 +1,10 @@
-// `POST /-/admin/<Operation>`: what operators ask over NATS (`s3.admin.*`), for whoever has an access key and
-// no NATS. Request and reply are the declared JSON; refusals are S3's XML.
+// Serves the admin API (`s3.admin.*` on NATS) at `POST /-/admin/<Operation>`, for operators who have an
+// access key but no NATS connection. Requests and replies are the declared JSON; errors are S3's XML.
 //
 // Invariants:
-//  1. Only a signature in the headers counts, and it covers the body: a link, an old signature or an open
-//     bucket opens nothing here.
-//  2. Who may is decided by the host (`mayOperate`); without that decision nobody may.
+//   1. Only a Signature Version 4 in the headers is accepted, and it covers the body. A presigned URL, a
+//      version 2 signature or a public bucket grants no access here.
+//   2. The host authorizes callers (`mayOperate`). Without that callback, every call is denied.
 
 import { documentLimitsOf, jsonExcessOf } from '../contracts/document-limits.ts';
 import { isOperationName, operations, type OperationName } from '../contracts/operations.ts';
@@ -50,7 +50,7 @@ function requireProof({ authentication, isSecure, allowsPlainKeys }: GatewayRequ
     throw new S3Error('AccessDenied', 'The signature has to cover the body: x-amz-content-sha256.');
   // Replies may have secrets in them, as requests with keys of clients do.
   if (!isSecure && !allowsPlainKeys)
-    throw new S3Error('AccessDenied', 'Operators are answered over HTTPS only.');
+    throw new S3Error('AccessDenied', 'The admin API is served over HTTPS only.');
 }
 
 async function answer(request: GatewayRequest, name: OperationName): Promise<GatewayReply> {
@@ -62,7 +62,7 @@ async function answer(request: GatewayRequest, name: OperationName): Promise<Gat
   const { queueGroup, readOnly } = operations[name];
   // A gateway without shards asks all nodes at once, and each of them would do it.
   if (node === undefined && queueGroup === undefined && !readOnly && Object.keys(parameters).length > 0)
-    throw new S3Error('InvalidRequest', 'Every node answers this: name one with ?node=ID.');
+    throw new S3Error('InvalidRequest', 'This operation applies to one node: name one with ?node=ID.');
   const { result } = await request.callAt(node, name, parameters);
   const text = Buffer.from(JSON.stringify(result));
   const headers = {
@@ -89,6 +89,6 @@ function nodeIn(query: ReadonlyMap<string, string>): NodeId | undefined {
   const text = query.get('node');
   if (text === undefined) return undefined;
   if (!/^[1-9]\d{0,4}$/.test(text) || Number(text) > NODE_ID_MAX)
-    throw new S3Error('InvalidRequest', 'node has to be the id of a node.');
+    throw new S3Error('InvalidRequest', 'The node parameter must be a node id.');
   return nodeId(Number(text));
 }

@@ -1,5 +1,5 @@
-// Answers plain HTTP on a TLS port. TLS itself has no answer: curl would report an empty reply, and aws would
-// retry without a word.
+// Answers a plain HTTP request on a TLS port with an error that explains the mistake. Without it, curl would
+// report an empty reply and the AWS CLI would retry silently.
 
 import type { Server } from 'node:https';
 import type { Socket } from 'node:net';

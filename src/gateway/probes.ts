@@ -1,7 +1,7 @@
-// `/-/healthz`, `/-/readyz` and `/-/metrics`: for the machines around a gateway, without a signature. No
-// bucket name can begin with a hyphen, so that these paths cannot hide an object.
+// Serves health checks and metrics (`/-/healthz`, `/-/readyz`, `/-/metrics`) to load balancers and
+// monitoring, without a signature. No bucket name begins with a hyphen, so these paths cannot hide an object.
 //
-// Invariant: only a request with the metrics token learns anything about a tenant here.
+// Invariant: information about tenants is returned only to a request with the metrics token.
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';

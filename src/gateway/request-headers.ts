@@ -1,5 +1,5 @@
-// The headers of a request: how long they may be, as signatures see them, and as operations read them. `raw`
-// are names and values in turn, as received.
+// Limits the size of request headers, and presents them for signature verification and for operations. `raw`
+// holds alternating names and values, as received.
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { S3Error } from '../contracts/s3-errors.ts';

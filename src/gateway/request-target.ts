@@ -1,6 +1,6 @@
-// What a request is about: bucket, key and query, from the raw request target.
+// Parses bucket, key and query from the raw request target.
 //
-// Keys are opaque: the path is percent-decoded exactly once and never normalised, so `//`, `..`, `+` and a
+// Keys are opaque: the path is percent-decoded exactly once and never normalized, so `//`, `..`, `+` and a
 // trailing slash are part of the key.
 
 import { S3Error } from '../contracts/s3-errors.ts';

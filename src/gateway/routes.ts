@@ -1,5 +1,5 @@
-// The route table: method, level and sub-resource decide the operation. Nothing falls through: a sub-resource
-// that is not served is refused by its name, and never ends up as a listing or as CreateBucket.
+// The route table, which selects an operation by method, level and sub-resource. There is no fallback route:
+// an unsupported sub-resource is rejected by name, so it is never treated as a listing or as CreateBucket.
 
 import { operationNames, operations, type OperationName } from '../contracts/operations.ts';
 import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';

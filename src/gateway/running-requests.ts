@@ -1,4 +1,4 @@
-// Requests under way: their names, what is counted of them, and which of them take suspiciously long.
+// Tracks requests in flight: assigns request ids, records metrics, and logs requests that run unusually long.
 
 import type { RequestOrigin } from '../core/request-origin.ts';
 import type { Clock } from '../platform/clock.ts';

@@ -1,5 +1,5 @@
-// What the gateway needs of the NATS client, its only way to the store; and the types of each operation's
-// messages.
+// The part of the NATS client that the gateway uses, and the message types of each operation. The gateway has
+// no other access to the store.
 
 import type { IncomingBody, OutgoingBody } from '../core/body.ts';
 import type { NodeId } from '../core/ids.ts';

@@ -1,10 +1,10 @@
-// Sending the body of a reply, with back-pressure.
+// Sends the body of a reply, with backpressure.
 //
 // Invariants:
-//  1. A 2xx with a body ends properly only when every byte of it was written and its source ended without an
-//     error; otherwise the connection is cut, so that no client takes a part for the whole.
-//  2. A client that reads nothing is given up, and the source is stopped. One that reads 256 KiB in every
-//     BODY_IDLE_TIMEOUT_MS is never given up.
+//   1. A 2xx reply ends normally only if its whole body was written and the source ended without an error.
+//      Otherwise the connection is closed, so that no client mistakes a truncated body for a complete one.
+//   2. A client that reads nothing times out, and the source is stopped. A client that reads 256 KiB in every
+//      BODY_IDLE_TIMEOUT_MS never times out.
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -128,7 +128,7 @@ function written(exchange: HttpExchange, part: Uint8Array): Promise<void> {
     };
     const timer = lagFree(clock).after(timeoutMs, () => {
       settle();
-      reject(new PredastoreError('cancelled', `the client read next to nothing for ${timeoutMs} ms`));
+      reject(new PredastoreError('cancelled', `the client stalled reading the reply for ${timeoutMs} ms`));
     });
     response.on('close', onClose);
     exchange.onSent(part.length);

@@ -1,6 +1,8 @@
-// Who sent a request, and whether it came over TLS. The socket says it, and where proxies of the operator
-// stand in front, they do: in X-Forwarded-For and X-Forwarded-Proto, or in Forwarded (RFC 7239). Clients can
-// write these headers, too, so that only what a proxy named by the operator has written counts.
+// Determines the client address of a request and whether it used TLS.
+//
+// Both come from the socket or, behind a reverse proxy, from X-Forwarded-For and X-Forwarded-Proto or
+// Forwarded (RFC 7239). Clients can forge these headers, so only values from configured trusted proxies
+// count.
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';

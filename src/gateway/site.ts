@@ -1,5 +1,6 @@
-// What a listener serves in place of the S3 API. The gateway still counts, logs and admits its requests, and sends
-// its replies. It never looks at a signature there, and answers no probe, console page or operator.
+// The interface of a handler that a listener serves instead of the S3 API. The gateway still counts, logs and
+// admits its requests and sends its replies. It verifies no signatures on such a listener, and serves neither
+// health checks, the console nor the admin API.
 
 import type { S3Error } from '../contracts/s3-errors.ts';
 import type { GatewayReply, Operation } from './operation.ts';

@@ -1,13 +1,12 @@
-// The bytes of a request as they come off the socket.
+// Reads the raw body of a request from the socket, with backpressure and an idle timeout.
 //
-// Owns back-pressure (the socket pauses while a bounded queue is full) and progress (a sender that stalls is
-// given up). Not here: framing and digests. Reading is one event per socket read and no copy; a chunk that
-// waits costs no timer.
+// The socket is paused while a bounded queue is full. Each socket read costs one event and no copy, and a
+// chunk that is already queued needs no timer. Other modules decode the framing and verify digests.
 //
 // Invariants:
-//  1. At most REQUEST_BUFFER_BYTES_MAX plus one socket read wait here.
-//  2. Iteration ends without a throw only when the message ended as HTTP framed it.
-//  3. The idle bound counts only while a reader waits for the sender, never while the reader is busy.
+//   1. At most REQUEST_BUFFER_BYTES_MAX plus one socket read are queued.
+//   2. Iteration ends without an error only if the HTTP message was complete.
+//   3. The idle timeout runs only while the reader waits for the client, never while the reader is busy.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { assert } from '../core/assert.ts';

@@ -1,6 +1,6 @@
-// What a gateway does, counted for the samples that nodes keep of the last hour.
+// Counts the traffic of a gateway for the samples that each node keeps of the last hour.
 //
-// Bytes count while they move: a download of ten minutes is ten minutes of traffic, and no peak at its end.
+// Bytes are counted as they are transferred, so a ten-minute download does not appear as a peak at its end.
 
 export interface Traffic {
   readonly requests: number;

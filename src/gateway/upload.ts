@@ -1,7 +1,6 @@
-// The body of a PUT as the store sees it: its length, its bytes without framing, and what was claimed of
-// them.
+// Describes the body of a PUT for the store: its length, its decoded bytes and its declared digests.
 //
-// How a body is framed is decided by the signed `x-amz-content-sha256` alone, never by Content-Encoding.
+// The signed `x-amz-content-sha256` header alone selects the framing; Content-Encoding never does.
 
 import { AwsChunkedDecoder, decodeChunked, type ChunkedFraming } from '../auth/chunked-body.ts';
 import { invalidPayloadName, UNSIGNED_PAYLOAD, type Authentication } from '../auth/sigv4.ts';

@@ -1,5 +1,5 @@
-// Access control lists in HTTP: headers that ask for one, or a document whose grantees have a type as an
-// attribute.
+// Handles the ACL operations. A request gives an ACL either in headers or in a document, in which the type of
+// each grantee is an XML attribute.
 
 import { ACL_PERMISSIONS } from '../../auth/acl.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';

@@ -1,5 +1,5 @@
-// The listing of buckets, which shows the caller's name for people, and the one document of S3 that is a
-// text.
+// Handles ListBuckets, whose reply includes the caller's display name, and GetBucketLocation, the only S3
+// reply whose root element contains plain text.
 
 import { invalidArgument } from '../../contracts/s3-errors.ts';
 import { declaredReply } from '../declared-operation.ts';

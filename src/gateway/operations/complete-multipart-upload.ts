@@ -1,5 +1,5 @@
-// One metadata commit, so that the outcome is known before the answer begins; AWS may answer 200 and fail
-// later.
+// Handles CompleteMultipartUpload. It is a single metadata commit, so the outcome is known before the reply
+// begins. AWS, in contrast, may send status 200 and then an error.
 
 import type { RequestOf } from '../../contracts/operations.ts';
 import { invalidArgument } from '../../contracts/s3-errors.ts';

@@ -1,4 +1,4 @@
-// An object, or a part of an upload, made from another object.
+// Handles CopyObject and UploadPartCopy.
 
 import { invalidSource, parseCopySource } from '../../contracts/copy-source.ts';
 import { contentHeaders } from '../../contracts/members.ts';

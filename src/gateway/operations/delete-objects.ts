@@ -1,4 +1,4 @@
-// Many deletions in one request, each with its own outcome.
+// Handles DeleteObjects, which reports a separate outcome for each key.
 
 import { operations, type ReplyOf, type RequestOf } from '../../contracts/operations.ts';
 import { S3_ERRORS } from '../../contracts/s3-errors.ts';

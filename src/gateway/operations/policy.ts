@@ -1,4 +1,4 @@
-// Bucket policies in HTTP: the JSON itself is the body.
+// Handles GetBucketPolicy and PutBucketPolicy, whose body is the JSON policy itself.
 
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { bodyOf } from '../../core/body.ts';

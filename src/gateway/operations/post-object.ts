@@ -1,4 +1,4 @@
-// Browser uploads: a form with a signed policy, and the file in it.
+// Handles PostObject: a browser upload, whose form contains a signed policy and the file.
 
 import {
   checkFileLength,

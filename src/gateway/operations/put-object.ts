@@ -1,4 +1,4 @@
-// The body of a request becomes an object, or a part of an upload.
+// Handles PutObject and UploadPart, which stream the request body to the store.
 
 import { declaredReply } from '../declared-operation.ts';
 import { readFields } from '../field-codec.ts';

@@ -1,8 +1,8 @@
-// GET and HEAD of an object: conditions and ranges in, headers and bytes out.
+// Handles GetObject and HeadObject, including preconditions and ranges.
 //
-// If-Range (RFC 9110, 13.1.5) asks for a part of an object only while the object is the one that the client
-// has the rest of, else for all of it. Browsers and downloaders resume with it. S3 honours it without a word
-// in its API reference; overlooked, it would glue two objects together.
+// If-Range (RFC 9110, 13.1.5) requests a range only if the object is unchanged, and the whole object
+// otherwise. Browsers and download tools use it to resume. S3 honors it, although its API reference does not
+// mention it. If it were ignored, a client could join the bytes of two different objects.
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidArgument, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
