@@ -1,12 +1,11 @@
-// Access keys that were made while the cluster ran: whose they are, and what they may do.
-//
-// Owns: the way from a record to a credential and an identity. Not here: where records are kept, and changing
-// them.
+// Resolves access keys that were created at run time to a credential and an identity. Other modules store and
+// change their records.
 //
 // Invariants:
-//   1. A key that has ended, cannot be read, or was encrypted for another cluster, is unknown.
-//   2. What a record says counts from the moment it is known here; nothing of a record is remembered beyond
-//      the record itself.
+//   1. A key that is no longer valid, cannot be read, or was encrypted for another cluster is treated as
+//      unknown.
+//   2. A change to a record takes effect as soon as this node sees it. Nothing derived from a record is
+//      cached beyond that record.
 
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import type { Logger } from '../platform/log.ts';
@@ -82,7 +81,7 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     const { id, account, policy } = record;
     const secretAccessKey = this.#options.cipher.decrypt(id, record.secret);
     if (secretAccessKey === undefined) {
-      this.#options.log.error('an access key was encrypted for another cluster, or changed: it is refused', {
+      this.#options.log.error('access key rejected: its secret is corrupt or was encrypted for another cluster', {
         id,
       });
       return 'unreadable';
@@ -106,7 +105,7 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     try {
       return [parseIdentityPolicy(text)];
     } catch (error) {
-      this.#options.log.error('the policy of an access key cannot be read: the key may do nothing', {
+      this.#options.log.error('the policy of an access key cannot be read: all its requests are denied', {
         id,
         error,
       });

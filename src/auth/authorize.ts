@@ -1,21 +1,19 @@
-// Who may do what: identity policies, bucket policies, access control lists, ownership and public-access
-// blocks together.
+// Authorizes a request by combining identity policies, bucket policies, ACLs, object ownership and Block
+// Public Access.
 //
-// Owns the decision, for both planes (S3 over HTTP and `s3.*` over NATS). It looks nothing up: the caller
-// brings the bucket, its compiled access, the identity and, where the decision asks for it, the stored
-// object.
+// Both S3 over HTTP and `s3.*` over NATS use this decision. It does no lookups: the caller supplies the
+// bucket, its compiled access settings, the identity and, if the decision needs it, the stored object.
 //
-// Order: an explicit Deny anywhere; then, inside the owning account, what the identity or the bucket policy
-// allows; from another account, what the identity allows AND the bucket (policy or list) grants; from an
-// anonymous caller, what the bucket grants.
+// An explicit Deny in any policy wins. Otherwise a caller of the owning account needs an Allow from its
+// identity or from the bucket policy. A caller of another account needs one from its identity and one from
+// the bucket (policy or ACL). An anonymous caller needs one from the bucket.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/how-s3-evaluates-access-control.html.
 //
 // Invariants:
-//  1. The default is deny, and so is everything that is not understood.
-//  2. A bucket whose owner the caller did not bring is treated as not existing: only creating and listing
-//     buckets pass.
-//  3. The owning account itself can always read, replace and remove the policy of its bucket, whatever that
-//     policy says.
+//   1. Access is denied by default, and anything that is not understood is denied.
+//   2. If the caller supplies no owner, the bucket is treated as nonexistent: only creating and listing
+//      buckets can be allowed.
+//   3. The owning account itself can always read, replace and delete its bucket's policy, whatever it says.
 
 import type { AclPermission, AclRecord } from '../contracts/acl-record.ts';
 import { aclGrants, bucketPermissionFor, objectPermissionFor } from './acl.ts';

@@ -1,10 +1,9 @@
-// What a bucket says of its own access: policy, public-access block, ownership and list, compiled from its
-// record once.
+// Compiles the access settings in a bucket record once: policy, Block Public Access, ownership and ACL.
 //
 // Invariants:
-//  1. A stored policy that can no longer be read denies everything but mending it.
-//  2. ACLs count only where ownership enables them; without a setting they are disabled, as AWS has it since
-//     2023.
+//   1. A stored policy that can no longer be parsed denies everything except repairing the policy.
+//   2. ACLs apply only if the ownership setting enables them. They are disabled by default, as on AWS since
+//      2023.
 
 import type { AclRecord } from '../contracts/acl-record.ts';
 import type { ObjectOwnership, PublicAccessBlock } from '../contracts/bucket-settings.ts';

@@ -1,4 +1,4 @@
-// The canonical request of Signature Version 4, built from what came over the wire.
+// Builds the canonical request of Signature Version 4 from the request as it was received.
 
 import { createHmac } from 'node:crypto';
 import { decodedForm, decodedPath, percentEncoded, textOfBytes, trimmed } from '../core/text.ts';

@@ -1,17 +1,17 @@
-// The aws-chunked framing of request bodies: chunks with or without signatures, and trailers.
+// Decodes aws-chunked request bodies: signed or unsigned chunks, and trailers.
 //
 //   chunk = hex-size [";chunk-signature=" 64 hex digits] [";" extension]* CRLF bytes CRLF
 //   body  = chunk* last-chunk (size 0, without bytes) trailer*
 //           ["x-amz-trailer-signature:" signature CRLF] CRLF
 //
-// Owns the framing and the chain of signatures. Bytes are handed on as they arrive, and a
-// wrong signature fails the body at the end of its chunk, which is before anything can be committed.
+// The decoder forwards data as it arrives and verifies the chain of signatures. A wrong signature fails the
+// body at the end of its chunk, which is before anything can be committed.
 //
 // Invariants:
-//  1. `finish()` succeeds only after exactly the declared number of bytes, the last chunk, every announced
-//     trailer and, where the body is signed, a matching signature for each chunk and for the trailers.
-//  2. Memory is bounded: one line of CHUNK_HEADER_BYTES_MAX or TRAILER_BYTES_MAX, whatever arrives. Payload
-//     is sliced, never copied.
+//   1. `finish()` succeeds only after exactly the declared number of bytes, the last chunk, every announced
+//      trailer and, if the body is signed, a matching signature for each chunk and for the trailers.
+//   2. The decoder buffers at most one line of CHUNK_HEADER_BYTES_MAX or TRAILER_BYTES_MAX, whatever the
+//      input. The payload is sliced, never copied.
 
 import { createHash, createHmac, timingSafeEqual, type Hash } from 'node:crypto';
 import { assert } from '../core/assert.ts';

@@ -1,5 +1,5 @@
-// The `policy` lists of the configuration as policies: what may be done with which buckets, and with
-// everything in them.
+// Converts the `policy` lists of the configuration file to policies. Each entry allows actions on the named
+// buckets and on all objects in them.
 
 import { Pattern } from './policy/pattern.ts';
 import type { Policy } from './policy/document.ts';

@@ -1,7 +1,8 @@
-// Access keys and their owners.
+// Looks up access keys and their owners.
 //
-// Owns the lookup behind which a later IAM can stand (`CredentialSource`) and its first implementation, the
-// `[[auth]]` entries of the configuration. Not here: signatures (sigv4.ts) and permissions (authorize.ts).
+// `CredentialSource` is the lookup interface. This module implements it for the `[[auth]]` entries of the
+// configuration; access-keys.ts and iam/iam-identities.ts supply the other keys. sigv4.ts verifies
+// signatures, and authorize.ts checks permissions.
 
 import { type ConfiguredGrant, policyOfGrants } from './configured-policy.ts';
 import {

@@ -1,6 +1,6 @@
-// What an identity may do in the name of its account.
+// The types that describe an identity and its permissions within its account.
 //
-// Not here: authentication, which is the signature's and, on the bus, the envelope's.
+// Authentication is done elsewhere: by the request's signature, or on NATS by its envelope.
 
 import type { Caller } from './policy/principal.ts';
 import type { Policy } from './policy/document.ts';

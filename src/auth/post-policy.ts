@@ -1,8 +1,7 @@
-// The policy of a browser upload: what a form may contain, as the signer of the form decided it.
+// Parses the policy of a browser upload (POST policy) and checks a form against it.
 //
-// Owns the policy document and its judgement of a form. Not here: signatures (sigv4.ts); a policy is looked
-// at only after the signature over it was verified. Every field of a form must be covered by a condition, so
-// that a visitor can add nothing that the signer did not think of.
+// The caller first verifies the signature of the policy (sigv4.ts). A condition must cover every field of the
+// form, so that an uploader cannot add a field that the signer did not allow.
 
 import { S3Error } from '../contracts/s3-errors.ts';
 import { decodeText, lowerCased, trimmed } from '../core/text.ts';

@@ -1,7 +1,7 @@
-// Secrets that the cluster keeps for others: encrypted under a key that only its nodes derive.
+// Encrypts the secrets that the cluster stores, under a key that only its nodes can derive.
 //
-// Format: base64(nonce 12 B ‖ AES-256-GCM ciphertext ‖ tag 16 B), with the name of the secret as associated
-// data, so that one cannot be put in the place of another.
+// The format is base64(nonce 12 B ‖ AES-256-GCM ciphertext ‖ tag 16 B). The name of the secret is the
+// associated data, so one ciphertext cannot be substituted for another.
 
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import type { Random } from '../platform/random.ts';

@@ -1,5 +1,5 @@
-// What a request says of its own signature: the Authorization header or the X-Amz-* query of a presigned URL,
-// parsed strictly. Nothing here is verified yet.
+// Strictly parses the signature fields of a request: the Authorization header, the X-Amz-* query of a
+// presigned URL, or the fields of a form. sigv4.ts verifies them.
 
 import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';
 import { lowerCased, trimmed } from '../core/text.ts';

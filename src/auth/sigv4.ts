@@ -1,17 +1,16 @@
-// Verification of AWS Signature Version 4, in headers and in presigned URLs, and of version 2 where it is
+// Verifies AWS Signature Version 4 in headers, presigned URLs and form policies, and version 2 where it is
 // allowed (sigv2.ts).
 //
-// Owns the answer to "who signed this request (or the policy of this form), and does the signature hold for
-// what arrived". Not here: bodies; it hands on what the body is signed with (`payload`, and the chain for
-// signed chunks).
+// The verifier does not read bodies. It returns what is needed to verify them later: `payload`, and the
+// signature chain for signed chunks.
 //
 // Invariants:
-//  1. A request counts as signed only after the signature was recomputed from the bytes received and compared
-//     in constant time.
-//  2. `host` and every `x-amz-*` header that arrived are covered by the signature (except
-//     x-amz-content-sha256, which the canonical request contains anyway).
-//  3. A signature is good for 15 minutes around its time, a presigned one from then until its expiry (at most
-//     a week).
+//   1. A request counts as signed only after the signature was recomputed from the bytes received and
+//      compared in constant time.
+//   2. The signature covers `host` and every `x-amz-*` header that arrived (except x-amz-content-sha256,
+//      which the canonical request contains anyway).
+//   3. A signature is valid for 15 minutes before and after its timestamp. A presigned URL is valid from then
+//      until its expiry (at most a week).
 
 import { createHmac, hash, timingSafeEqual } from 'node:crypto';
 import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';

@@ -1,6 +1,7 @@
-// Patterns as AWS policies write them: `*` is any run of characters, `?` is one. Linear in the product of
-// both lengths, no regular expression and no recursion, because patterns come from configuration and texts
-// from clients.
+// Matches the wildcards of AWS policies: `*` is any run of characters, and `?` is one.
+//
+// Clients control the text, so the matcher uses neither regular expressions nor recursion. Its time is
+// bounded by the product of the two lengths.
 
 /** UTF-16 code units of a pattern; the two wildcards are below all of them. */
 export type PatternUnits = readonly number[];

@@ -1,4 +1,4 @@
-// The policies of a user, a group or a role, compiled: attached ones and those written into its own record.
+// Loads and compiles the attached and inline policies of a user, a group or a role.
 
 import type { RecordCache } from './record-cache.ts';
 import type { GrantSource, PolicyRecord } from './records.ts';
@@ -35,7 +35,7 @@ export class GrantReader {
     const record =
       named?.accountId === accountId ? await this.#policies.get(recordKey(accountId, named.name)) : undefined;
     if (record?.arn !== arn) {
-      this.#log.warn('an attached policy is missing: its principal may do nothing', { accountId, arn });
+      this.#log.warn('an attached policy is missing: its principal is denied all access', { accountId, arn });
       return DENIES_EVERYTHING;
     }
     return this.#parse(record.document);
@@ -46,7 +46,7 @@ export class GrantReader {
       return parseIdentityPolicy(text);
     } catch (error) {
       if (!(error instanceof PolicyProblem)) throw error;
-      this.#log.warn('a policy cannot be read: its principal may do nothing', { reason: error.message });
+      this.#log.warn('a policy cannot be read: its principal is denied all access', { reason: error.message });
       return DENIES_EVERYTHING;
     }
   }

@@ -1,14 +1,12 @@
-// Identities that Spinifex manages: whose an access key or a session is, and what its user or role may do.
-//
-// Owns: the way from a key to a principal, and from a principal to its policies. Not here: NATS (the host
-// brings the buckets) and decisions (authorize.ts).
+// Resolves access keys and sessions that Spinifex manages to a principal, and the principal to its policies.
+// The host supplies the NATS KV buckets, and authorize.ts makes the decisions.
 //
 // Invariants:
-//  1. What is missing, malformed, inactive or of another account grants nothing, and is answered with a
-//     refusal, never a 5xx.
-//  2. Trouble with the source is thrown: it is neither a yes nor a no.
-//  3. Sessions are read for every request. Everything else is remembered only while its bucket is watched.
-//  4. A policy that is attached and cannot be read denies everything: it may have been a Deny.
+//   1. A record that is missing, malformed, inactive or of another account grants nothing. The request is
+//      denied, never answered with a 5xx.
+//   2. A failure to read the source is thrown; it neither allows nor denies.
+//   3. Sessions are read for every request. Other records are cached only while their bucket is watched.
+//   4. An attached policy that cannot be read denies everything, because it may have contained a Deny.
 
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -90,7 +88,7 @@ export class IamIdentities implements CredentialSource, IdentitySource {
         .toString('latin1')
         .trim();
       if (version !== '' && Number(version) !== KNOWN_VERSION) {
-        log.warn('an IAM bucket has a version that is not known here', {
+        log.warn('an IAM bucket has an unknown format version', {
           bucket: name,
           version,
           known: KNOWN_VERSION,
@@ -169,7 +167,7 @@ export class IamIdentities implements CredentialSource, IdentitySource {
   ): Credential | undefined {
     const secretAccessKey = this.#options.secrets.open(sealed);
     if (secretAccessKey === undefined || secretAccessKey === '') {
-      this.#options.log.error('the secret of an access key cannot be opened with the shared key', {
+      this.#options.log.error('the secret of an access key cannot be decrypted with the shared key', {
         accessKeyId,
       });
       return undefined;

@@ -1,11 +1,10 @@
-// Records of one bucket, remembered while the bucket is watched.
+// Caches the records of one KV bucket while a watch on the bucket is active.
 //
 // Invariants:
-//  1. Nothing is remembered unless every change is told; a change, or a doubt about changes, forgets before
-//     the next question.
-//  2. What is remembered is the reading itself, so that a crowd that asks at once reads once. A reading that
-//     fails is not.
-//  3. At most IAM_CACHE_RECORDS_MAX records; the ones asked for first go first.
+//   1. Records are cached only while the watch reports every change. A change, or an interruption of the
+//      watch, invalidates them before the next lookup.
+//   2. The cache holds the promise of a read, so concurrent lookups share one read. A failed read is evicted.
+//   3. The cache holds at most IAM_CACHE_RECORDS_MAX records and evicts them in FIFO order.
 
 import type { RecordReader } from './records.ts';
 import { IAM_CACHE_RECORDS_MAX } from '../../core/limits.ts';

@@ -1,6 +1,6 @@
-// The records of Spinifex's IAM buckets, read leniently where they may grow (new fields, null for an empty
-// list) and strictly where access depends on them. A record that does not fit counts as absent: its principal
-// has no permissions.
+// Parses the records of Spinifex's IAM buckets. Parsing is lenient where the format may grow (new fields,
+// null for an empty list) and strict where access depends on it. A malformed record counts as absent, so its
+// principal has no permissions.
 
 import { IAM_RECORD_BYTES_MAX, IAM_LIST_MAX } from '../../core/limits.ts';
 

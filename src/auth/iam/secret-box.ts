@@ -1,9 +1,9 @@
-// What Spinifex keeps sealed under the shared master key: the secrets of access keys, and the marks of
-// session tokens.
+// Decrypts the secrets of access keys and verifies session tokens, which Spinifex protects with the shared
+// master key.
 //
-// Formats (Spinifex's, published by it): a secret is base64(nonce 12 B ‖ AES-256-GCM ciphertext ‖ tag 16 B)
-// without associated data; the mark of a session token is base64(HMAC-SHA256(master key, token)). Both use
-// the 32 bytes of the key as they are.
+// Spinifex publishes the formats. A secret is base64(nonce 12 B ‖ AES-256-GCM ciphertext ‖ tag 16 B) without
+// associated data. A session token is stored as base64(HMAC-SHA256(master key, token)). Both use the 32 bytes
+// of the key directly, without key derivation.
 
 import { createDecipheriv, createHmac, timingSafeEqual } from 'node:crypto';
 

@@ -1,7 +1,7 @@
-// The actions of S3 that policies speak of, and what each of them is done to.
+// The S3 actions that policies can name, and the resource level of each.
 //
-// Source: https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html (those that
-// S3 requests of this store can need, and those of AWS that policies written for it may name).
+// The list has the actions that requests to this store can need, and those that policies written for AWS may
+// name. Source: https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html.
 
 import { matchesWildcard } from '../wildcard.ts';
 

@@ -1,13 +1,13 @@
-// The condition keys that policies may name: which of them requests of this store have a value for, and which
-// actions AWS lets them go with.
+// The condition keys that policies may name: which have a value in this store, and with which actions AWS
+// allows each.
 //
-// Source:
+// An AWS key for which this store has no value is `unsupported`. An Allow that depends on it grants nothing,
+// and a Deny that depends on it applies.
+//
+// Sources:
 // https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html#amazons3-policy-keys
-// and
-// https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-keys.html and
-// https://docs.aws.amazon.com/kms/latest/developerguide/conditions-kms.html. A key that AWS has
-// and we cannot fill is `unsupported`: an Allow that depends on it grants nothing, a Deny that depends on it
-// denies.
+// https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-keys.html
+// https://docs.aws.amazon.com/kms/latest/developerguide/conditions-kms.html
 
 import { matchesWildcard } from '../wildcard.ts';
 

@@ -1,8 +1,8 @@
-// Policy documents: read strictly when a client puts one on a bucket, leniently but without ever widening
-// when an identity store hands one over; and what all statements together say of a request.
+// Parses policy documents and evaluates their statements for a request.
 //
-// Source: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_grammar.html; the words of
-// PutBucketPolicy's refusals are AWS's.
+// A bucket policy from a client is parsed strictly. A policy from an identity store is parsed leniently, but
+// never so that it grants more. The error messages of PutBucketPolicy are those of AWS.
+// Source: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_grammar.html.
 
 import { BUCKET_POLICY_BYTES_MAX, POLICY_STATEMENTS_MAX, POLICY_VALUES_MAX } from '../../core/limits.ts';
 import { actionsNamedBy, levelOfAction } from './actions.ts';

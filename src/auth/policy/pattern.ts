@@ -1,11 +1,10 @@
-// Text of a policy as it is compared with text of a request: `*` is any run of characters, `?` is one,
-// `${name}` is what the request says of itself.
+// Matches the patterns of a policy against the values of a request. `*` matches any run of characters, `?`
+// matches one, and `${name}` is a policy variable that the request supplies.
 //
 // Invariants:
-//  1. What a variable stands for is compared literally: a user called `*` is no wildcard.
-//  2. A variable without a value matches nothing; one that this store does not know makes the statement
-//     `unsupported`.
-//  3. Matching takes at most (length of pattern x length of text) steps and never recurses.
+//   1. The value of a variable is compared literally, so a user named `*` is not a wildcard.
+//   2. A variable without a value matches nothing. An unknown variable makes the statement `unsupported`.
+//   3. Matching takes at most (length of pattern x length of text) steps and never recurses.
 
 import { ANY_ONE, ANY_RUN, matchesUnits, patternUnits, type PatternUnits } from '../wildcard.ts';
 

@@ -1,4 +1,4 @@
-// Callers, and the `Principal` of a policy.
+// Describes callers and matches them against the `Principal` element of a policy.
 
 import { POLICY_VALUES_MAX } from '../../core/limits.ts';
 

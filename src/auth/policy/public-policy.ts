@@ -1,8 +1,8 @@
-// Whether a bucket policy opens the bucket to the public, in the sense of AWS: it allows something to all
-// callers without a condition that fixes who or from where.
+// Decides whether a bucket policy is public as AWS defines it: it allows an action to all callers, without a
+// condition that restricts their identity or origin.
 //
-// Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-control-block-public-access.html ("The
-// meaning of public").
+// Source: "The meaning of public" in
+// https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-control-block-public-access.html.
 
 import type { Condition } from './condition.ts';
 import type { Policy } from './document.ts';

@@ -1,7 +1,7 @@
-// One statement of a policy, compiled, and whether it speaks of a request.
+// Matches one compiled policy statement against a request.
 //
-// Invariant: what is not understood never widens access. An Allow that has such a part matches nothing; a
-// Deny matches as if that part were true.
+// Invariant: an unsupported element never widens access. An Allow that contains one matches nothing, and a
+// Deny matches as if the element were true.
 
 import type { Condition } from './condition.ts';
 import type { RequestValues } from './pattern.ts';
