@@ -1,5 +1,5 @@
 // What clients see when NATS is in trouble: a cluster of three real servers, two nodes, and the client library as programs use it.
-// docs/nats-api.md states these effects ("When NATS is in trouble").
+// docs/nats-api.md states these effects ("NATS failures").
 
 import { connect as dial, type Socket } from 'node:net';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
