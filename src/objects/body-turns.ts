@@ -17,12 +17,12 @@ const EXPECTED_MS = 1_000;
 /** Turns may be long for other reasons, and bodies many: none of them starves. */
 const WAIT_MS_MAX = 250;
 
-/** Hears how many bytes of a body have moved since the last call; the body goes on after what it answers. */
+/** Reports the bytes transferred since the last call. The transfer awaits the result before it continues. */
 export type Progress = (bytes: number) => Promise<void> | undefined;
 
 export class BodyTurns {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  /** The end of the turn is awaited while there is anybody. */
+  /** `#endTurn` is scheduled whenever this queue is not empty. */
   readonly #waiting: { readonly sinceMs: number; readonly go: () => void }[] = [];
   #shortMs = -Infinity;
 

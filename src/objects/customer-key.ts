@@ -147,7 +147,7 @@ export interface KmsSecrets {
   secretOf(use: KmsUse): CustomerKey | Promise<CustomerKey>;
 }
 
-/** What a request shows to have an object deciphered. */
+/** The keys and permissions that a request supplies to decrypt an object. */
 export interface ShownKeys {
   readonly customerKey?: CustomerKey;
   /** Throws unless the caller may decrypt with this key of the cluster. Absent: it may with none. */
@@ -174,7 +174,7 @@ export async function unlockObject(
 const opened = new WeakMap<CustomerKey, Map<string, ObjectCipher>>();
 const OPENED_MAX = 1_000;
 
-/** As `unlock`. Who reads many parts of an object, as a guest reads its disk, has it unlocked once. */
+/** As `unlock`. Repeated reads of one object, such as a guest's disk, unlock it only once. */
 function unlockOnce(kept: CustomerKeyRecord | undefined, secret: CustomerKey): ReturnType<typeof unlock> {
   let ciphers = opened.get(secret);
   if (ciphers === undefined) opened.set(secret, (ciphers = new Map<string, ObjectCipher>()));

@@ -72,7 +72,7 @@ export function loneMarkerExpiry(
   );
 }
 
-/** When a noncurrent version, or a noncurrent delete marker, goes for good. */
+/** When a noncurrent version, or a noncurrent delete marker, expires. */
 export function noncurrentExpiry(
   rules: readonly LifecycleRule[],
   version: Noncurrent,

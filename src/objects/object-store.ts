@@ -90,7 +90,7 @@ export type PutOutcome =
   | {
       readonly kind: 'stored';
       readonly record: ObjectRecord;
-      /** Shards that could not be written and are owed to repair. */
+      /** Shards that could not be written and need repair. */
       readonly missingShards: number;
       /** A node is below its near-full watermark. */
       readonly nearFull: boolean;
@@ -218,7 +218,7 @@ export interface ObjectStore {
   get(request: GetRequest): Promise<GetOutcome>;
   head(request: GetRequest): Promise<HeadOutcome>;
   remove(request: RemoveRequest): Promise<RemoveOutcome>;
-  /** Changes what a version has beside its bytes; those, its ETag and its time stay. */
+  /** Changes the attributes of a version. Its data, ETag and modification time do not change. */
   revise(request: ReviseRequest): Promise<ReviseOutcome>;
   list(request: ListRequest): Promise<ListOutcome>;
   listVersions(request: ListVersionsRequest): Promise<ListVersionsOutcome>;

@@ -55,7 +55,7 @@ export type CommitEnding =
   | { readonly kind: 'raced' }
   | { readonly kind: 'no-such-bucket' };
 
-/** Holds the conditions against the record of this moment; compare-and-set makes the answer stay true until the commit. */
+/** Evaluates the preconditions on the current record. Compare-and-set keeps the result valid. */
 export async function decideCommit(context: ObjectContext, target: CommitTarget): Promise<CommitDecision> {
   if (unconditional(target.conditions)) return { kind: 'go', expected: 'any' };
   return judgeCommit(target.conditions, await context.metadata.objects.get(addressOf(target)));
@@ -175,7 +175,7 @@ async function removeVersion(
   });
 }
 
-/** Runs the commit of a write when it is its turn; at once where nothing is archived. */
+/** Queues the commit behind others for the same key. In an unversioned bucket it runs at once. */
 export function inTurn<T>(
   context: ObjectContext,
   { bucket, key }: ObjectLocator,

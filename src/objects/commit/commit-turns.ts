@@ -7,10 +7,10 @@
 // Invariant: a key has an entry only while a commit runs or waits, so running requests bound the map's size.
 
 export class CommitTurns {
-  /** When the last one in line is through. */
+  /** For each key, a promise that resolves when its last queued action has finished. */
   readonly #lines = new Map<string, Promise<void>>();
 
-  /** Runs `action` after all that were in the line of `name` before it, however they ended. */
+  /** Runs `action` after all earlier actions for `name` have succeeded or failed. */
   async run<T>(name: string, action: () => Promise<T>): Promise<T> {
     const before = this.#lines.get(name);
     const turn = before === undefined ? action() : before.then(action);

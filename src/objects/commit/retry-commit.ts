@@ -6,9 +6,9 @@ import { backoffMs } from '../../platform/random.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { Conditions } from '../object-store.ts';
 
-/** How often a conditional commit is decided anew when others keep changing the object. */
+/** Maximum attempts of a conditional commit while concurrent writes change the object. */
 const COMMIT_TRIES_MAX = 5;
-/** How often one is that nothing but a race stands in the way of: as many writers of one key may come at once. */
+/** Maximum attempts of an unconditional commit: this many writers of one key may race. */
 const UNCONDITIONAL_TRIES_MAX = 64;
 const RETRY_BASE_MS = 2;
 const RETRY_MAX_MS = 100;

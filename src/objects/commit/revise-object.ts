@@ -40,7 +40,7 @@ async function findTarget(context: ObjectContext, request: ReviseRequest): Promi
   return 'kind' in nullVersion || nullVersion.record.versionId !== versionId ? found : nullVersion;
 }
 
-/** Puts a record in the place of the one that was found, wherever that lies, as long as nobody else has. */
+/** Replaces the record that was found, current or archived, unless it has changed since. */
 export function replaceRecord(
   { metadata: { objects, versions } }: ObjectContext,
   object: ObjectLocator,

@@ -135,7 +135,7 @@ export function writesOf(record: ObjectRecord): string {
   return record.blobs.map((blob) => blob.write).join();
 }
 
-/** Reads all of the source. Takes as long as it takes; whoever asked reads the record again afterwards. */
+/** Reads the whole source. This may take long, so the caller reads the record again afterwards. */
 async function computeChecksum(
   context: ObjectContext,
   source: CopySource,

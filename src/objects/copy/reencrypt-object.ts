@@ -113,7 +113,7 @@ async function rewrite(
     throw new PredastoreError('shards-unavailable', 'the object was replaced while it was opened');
   const read = opened.read(undefined);
   const body = { ...(request.pace?.(read) ?? read), announced: [], claims: () => [] };
-  // They may be too many for what is sealed beside the shards.
+  // They may be too many for the embedded record.
   const { parts: _parts, ...described } = source;
   try {
     const { record } = await storeBody<ObjectRecord>(context, {

@@ -49,7 +49,7 @@ async function tryToComplete(context: ObjectContext, request: CompleteUploadRequ
   const assembled = await assemble(context, request, upload.record, uploaded.parts);
   await yieldIfMany(uploaded.parts);
   if ('kind' in assembled) {
-    // Its parts go with an upload: perhaps somebody completed it between the two questions.
+    // Parts are removed with their upload, which may have been completed between the two lookups.
     const isOpen = (await uploads.get(address)) !== undefined;
     return isOpen ? assembled : completedBefore(context, request);
   }

@@ -16,7 +16,7 @@ import type { OpenRange } from './open-range.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
 
-/** Counts the GETs of a process that wait for the leader. */
+/** Counts the GETs of a process that are in progress, to limit speculative reads. */
 export class EarlyReads {
   #waiting = 0;
 

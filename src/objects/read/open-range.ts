@@ -16,7 +16,7 @@ export interface OpenShards {
   readonly degradedShards: number;
   /** The bytes, deciphered where the object has a cipher. Once. */
   read(cipher: ObjectCipher | undefined): FillingBody;
-  /** Lets go of what nobody reads. */
+  /** Releases the shards if they will not be read. */
   close(): void;
 }
 

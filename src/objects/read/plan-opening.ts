@@ -52,7 +52,7 @@ export class PlanOpening {
     return [...this.#waiting];
   }
 
-  /** Lets go of everything, unless it became the session that is used. */
+  /** Releases all shards, unless this opening became the active session. */
   giveUpUnless(winner: Session): void {
     void this.session.then((session) => {
       if (session !== winner) session?.sources.forEach((source) => source.cancel());

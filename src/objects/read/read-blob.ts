@@ -117,7 +117,7 @@ class BlobReading {
     return planRead(this.#blob, range, without, (index) => this.#outlook(index));
   }
 
-  /** Opens a plan, and another one beside it when nodes of the first keep us waiting: the first to be complete wins. */
+  /** Hedged read: opens a second plan if nodes of the first are slow. The first to be fully open wins. */
   async #openHedged(range: ByteRange, plan: ReadPlan): Promise<Session | undefined> {
     const { clock, shards } = this.#context;
     const first = this.#openPlan(plan);

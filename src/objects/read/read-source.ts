@@ -32,7 +32,7 @@ export interface OpenSource {
   readonly body: OutgoingBody;
 }
 
-/** Lets go of what a copy did not read: its downloads would wait for a reader. */
+/** Releases the unread rest of a source. Its downloads would otherwise wait for a reader. */
 export async function letGo({ body }: OpenSource): Promise<void> {
   await body.bytes[Symbol.asyncIterator]().return?.();
 }

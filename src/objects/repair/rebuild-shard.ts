@@ -24,9 +24,9 @@ export interface ShardRebuild {
   /** As a record names it: where the other shards lie. */
   readonly blob: BlobRecord;
   readonly index: number;
-  /** Where the new shard goes: this very node, which may have a rotten one in its place. */
+  /** Where the new shard goes: this node, which may hold a corrupt copy of it. */
   readonly target: NodeId;
-  /** Shards beside `index` that are known to be of no use. */
+  /** Shards other than `index` that are known to be unusable. */
   readonly unusable?: readonly number[];
   /** Called before `bytes` are moved; resolves when it is their turn. */
   readonly pace: (bytes: number) => Promise<void>;
@@ -102,7 +102,7 @@ export async function copyShard(
 
 const NO_WITNESS = { update: (): void => undefined };
 
-/** The object hash and sealed record, from any node that has a shard of the blob. */
+/** The object hash and embedded record, from any node that has a shard of the blob. */
 export async function describeBlob(
   context: BlobContext,
   blob: BlobRecord,

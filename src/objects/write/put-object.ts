@@ -76,7 +76,7 @@ function store(
     pending,
     ...(cipher && { cipher }),
     ...(request.checksum && { checksum: request.checksum }),
-    // The copy of the record that is sealed beside the shards shall know the retention too.
+    // The embedded record must include the retention too.
     describe: (blobs, digests) =>
       retained(context, request.bucket, {
         v: 1,

@@ -17,7 +17,7 @@ import { SHARD_RECORD_BYTES_MAX } from '../../core/limits.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { decodeBucket, decodeObject, decodePart, decodeUpload } from '../../metadata/records/record-codec.ts';
 
-/** A bucket without its settings, which may be larger than any seal. */
+/** A bucket without its settings, which may be too large for an embedded record. */
 export type SealedBucket = Omit<BucketRecord, 'settings' | 'state'>;
 
 interface SealedBase {
@@ -43,7 +43,7 @@ export interface SealedPart extends SealedBase {
 
 export type SealedRecord = SealedObject | SealedPart;
 
-/** What goes first when a seal is too large: the largest, and the easiest to set again. */
+/** The fields to omit from an oversized record: first the largest and the easiest to set again. */
 const SHEDDING: readonly (readonly string[])[] = [
   [],
   ['acl'],

@@ -21,7 +21,7 @@ export interface BodyToStore<R extends Described> {
   /** A checksum to compute and keep even when the sender does not announce it. */
   readonly checksum?: DigestAlgorithm;
   readonly cipher?: ObjectCipher;
-  /** Of a part: the upload that the sealed copy says it belongs to. */
+  /** For a part: its upload, which is stored in the embedded record. */
   readonly upload?: UploadRecord;
   /** The record to be committed: called before the shards commit, and again with what is known after. */
   readonly describe: (blobs: readonly BlobRecord[], digests: VerifiedDigests) => R;

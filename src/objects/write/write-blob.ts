@@ -45,7 +45,7 @@ export interface WrittenBlob {
   readonly nearFull: boolean;
 }
 
-/** Makes the object record that is sealed beside every shard, once the digests are known. */
+/** Makes the object record that is embedded in every shard, once the digests are known. */
 export type RecordMaker = (blob: BlobRecord, digests: VerifiedDigests) => Uint8Array;
 
 /** Stores a body that is not empty. Throws `overloaded`, `shards-unavailable`, `store-full`, or what the body threw. */
@@ -287,7 +287,7 @@ class BlobWriting {
   }
 }
 
-/** A node whose connection was just lost is most likely dead. Nobody waits for the proof of that while the others are enough. */
+/** A node that just lost its connection is probably down. The write skips it if the others suffice. */
 function sparedNodes({ shards, coding }: BlobContext, nodes: readonly NodeId[]): readonly NodeId[] {
   const doubtful = nodes.filter((node) => shards.isRedialled(node));
   const sound = nodes.filter((node) => shards.condition(node) === 'up' && !doubtful.includes(node));
