@@ -29,7 +29,7 @@ interface Page {
 }
 
 export interface ConsoleOptions {
-  /** Where the built files lie. */
+  /** The location of the built files. */
   readonly directory: string;
   /** Requests of the page are signed for it. */
   readonly region: string;

@@ -80,11 +80,11 @@ export interface GatewayOptions extends HostNameOptions {
   readonly trustedProxies?: readonly string[];
   /** What `/-/console` is answered with; absent: 404. */
   readonly console?: ConsolePages;
-  /** Who may ask what operators ask; absent: nobody. */
+  /** Authorizes admin API calls. If absent, all are denied. */
   readonly mayOperate?: OperatorCheck;
   /** Judges anonymous callers before their document is read; absent: the store judges them afterwards. */
   readonly admitAnonymous?: AnonymousCheck | undefined;
-  /** Hears of every request that has ended, except probes. */
+  /** Called for every request that has ended, except probes. */
   readonly onAccess?: ((record: AccessRecord) => void) | undefined;
   readonly tracer?: Tracer | undefined;
   /** Counts what users do; what operators ask is none of it. */
@@ -343,7 +343,7 @@ class RequestHandler {
     }
   }
 
-  /** Asked beside the request itself; never rejects. */
+  /** Runs concurrently with the request itself; never rejects. */
   #crossOrigin(exchange: HttpExchange, target: RequestTarget): Promise<CrossOriginHeaders> {
     const { request } = exchange;
     const method = request.method ?? 'GET';
@@ -430,7 +430,7 @@ class RequestHandler {
   }
 }
 
-/** Of each connection: fires when it closes, and whoever waits for an answer on it is gone. */
+/** One per connection. It fires when the connection closes and no client is left to take a reply. */
 const closings = new WeakMap<Socket, AbortSignal>();
 
 /** One signal for all requests of a connection: making one costs as much as finding a record. */

@@ -23,7 +23,7 @@ export interface HttpExchange {
   readonly span: Span | undefined;
   /** Whether the client was told to send its body (or never asked). */
   readonly continued: () => boolean;
-  /** Hears of the bytes of the reply's body as they are handed to the socket. */
+  /** Called with the bytes of the reply's body as they are handed to the socket. */
   readonly onSent: (bytes: number) => void;
   /** For requests of browsers: what scripts of their origin may see. Never rejects. */
   crossOrigin?: Promise<CrossOriginHeaders>;

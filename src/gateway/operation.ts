@@ -108,7 +108,7 @@ export class GatewayRequest {
     return this.#forwarded;
   }
 
-  /** Who asks, as the store is told. */
+  /** The caller, as passed to the store. */
   get context(): RequestContext {
     return this.#parts.context;
   }

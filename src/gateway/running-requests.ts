@@ -42,7 +42,7 @@ export interface InFlight {
   operation: string;
   bucket: string;
   key: string;
-  /** Who asks, once that is known. */
+  /** The caller, once it is known. */
   account: string;
   principal: string;
   origin: RequestOrigin | undefined;

@@ -5,7 +5,7 @@ import type { IncomingBody, OutgoingBody } from '../core/body.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { RequestOrigin } from '../core/request-origin.ts';
 
-/** Who asks, and what ties the request to its traces. */
+/** The caller and the trace context of a request. */
 export interface RequestContext {
   readonly requestId: string;
   readonly accountId?: string;

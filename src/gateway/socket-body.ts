@@ -24,7 +24,7 @@ export interface SocketBodyOptions {
   readonly idleTimeoutMs: number;
   /** Called before the first byte is asked for: the moment to say `100 Continue`. */
   readonly onFirstRead: () => void;
-  /** Hears of every chunk that comes off the socket. */
+  /** Called for every chunk that is read from the socket. */
   readonly onReceived?: ((bytes: number) => void) | undefined;
 }
 
