@@ -97,7 +97,7 @@ export class Remembered<Value> {
     }
     this.#readings.set(key, reading);
     reading.catch(() => {
-      // Those who wait get the failure; the next question asks anew.
+      // Current waiters get the failure; the next lookup reads again.
       if (this.#readings.get(key) === reading) this.#readings.delete(key);
     });
   }

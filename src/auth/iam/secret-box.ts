@@ -21,7 +21,7 @@ export class SecretBox {
   }
 
   /**
-   * The secret in a sealed text; undefined when it was not sealed with this key, or is no sealed text at all.
+   * Decrypts a secret. Returns undefined if the text is malformed or was encrypted with another key.
    */
   open(sealed: string): string | undefined {
     if (sealed.length > SEALED_CHARACTERS_MAX || !BASE64.test(sealed)) return undefined;

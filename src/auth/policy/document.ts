@@ -61,7 +61,7 @@ export function evaluate(policy: Policy, question: PolicyQuestion): PolicyVerdic
 }
 
 export interface BucketPolicyRules {
-  /** The bucket that the policy lies on: its statements may speak of nothing else. */
+  /** The bucket that the policy is attached to. Its statements may name no other. */
   readonly bucket: string;
   readonly aliases?: PrincipalAliases;
 }
