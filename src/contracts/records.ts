@@ -65,7 +65,7 @@ export type RevisedProperty = 'tags' | 'acl' | 'retention' | 'legalHold';
 export interface CopyRecord {
   /**
    * `CHANGED`: the destination has the bytes, but not the latest tags, ACL or lock. `SKIPPED`: the version was not sent,
-   * because it could have replaced newer data. `PENDING`: it failed, and an operator asked for a retry.
+   * because it could have replaced newer data. `PENDING`: an attempt was interrupted, or an operator asked for a retry.
    */
   readonly state: 'COMPLETED' | 'FAILED' | 'CHANGED' | 'SKIPPED' | 'PENDING';
   /** Why it is `FAILED` (an error code) or `SKIPPED` (`Superseded`, `UnknownOrigin`). */
@@ -74,6 +74,8 @@ export interface CopyRecord {
   readonly version?: string;
   /** The ETag of the copy, if it differs. */
   readonly etag?: string;
+  /** An unfinished refill: the replica is to be sent even to the bucket that it came from. */
+  readonly refill?: 'true';
 }
 
 /** Until when a version cannot be deleted. Over at `until`, and kept then, as S3 shows it. */

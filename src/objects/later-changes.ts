@@ -11,6 +11,7 @@ import type {
   ObjectRecord,
   RevisedProperty,
 } from '../contracts/records.ts';
+import { isAbout } from './expiry.ts';
 import { propertiesOf } from './object-properties.ts';
 import { replicationRules } from './replication-rules.ts';
 
@@ -29,44 +30,72 @@ export interface LaterChange {
 
 /** The properties of a version after a change. */
 export function afterChange(change: LaterChange): ObjectProperties {
-  const { record, next } = change;
+  const { bucket, record, next } = change;
   const names = REVISED.filter((name) => textOf(record, name) !== textOf(next, name));
   const properties = propertiesOf(next);
-  if (record.replication === undefined || names.length === 0) return properties;
+  // A version that is older than its rule has no state until its first transfer has ended.
+  const mayBeReplicated = (record.replication ?? record.copies ?? bucket.settings?.replication) !== undefined;
+  if (!mayBeReplicated || names.length === 0) return properties;
   return change.changedAt === undefined
     ? owedChange(change, properties, names)
     : latestOf(change, properties, names, change.changedAt);
 }
 
 function owedChange(
-  { bucket, key, record, next, nowMs }: LaterChange,
+  change: LaterChange,
   properties: ObjectProperties,
   names: readonly RevisedProperty[],
 ): ObjectProperties {
-  const isReplica = record.replication === 'REPLICA';
-  const rules = replicationRules(bucket, key, next).filter((rule) => !isReplica || takesReplicas(rule));
-  // Nobody hears of it: what comes from the other site wins, whenever that was.
-  if (isReplica && rules.length === 0) return properties;
+  const { record, nowMs } = change;
   const revised = { ...record.revised };
   for (const name of names) revised[name] = timeAfter(revised[name], nowMs);
-  const copies: Record<string, CopyRecord> = { ...record.copies };
-  for (const { Destination } of rules) {
-    const copy = copies[Destination.Bucket];
-    const hasIt =
-      copy === undefined
-        ? record.replication !== 'PENDING'
-        : copy.state === 'COMPLETED' || copy.state === 'CHANGED';
-    if (hasIt) copies[Destination.Bucket] = { ...copy, state: 'CHANGED' };
-  }
-  const isOwed = Object.values(copies).some(({ state }) => state === 'CHANGED');
-  return {
-    ...properties,
-    revised,
-    ...(isOwed && { copies, ...(!isReplica && { replication: 'PENDING' }) }),
-  };
+  if (record.replication !== 'REPLICA') return { ...properties, revised, ...statesOfOriginal(change) };
+  const arns = destinationsOfReplica(change);
+  // Nobody hears of it: what comes from the other site wins, whenever that was.
+  return arns.length === 0 ? properties : { ...properties, revised, copies: withChanged(record, arns) };
 }
 
-function takesReplicas({ SourceSelectionCriteria: criteria }: ReplicationRule): boolean {
+/** Delivered copies are marked even if no rule applies now, because one may be enabled again. */
+function statesOfOriginal({
+  bucket,
+  key,
+  record,
+  next,
+}: LaterChange): Pick<ObjectRecord, 'copies' | 'replication'> {
+  const arns = replicationRules(bucket, key, next).map(({ Destination }) => Destination.Bucket);
+  const copies = withChanged(record, [...arns, ...Object.keys(record.copies ?? {})]);
+  // A record of an earlier release does not name its only destination, so there is no entry to mark.
+  if (Object.keys(copies).length === 0)
+    return record.replication === 'COMPLETED' ? { replication: 'PENDING' } : {};
+  const isPending = record.replication !== undefined && arns.some((arn) => copies[arn]?.state === 'CHANGED');
+  return { copies, ...(isPending && { replication: 'PENDING' }) };
+}
+
+/** Includes those of disabled rules. */
+function destinationsOfReplica({ bucket, key, next }: LaterChange): readonly string[] {
+  const { size, tags } = next;
+  const disabled = (bucket.settings?.replication?.Rules ?? []).filter(
+    (rule) => rule.Status !== 'Enabled' && isAbout(rule, { key, size, ...(tags && { tags }) }),
+  );
+  const rules = [...replicationRules(bucket, key, next), ...disabled];
+  return rules.filter(takesReplicas).map(({ Destination }) => Destination.Bucket);
+}
+
+/** Marks those of the destinations that have the version. */
+function withChanged(record: ObjectRecord, arns: readonly string[]): Record<string, CopyRecord> {
+  const copies = { ...record.copies };
+  for (const arn of arns) {
+    const copy = copies[arn];
+    const hasIt =
+      copy === undefined
+        ? record.replication !== 'PENDING' && record.replication !== undefined
+        : copy.state === 'COMPLETED';
+    if (hasIt) copies[arn] = { ...copy, state: 'CHANGED' };
+  }
+  return copies;
+}
+
+export function takesReplicas({ SourceSelectionCriteria: criteria }: ReplicationRule): boolean {
   return criteria?.ReplicaModifications?.Status === 'Enabled';
 }
 

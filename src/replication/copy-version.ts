@@ -10,6 +10,7 @@ import type { CopyRecord, RevisedProperty } from '../contracts/records.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { NULL_VERSION } from '../core/ids.ts';
 import { withCopy } from '../objects/copy-state.ts';
+import { takesReplicas } from '../objects/later-changes.ts';
 import type { ReviseOutcome, ReviseRequest } from '../objects/object-store.ts';
 import { replicationRules } from '../objects/replication-rules.ts';
 import { ownerHeadersOf } from './copy-headers.ts';
@@ -46,7 +47,8 @@ export async function copyVersion(
   const { record, destination, arns, newerCopies } = version;
   const isForwarded = record.replication === 'REPLICA' && version.isRefill !== true;
   const isOrigin = isForwarded ? cameFrom(record, destination) : 'no';
-  if (isOrigin === 'yes' || (await hasCopy(parts, version))) return updateCopy(parts, version);
+  if (isOrigin === 'yes' || (await hasCopy(parts, version)))
+    return updateCopy(parts, version, isOrigin !== 'no');
   if (destination.refusal !== undefined) return fail(parts, version, destination.refusal);
   if (isOrigin === 'unknown') return skip(parts, version, UNKNOWN_ORIGIN);
   if (destination.store === 'other' && arns.some((arn) => newerCopies.has(arn)))
@@ -71,7 +73,8 @@ async function addressed(parts: CopyParts, version: VersionToCopy): Promise<Addr
   const arns = [arn, ...aliases];
   const stored = copyAt(version.record, arns);
   const copy = stored?.state === 'SKIPPED' ? undefined : stored;
-  return { ...version, record: { ...version.record, versionId }, remote, destination, arns, copy };
+  const isRefill = isReplica && (version.isRefill === true || copy?.refill !== undefined);
+  return { ...version, record: { ...version.record, versionId }, remote, destination, arns, copy, isRefill };
 }
 
 /** Gives an object from before versioning its internal id. */
@@ -97,7 +100,9 @@ async function createCopy(
   const name = nameIn(answer, record);
   if (destination.store !== 'other' && name.version === '') return fail(parts, version, NOT_VERSIONED);
   // The copy may be from an earlier attempt whose reply was lost, and so lack the changes since then.
-  const changes = unsentProperties(record).filter((it) => it !== 'retention' || !hasExpired(parts, record));
+  const changes = unsentProperties(record);
+  // If a request below throws, the next attempt must find the copy and know that it is incomplete.
+  if (changes.length > 0) await recordCopy(parts, version, { ...name, state: 'PENDING' });
   const refusal = await sendProperties(parts, version, name, changes);
   if (refusal !== undefined) return fail(parts, version, refusal, name);
   await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
@@ -105,23 +110,43 @@ async function createCopy(
 }
 
 /** The destination has the bytes, or had them and is not to get them again. */
-async function updateCopy(parts: CopyParts, version: AddressedVersion): Promise<CopyEnding> {
-  const { record, owed, copy } = version;
-  if (owed === undefined && (copy?.state ?? record.replication) === 'COMPLETED') return SKIPPED;
+async function updateCopy(
+  parts: CopyParts,
+  version: AddressedVersion,
+  mayBeOrigin: boolean,
+): Promise<CopyEnding> {
+  const { record, owed, copy, isRefill } = version;
   const name = nameOf(copy);
-  const refusal = await sendProperties(parts, version, name, outdatedProperties(version));
-  const isDeletedThere = record.replication === 'REPLICA' && refusal?.status === 404;
+  const refusal = await sendProperties(parts, version, name, outdatedProperties(version, mayBeOrigin));
+  const isDeletedThere = record.replication === 'REPLICA' && isRefill !== true && refusal?.status === 404;
   if (refusal !== undefined && !isDeletedThere) return fail(parts, version, refusal);
-  await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
+  if (!isRecordedAsComplete(version)) await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
   return owed === 'changes' ? { kind: 'copied', bytes: 0 } : SKIPPED;
 }
 
-function outdatedProperties({ record, owed, copy, isCurrent }: AddressedVersion): readonly RevisedProperty[] {
+function isRecordedAsComplete({ record, owed, copy }: AddressedVersion): boolean {
+  return owed === undefined && (copy?.state ?? record.replication) === 'COMPLETED';
+}
+
+function outdatedProperties(version: AddressedVersion, mayBeOrigin: boolean): readonly RevisedProperty[] {
+  const { record, owed, copy, isCurrent } = version;
   // A store without versions no longer has a noncurrent version.
   if (copy?.version === '' && !isCurrent) return [];
   if (owed === 'changes') return revisedProperties(record);
-  if (record.replication !== 'REPLICA') return unsentProperties(record);
-  return copy?.state === 'FAILED' ? revisedProperties(record) : [];
+  if (isRecordedAsComplete(version)) return verifiedProperties(version);
+  if (!mayBeOrigin) return unsentProperties(record);
+  return copy?.state === 'FAILED' || copy?.state === 'PENDING' ? revisedProperties(record) : [];
+}
+
+/** A destination that was restored from a backup may lack later changes. Only Predastore ignores outdated ones. */
+function verifiedProperties({
+  record,
+  destination,
+  rule,
+  isRefill,
+}: AddressedVersion): readonly RevisedProperty[] {
+  const sendsChanges = record.replication !== 'REPLICA' || isRefill === true || takesReplicas(rule);
+  return sendsChanges && destination.store !== 'other' ? revisedProperties(record) : [];
 }
 
 function revisedProperties({ revised = {} }: VersionToCopy['record']): readonly RevisedProperty[] {
@@ -144,9 +169,12 @@ function sendProperties(
   const keepsAcl = rule.Destination.AccessControlTranslation === undefined;
   const names = properties.filter((property) => property !== 'acl' || keepsAcl);
   const versionId = name.version === '' ? undefined : (name.version ?? version.record.versionId);
-  return withoutRefusedRetention(parts, version, ({ record }) =>
-    sendChanges({ to, key, versionId, record, bucketOwner: bucket.account }, names),
-  );
+  return withoutRefusedRetention(parts, version, ({ record }) => {
+    // An empty retention would remove the one that the destination has.
+    const isLeftOut = record.retention !== version.record.retention;
+    const sent = names.filter((property) => property !== 'retention' || !isLeftOut);
+    return sendChanges({ to, key, versionId, record, bucketOwner: bucket.account }, sent);
+  });
 }
 
 /** S3 refuses a retention date in the past. Predastore accepts one for a replica; other stores get the version without it. */
@@ -199,8 +227,10 @@ async function skip(parts: CopyParts, version: AddressedVersion, copy: CopyRecor
   return SKIPPED;
 }
 
-async function recordCopy(parts: CopyParts, version: AddressedVersion, copy: CopyRecord): Promise<void> {
-  const { bucket, key, record, rule } = version;
+async function recordCopy(parts: CopyParts, version: AddressedVersion, result: CopyRecord): Promise<void> {
+  const { bucket, key, record, rule, isRefill } = version;
+  const isUnfinished = result.state === 'FAILED' || result.state === 'PENDING';
+  const copy: CopyRecord = isRefill === true && isUnfinished ? { ...result, refill: 'true' } : result;
   const rules = replicationRules(bucket, key, record);
   const sent = JSON.stringify(record.revised);
   await revise(parts, version, {

@@ -15,7 +15,7 @@ export const NOT_VERSIONED: SiteRefusal = { kind: 'refused', status: 409, reason
 export interface Destination {
   /** `earlier-predastore`: a release that does not identify its buckets. `other`: a store that orders versions by arrival. */
   readonly store: 'predastore' | 'earlier-predastore' | 'other';
-  /** Absent unless the store is `predastore` and the site's key may ask. */
+  /** Absent unless the store is `predastore` and has answered. */
   readonly identity?: { readonly id: string; readonly createdMs: number };
   /** Why nothing may be sent to the bucket. */
   readonly refusal?: SiteRefusal;
@@ -72,8 +72,8 @@ function destinationIn(answer: SiteAnswer): Destination {
   const { [BUCKET_ID_HEADER]: id, [BUCKET_CREATED_HEADER]: created, server } = answer.headers ?? {};
   const isIdentified = typeof id === 'string' && typeof created === 'string';
   if (!isIdentified && server !== 'Predastore') return { store: 'other' };
-  if (answer.kind === 'refused')
-    return { store: 'predastore', ...(answer.status === 404 && { refusal: answer }) };
+  // It may be an earlier release without versioning, which would store a replica over a client's object.
+  if (answer.kind === 'refused') return { store: 'predastore', refusal: answer };
   const refusal = answer.text.includes('<Status>Enabled</Status>') ? {} : { refusal: NOT_VERSIONED };
   return isIdentified
     ? { store: 'predastore', identity: { id, createdMs: Date.parse(created) }, ...refusal }

@@ -28,7 +28,8 @@ export async function sendChanges(
 ): Promise<SiteRefusal | undefined> {
   for (const name of names) {
     const change = changeOf(version, name);
-    const answer = await send(version, change, version.record.revised?.[name]);
+    // An original ACL gets the time of the version, so that it cannot replace a later one.
+    const answer = await send(version, change, version.record.revised?.[name] ?? version.record.modified);
     // A bucket with BucketOwnerEnforced has no ACLs. AWS also replicates to it without them.
     const hasNoAcls = answer.kind === 'refused' && answer.reason === 'AccessControlListNotSupported';
     if (answer.kind === 'refused' && !hasNoAcls) return answer;
@@ -39,7 +40,7 @@ export async function sendChanges(
 function send(
   { to, key, versionId }: ChangedVersion,
   { method, query, headers: more, text }: Change,
-  changedAt: string | undefined,
+  changedAt: string,
 ): Promise<SiteAnswer> {
   const bytes = Buffer.from(text ?? '');
   return to.send({
@@ -48,7 +49,7 @@ function send(
     query: { ...query, ...(versionId !== undefined && { versionId }) },
     headers: {
       ...more,
-      ...(changedAt !== undefined && { 'x-predastore-replica-modified': changedAt }),
+      'x-predastore-replica-modified': changedAt,
       ...(text !== undefined && { 'content-md5': createHash('md5').update(bytes).digest('base64') }),
     },
     body: { lengthBytes: bytes.length, bytes: once(bytes) },

@@ -36,6 +36,9 @@ export class OtherStore {
     switch (operationOf(method, query)) {
       case 'GetBucketVersioning':
         return done({}, this.#hasVersions ? '<Status>Enabled</Status>' : '');
+      case 'PutObjectTagging':
+      case 'PutObjectRetention':
+        return done();
       case 'HeadObject':
         return this.#head(key, query.versionId);
       case 'PutObject':

@@ -5,7 +5,10 @@ import { destinationOf } from '../../../src/contracts/replica.ts';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { collect } from '../../../src/core/body.ts';
 import { declaredHandler } from '../../../src/gateway/declared-operation.ts';
+import { aclWriter } from '../../../src/gateway/operations/acl.ts';
 import { parseXml } from '../../../src/gateway/xml-parser.ts';
+import { versionName } from '../../../src/metadata/subjects.ts';
+import { withRetry } from '../../../src/objects/copy-state.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { Destinations } from '../../../src/replication/destination.ts';
 import { OpenUploads } from '../../../src/replication/open-uploads.ts';
@@ -35,6 +38,8 @@ export function ruleTo(site, more = {}) {
 }
 
 export class Site {
+  /** Whether a verification also sends replicas to their origin. */
+  isRefill = false;
   #clock;
   #random;
   #bench;
@@ -105,6 +110,20 @@ export class Site {
     }));
   }
 
+  /** Changes the stored properties of every version, with no regard to replication. */
+  async rewrite(change) {
+    const { bucket } = this;
+    for (const { key, record } of await this.versions()) {
+      const version = { bucket, key, versionId: versionName(record) };
+      await this.#bench.objects.revise({ ...version, change, requestId: this.#bench.requestId() });
+    }
+  }
+
+  /** As `predastore replication retry`. */
+  retry() {
+    return this.rewrite((properties) => withRetry(properties, this.bucket.settings.replication.Rules));
+  }
+
   /** Starts replication as on a node that takes over. `destinations`: for each site's name, what sends it a request. */
   start(destinations) {
     this.#running = new AbortController();
@@ -127,7 +146,7 @@ export class Site {
         sites: sitesWith(name),
         reader: new VersionReader(metadata.versions),
         pendingOnly: () => ({}),
-        isRefill: () => false,
+        isRefill: () => this.isRefill,
         objects,
         metadata,
         site: { config: { name }, bucket: () => ({ siteName: name, send }) },
@@ -190,10 +209,10 @@ export class Site {
       Object.assign(extra, reply.headers);
       return reply;
     };
-    const xml = async (_name, root) => parseXml(text, root);
+    const xml = async (_name, root) => (text === '' ? undefined : parseXml(text, root));
     try {
       const request = { bucket: Bucket, key, headers, query: new Map(Object.entries(query)), call, xml };
-      const reply = await declaredHandler(name)(request);
+      const reply = await (name === 'PutObjectAcl' ? aclWriter : declaredHandler)(name)(request);
       return { kind: 'done', headers: lowerCased({ ...extra, ...reply.headers }), text: reply.xml ?? '' };
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
@@ -206,6 +225,8 @@ export class Site {
 const OPERATIONS = {
   'GET versioning': 'GetBucketVersioning',
   'PUT tagging': 'PutObjectTagging',
+  'PUT acl': 'PutObjectAcl',
+  'PUT legal-hold': 'PutObjectLegalHold',
   'PUT retention': 'PutObjectRetention',
   'POST uploads': 'CreateMultipartUpload',
   'PUT partNumber': 'UploadPart',

@@ -3,10 +3,12 @@
 // SITE_HISTORIES sets the number of histories, and FAULTS_SEED repeats one.
 
 import { afterEach, describe, expect, test } from '@jest/globals';
+import { cannedAcl } from '../../../src/auth/acl.ts';
 import { bodyOf } from '../../../src/core/body.ts';
+import { PredastoreError } from '../../../src/core/errors.ts';
 import { versionName } from '../../../src/metadata/subjects.ts';
 import { checkHistory } from './history.ts';
-import { ENABLED, ruleTo } from './site.ts';
+import { ENABLED, operationOf, ruleTo } from './site.ts';
 import { EXISTING, World } from './world.ts';
 
 const MINUTE_MS = 60_000;
@@ -242,3 +244,163 @@ test.each(['put', 'putInParts'])(
     await expect(B[write]('k', 'text', lock)).rejects.toMatchObject({ code: 'InvalidArgument' });
   },
 );
+
+describe('nothing is recorded as replicated that the destination lacks', () => {
+  const LOCKED = { bucket: { ObjectLockEnabledForBucket: true } };
+  const DENIED = { kind: 'refused', status: 403, reason: 'AccessDenied', headers: { server: 'Predastore' } };
+  const hold = (site) => site.ask('PutObjectLegalHold', { Key: 'k', LegalHold: { Status: 'ON' } });
+  const holdsAt = async (site) => (await records(site)).map(({ legalHold }) => legalHold);
+
+  async function reliableSites(routes, options = LOCKED) {
+    const sites = await sitesOf(routes, options);
+    for (const link of world.links.values()) link.lossRate = 0;
+    return sites;
+  }
+
+  /** `instead` answers the requests for `operation`, unless it returns undefined. The result undoes this. */
+  function intercept(store, operation, instead) {
+    const answer = store.answer.bind(store);
+    store.answer = async (request) =>
+      (operationOf(request.method, request.query) === operation ? await instead() : undefined) ??
+      answer(request);
+    return () => (store.answer = answer);
+  }
+
+  function failOnce(store, operation) {
+    const undo = intercept(store, operation, () => {
+      undo();
+      throw new PredastoreError('peer-unreachable', 'the link is down');
+    });
+  }
+
+  test('a hold that is set during the transfer of an object older than the rule', async () => {
+    const { A, B } = await reliableSites(['AB']);
+    await put(A, 'text');
+    await world.replicate();
+    world.afterWrite = () => hold(A);
+    await world.settle();
+    expect(await holdsAt(B)).toEqual(['ON']);
+  });
+
+  test('a hold on such an object while a second destination is down', async () => {
+    const { A, B, C } = await reliableSites(['AB', 'AC']);
+    await put(A, 'text');
+    await world.replicate();
+    world.links.get('AC').isUp = false;
+    await A.scan();
+    await world.clock.advance(MINUTE_MS);
+    await hold(A);
+    world.links.get('AC').isUp = true;
+    await world.settle();
+    expect([await holdsAt(B), await holdsAt(C)]).toEqual([['ON'], ['ON']]);
+  });
+
+  test.each([
+    ['a version', 'A', 'B', (same) => same],
+    ['a version of an earlier release', 'A', 'B', ({ copies: _copies, ...unnamed }) => unnamed],
+    ['a replica', 'B', 'A', (same) => same],
+  ])('a hold on %s while the rule is disabled', async (_name, from, to, stored) => {
+    const sites = await reliableSites(['AB', 'BA']);
+    await world.replicate(MODIFICATIONS);
+    await put(sites.A, 'text');
+    await world.settle();
+    await sites.A.rewrite(stored);
+    await sites[from].setRules([ruleTo(to, { ...MODIFICATIONS, Status: 'Disabled' })]);
+    await hold(sites[from]);
+    await world.replicate(MODIFICATIONS);
+    await world.settle();
+    expect(await holdsAt(sites[to])).toEqual(['ON']);
+  });
+
+  test('a refused change of a replica, after a retry', async () => {
+    const { A, B } = await reliableSites(['AB', 'BA']);
+    await world.replicate(MODIFICATIONS);
+    await put(A, 'text');
+    await world.settle();
+    const undo = intercept(A, 'PutObjectLegalHold', () => DENIED);
+    await hold(B);
+    await world.settle();
+    undo();
+    await B.retry();
+    await world.settle();
+    expect(await holdsAt(A)).toEqual(['ON']);
+  });
+
+  test('the ACL of a forwarded replica, if the link fails after the bytes', async () => {
+    const { A, B, C } = await reliableSites(['AB', 'BC'], { bucket: { ObjectOwnership: 'ObjectWriter' } });
+    await C.ask('DeletePublicAccessBlock');
+    await world.replicate({});
+    await put(A, 'text');
+    await world.settle();
+    const acl = cannedAcl('public-read', B.bucket.account, B.bucket.account);
+    await B.rewrite((properties) => ({ ...properties, acl }));
+    failOnce(C, 'PutObjectAcl');
+    await world.replicate();
+    await world.settle();
+    expect(await records(C)).toMatchObject([{ acl }]);
+  });
+
+  test.each(['retry', 'verify'])('a refused refill, after %s', async (action) => {
+    const { A, B } = await reliableSites(['AB', 'BA']);
+    await world.replicate({});
+    const { VersionId } = await put(A, 'text');
+    await world.settle();
+    await A.ask('DeleteObject', { Key: 'k', VersionId });
+    world.refusing.add('BA');
+    B.isRefill = true;
+    await world.settle({ verify: true });
+    world.refusing.clear();
+    B.isRefill = false;
+    if (action === 'retry') await B.retry();
+    await world.settle({ verify: action === 'verify' });
+    expect([await records(A), await copiesAt(B)]).toEqual([
+      [expect.objectContaining({ versionId: VersionId })],
+      [{ state: 'COMPLETED' }],
+    ]);
+  });
+
+  test('a hold that a restored destination has lost, after verify', async () => {
+    const { A, B } = await reliableSites(['AB']);
+    await world.replicate();
+    await put(A, 'text');
+    await world.settle();
+    const undo = intercept(B, 'PutObjectLegalHold', () => ({ kind: 'done', headers: {}, text: '' }));
+    await hold(A);
+    await world.settle();
+    undo();
+    await world.settle({ verify: true });
+    expect(await holdsAt(B)).toEqual(['ON']);
+  });
+
+  test('a Predastore that does not tell whether it has versioning gets nothing', async () => {
+    const { A, B } = await reliableSites(['AB']);
+    await world.replicate();
+    intercept(B, 'GetBucketVersioning', () => DENIED);
+    await put(A, 'text');
+    await world.settle();
+    expect([world.writes, await copiesAt(A)]).toEqual([[], [{ state: 'FAILED', reason: 'AccessDenied' }]]);
+  });
+
+  test('another store gets the bytes once if the link fails before the tags', async () => {
+    const { A } = await reliableSites(['Ax']);
+    await world.replicate();
+    await put(A, 'text');
+    await tag(A, 'k', 'later');
+    failOnce(world.other, 'PutObjectTagging');
+    await world.settle();
+    expect([textsAtOther(), await copiesAt(A)]).toMatchObject([['text'], [{ state: 'COMPLETED' }]]);
+  });
+
+  test('another store keeps its retention if a changed one has expired', async () => {
+    const { A } = await reliableSites(['Ax']);
+    await world.replicate();
+    await put(A, 'text');
+    await world.settle();
+    const RetainUntilDate = new Date(world.clock.nowMs() + MINUTE_MS).toISOString();
+    await A.ask('PutObjectRetention', { Key: 'k', Retention: { Mode: 'GOVERNANCE', RetainUntilDate } });
+    await world.clock.advance(2 * MINUTE_MS);
+    intercept(world.other, 'PutObjectRetention', () => DENIED);
+    await world.settle();
+    expect(await copiesAt(A)).toMatchObject([{ state: 'COMPLETED' }]);
+  });
+});
