@@ -173,6 +173,7 @@ class MovedBytes {
       add: (amount) => {
         if (name === 'predastore_compaction_moved_bytes_total') this.bytes += amount;
       },
+      clear: () => {},
     }),
   };
 }

@@ -78,6 +78,8 @@ export interface SiteConfig {
   readonly caFile?: string;
   /** The same as PEM text, for a site that was added at run time. */
   readonly ca?: string;
+  /** Tells a site that was added at run time from an earlier one of the same name. */
+  readonly id?: string;
   /** The accounts that may use it, or `*`; absent: the metadata says (replication/sites/site-access.ts). */
   readonly accounts?: readonly string[];
   /** Patterns for the source buckets that may use it; absent: the metadata says, by default all. */

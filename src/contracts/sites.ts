@@ -17,7 +17,15 @@ const connection = fields(
     /** Encrypted with `SecretCipher` under the name of the site. */
     secret: text,
   },
-  { region: text, ca: text, quic_port: count, rate_mib: count, full_speed: text },
+  {
+    region: text,
+    ca: text,
+    quic_port: count,
+    rate_mib: count,
+    full_speed: text,
+    /** Not a setting: it is chosen at random when the site is added. */
+    id: text,
+  },
 );
 export type SiteConnection = TypeOf<typeof connection>;
 

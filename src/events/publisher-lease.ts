@@ -80,6 +80,12 @@ export class PublisherLease {
     return undefined;
   }
 
+  /** The position that the holder, whichever node that is, wrote last. */
+  async position(): Promise<EventPosition> {
+    const { values, key = PUBLISHER } = this.#parts;
+    return recordIn((await values.read(key))?.payload);
+  }
+
   #wasOurs(holder: string): boolean {
     const { holder: own } = this.#parts;
     return holder !== own && nodeOf(holder) === nodeOf(own);

@@ -5,6 +5,8 @@ export type Labels = Readonly<Record<string, string>>;
 
 export interface CounterMetric {
   add(amount: number, labels?: Labels): void;
+  /** Removes all series. */
+  clear(): void;
 }
 
 export interface GaugeMetric {
@@ -41,7 +43,7 @@ export const LATENCY_BUCKETS_S = [
 
 /** Measures nothing; for tests and tools. */
 export const noMetrics: Metrics = {
-  counter: () => ({ add: () => {} }),
+  counter: () => ({ add: () => {}, clear: () => {} }),
   gauge: () => ({ set: () => {}, clear: () => {} }),
   histogram: () => ({ observe: () => {} }),
   render: () => Promise.resolve(''),

@@ -23,7 +23,7 @@ class PrometheusMetrics implements Metrics {
       labelNames: [...labelNames],
       registers: [this.#registryFor(labelNames)],
     });
-    return { add: (amount, labels = {}) => metric.inc(labels, amount) };
+    return { add: (amount, labels = {}) => metric.inc(labels, amount), clear: () => metric.reset() };
   }
 
   gauge(name: string, help: string, labelNames: readonly string[] = []): GaugeMetric {

@@ -14,7 +14,8 @@ import type { Clock } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';
 import type { Logger } from '../platform/log.ts';
 import type { ChangeFeed, ChangeListener } from './change-feed.ts';
-import type { Controls, ControlState } from './controls.ts';
+import type { Controls, Verification } from './controls.ts';
+import { DestinationWatch, type DestinationWatchParts } from './destination-watch.ts';
 import type { RemoteSite } from './remote-site.ts';
 import type { ScheduledVersion } from './retry-schedule.ts';
 import type { SiteReplicator, SiteReplicatorParts } from './site-replicator.ts';
@@ -33,7 +34,8 @@ export interface LeaderTermParts {
   readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
   readonly reader: VersionReader;
   readonly sites: Pick<ReplicationSites, 'refresh' | 'route'>;
-  readonly controls: Pick<Controls, 'read'>;
+  readonly controls: Pick<Controls, 'read' | 'verify'>;
+  readonly values: DestinationWatchParts['values'];
   readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ChangeFeed>;
   readonly newSiteReplicator: (access: TermAccess, signal: AbortSignal) => SiteReplicator;
   readonly clock: Clock;
@@ -49,6 +51,7 @@ interface RunningSite {
 export class LeaderTerm {
   readonly inventory: Inventory;
   readonly #parts: LeaderTermParts;
+  readonly #destinations: DestinationWatch;
   readonly #ending = new AbortController();
   readonly #refreshes = new Limiter(1, Infinity);
   readonly #tasks = new Set<Promise<void>>();
@@ -63,7 +66,7 @@ export class LeaderTerm {
   #isPaused = false;
   #verifyRequest: number;
   #verifiedRequest: number;
-  #refill: ControlState['refill'];
+  #verifications: readonly Verification[] = [];
   #fullScanDueMs: number;
 
   /** `verifiedRequest` is the last request for a verification that any leader has completed. */
@@ -73,6 +76,7 @@ export class LeaderTerm {
     this.#verifiedRequest = verifiedRequest;
     this.#fullScanDueMs = parts.clock.monotonicMs() + FULL_SCAN_INTERVAL_MS;
     this.inventory = new Inventory(parts);
+    this.#destinations = new DestinationWatch(parts);
   }
 
   /** Fires when the term cannot go on. */
@@ -143,19 +147,27 @@ export class LeaderTerm {
   async #refresh(): Promise<void> {
     const { controls, sites, buckets, clock } = this.#parts;
     // In this order, a verification covers every rule and site that was added before it was requested.
-    const { isPaused, verifyRequest, refill } = await controls.read();
+    const { isPaused, verifyRequest, verifications } = await controls.read();
     const all = await buckets.list();
     const current = await sites.refresh();
+    if (
+      await this.#destinations.check(
+        current,
+        all.map(({ record }) => record),
+      )
+    )
+      return this.#refresh();
     const replicated = all.filter(({ record }) => record.settings?.replication !== undefined);
     if (replicated.length > 0 && !this.signal.aborted) this.#feed ??= await this.#openFeed();
     if (this.signal.aborted) return;
-    const isNewRequest = verifyRequest !== this.#verifyRequest;
+    const lastRequest = this.#verifyRequest;
     this.#isPaused = isPaused;
     this.#verifyRequest = verifyRequest;
-    this.#refill = refill;
     this.#updateBuckets(replicated);
     this.#hasBuckets = true;
-    if (isNewRequest) this.#scanAll(true);
+    // Only now, so that a changed bucket is not verified twice for a new request.
+    this.#verifications = verifications;
+    if (verifyRequest !== lastRequest) this.#startVerifications(lastRequest);
     this.#updateSites(isPaused ? [] : current);
     if (clock.monotonicMs() >= this.#fullScanDueMs) this.#fullScan();
     const isIdle = current.every(({ config }) => this.#activeSite(config.name)?.isVerifying === false);
@@ -167,7 +179,7 @@ export class LeaderTerm {
       apply: (messages) => this.#apply(messages),
       missed: () => {
         for (const { record } of this.#buckets.values()) this.inventory.reset(record);
-        this.#scanAll(false);
+        this.#scanAll();
       },
     };
     const feed = await this.#parts.openFeed(listener, this.signal);
@@ -193,10 +205,9 @@ export class LeaderTerm {
     for (const [id, { record, fingerprint }] of this.#buckets) {
       if (before.get(id)?.fingerprint === fingerprint) continue;
       this.inventory.reset(record);
-      for (const replicator of this.#active()) {
-        replicator.retryNow(id);
-        replicator.scan(record, this.isVerifying);
-      }
+      this.retryNow(id);
+      for (const site of this.#running.keys())
+        this.#activeSite(site)?.scan(record, this.#unfinished(site, record).length > 0);
     }
   }
 
@@ -213,12 +224,13 @@ export class LeaderTerm {
     const access: TermAccess = {
       site,
       bucketOf: (id) => this.#buckets.get(id)?.record,
-      isRefill: (bucket) => this.#isRefill(name, bucket),
+      isRefill: (bucket) => this.#unfinished(name, bucket).some(({ refill }) => refill === true),
       pendingOnly: (id) => this.inventory.only(id, (counts) => (counts.get(name)?.pendingVersions ?? 0) > 0),
     };
     const replicator = this.#parts.newSiteReplicator(access, stopping.signal);
     this.#running.set(name, { site, replicator, stopping });
-    for (const { record } of this.#buckets.values()) replicator.scan(record, this.isVerifying);
+    for (const { record } of this.#buckets.values())
+      replicator.scan(record, this.#unfinished(name, record).length > 0);
     // If it fails, the next refresh starts another one.
     this.#track(
       replicator.run().finally(() => {
@@ -228,21 +240,30 @@ export class LeaderTerm {
     );
   }
 
-  #isRefill(site: string, { name }: BucketRecord): boolean {
-    const refill = this.#refill;
-    if (refill === undefined || refill.request <= this.#verifiedRequest) return false;
-    return refill.site === site && (refill.bucket ?? name) === name;
+  /** The requests that cover the bucket at the site. */
+  #unfinished(site: string, { name }: BucketRecord): readonly Verification[] {
+    return this.#verifications.filter(
+      (it) =>
+        it.request > this.#verifiedRequest && (it.site ?? site) === site && (it.bucket ?? name) === name,
+    );
   }
 
-  #scanAll(verify: boolean): void {
+  #startVerifications(afterRequest: number): void {
+    for (const site of this.#running.keys())
+      for (const { record } of this.#buckets.values())
+        if (this.#unfinished(site, record).some(({ request }) => request > afterRequest))
+          this.#activeSite(site)?.scan(record, true);
+  }
+
+  #scanAll(): void {
     for (const replicator of this.#active())
-      for (const { record } of this.#buckets.values()) replicator.scan(record, verify);
+      for (const { record } of this.#buckets.values()) replicator.scan(record, false);
   }
 
   #fullScan(): void {
     this.#fullScanDueMs = this.#parts.clock.monotonicMs() + FULL_SCAN_INTERVAL_MS;
     this.inventory.recheck();
-    this.#scanAll(false);
+    this.#scanAll();
   }
 
   async #apply(messages: readonly TailMessage[]): Promise<void> {

@@ -42,7 +42,15 @@ export function memoryValues() {
 export class ReplicationBench {
   clock = new ManualClock();
   values = memoryValues();
-  controls = new Controls(this.values, this.clock);
+  #position = { sequence: 0 };
+  #lease = {
+    take: async () => this.#position,
+    position: async () => this.#position,
+    hold: async (position) => Boolean((this.#position = position)),
+  };
+  controls = new Controls(this.values, this.clock, this.#lease);
+  /** Replace it to reconfigure the site. */
+  site = { name: 'far', endpoint: 'https://far.invalid' };
   /** `bucket/key` of every object that the destination stored, in order. */
   received = [];
   /** May throw, or return an answer (by default a refusal), in place of the destination. */
@@ -113,8 +121,8 @@ export class ReplicationBench {
     };
     const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
     const replicator = new Replicator({
-      ...{ ...common, controls, report },
-      lease: { take: async () => ({ sequence: 0 }), hold: async () => true },
+      ...{ ...common, controls, report, values },
+      lease: this.#lease,
       openFeed: async (listener, signal) => this.#feed(listener, signal),
       newSiteReplicator: (access, signal) => {
         const uploads = new OpenUploads({ values, prefix: 'upload', places: 1, abort: async () => {} });
@@ -183,9 +191,9 @@ export class ReplicationBench {
       return { kind: 'done', headers: { 'x-amz-version-id': `v${this.received.length}` }, text: '' };
     };
     const bucket = (name) => ({ siteName: 'far', send: (request) => send(name, request) });
-    const sites = [{ config: { name: 'far' }, bucket }];
+    let sites = [];
     return {
-      refresh: async () => sites,
+      refresh: async () => (sites = sites[0]?.config === this.site ? sites : [{ config: this.site, bucket }]),
       route: ({ name }) =>
         this.forbidden.has(name)
           ? { kind: 'refused', siteName: 'far', reason: 'not for this account' }

@@ -35,15 +35,14 @@ export function statusLines(status: Status): readonly string[] {
 }
 
 function headOf(status: Status): readonly string[] {
-  const { state, exact, verifying, waiting_keys: waiting, excluded } = status;
+  const { state, exact, verifying, waiting_keys: waiting } = status;
   if (state === 'elsewhere')
     return [
       'no node replicates (a failover takes up to 30 s)',
       'newer writes are not counted',
       ...countsOf(status),
     ];
-  // Versions without access to their site are sent as soon as access is granted, so they wait too.
-  const isIdle = waiting === 0 && excluded?.['no-access'] === undefined && (exact ?? state !== 'paused');
+  const isIdle = waiting === 0 && !needsOperator(status) && (exact ?? state !== 'paused');
   return [
     state,
     ...(isIdle ? ['nothing waits'] : []),
@@ -51,6 +50,11 @@ function headOf(status: Status): readonly string[] {
     ...(exact === false ? ['still counting'] : []),
     ...countsOf(status),
   ];
+}
+
+/** These versions are sent after a retry, or once access is granted. Scripts take "nothing waits" to mean complete. */
+function needsOperator({ failed_versions: failed = 0, excluded }: Status): boolean {
+  return failed > 0 || excluded?.['no-access'] !== undefined;
 }
 
 function countsOf(counts: Counts): readonly string[] {

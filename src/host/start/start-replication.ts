@@ -53,13 +53,15 @@ export function startReplication(plan: ReplicationPlan, runtime: Runtime): Repli
   const newRequestId = (): string => random.bytes(8).toString('hex').toUpperCase();
   const reader = new VersionReader(metadata.versions);
   const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, log };
-  const controls = new Controls(values, clock);
+  const lease = new PublisherLease({ values, clock, holder, key: LEASE_KEY });
+  const controls = new Controls(values, clock, lease);
   const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
   const replicator = new Replicator({
     ...common,
     controls,
     report,
-    lease: new PublisherLease({ values, clock, holder, key: LEASE_KEY }),
+    lease,
+    values,
     openFeed: (listener, signal) => openChangeFeed({ connection: bus.control, ...common }, listener, signal),
     newSiteReplicator: (access, signal) => {
       const { site } = access;

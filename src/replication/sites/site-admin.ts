@@ -34,13 +34,16 @@ export class SiteAdmin {
   }
 
   async add({ name, accounts, buckets, ...settings }: RequestOf<'AdminAddSite'>): Promise<SiteEntry> {
-    const { catalog, table, log } = this.#parts;
+    const { catalog, table, random, log } = this.#parts;
     await table.catchUp();
     if (catalog.get(name)?.file !== undefined)
       throw invalid(`The configuration file has a [[site]] named ${name}. Choose another name.`);
     if (table.list().length >= SITES_MAX)
       throw invalid(`A cluster stores at most ${SITES_MAX} sites. Remove one first.`);
-    const connection = this.#connection(name, undefined, settings);
+    const connection = {
+      ...this.#connection(name, undefined, settings),
+      id: random.bytes(8).toString('hex'),
+    };
     await table.change(name, (before) => {
       if (before?.connection !== undefined)
         throw invalid(`Site ${name} exists. Change it with \`predastore site set\`.`);

@@ -66,14 +66,14 @@ export class SiteCatalog {
 
   /** Checks the settings of a stored site as those of a `[[site]]` are checked. A string says what is wrong. */
   configOf(name: string, connection: SiteConnection): SiteConfig | string {
-    const { endpoint, access_key_id, region, quic_port, rate_mib, full_speed, ca } = connection;
+    const { endpoint, access_key_id, region, quic_port, rate_mib, full_speed, ca, id } = connection;
     const secret = this.#parts.cipher.decrypt(name, connection.secret);
     if (secret === undefined)
       return `The secret of site ${name} cannot be decrypted with the key of this cluster. Set it again with \`predastore site set\`.`;
     const settings = { name, endpoint, access_key_id, region, quic_port, rate_mib, full_speed };
     try {
       const config = parseSiteSettings({ ...settings, secret_access_key: secret }, this.#parts.region);
-      return ca === undefined ? config : { ...config, ca };
+      return { ...config, ...(ca !== undefined && { ca }), ...(id !== undefined && { id }) };
     } catch (error) {
       if (!isPredastoreError(error)) throw error;
       return error.message;

@@ -7,6 +7,7 @@ import { EXCLUSION_NAMES, noCounts, type Counts, type SiteCounts } from './count
 
 const MS_PER_SECOND = 1000;
 const SITE = ['site'];
+const BACKLOG_GAUGES = ['keys', 'bytes', 'oldest'] as const;
 
 export interface Measurement {
   readonly state: 'copying' | 'paused' | 'elsewhere';
@@ -27,11 +28,18 @@ export class ReplicationMetrics {
       bytes: metrics.counter('predastore_replication_copied_bytes_total', 'Bytes replicated', SITE),
       refused: metrics.counter('predastore_replication_refused_total', 'Versions that a site refused', SITE),
     };
+    // Until there is a site, these series have no label, as in earlier releases.
+    for (const counter of Object.values(this.#counters)) counter.add(0);
+    for (const name of BACKLOG_GAUGES) this.#gauges[name].set(0);
   }
 
   /** Creates the series of a site, so that `increase()` sees the first increment. */
   addSite(site: string): void {
     if (this.#sites.has(site)) return;
+    if (this.#sites.size === 0) {
+      for (const counter of Object.values(this.#counters)) counter.clear();
+      for (const name of BACKLOG_GAUGES) this.#gauges[name].clear();
+    }
     this.#sites.add(site);
     for (const counter of Object.values(this.#counters)) counter.add(0, { site });
     this.#setSite(site, noCounts(), 0);

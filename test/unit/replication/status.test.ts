@@ -8,9 +8,11 @@ import { bodyOf } from '../../../src/core/body.ts';
 import { PredastoreError } from '../../../src/core/errors.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
+import { createMetrics } from '../../../src/platform/prometheus.ts';
 import { Backlog } from '../../../src/replication/backlog.ts';
 import { SiteResponseError } from '../../../src/replication/copy-failure.ts';
 import { Inventory } from '../../../src/replication/status/inventory.ts';
+import { ReplicationMetrics } from '../../../src/replication/status/replication-metrics.ts';
 import { SavedCounts } from '../../../src/replication/status/saved-counts.ts';
 import { EXCLUSIONS } from '../../../src/replication/status/version-state.ts';
 import { VersionReader } from '../../../src/replication/version-reader.ts';
@@ -144,6 +146,7 @@ describe('with a replicating node', () => {
     const status = await bench.status();
     expect(status).toMatchObject({ failed_versions: 61, pending_versions: 0, refused: 0 });
     expect([isCaughtUp(status), validateReply('AdminReplication', status)]).toEqual([false, undefined]);
+    expect(statusLines(status)[0]).toMatch(/^copying {2}61 versions failed/);
     const listed = [];
     for (let page = { next: '' }; listed.length === 0 || page.next !== ''; listed.push(...page.versions))
       page = await bench.list({ state: 'failed', limit: 7, after: page.next });
@@ -234,6 +237,44 @@ describe('with a replicating node', () => {
     expect(bench.received).not.toContain('good/second');
   });
 
+  test('a refill does not cancel an unfinished one, and only unfinished ones count against the limit', async () => {
+    const refill = (bucket) => bench.controls.request({ action: 'verify', refill: { site: 'far', bucket } });
+    for (const name of ['bad', 'good']) await bench.put(name, 'key', { replication: 'REPLICA' });
+    for (const bucket of ['bad', 'good', ...range(18).map((n) => `${n}`.padEnd(63, 'x'))])
+      await refill(bucket);
+    await expect(refill('more')).rejects.toMatchObject({ code: 'InvalidRequest' });
+    await bench.start();
+    await bench.clock.advance(10_000);
+    expect(bench.received.toSorted()).toEqual(['bad/key', 'good/key']);
+    await refill('more');
+    expect(bench.values.stored.get('replication-scopes').payload.toString()).toBe(
+      '{"v":1,"scopes":[{"site":"far","bucket":"more","refill":true}]}',
+    );
+  });
+
+  test.each([
+    ['gets another endpoint', { endpoint: 'https://new.invalid' }, ['good/key']],
+    ['is added again', { id: 'new' }, ['good/key']],
+    ['only gets another key', { accessKeyId: 'new' }, []],
+  ])('a site that %s is verified if it may be empty', async (_name, change, received) => {
+    await bench.put('good', 'key', { replication: 'COMPLETED' });
+    await bench.start();
+    await bench.stop();
+    bench.site = { ...bench.site, ...change };
+    await bench.start();
+    await bench.clock.advance(10_000);
+    expect([bench.received, isCaughtUp(await bench.status())]).toEqual([received, true]);
+  });
+
+  test('a rule with another destination has its bucket verified, and no other', async () => {
+    for (const name of ['bad', 'good']) await bench.put(name, 'key', { replication: 'COMPLETED' });
+    await bench.start();
+    bench.addBucket('good', { Destination: { Bucket: 'arn:aws:s3:::new' } });
+    expect(isCaughtUp(await bench.status())).toBe(false);
+    await bench.clock.advance(10_000);
+    expect([bench.received, isCaughtUp(await bench.status())]).toEqual([['good/key'], true]);
+  });
+
   test('what a rule leaves out is counted by cause, and goes when the cause is removed', async () => {
     bench.addBucket('tenant');
     bench.addBucket('off', { Status: 'Disabled' });
@@ -257,6 +298,16 @@ describe('with a replicating node', () => {
     await bench.clock.advance(5_000);
     expect(bench.received).toEqual(['tenant/key']);
   });
+});
+
+test('the series of earlier releases are 0 and have no label until there is a site', async () => {
+  const registry = createMetrics();
+  const metrics = new ReplicationMetrics(registry);
+  const unlabelled = async () =>
+    (await registry.render({ withTenants: true })).match(/^predastore_replication_\w+ 0$/gm);
+  expect(await unlabelled()).toHaveLength(6);
+  metrics.addSite('far');
+  expect(await unlabelled()).toBeNull();
 });
 
 test('a bucket that fills the backlog takes neither the room nor all workers of another', async () => {
