@@ -91,7 +91,7 @@ export async function runStoreCommand(
     return EXIT.ok;
   } catch (error) {
     if (!isS3Error(error)) throw withFileName(error);
-    report(output, error);
+    report(surroundings.output(output.json, false), error);
     return exitCodeOf(error);
   } finally {
     await store.close();

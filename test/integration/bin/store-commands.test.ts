@@ -51,11 +51,11 @@ interface Ran {
 async function run(spec: StoreCommandSpec, args: string[], extra: Record<string, string> = {}): Promise<Ran> {
   const out: Buffer[] = [];
   const told: string[] = [];
-  const output = (json: boolean): Output => ({
+  const output = (json: boolean, quiet: boolean): Output => ({
     json,
     isTerminal: false,
     write: async (bytes) => void out.push(Buffer.from(bytes)),
-    tell: (line) => void told.push(line),
+    tell: (line) => void (quiet || told.push(line)),
     draw: () => undefined,
   });
   const environment = { NATS_URL: nats.urls.join(','), PREDASTORE_ACCOUNT: ACCOUNT, ...extra };
@@ -165,6 +165,7 @@ describe('the commands on the store', () => {
     const missing = await run(stat, ['--json', 'photos/dog']);
     expect(JSON.parse(missing.told)).toMatchObject({ Code: 'NoSuchKey' });
     expect(missing.out).toBe('');
+    expect((await run(stat, ['-q', 'photos/dog'])).told).toContain('NoSuchKey');
   });
 
   test('end with a code that tells what happened', async () => {
