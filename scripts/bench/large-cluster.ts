@@ -77,7 +77,7 @@ const started: LocalCluster[] = [];
 async function start({ directory, network }: Site, syncs = true): Promise<LocalCluster> {
   const usual = (await readFile('config/3node.toml', 'utf8')).replaceAll('127.11.12', network);
   const hasty = usual.replace(
-    'sync_interval_always = true',
+    /^sync_interval_always = true/m,
     'sync_interval_always = false\nallow_unsafe_sync = true',
   );
   const file = join(directory, 'cluster.toml');
