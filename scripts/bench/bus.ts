@@ -12,14 +12,14 @@ import { fileURLToPath } from 'node:url';
 
 import { Admission } from '../../src/admission/admission.ts';
 import { budgetBytesFor } from '../../src/admission/memory-budget.ts';
-import { loopUtilizationMeter, memoryLimitBytes } from '../../src/platform/process-reading.ts';
+import { loopUtilizationMeter, memoryLimitBytes } from '../../src/platform/process-usage.ts';
 import { connectBus, type Bus } from '../../src/bus/connection.ts';
-import { LocalBodies } from '../../src/bus/local-bodies.ts';
-import type { OperationHandler } from '../../src/bus/operation.ts';
-import { serveOperations } from '../../src/bus/operation-server.ts';
-import type { TicketRegistry } from '../../src/bus/ticket-registry.ts';
+import { LocalBodies } from '../../src/bus/body/local-bodies.ts';
+import type { OperationHandler } from '../../src/bus/rpc/operation.ts';
+import { serveOperations } from '../../src/bus/rpc/operation-server.ts';
+import type { TicketRegistry } from '../../src/bus/body/ticket-registry.ts';
 import { createClient, type Client } from '../../src/client/client.ts';
-import { QuicWay } from '../../src/client/quic-way.ts';
+import { QuicBodyClient } from '../../src/client/quic-body-client.ts';
 import { operations, type OperationName } from '../../src/contracts/operations.ts';
 import { validateRequest } from '../../src/contracts/validators.ts';
 import { nodeId } from '../../src/core/ids.ts';
@@ -306,7 +306,7 @@ async function main(): Promise<void> {
         ['server', server.pid ?? 0],
         ['node', node.pid ?? 0],
       ]);
-      const quic = IS_QUIC ? await QuicWay.open(systemClock, silentLogger) : undefined;
+      const quic = IS_QUIC ? await QuicBodyClient.open(systemClock, silentLogger) : undefined;
       const client = createClient({ bus, ...(quic === undefined ? {} : { quic }) });
       await measure(client, watched, new OtherClient(calls));
       await quic?.close();

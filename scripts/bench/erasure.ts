@@ -8,8 +8,8 @@ import {
   createNativeKernel,
   createWasmKernel,
   type ErasureKernel,
-} from '../../src/shards/erasure-kernel.ts';
-import { createErasureCodeOn } from '../../src/shards/reed-solomon.ts';
+} from '../../src/shards/erasure/erasure-kernel.ts';
+import { createErasureCodeOn } from '../../src/shards/erasure/reed-solomon.ts';
 
 const GIB = 2 ** 30;
 const ROUNDS = 7;

@@ -10,7 +10,7 @@ import type { WriteId } from '../../src/core/ids.ts';
 import { CELL_BYTES } from '../../src/core/limits.ts';
 import { FRAGMENT_BYTES, WINDOW_FRAGMENTS } from '../../src/segments/format/extent.ts';
 import { FragmentRuns } from '../../src/segments/sealing/fragment-runs.ts';
-import { createErasureCode } from '../../src/shards/reed-solomon.ts';
+import { createErasureCode } from '../../src/shards/erasure/reed-solomon.ts';
 
 const MIB = 1024 * 1024;
 const ROUNDS = 40;

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterAccess } from '../../src/bin/commands/cluster-access.ts';
 import { ClusterWatcher } from '../../src/bin/commands/cluster-state.ts';
-import { StreamClient } from '../../src/bus/stream-client.ts';
+import { StreamClient } from '../../src/bus/jetstream/stream-client.ts';
 import { loadConfig } from '../../src/config/load-config.ts';
 import { present } from '../../src/core/assert.ts';
 import { composeWriteId, nodeId, type NodeId } from '../../src/core/ids.ts';

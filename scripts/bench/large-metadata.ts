@@ -34,7 +34,7 @@ import { VIEW_FILE } from '../../src/metadata/view/view-file.ts';
 import { systemClock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { noMetrics } from '../../src/platform/metrics.ts';
-import { memoryLimitBytes } from '../../src/platform/process-reading.ts';
+import { memoryLimitBytes } from '../../src/platform/process-usage.ts';
 import { systemRandom } from '../../src/platform/random.ts';
 import { keyOf, measure, record, report } from './metadata-bench.ts';
 

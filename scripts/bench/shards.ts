@@ -13,7 +13,7 @@ import { silentLogger } from '../../src/platform/log.ts';
 import { createMetrics } from '../../src/platform/prometheus.ts';
 import { systemRandom } from '../../src/platform/random.ts';
 import { openSegmentStore } from '../../src/segments/segment-store.ts';
-import { createShardClient } from '../../src/shards/node-shard-client.ts';
+import { createShardClient } from '../../src/shards/client/node-shard-client.ts';
 import type { ShardClient } from '../../src/shards/shard-client.ts';
 import { createShardServer } from '../../src/storage/shard-server.ts';
 import { createTransport } from '../../src/transport/create-transport.ts';

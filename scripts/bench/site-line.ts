@@ -17,7 +17,7 @@ import { nativeCore } from '../../src/native/addon.ts';
 import { systemClock as clock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { systemRandom as random } from '../../src/platform/random.ts';
-import { QuicHost } from '../../src/transport/http-over-quic.ts';
+import { HttpQuicServer } from '../../src/transport/quic/http-over-quic.ts';
 
 const MIB = 1024 * 1024;
 /** As large objects travel, and as many workers as send small ones. */
@@ -45,7 +45,7 @@ async function receive(): Promise<void> {
   const onSocket = (socket: unknown): boolean => plain.emit('connection', socket);
   if (nativeCore === null) throw new Error('QUIC needs the native core: npm run build:native');
   const common = { ...certificate, clock, logger: silentLogger, onSocket };
-  await QuicHost.open(nativeCore, { ...common, host: ip, port: Number(port) });
+  await HttpQuicServer.open(nativeCore, { ...common, host: ip, port: Number(port) });
   console.log('ready');
 }
 

@@ -15,16 +15,16 @@ import { join } from 'node:path';
 import { connectBus } from '../../src/bus/connection.ts';
 import type { BlobRecord, BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
 import { composeVersionId, composeWriteId, nodeId } from '../../src/core/ids.ts';
-import { CopyDirectory } from '../../src/maintenance/copy-directory.ts';
+import { BackupDirectory } from '../../src/maintenance/backup-directory.ts';
 import { BucketWalk } from '../../src/maintenance/lifecycle-bucket.ts';
 import type { MaintenanceContext } from '../../src/maintenance/maintenance-context.ts';
 import { MaintenanceState } from '../../src/maintenance/maintenance-state.ts';
 import { Orphans } from '../../src/maintenance/orphans.ts';
-import { Pace } from '../../src/maintenance/pace.ts';
+import { Throttle } from '../../src/maintenance/throttle.ts';
 import { startReclaimer } from '../../src/maintenance/reclaimer.ts';
 import { RepairSweep } from '../../src/maintenance/repair-sweep.ts';
 import { Scrub } from '../../src/maintenance/scrub.ts';
-import { ShardMender } from '../../src/maintenance/shard-mender.ts';
+import { ShardRepairer } from '../../src/maintenance/shard-repairer.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata } from '../../src/metadata/open-metadata.ts';
 import { decodeObject, encodeObject } from '../../src/metadata/records/record-codec.ts';
@@ -187,7 +187,7 @@ async function contextOf(
     objects: { self: nodeId(self) } as BlobContext,
     ring: { epoch: 1, members, order: () => ids },
     state: await MaintenanceState.open(join(directory, `maintenance-${self}.json`), logger),
-    pace: new Pace(clock, UNLIMITED),
+    pace: new Throttle(clock, UNLIMITED),
     clock,
     logger,
     metrics,
@@ -195,7 +195,7 @@ async function contextOf(
 }
 
 async function sweep(context: MaintenanceContext): Promise<void> {
-  const repair = new RepairSweep(context, new ShardMender(context, stopping), { stopping, workers: 4 });
+  const repair = new RepairSweep(context, new ShardRepairer(context, stopping), { stopping, workers: 4 });
   await repair.pass();
   if (repair.report.failed > 0) throw new Error(`${repair.report.failed} repairs failed`);
   await caughtUp(context.metadata);
@@ -203,7 +203,7 @@ async function sweep(context: MaintenanceContext): Promise<void> {
 
 function scrub(context: MaintenanceContext): Promise<void> {
   const limits = { periodMs: 1, bytesPerSecondMax: UNLIMITED };
-  return new Scrub(context, new ShardMender(context, stopping), { limits, stopping }).pass();
+  return new Scrub(context, new ShardRepairer(context, stopping), { limits, stopping }).pass();
 }
 
 function lifecycle({ metadata }: Bench): Promise<boolean> {
@@ -220,7 +220,7 @@ function lifecycle({ metadata }: Bench): Promise<boolean> {
       multipart: { listUploads: unexpected, abort: unexpected },
       current: () => ({ record: BUCKET, revision: 1 }),
       calendar: AWS_CALENDAR,
-      pace: new Pace(clock, UNLIMITED),
+      pace: new Throttle(clock, UNLIMITED),
       clock,
       stopping,
       requestId: () => 'bench',
@@ -235,7 +235,7 @@ function lifecycle({ metadata }: Bench): Promise<boolean> {
 async function backup({ metadata, directory }: Bench): Promise<void> {
   const snapshot = await metadata.snapshot();
   const work = { snapshot, node: nodeId(1), takenMs: clock.nowMs(), pace: () => Promise.resolve() };
-  await new CopyDirectory(join(directory, 'copies'), systemFiles).add(work).finally(() => snapshot.close());
+  await new BackupDirectory(join(directory, 'copies'), systemFiles).add(work).finally(() => snapshot.close());
 }
 
 async function reclaim({ metadata, store }: Bench): Promise<void> {

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../src/platform/clock.ts';
 import { createLogger } from '../../src/platform/json-logger.ts';
 import { createTransport } from '../../src/transport/create-transport.ts';
-import { createQuicTransport } from '../../src/transport/quic-transport.ts';
+import { createQuicTransport } from '../../src/transport/quic/quic-transport.ts';
 import { generateNodeKey } from '../../src/transport/node-key.ts';
 import type { Transport, TransportConnection, TransportStream } from '../../src/transport/transport.ts';
 

@@ -1,7 +1,7 @@
 // Records the calls that no gateway logs in buckets: those of NATS clients, and those of gateways that have no view
 // of the metadata and therefore do not know which buckets have logging enabled.
 
-import type { OperationCall, OperationHandler, OperationReply } from '../bus/operation.ts';
+import type { OperationCall, OperationHandler, OperationReply } from '../bus/rpc/operation.ts';
 import { operationNames, operations, type OperationName } from '../contracts/operations.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { parameterOf, type AccessRecord } from '../gateway/access-record.ts';

@@ -81,7 +81,7 @@ export function isPublicAcl(acl: AclRecord): boolean {
   return acl.grants.some(({ to }) => to === ALL_USERS || to === AUTHENTICATED_USERS);
 }
 
-export interface AclQuestion {
+export interface AclCheck {
   /** Absent: an anonymous caller. */
   readonly accountId: string | undefined;
   readonly permission: AclPermission;
@@ -89,7 +89,7 @@ export interface AclQuestion {
   readonly ignorePublic: boolean;
 }
 
-export function aclGrants(acl: AclRecord, { accountId, permission, ignorePublic }: AclQuestion): boolean {
+export function aclGrants(acl: AclRecord, { accountId, permission, ignorePublic }: AclCheck): boolean {
   return acl.grants.some(({ to, may }) => {
     if (may !== permission && may !== 'FULL_CONTROL') return false;
     if (to === ALL_USERS) return !ignorePublic;

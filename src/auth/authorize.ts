@@ -37,7 +37,7 @@ export interface StoredObject {
   readonly acl?: AclRecord | undefined;
 }
 
-export interface AccessQuestion {
+export interface AccessRequest {
   /** `s3:GetObject` and so on, as AWS names the permission. */
   readonly action: string;
   readonly caller: Caller;
@@ -86,7 +86,7 @@ const POLICY_ACTIONS: ReadonlySet<string> = new Set([
 ]);
 
 /** Decides; pure, so that both planes decide alike. */
-export function authorize(question: AccessQuestion): AccessVerdict {
+export function authorize(question: AccessRequest): AccessVerdict {
   const { bucket, access, caller, identity } = question;
   const owned = bucket !== undefined && 'account' in bucket ? bucket : undefined;
   // The path of nearly every request: the own bucket, no policy, no lists.
@@ -104,7 +104,7 @@ export function authorize(question: AccessQuestion): AccessVerdict {
 export type Denial = 'identity-deny' | 'resource-deny' | 'identity-silent' | 'ungranted';
 
 /** The reason of a `deny`, for people; asked after the decision, never in its place. */
-export function denialOf(question: AccessQuestion): Denial {
+export function denialOf(question: AccessRequest): Denial {
   const { access } = question;
   const action = question.action.toLowerCase();
   const identity = identityVerdict(question, action);
@@ -117,13 +117,13 @@ export function denialOf(question: AccessQuestion): Denial {
   return identity === 'allow' ? 'ungranted' : 'identity-silent';
 }
 
-interface Decision extends AccessQuestion {
+interface Decision extends AccessRequest {
   readonly bucket: OwnedBucket;
   readonly access: BucketAccess;
   readonly own: boolean;
 }
 
-function ownerless(question: AccessQuestion, action: string): 'allow' | 'deny' {
+function ownerless(question: AccessRequest, action: string): 'allow' | 'deny' {
   if (question.caller.accountId === undefined || !OWNERLESS_ACTIONS.has(action)) return 'deny';
   return identityVerdict(question, action) === 'allow' ? 'allow' : 'deny';
 }
@@ -194,10 +194,10 @@ function needsObject({ object, action, access, identity }: Decision): boolean {
   if (access.aclsEnabled && objectPermissionFor(action) !== undefined) return true;
   const policies =
     typeof access.policy === 'object' ? [access.policy, ...(identity ?? [])] : (identity ?? []);
-  return policies.some((policy) => policy.asksForObject);
+  return policies.some((policy) => policy.needsStoredObject);
 }
 
-function identityVerdict(question: AccessQuestion, action: string): PolicyVerdict {
+function identityVerdict(question: AccessRequest, action: string): PolicyVerdict {
   const { identity } = question;
   if (identity === undefined) return 'allow';
   let verdict: PolicyVerdict = 'none';
@@ -217,7 +217,7 @@ function bucketPolicyVerdict(decision: Decision): PolicyVerdict {
 }
 
 /** `arn:aws:s3:::bucket`, `arn:aws:s3:::bucket/key`, or `*` where there is neither. */
-export function resourceOf({ bucket, key, resource }: AccessQuestion, action: string): string {
+export function resourceOf({ bucket, key, resource }: AccessRequest, action: string): string {
   if (resource !== undefined) return resource;
   if (bucket === undefined) return '*';
   const arn = `arn:aws:s3:::${bucket.name}`;

@@ -51,7 +51,7 @@ class BucketMatcher implements TextMatcher {
 }
 
 export function policyOfGrants(grants: readonly ConfiguredGrant[]): Policy {
-  return { statements: grants.map(statementOf), asksForObject: false };
+  return { statements: grants.map(statementOf), needsStoredObject: false };
 }
 
 function statementOf({ bucket, actions }: ConfiguredGrant): Statement {

@@ -19,7 +19,7 @@ import { predastoreVersion } from '../host/version.ts';
 import { systemClock } from '../platform/clock.ts';
 import { createLogger } from '../platform/json-logger.ts';
 import type { Logger } from '../platform/log.ts';
-import { memoryLimitBytes } from '../platform/process-reading.ts';
+import { memoryLimitBytes } from '../platform/process-usage.ts';
 import { createMetrics } from '../platform/prometheus.ts';
 import { systemRandom } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';

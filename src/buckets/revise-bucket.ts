@@ -11,7 +11,7 @@
 
 import { assert } from '../core/assert.ts';
 import { PredastoreError } from '../core/errors.ts';
-import { BUCKET_SETTINGS_BYTES_MAX, METADATA_PATIENCE_MS } from '../core/limits.ts';
+import { BUCKET_SETTINGS_BYTES_MAX, METADATA_RETRY_TIMEOUT_MS } from '../core/limits.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { MetadataStore } from '../metadata/metadata-store.ts';
 import type { ReviseOutcome, Revision } from './bucket-store.ts';
@@ -39,7 +39,7 @@ export async function reviseBucket(
     if (outcome.kind === 'conflict') continue;
     if (retentionSettings(record) !== retentionSettings(current.record))
       await metadata.buckets.enforce(outcome.revision);
-    if (await metadata.reached(outcome.revision, METADATA_PATIENCE_MS)) return { kind: 'revised', record };
+    if (await metadata.reached(outcome.revision, METADATA_RETRY_TIMEOUT_MS)) return { kind: 'revised', record };
     throw new PredastoreError(
       'metadata-unavailable',
       'the bucket was changed, but this node does not see it yet',

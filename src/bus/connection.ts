@@ -29,7 +29,7 @@ import { within, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
-import { connectWired, type ChunkWire } from './chunk-wire.ts';
+import { connectWired, type ChunkWire } from './body/chunk-wire.ts';
 import { Outbox } from './outbox.ts';
 
 export type BusAuth =
@@ -67,7 +67,7 @@ export interface BusOptions {
   readonly log: Logger;
 }
 
-export interface Hearing {
+export interface SubscribeOptions {
   readonly queue?: string;
   readonly onMessage: (msg: Msg) => void;
   readonly onError?: (error: Error) => void;
@@ -149,7 +149,7 @@ export class BusConnection {
     return () => this.#lostListeners.delete(listener);
   }
 
-  subscribe(subject: string, { queue, onMessage, onError }: Hearing): Subscription {
+  subscribe(subject: string, { queue, onMessage, onError }: SubscribeOptions): Subscription {
     return this.nats.subscribe(subject, {
       ...(queue === undefined ? {} : { queue }),
       callback: (failure, msg) => {

@@ -1,12 +1,12 @@
 // Checks whether a NATS server accepts our credentials, with one attempt and no retry.
 
 import { messageOf, systemCodeOf } from '../core/errors.ts';
-import { connectWired } from './chunk-wire.ts';
+import { connectWired } from './body/chunk-wire.ts';
 import { connectionOptions, isRefusal, type BusOptions } from './connection.ts';
 
 const ANSWER_LIMIT_MS = 2_000;
 /** What TLS says of a server whose certificate another authority has signed. */
-const STRANGER_CODES: ReadonlySet<unknown> = new Set([
+const UNTRUSTED_CA_CODES: ReadonlySet<unknown> = new Set([
   'CERT_SIGNATURE_FAILURE',
   'DEPTH_ZERO_SELF_SIGNED_CERT',
   'SELF_SIGNED_CERT_IN_CHAIN',
@@ -15,13 +15,13 @@ const STRANGER_CODES: ReadonlySet<unknown> = new Set([
   'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
 ]);
 
-export type LoginAnswer = 'accepted' | 'refused' | 'silent';
+export type LoginProbeResult = 'accepted' | 'refused' | 'silent';
 
 /**
  * `refused`: the server knows other logins, or is of another authority; `silent`: there was no answer of a
  * NATS server.
  */
-export async function probeLogin(options: BusOptions): Promise<LoginAnswer> {
+export async function probeLogin(options: BusOptions): Promise<LoginProbeResult> {
   const once = { timeout: ANSWER_LIMIT_MS, reconnect: false, maxReconnectAttempts: 0 };
   try {
     const connection = await connectWired({ ...connectionOptions(options), ...once });
@@ -34,5 +34,5 @@ export async function probeLogin(options: BusOptions): Promise<LoginAnswer> {
 }
 
 function isStranger(error: unknown): boolean {
-  return STRANGER_CODES.has(systemCodeOf(error));
+  return UNTRUSTED_CA_CODES.has(systemCodeOf(error));
 }

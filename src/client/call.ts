@@ -1,11 +1,11 @@
 // The options and the reply of a call, and the dependencies that the client's modules share.
 
-import type { LazyBulkLink } from '../bus/bulk-link.ts';
+import type { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
-import type { LocalBodies } from '../bus/local-bodies.ts';
-import type { CallContext } from '../bus/operation.ts';
-import type { ReplyInbox } from '../bus/reply-inbox.ts';
-import type { QuicWay } from './quic-way.ts';
+import type { LocalBodies } from '../bus/body/local-bodies.ts';
+import type { CallContext } from '../bus/rpc/operation.ts';
+import type { ReplyInbox } from '../bus/rpc/reply-inbox.ts';
+import type { QuicBodyClient } from './quic-body-client.ts';
 import type { IncomingBody, OutgoingBody } from '../core/body.ts';
 import type { NodeId } from '../core/ids.ts';
 
@@ -32,5 +32,5 @@ export interface ClientParts {
   readonly bulk: LazyBulkLink;
   readonly localBodies: LocalBodies | undefined;
   /** Transfers bodies directly over QUIC if a node grants a ticket. */
-  readonly quic: QuicWay | undefined;
+  readonly quic: QuicBodyClient | undefined;
 }

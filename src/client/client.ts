@@ -15,18 +15,18 @@
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
 import { CALL_ALIVE_INTERVAL_MS, CALL_SILENCE_TIMEOUT_MS } from '../core/limits.ts';
-import { LazyBulkLink } from '../bus/bulk-link.ts';
+import { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
-import { HEADER, PROTOCOL_VERSION, contextHeaders, headerJson, type AcceptHeader } from '../bus/envelope.ts';
-import type { DirectCalls } from '../bus/direct-call.ts';
-import type { LocalBodies } from '../bus/local-bodies.ts';
-import type { OriginSigner } from '../bus/origin-signature.ts';
-import { ReplyInbox } from '../bus/reply-inbox.ts';
+import { HEADER, PROTOCOL_VERSION, contextHeaders, headerJson, type AcceptHeader } from '../bus/rpc/envelope.ts';
+import type { DirectCalls } from '../bus/rpc/direct-call.ts';
+import type { LocalBodies } from '../bus/body/local-bodies.ts';
+import type { OriginSigner } from '../bus/rpc/origin-signature.ts';
+import { ReplyInbox } from '../bus/rpc/reply-inbox.ts';
 import { operations, subjectAtNode, type OperationName } from '../contracts/operations.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import type { CallOptions, CallReply, ClientParts } from './call.ts';
 import { PendingExchange, type ExchangeOptions } from './pending-exchange.ts';
-import type { QuicWay } from './quic-way.ts';
+import type { QuicBodyClient } from './quic-body-client.ts';
 import { readReply } from './reply.ts';
 import { sendRequest } from './request-body.ts';
 import { RequestSigner, type SigningOptions } from './request-signer.ts';
@@ -42,7 +42,7 @@ export interface ClientOptions {
   /** Signs the origin of requests. Only processes of the cluster have one. */
   readonly originSigner?: OriginSigner;
   /** Transfers bodies directly over QUIC if a node grants a ticket. The caller must close it. */
-  readonly quic?: QuicWay;
+  readonly quic?: QuicBodyClient;
   /** Signs every request, as clusters with `[nats] trust = "signed"` require. */
   readonly signing?: SigningOptions;
   /** How long to wait for an answer or a sign of life. */

@@ -2,7 +2,7 @@
 
 import { type BusAuth, type BusTls, connectBus } from '../bus/connection.ts';
 import { type Client, createClient } from './client.ts';
-import { QuicWay } from './quic-way.ts';
+import { QuicBodyClient } from './quic-body-client.ts';
 import type { SigningOptions } from './request-signer.ts';
 import { systemClock } from '../platform/clock.ts';
 import { type Logger, silentLogger } from '../platform/log.ts';
@@ -20,7 +20,7 @@ export interface ConnectedClient {
  */
 export async function connectClient(options: ConnectOptions): Promise<ConnectedClient> {
   const log = options.log ?? silentLogger;
-  const quic = options.quic === true ? await QuicWay.open(systemClock, log) : undefined;
+  const quic = options.quic === true ? await QuicBodyClient.open(systemClock, log) : undefined;
   const bus = await connectBus({
     clock: systemClock,
     random: systemRandom,

@@ -5,9 +5,9 @@
 //       an aborted call fails with `cancelled`.
 
 import { PredastoreError } from '../core/errors.ts';
-import { isNoResponders } from '../bus/byte-stream.ts';
-import { HEADER } from '../bus/envelope.ts';
-import type { BusHeaders, BusMessage, ReplyInbox, ReplyListener } from '../bus/reply-inbox.ts';
+import { isNoResponders } from '../bus/body/body-stream.ts';
+import { HEADER } from '../bus/rpc/envelope.ts';
+import type { BusHeaders, BusMessage, ReplyInbox, ReplyListener } from '../bus/rpc/reply-inbox.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 
 /** Adds the headers of a signature over payload and headers. */

@@ -2,12 +2,12 @@
 
 import { bodyOf, collect, type OutgoingBody } from '../core/body.ts';
 import { RESULT_BYTES_MAX } from '../core/limits.ts';
-import { ByteReceiver } from '../bus/byte-receiver.ts';
-import { agreeShape } from '../bus/byte-stream.ts';
-import { NAME, errorPayload, headerMap, parseObject, readError, textOf } from '../bus/envelope.ts';
-import { LazyBytes } from '../bus/lazy-bytes.ts';
-import type { BusMessage } from '../bus/reply-inbox.ts';
-import type { StreamWindow } from '../bus/stream-windows.ts';
+import { BodyReceiver } from '../bus/body/body-receiver.ts';
+import { agreeShape } from '../bus/body/body-stream.ts';
+import { NAME, errorPayload, headerMap, parseObject, readError, textOf } from '../bus/rpc/envelope.ts';
+import { LazyBytes } from '../bus/body/lazy-bytes.ts';
+import type { BusMessage } from '../bus/rpc/reply-inbox.ts';
+import type { StreamWindow } from '../bus/body/stream-windows.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { PredastoreError } from '../core/errors.ts';
@@ -129,11 +129,11 @@ async function receive(
   parts: ClientParts,
   stream: OfferedStream,
   { shape, release }: StreamWindow,
-): Promise<ByteReceiver> {
+): Promise<BodyReceiver> {
   const { ack, lengthBytes } = stream;
   try {
     const link = await parts.bulk.get();
-    const receiver = new ByteReceiver({
+    const receiver = new BodyReceiver({
       link,
       ack,
       lengthBytes,

@@ -3,7 +3,7 @@
 import { collect, once, type IncomingBody } from '../core/body.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { INLINE_BODY_BYTES_MAX } from '../core/limits.ts';
-import { ByteSender } from '../bus/byte-sender.ts';
+import { BodySender } from '../bus/body/body-sender.ts';
 import {
   HEADER,
   NAME,
@@ -14,8 +14,8 @@ import {
   parseObject,
   wireClaims,
   type SendHeader,
-} from '../bus/envelope.ts';
-import type { BusMessage } from '../bus/reply-inbox.ts';
+} from '../bus/rpc/envelope.ts';
+import type { BusMessage } from '../bus/rpc/reply-inbox.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { settled } from '../platform/supervise.ts';
 import type { ClientParts } from './call.ts';
@@ -130,7 +130,7 @@ async function sendStream(
 ): Promise<BusMessage> {
   const { body, isDocument } = sending;
   const link = await parts.bulk.get();
-  const sender = new ByteSender(link, body, 'owner');
+  const sender = new BodySender(link, body, 'owner');
   try {
     const send: SendHeader = {
       v: PROTOCOL_VERSION,
@@ -156,7 +156,7 @@ async function sendStream(
   return sender.run();
 }
 
-async function startSender(parts: ClientParts, sender: ByteSender, grant: string): Promise<void> {
+async function startSender(parts: ClientParts, sender: BodySender, grant: string): Promise<void> {
   const { v, to, chunk, window, quic } = parseObject(grant) ?? {};
   if (v !== PROTOCOL_VERSION || typeof to !== 'string') {
     throw new S3Error('InternalError', `${HEADER.grant} cannot be understood: ${grant}`);

@@ -8,8 +8,8 @@
 
 import { createHash, createHmac } from 'node:crypto';
 import { canonicalHeaders, canonicalRequest, SigningKeyCache } from '../auth/canonical-request.ts';
-import { SIGNED_HEADERS, SIGNED_HOST } from '../bus/envelope.ts';
-import type { BusHeaders } from '../bus/reply-inbox.ts';
+import { SIGNED_HEADERS, SIGNED_HOST } from '../bus/rpc/envelope.ts';
+import type { BusHeaders } from '../bus/rpc/reply-inbox.ts';
 import type { Clock } from '../platform/clock.ts';
 
 /** An access key of the store, or of a session of Spinifex's. */

@@ -23,7 +23,7 @@ import {
   type TakesBody,
 } from '../contracts/operations.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
-import type { CallContext } from '../bus/operation.ts';
+import type { CallContext } from '../bus/rpc/operation.ts';
 import type { IncomingBody } from '../core/body.ts';
 import { systemRandom } from '../platform/random.ts';
 import { incomingBody, type BodyInput } from './body-input.ts';

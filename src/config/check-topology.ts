@@ -28,7 +28,7 @@ function checkStorage({ file, nodes, erasure }: Topology): void {
     );
   }
   const pinned = stores.flatMap(({ storage }) => storage.peerId ?? []);
-  const twice = firstTwice(pinned);
+  const twice = firstDuplicate(pinned);
   if (twice !== undefined) {
     refuseConfig(`${file}: peer_id ${twice}`, 'is used by two nodes', 'Every node has a key of its own.');
   }
@@ -42,7 +42,7 @@ function checkControlPlane({ file, nodes, nats }: Topology): void {
 }
 
 function checkListeners({ file, nodes, nats }: Topology): void {
-  const twice = firstTwice(nodes.flatMap((node) => listenersOf(node, nats.urls.length === 0)));
+  const twice = firstDuplicate(nodes.flatMap((node) => listenersOf(node, nats.urls.length === 0)));
   if (twice === undefined) return;
   refuseConfig(file, `${twice} is used by two listeners`, 'Give each one an address or a port of its own.');
 }
@@ -59,6 +59,6 @@ function listenersOf(node: NodeConfig, embedded: boolean): readonly string[] {
   return [...stores, ...ports.map((port) => `${natsServer.host}:${port}`)];
 }
 
-function firstTwice(values: readonly string[]): string | undefined {
+function firstDuplicate(values: readonly string[]): string | undefined {
   return values.find((value, index) => values.indexOf(value) !== index);
 }

@@ -406,7 +406,7 @@ function refuseUnknownIn(file: string, path: string, table: Table, known: Settin
     const entry = Object.hasOwn(known, key) ? known[key] : known['*'];
     if (entry === undefined) {
       const place = path === '' ? key : `${path} ${key}`;
-      refuseConfig(`${file}: ${place}`, 'is not a setting of Predastore', mendOf(key, known));
+      refuseConfig(`${file}: ${place}`, 'is not a setting of Predastore', suggestionFor(key, known));
     }
     // Type errors, such as a value in place of a table, are reported by the parser of the section.
     if (isValue(entry)) continue;
@@ -418,7 +418,7 @@ function refuseUnknownIn(file: string, path: string, table: Table, known: Settin
   }
 }
 
-function mendOf(key: string, known: SettingTable['settings']): string {
+function suggestionFor(key: string, known: SettingTable['settings']): string {
   const meant = nearestWord(key, Object.keys(known));
   if (meant !== undefined) return `Did you mean ${meant}?`;
   // TOML gives a line to the table whose header stands last above it, which is easily overlooked.

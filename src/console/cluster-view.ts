@@ -7,7 +7,7 @@ import { attempt, note } from './dialog.ts';
 import { button, fill, h, type Child } from './dom.ts';
 import { clockText, countText, dayText, spanText } from './format.ts';
 import { hourText, repairCharts, trafficCharts } from './last-hour.ts';
-import { isUp, outlookOf, owedShards, type Outlook, type SeenNode } from './outlook.ts';
+import { isUp, clusterOverviewOf, pendingRepairShards, type ClusterOverview, type ObservedNode } from './cluster-overview.ts';
 
 const DAY_MS = 86_400_000;
 /** Some looks in a row that failed. */
@@ -62,8 +62,8 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
   );
 }
 
-function outlookNow({ health, lookedMs }: ClusterWatch): Outlook {
-  if (Date.now() - lookedMs <= STALE_MS) return outlookOf(health);
+function outlookNow({ health, lookedMs }: ClusterWatch): ClusterOverview {
+  if (Date.now() - lookedMs <= STALE_MS) return clusterOverviewOf(health);
   const sentence = `The node has not responded since ${clockText(lookedMs)}.`;
   return { tone: 'bad', sentence, reasons: ['Open the console on another node. The data below may be out of date.'] };
 }
@@ -74,7 +74,7 @@ function chartsOf(charts: readonly HTMLElement[]): HTMLElement {
 
 const COLUMNS = ['Node', 'State', 'Free space', 'Pending repairs', 'Last scrub', 'Certificate expires', 'Version'];
 
-function nodeTable(nodes: readonly SeenNode[]): HTMLElement {
+function nodeTable(nodes: readonly ObservedNode[]): HTMLElement {
   const rows = nodes.map((node) => {
     const cells = cellsOf(node).map((cell, index) => h('td', { 'data-label': COLUMNS[index] }, cell));
     return h('tr', {}, ...cells);
@@ -83,7 +83,7 @@ function nodeTable(nodes: readonly SeenNode[]): HTMLElement {
   return h('table', { class: 'stacked' }, head, h('tbody', {}, ...rows));
 }
 
-function cellsOf(node: SeenNode): readonly Child[] {
+function cellsOf(node: ObservedNode): readonly Child[] {
   const { status, maintenance } = node;
   const [word, tone] = stateOf(node);
   const free = status?.free_fraction;
@@ -91,14 +91,14 @@ function cellsOf(node: SeenNode): readonly Child[] {
     h('strong', {}, `Node ${node.id}`),
     h('span', { class: `state ${tone}` }, word),
     free === undefined ? '–' : freeSpace(free),
-    maintenance === undefined ? '–' : owedShards(node).toLocaleString(),
+    maintenance === undefined ? '–' : pendingRepairShards(node).toLocaleString(),
     maintenance === undefined ? '–' : scrubText(maintenance.scrub),
     status?.certificate_expires === undefined ? '–' : dayText(status.certificate_expires),
     status?.version ?? '–',
   ];
 }
 
-function stateOf(node: SeenNode): readonly [word: string, tone: string] {
+function stateOf(node: ObservedNode): readonly [word: string, tone: string] {
   const { status, state } = node;
   if (status === undefined) return ['does not answer', 'bad'];
   if (!isUp(node)) return [status.not_ready ?? 'not ready', 'bad'];
@@ -117,7 +117,7 @@ function scrubText({
   shards,
   shards_in_store: all,
   completed,
-}: NonNullable<SeenNode['maintenance']>['scrub']): string {
+}: NonNullable<ObservedNode['maintenance']>['scrub']): string {
   if (running) return `reading, ${percentText(shards, all)}`;
   return completed === '' ? 'never' : dayText(completed);
 }
@@ -127,7 +127,7 @@ function percentText(done: number, all: number): string {
 }
 
 /** Of the nodes that have something to do, or had since they were started. */
-function progressOf(nodes: readonly SeenNode[]): Child {
+function progressOf(nodes: readonly ObservedNode[]): Child {
   const lines = nodes.flatMap(({ id, maintenance }) => {
     if (maintenance === undefined) return [];
     const { repair } = maintenance;
@@ -148,7 +148,7 @@ function progressOf(nodes: readonly SeenNode[]): Child {
   return lines.length === 0 ? h('p', { class: 'muted' }, 'Nothing is being repaired or moved.') : lines;
 }
 
-function sweepOf(repair: NonNullable<SeenNode['maintenance']>['repair']): readonly Child[] {
+function sweepOf(repair: NonNullable<ObservedNode['maintenance']>['repair']): readonly Child[] {
   const {
     sweep_total: total = 0,
     sweep_blobs: seen,
@@ -159,8 +159,8 @@ function sweepOf(repair: NonNullable<SeenNode['maintenance']>['repair']): readon
   return [' is checking its shards ', bar, ` ${moving.toLocaleString()} to move, ${spanText(leftS)} left;`];
 }
 
-function stockText(nodes: readonly SeenNode[]): string {
-  const most = (of: (node: SeenNode) => number | undefined): number =>
+function stockText(nodes: readonly ObservedNode[]): string {
+  const most = (of: (node: ObservedNode) => number | undefined): number =>
     Math.max(0, ...nodes.map((node) => of(node) ?? 0));
   const objects = countText(
     most(({ status }) => status?.objects),
@@ -173,7 +173,7 @@ function stockText(nodes: readonly SeenNode[]): string {
 }
 
 /** What an operator should do something about, though the sentence above may be a good one. */
-function attentionOf({ id, status, maintenance }: SeenNode): readonly string[] {
+function attentionOf({ id, status, maintenance }: ObservedNode): readonly string[] {
   const percent = status?.metadata_used_percent ?? 0;
   const endsMs = Date.parse(status?.certificate_expires ?? '') - Date.now();
   const damaged = maintenance?.scrub.damaged ?? 0;
@@ -190,7 +190,7 @@ function attentionOf({ id, status, maintenance }: SeenNode): readonly string[] {
   return told.filter(([applies]) => applies).map(([, text]) => `Node ${id}: ${text}`);
 }
 
-function heldOf(maintenance: SeenNode['maintenance']): readonly (readonly [boolean, string])[] {
+function heldOf(maintenance: ObservedNode['maintenance']): readonly (readonly [boolean, string])[] {
   const { orphans, lifecycle, copies } = maintenance ?? {};
   const tasks = [
     ['Orphaned shards are kept', orphans?.held],

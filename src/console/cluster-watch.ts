@@ -2,7 +2,7 @@
 // that history instead of recording it.
 
 import type { Hour } from './last-hour.ts';
-import type { Health, SeenNode } from './outlook.ts';
+import type { Health, ObservedNode } from './cluster-overview.ts';
 import type { Session } from './session.ts';
 
 const LOOK_EVERY_MS = 5_000;
@@ -14,7 +14,7 @@ const HEALTH_LIMIT_MS = 8_000;
 const SAMPLE_SETTLES_MS = 2_000;
 
 export class ClusterWatch {
-  nodes: readonly SeenNode[] = [];
+  nodes: readonly ObservedNode[] = [];
   /** Absent: the last request for it failed. */
   health: Health | undefined;
   /** Absent: no node has told of it yet. */
@@ -65,7 +65,7 @@ export class ClusterWatch {
     await this.look().catch(() => this.onChange());
   }
 
-  async #members(): Promise<readonly Pick<SeenNode, 'id' | 'state'>[]> {
+  async #members(): Promise<readonly Pick<ObservedNode, 'id' | 'state'>[]> {
     const signal = AbortSignal.timeout(ANSWER_LIMIT_MS);
     try {
       const { nodes } = await this.#session.admin('AdminMembership', {}, { signal });
@@ -77,7 +77,7 @@ export class ClusterWatch {
     }
   }
 
-  async #lookAt(id: number, state: SeenNode['state']): Promise<SeenNode> {
+  async #lookAt(id: number, state: ObservedNode['state']): Promise<ObservedNode> {
     const at = { node: id, signal: AbortSignal.timeout(ANSWER_LIMIT_MS) };
     const silent = (): undefined => undefined;
     const [status, maintenance] = await Promise.all([

@@ -1,7 +1,7 @@
 // Modal dialogs and notifications.
 
 import { button, fill, h, type Child } from './dom.ts';
-import { wordsOf } from './session.ts';
+import { describeFailure } from './session.ts';
 
 export interface Dialog {
   readonly element: HTMLDialogElement;
@@ -62,7 +62,7 @@ export function note(text: string, kind: 'good' | 'bad' = 'good'): void {
 
 /** Runs what a button does, and tells when it fails. */
 export function attempt(work: () => Promise<void>): void {
-  work().catch((error: unknown) => note(wordsOf(error), 'bad'));
+  work().catch((error: unknown) => note(describeFailure(error), 'bad'));
 }
 
 /** Something that is being fetched: first a word, then the thing or why it is not there. */
@@ -70,7 +70,7 @@ export function later(work: Promise<Child>, waiting = 'One moment …'): HTMLEle
   const place = h('div', {}, h('p', { class: 'muted' }, waiting));
   work.then(
     (content) => fill(place, content),
-    (error: unknown) => fill(place, h('p', { class: 'problem', role: 'alert' }, wordsOf(error))),
+    (error: unknown) => fill(place, h('p', { class: 'problem', role: 'alert' }, describeFailure(error))),
   );
   return place;
 }

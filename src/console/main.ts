@@ -8,7 +8,7 @@ import { fill, button, h } from './dom.ts';
 import { keysView } from './keys-view.ts';
 import { ObjectsView } from './objects-view.ts';
 import { listBuckets } from './s3.ts';
-import { isRefusal, Session, wordsOf } from './session.ts';
+import { isRefusal, Session, describeFailure } from './session.ts';
 import { settingsView } from './settings-view.ts';
 import { UploadTray } from './upload-tray.ts';
 
@@ -31,7 +31,7 @@ function showSignIn(): void {
     signIn(id.value.trim(), secret.value.trim())
       .then(show, (error: unknown) => {
         problem.hidden = false;
-        problem.textContent = wordsOf(error);
+        problem.textContent = describeFailure(error);
       })
       .finally(() => (enter.disabled = false));
   };

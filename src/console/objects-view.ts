@@ -7,8 +7,8 @@ import { button, fill, h, type Child } from './dom.ts';
 import { chosenFiles, droppedFiles, type NamedFile } from './dropped.ts';
 import { bytesText, countText, nameText, timeText } from './format.ts';
 import { openObject } from './object-dialog.ts';
-import { deleteObjects, listObjects, listVersions, type Doomed, type Entry, type Page } from './s3.ts';
-import { wordsOf } from './session.ts';
+import { deleteObjects, listObjects, listVersions, type ObjectToDelete, type Entry, type Page } from './s3.ts';
+import { describeFailure } from './session.ts';
 
 /** Files that arrive one after another are shown together. */
 const ARRIVALS_EVERY_MS = 500;
@@ -150,7 +150,7 @@ export class ObjectsView {
         if (isFirst) this.#clear();
         this.#mark();
         this.#card.classList.toggle('vacant', isFirst);
-        this.#state.textContent = wordsOf(error);
+        this.#state.textContent = describeFailure(error);
       },
     );
   }
@@ -253,14 +253,14 @@ export class ObjectsView {
     }
   }
 
-  async #doomed(): Promise<readonly Doomed[]> {
-    const doomed: Doomed[] = [];
+  async #doomed(): Promise<readonly ObjectToDelete[]> {
+    const doomed: ObjectToDelete[] = [];
     for (const key of this.#chosen) doomed.push(...(key.endsWith('/') ? await this.#below(key) : [{ key }]));
     return doomed;
   }
 
-  async #below(prefix: string): Promise<readonly Doomed[]> {
-    const found: Doomed[] = [];
+  async #below(prefix: string): Promise<readonly ObjectToDelete[]> {
+    const found: ObjectToDelete[] = [];
     let next: Page['next'];
     do {
       const page = await listObjects(this.#app.session, { bucket: this.#bucket, prefix, next });

@@ -178,7 +178,7 @@ function decoded(text: string): string {
   return decodeURIComponent(text.replaceAll('+', ' '));
 }
 
-export interface Doomed {
+export interface ObjectToDelete {
   readonly key: string;
   /** Absent or empty: the object, which a bucket with versions only marks. */
   readonly version?: string;
@@ -190,7 +190,7 @@ const DELETED_AT_ONCE_MAX = 1000;
 export async function deleteObjects(
   session: Session,
   bucket: string,
-  doomed: readonly Doomed[],
+  doomed: readonly ObjectToDelete[],
   onProgress: (done: number) => void = () => undefined,
 ): Promise<readonly string[]> {
   const problems: string[] = [];

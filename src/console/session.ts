@@ -188,7 +188,7 @@ const PLAIN_WORDS: Readonly<Record<string, string>> = {
 };
 
 /** What to tell people of a failure. */
-export function wordsOf(error: unknown): string {
+export function describeFailure(error: unknown): string {
   if (error instanceof Refusal) return PLAIN_WORDS[error.code] ?? error.message;
   return error instanceof Error ? error.message : String(error);
 }

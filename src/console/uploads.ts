@@ -5,7 +5,7 @@
 
 import { abortUpload, beginUpload, completeUpload, listParts, listUploads } from './s3.ts';
 import type { Place, StoredPart } from './s3.ts';
-import { isRefusal, wordsOf, Refusal, type Session } from './session.ts';
+import { isRefusal, describeFailure, Refusal, type Session } from './session.ts';
 import { base64, digestOf } from './sha256.ts';
 
 const MIB = 1024 * 1024;
@@ -59,7 +59,7 @@ export class Upload {
       // One part that fails ends the others.
       this.#stopping.abort();
       this.#become(
-        isRefusal(error, 'Stopped') ? { kind: 'stopped' } : { kind: 'failed', reason: wordsOf(error) },
+        isRefusal(error, 'Stopped') ? { kind: 'stopped' } : { kind: 'failed', reason: describeFailure(error) },
       );
     }
   }
@@ -163,8 +163,8 @@ export class Upload {
         this.#sent(part, call.body.length);
         return answer.header('etag');
       } catch (error) {
-        const mayPass = error instanceof Refusal && PASSING.has(error.status);
-        if (!mayPass || isRefusal(error, 'Stopped') || tries === TRIES_MAX) throw error;
+        const isTransientFailure = error instanceof Refusal && PASSING.has(error.status);
+        if (!isTransientFailure || isRefusal(error, 'Stopped') || tries === TRIES_MAX) throw error;
         await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * 2 ** tries));
       }
     }

@@ -99,7 +99,7 @@ export function releasing(bytes: AsyncGenerator<Uint8Array>, release: () => void
 }
 
 /** A body read from borrowed buffers: the source reuses each one as soon as the next is requested. */
-export class LentBody implements OutgoingBody {
+export class BorrowedBufferBody implements OutgoingBody {
   readonly lengthBytes: number;
   readonly bytes: AsyncIterable<Uint8Array>;
   readonly #portions: AsyncIterator<Uint8Array>;
@@ -166,7 +166,7 @@ export async function collect(source: AsyncIterable<Uint8Array>, limitBytes: num
 }
 
 /** Reads the response of another server as text. Throws `peer-protocol` if it exceeds `limitBytes`. */
-export async function answerText(answer: AsyncIterable<Uint8Array>, limitBytes: number): Promise<string> {
+export async function readResponseText(answer: AsyncIterable<Uint8Array>, limitBytes: number): Promise<string> {
   try {
     return (await collect(answer, limitBytes)).toString();
   } catch (error) {

@@ -55,7 +55,7 @@ export const LIST_PAGE_BYTES_MAX = 768 * KIB;
 /** Keys of one DeleteObjects, as AWS has it. */
 export const DELETIONS_PER_REQUEST_MAX = 1000;
 /** Keys of one DeleteObjects worked on at once: hides latency without starving other requests. */
-export const DELETIONS_AT_ONCE_MAX = 16;
+export const CONCURRENT_DELETIONS_MAX = 16;
 /** AWS: part numbers of an upload, and therefore its parts. */
 export const MULTIPART_PARTS_MAX = 10_000;
 /** AWS: every part but the last one has at least this. */
@@ -173,7 +173,7 @@ export const INLINE_BODY_BYTES_MAX = 512 * KIB;
 export const STREAM_CHUNK_BYTES_MAX = 128 * KIB;
 /** Chunks in flight on a body stream with the widest window: 4 MiB. */
 export const STREAM_WINDOW_CHUNKS = 32;
-/** Body streams on one connection, per direction (bus/stream-windows.ts). The next one gets SlowDown. */
+/** Body streams on one connection, per direction (bus/body/stream-windows.ts). The next one gets SlowDown. */
 export const STREAMS_PER_CONNECTION_MAX = 384;
 
 /**
@@ -268,7 +268,7 @@ export const TRANSPORT_SOCKETS_MAX = 2048;
  */
 export const TRANSPORT_IDLE_LANES_MAX = 64;
 /** Callers that may wait for a lane of one connection. */
-export const TRANSPORT_LANE_LINE_MAX = 4096;
+export const TRANSPORT_LANE_WAITERS_MAX = 4096;
 /** How long an aborted stream may take to be acknowledged by the other end before its lane is torn down. */
 export const TRANSPORT_ABORT_LINGER_MS = 5_000;
 /** Unknown peers that are sent a rejection message at the same time; further ones are just disconnected. */
@@ -311,13 +311,13 @@ export const STREAM_PROGRESS_TIMEOUT_MS = 300_000;
 /** A body stream is aborted if the other end sends nothing for this long. */
 export const STREAM_SILENCE_TIMEOUT_MS = 30_000;
 /** A ticket expires if it is not presented within this time, which covers a dial with a margin. */
-export const TICKET_LIFE_MS = 30_000;
+export const TICKET_TTL_MS = 30_000;
 /** A client that opened a stream presents its ticket within this. */
 export const TICKET_PRESENT_MS = 5_000;
 /** How long a client tries to reach a node over QUIC before it sends the body over NATS. */
 export const TICKET_DIAL_MS = 1_500;
 /** How long the client then avoids QUIC to that node, so that a blocked port does not delay every body. */
-export const TICKET_DETOUR_MS = 60_000;
+export const TICKET_REDIAL_DELAY_MS = 60_000;
 /** The interval of the heartbeats for a running call, if the caller requests them. */
 export const CALL_ALIVE_INTERVAL_MS = 2_000;
 /** A caller abandons a call after this long without a message: five missed heartbeats. */
@@ -348,7 +348,7 @@ export const PEER_OPEN_TIMEOUT_MS = 3_000;
 /** One metadata request; above the usual leader election (about 5 s) callers retry. */
 export const METADATA_REQUEST_TIMEOUT_MS = 2_000;
 /** How long an operation goes on retrying metadata before it answers 503. */
-export const METADATA_PATIENCE_MS = 8_000;
+export const METADATA_RETRY_TIMEOUT_MS = 8_000;
 /** Shortest grace before the shards of a replaced blob may go. */
 export const RECLAIM_GRACE_MIN_MS = 10_000;
 /**
@@ -373,7 +373,7 @@ export const SHARD_READ_STALL_MS = 1_000;
  */
 export const SHARD_WRITE_STALL_MS = 3_000;
 /** Runs of stripes queued for one shard of a PUT before the body is paused: 2 × 256 KiB × (K + M) per request. */
-export const LANE_RUNS_MAX = 2;
+export const SHARD_QUEUE_RUNS_MAX = 2;
 
 // --- Metadata
 /** Largest record: below the 1 MiB max_payload of a default NATS server, with room for headers. */
@@ -389,16 +389,16 @@ export const METADATA_HISTORY = 7;
  * The history of a stream that was never truncated. Earlier releases cannot handle truncation, and they
  * reject a stream with a shorter history.
  */
-export const METADATA_HISTORY_WHOLE = 8;
+export const METADATA_HISTORY_UNTRUNCATED = 8;
 /**
  * Messages that the stream keeps when it is truncated. A NATS server reads them all after a crash, before
  * its elections begin: a million cost it 600 MB of memory and seconds of every start.
  */
 export const STREAM_MESSAGES_DEFAULT = 200_000;
 /** One chunk of a view transfer: half of the default max_payload of a NATS server. */
-export const VIEW_PIECE_BYTES = 512 * KIB;
+export const VIEW_CHUNK_BYTES = 512 * KIB;
 /** A node that is silent for longer no longer delays truncation. It copies a peer's view when it returns. */
-export const VIEW_GIVEN_UP_MS = 10 * 60 * 1000;
+export const VIEW_ABSENCE_TIMEOUT_MS = 10 * 60 * 1000;
 /**
  * Consumers of the metadata stream: one per node, and the ones that a crash left behind for half a minute.
  */
@@ -433,7 +433,7 @@ assert(
   'a bucket with the largest settings is one record',
 );
 assert(
-  IDEMPOTENCY_LEASE_MS > IDEMPOTENCY_RENEW_MS + METADATA_PATIENCE_MS - METADATA_REQUEST_TIMEOUT_MS,
+  IDEMPOTENCY_LEASE_MS > IDEMPOTENCY_RENEW_MS + METADATA_RETRY_TIMEOUT_MS - METADATA_REQUEST_TIMEOUT_MS,
   'a claim that is renewed with some patience is not taken over',
 );
 assert(

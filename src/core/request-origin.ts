@@ -1,6 +1,6 @@
 /**
  * How a request reached a gateway, for the conditions of policies. A node believes it from a gateway of its
- * own cluster alone (bus/origin-signature.ts); what came over the bus by itself has none.
+ * own cluster alone (bus/rpc/origin-signature.ts); what came over the bus by itself has none.
  */
 export interface RequestOrigin {
   readonly sourceIp?: string;

@@ -4,8 +4,8 @@
 // so a consumer that falls too far behind loses events but never blocks writes.
 
 import type { BusConnection } from '../bus/connection.ts';
-import { StreamAdmin, type StreamSettings } from '../bus/stream-admin.ts';
-import { StreamClient } from '../bus/stream-client.ts';
+import { StreamAdmin, type StreamSettings } from '../bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../bus/jetstream/stream-client.ts';
 import { EVENTS_AGE_MAX_MS, EVENTS_BYTES_MAX, METADATA_REQUEST_TIMEOUT_MS } from '../core/limits.ts';
 import { PredastoreError } from '../core/errors.ts';
 

@@ -23,9 +23,9 @@ import { METADATA_STREAM, METADATA_SUBJECTS, parseSubject } from '../metadata/su
 import type { BucketTable } from '../metadata/metadata-store.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { BusConnection } from '../bus/connection.ts';
-import type { TailMessage } from '../bus/stream-session.ts';
-import type { StreamAdmin } from '../bus/stream-admin.ts';
-import { StreamTail, type TailBatch } from '../bus/stream-tail.ts';
+import type { TailMessage } from '../bus/jetstream/stream-session.ts';
+import type { StreamAdmin } from '../bus/jetstream/stream-admin.ts';
+import { StreamTail, type TailBatch } from '../bus/jetstream/stream-tail.ts';
 import { messageOf } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';

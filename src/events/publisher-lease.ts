@@ -8,8 +8,8 @@
 //   2. A holder whose write conflicts has lost the lease and stops. Two overlapping holders publish the same
 //      message ids in the same order, so JetStream drops the duplicates.
 
-import type { StreamSettings } from '../bus/stream-admin.ts';
-import type { KvBucket } from '../bus/kv-bucket.ts';
+import type { StreamSettings } from '../bus/jetstream/stream-admin.ts';
+import type { KvBucket } from '../bus/jetstream/kv-bucket.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';
 import { LeaseWatch } from '../platform/lease-watch.ts';
@@ -106,7 +106,7 @@ export class PublisherLease {
  * Up to where the publisher needs the metadata stream no more. An inactive position counts too: it advances at every
  * renewal, and the record of the first notified bucket may lie behind it.
  */
-export async function publishedTo(values: KvBucket): Promise<number> {
+export async function publishedSequence(values: KvBucket): Promise<number> {
   return recordIn((await values.read(PUBLISHER))?.payload).sequence;
 }
 

@@ -41,7 +41,7 @@ import {
   type GatewayRequestParts,
   type Operation,
 } from './operation.ts';
-import { isOperatorsCall, operatorsCall, type OperatorCheck } from './operators-calls.ts';
+import { isAdminCall, adminCall, type OperatorCheck } from './admin-calls.ts';
 import type { Readiness } from './probes.ts';
 import { withoutDraining } from './request-document.ts';
 import { readableHeaders, requireHeaderSize, signedHeaders } from './request-headers.ts';
@@ -50,7 +50,7 @@ import { routeOf, UNSUPPORTED } from './routes.ts';
 import type { RequestContext } from './s3-client.ts';
 import type { HttpExchange } from './http-exchange.ts';
 import { sendError, sendReply } from './send-reply.ts';
-import { originOf, senderFinder, type SenderFinder } from './sender.ts';
+import { originOf, senderResolver, type SenderResolver } from './sender.ts';
 import type { Site } from './site.ts';
 import { expectsContinue, SocketBody } from './socket-body.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
@@ -148,7 +148,7 @@ class RequestHandler {
   readonly #requestIds: RequestIds;
   readonly #pages: NodePages;
   readonly #hosts: HostNames;
-  readonly #senderOf: SenderFinder;
+  readonly #senderOf: SenderResolver;
   /** Names this process in errors, as `x-amz-id-2` does at AWS. */
   readonly #hostId: string;
 
@@ -159,7 +159,7 @@ class RequestHandler {
     this.#watch = new InFlightWatch(options.clock, options.logger);
     this.#requestIds = new RequestIds(options.random);
     this.#hosts = new HostNames(options);
-    this.#senderOf = senderFinder(options.trustedProxies ?? []);
+    this.#senderOf = senderResolver(options.trustedProxies ?? []);
     this.#hostId = options.random.bytes(24).toString('base64');
     this.#pages = new NodePages(options, {
       readiness: options.readiness ?? (() => ({ ready: true })),
@@ -221,7 +221,7 @@ class RequestHandler {
   }
 
   #trafficOf({ url = '/' }: IncomingMessage, hostBucket: string | undefined): TrafficMeter | undefined {
-    return isOperatorsCall(url, hostBucket) ? undefined : this.#options.traffic;
+    return isAdminCall(url, hostBucket) ? undefined : this.#options.traffic;
   }
 
   get #idleTimeoutMs(): number {
@@ -237,7 +237,7 @@ class RequestHandler {
     const { request, response } = exchange;
     const url = request.url ?? '/';
     // Operators are answered under pressure too: they may have come because of it.
-    if (!isOperatorsCall(url, hostBucket)) this.#refuseUnderPressure(response);
+    if (!isAdminCall(url, hostBucket)) this.#refuseUnderPressure(response);
     requireHeaderSize(request.rawHeaders);
     const target = parseTarget(url, hostBucket);
     const headers = readableHeaders(request.headers, request.rawHeaders, target.query);
@@ -312,9 +312,9 @@ class RequestHandler {
 
   /** What is asked for, noted in `entry`. */
   #operationOf(entry: InFlight, target: RequestTarget, headers: IncomingHttpHeaders): Operation {
-    const isOperators = isOperatorsCall(target.raw, target.hostBucket);
+    const isOperators = isAdminCall(target.raw, target.hostBucket);
     const operation = isOperators
-      ? operatorsCall(entry.method, target.raw, this.#options.mayOperate)
+      ? adminCall(entry.method, target.raw, this.#options.mayOperate)
       : routeOf(entry.method, target, headers);
     entry.operation = operation.name;
     if (!isOperators) Object.assign(entry, { bucket: target.bucket, key: target.key });

@@ -13,7 +13,7 @@ import { S3Error } from '../contracts/s3-errors.ts';
 import { isBucketName } from '../core/bucket-name.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
-import { isOperatorsCall } from './operators-calls.ts';
+import { isAdminCall } from './admin-calls.ts';
 import type { RequestTarget } from './request-target.ts';
 import { isBucketSubResource } from './routes.ts';
 import type { RequestContext, S3Client } from './s3-client.ts';
@@ -82,7 +82,7 @@ export class HostNames {
 
   /** Whether the configuration leaves open what the Host header of an S3 request means. */
   isUnknown(host: string | undefined, { raw, hostBucket }: RequestTarget): boolean {
-    if (host === undefined || hostBucket !== undefined || isOperatorsCall(raw, hostBucket)) return false;
+    if (host === undefined || hostBucket !== undefined || isAdminCall(raw, hostBucket)) return false;
     if (host.startsWith('[') || this.#pathStyle.has('*')) return false;
     const name = nameOf(host);
     if (!name.includes('.') || name.length > NAME_CHARACTERS_MAX) return false;

@@ -7,7 +7,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isS3Error } from '../contracts/s3-errors.ts';
 import type { Logger } from '../platform/log.ts';
 import { CONSOLE_PATH, type ConsolePages } from './console-pages.ts';
-import { isOperatorsCall } from './operators-calls.ts';
+import { isAdminCall } from './admin-calls.ts';
 import { answerProbe, bearerTokenOf, PROBE_PREFIX, type ProbeOptions } from './probes.ts';
 import type { S3Client } from './s3-client.ts';
 
@@ -33,7 +33,7 @@ export class NodePages {
   mayAnswer(request: IncomingMessage): boolean {
     const { url = '/' } = request;
     if (url === '/') return this.#options.console !== undefined && isVisit(request);
-    return url.startsWith(PROBE_PREFIX) && !isOperatorsCall(url, undefined);
+    return url.startsWith(PROBE_PREFIX) && !isAdminCall(url, undefined);
   }
 
   /** Resolves with false if the request belongs to the bucket that its host names. */

@@ -27,10 +27,10 @@ interface Hop {
   readonly protocol: string | undefined;
 }
 
-export type SenderFinder = (request: IncomingMessage) => Sender;
+export type SenderResolver = (request: IncomingMessage) => Sender;
 
 /** Believes proxies at `trusted`: addresses and ranges in CIDR notation. */
-export function senderFinder(trusted: readonly string[]): SenderFinder {
+export function senderResolver(trusted: readonly string[]): SenderResolver {
   const ranges = trusted.map(parseIpRange).filter((range) => range !== undefined);
   if (ranges.length === 0) return ({ socket }) => neighbour(socket);
   return ({ socket, headers }) => {

@@ -4,8 +4,8 @@
 import { withLoggedExpiry, withLoggedReads } from '../access-log/internal-accesses.ts';
 import { loggedByNodes } from '../access-log/service-calls.ts';
 import type { Bus } from '../bus/connection.ts';
-import { directObjects } from '../bus/direct-call.ts';
-import { LocalBodies } from '../bus/local-bodies.ts';
+import { directObjects } from '../bus/rpc/direct-call.ts';
+import { LocalBodies } from '../bus/body/local-bodies.ts';
 import { createClient, type Client } from '../client/client.ts';
 import { natsNodes, storageNodes, type StorageNode } from '../config/config.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
@@ -17,18 +17,18 @@ import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import { Refusals } from '../rate-limits/refusals.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import type { RunningAdmission } from './start/start-admission.ts';
-import { withStartPatience } from '../platform/start-patience.ts';
-import { createShardClient } from '../shards/node-shard-client.ts';
+import { withStartupRetry } from '../platform/startup-retry.ts';
+import { createShardClient } from '../shards/client/node-shard-client.ts';
 import type { ShardClient } from '../shards/shard-client.ts';
 import { createShardServer, type ShardServer } from '../storage/shard-server.ts';
 import { loadOrCreateNodeKey } from '../transport/node-key.ts';
 import type { Membership, Transport } from '../transport/transport.ts';
 import type { DataDirectory } from './data/data-directory.ts';
-import { withOneClusterKey } from './data/cluster-key-check.ts';
+import { withClusterKeyCheck } from './data/cluster-key-check.ts';
 import type { Lifecycle } from './lifecycle.ts';
-import { ShardViewLines } from './cluster/view-lines.ts';
+import { ShardViewTransport } from './cluster/view-transport.ts';
 import { ClusterRing } from './cluster/cluster-ring.ts';
-import { onFarewell, sayFarewell } from './cluster/farewells.ts';
+import { onShutdownNotice, announceShutdown } from './cluster/shutdown-notices.ts';
 import { ClusterMembership, requirePinnedKey } from './cluster/membership.ts';
 import { adminStatusOf, gatewayReadiness, readinessOf, type StatusSources } from './cluster/node-status.ts';
 import type { NodeKeys } from './data/node-keys.ts';
@@ -42,7 +42,7 @@ import { startIdentities, type Identities, type IdentityPlan } from './start/sta
 import { startKeys, type ClusterKeys } from './start/start-keys.ts';
 import { startMetadata } from './start/start-metadata.ts';
 import { natsServers } from './nats/stream-replicas.ts';
-import { maintenanceAnswers, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
+import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
 import { RingChanges } from './cluster/ring-changes.ts';
 import { createObjectContext, createStores, declareBuckets } from './start/start-objects.ts';
 import { startRateLimits, withGatewayLimit } from './start/start-rate-limits.ts';
@@ -51,7 +51,7 @@ import { startFencedService, startService, type ServicePlan } from './start/star
 import { startStore, startTransport } from './start/start-storage.ts';
 import { startTickets } from './start/start-tickets.ts';
 import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
-import { TrafficShare } from './traffic/share-traffic.ts';
+import { TrafficExchange } from './traffic/traffic-exchange.ts';
 import { tracedShards } from './tracing/traced-parts.ts';
 import { startReplication } from './start/start-replication.ts';
 import { startSites } from './start/start-sites.ts';
@@ -96,9 +96,9 @@ export class NodeParts {
   readonly #directory: DataDirectory;
   readonly #load: RunningAdmission;
   readonly #certificate: ServedCertificate | undefined;
-  readonly #lines: ShardViewLines;
+  readonly #lines: ShardViewTransport;
   readonly #refusals: Refusals;
-  #traffic: TrafficShare | undefined;
+  #traffic: TrafficExchange | undefined;
 
   constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime, ground: Ground) {
     this.#parts = parts;
@@ -107,7 +107,7 @@ export class NodeParts {
     this.#directory = ground.directory;
     this.#load = ground.load;
     this.#certificate = ground.certificate;
-    this.#lines = new ShardViewLines(settings.config, runtime);
+    this.#lines = new ShardViewTransport(settings.config, runtime);
     this.#refusals = new Refusals(runtime);
   }
 
@@ -115,10 +115,10 @@ export class NodeParts {
   async start(keys: NodeKeys): Promise<ShardStore | undefined> {
     const { storage, gateway } = this.#settings.node;
     if (storage === undefined && gateway === undefined) return undefined;
-    const bus = await this.#withOneClusterKey(keys, () => this.#connectBus(keys.clusterKey));
+    const bus = await this.#withClusterKeyCheck(keys, () => this.#connectBus(keys.clusterKey));
     this.#traffic = await this.#parts.start(
       'traffic',
-      () => new TrafficShare(bus, this.#settings.node.id, this.#runtime),
+      () => new TrafficExchange(bus, this.#settings.node.id, this.#runtime),
       (traffic) => traffic.stop(),
     );
     if (storage === undefined) {
@@ -132,7 +132,7 @@ export class NodeParts {
       });
       return undefined;
     }
-    const metadata = await this.#withOneClusterKey(keys, () => this.#startMetadata(bus, keys.clusterKey));
+    const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
     const { accessKeys } = metadata;
     const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey, accessKeys });
     if ((await metadata.status()).fenced) {
@@ -178,9 +178,9 @@ export class NodeParts {
     await this.#startGateway({ client, identities, readiness: () => readinessOf(sources) });
   }
 
-  #withOneClusterKey<T>(keys: NodeKeys, work: () => Promise<T>): Promise<T> {
+  #withClusterKeyCheck<T>(keys: NodeKeys, work: () => Promise<T>): Promise<T> {
     const { config, node } = this.#settings;
-    return withOneClusterKey({ ...keys, config, self: node.id }, this.#runtime, work);
+    return withClusterKeyCheck({ ...keys, config, self: node.id }, this.#runtime, work);
   }
 
   async #startMetadata(bus: Bus, clusterKey: Uint8Array): Promise<MetadataPlane> {
@@ -248,14 +248,14 @@ export class NodeParts {
       'shard listener',
       () => transport.listen({ host, port }, this.#lines.before(server.onStream)),
       (listener) => {
-        sayFarewell(bus.control, self);
+        announceShutdown(bus.control, self);
         return listener.close();
       },
     );
     const startedAt = new Date(this.#runtime.clock.nowMs()).toISOString();
     const record = { v: 1, id: self, host, port, peerId: nodeKey.peerId, startedAt } as const;
     this.#lines.door = record;
-    await withStartPatience(this.#runtime, 'joining', () => metadata.members.register(record));
+    await withStartupRetry(this.#runtime, 'joining', () => metadata.members.register(record));
     return { bus, metadata, membership, shards, store };
   }
 
@@ -271,7 +271,7 @@ export class NodeParts {
       local: server.local,
       resolve: membership.locate,
       onReturn: membership.onReturn,
-      onFarewell: onFarewell.bind(undefined, bus.control),
+      onShutdownNotice: onShutdownNotice.bind(undefined, bus.control),
       clock,
       random,
       logger: log.child({ part: 'shards' }),
@@ -341,7 +341,7 @@ export class NodeParts {
       this.#runtime,
     );
     const stores = createStores(objects);
-    await withStartPatience(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
+    await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
     const accessLog = await this.#startAccessLog({ bus, metadata });
     const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
     const upkeep = { metadata, store, objects, ring, stores: expiring };
@@ -349,7 +349,7 @@ export class NodeParts {
     const localBodies = new LocalBodies(clock, random);
     const sources = { config, self, metadata, membership, store, sweeps, certificate: this.#certificate };
     const reports = await this.#startReports(bus, ring, { ...sources, vault });
-    const adminMaintenance = maintenanceAnswers(self, maintenance);
+    const adminMaintenance = maintenanceHandler(self, maintenance);
     const { dataShards, parityShards } = config.erasure;
     const width = dataShards + parityShards;
     const changes = new RingChanges({ metadata, ring, width, clock, logger: log.child({ part: 'ring' }) });

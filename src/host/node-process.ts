@@ -3,7 +3,7 @@
 
 import { createMetrics } from '../platform/prometheus.ts';
 import { dataDirectoryOf } from './data/data-directory.ts';
-import { refuseGoData } from './data/go-data.ts';
+import { rejectGoData } from './data/go-data.ts';
 import { clusterKeyFileOf } from './data/node-keys.ts';
 import { startNode, type RunningNode } from './node.ts';
 import type { NodeSettings, Runtime } from './node-settings.ts';
@@ -12,7 +12,7 @@ import type { NodeSettings, Runtime } from './node-settings.ts';
 export async function startNodes(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
   const { config, node, basePath } = settings;
   const directory = dataDirectoryOf(basePath, node.id);
-  if (settings.besideGoData !== true) await refuseGoData(basePath, directory);
+  if (settings.besideGoData !== true) await rejectGoData(basePath, directory);
   // All of a process have the cluster key of the first one, whatever their own directories would choose.
   const shared = { ...settings, clusterKeyFile: clusterKeyFileOf(settings, directory) };
   const further = config.nodes.filter(({ runBy }) => runBy === node.id);

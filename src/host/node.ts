@@ -6,7 +6,7 @@
 import { natsNodes } from '../config/config.ts';
 import { loadMasterKey } from '../platform/master-key.ts';
 import { systemFiles } from '../platform/files.ts';
-import { requireKeysOf } from '../segments/rotate-state.ts';
+import { requireMatchingMasterKey } from '../segments/master-key-rotation.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { reportNativeCore } from '../platform/native-status.ts';
 import {
@@ -17,12 +17,12 @@ import {
 } from './data/data-directory.ts';
 import { requireFreeAddresses } from './local/free-addresses.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
-import { forgetKeys, keepKeyChoice, loadNodeKeys, type NodeKeys } from './data/node-keys.ts';
+import { zeroizeKeys, persistKeyChoice, loadNodeKeys, type NodeKeys } from './data/node-keys.ts';
 import type { NodeSettings, Runtime } from './node-settings.ts';
 import { startServedCertificate, type ServedCertificate } from './certificates/served-certificate.ts';
 import { SpaceReserve } from './data/space-reserve.ts';
 import { startAdmission } from './start/start-admission.ts';
-import { requireStartRoom } from './start-room.ts';
+import { requireStartupSpace } from './startup-space.ts';
 import { startNatsServer } from './nats/start-nats-server.ts';
 
 export interface RunningNode {
@@ -73,7 +73,7 @@ class NodeBuilder {
     try {
       await this.#startWith(keys);
     } finally {
-      forgetKeys(keys);
+      zeroizeKeys(keys);
     }
   }
 
@@ -96,9 +96,9 @@ class NodeBuilder {
     await this.#reportNativeCore();
     await requireFreeAddresses(this.#settings, this.#directory);
     await this.#claimDirectory();
-    await keepKeyChoice(this.#settings, this.#directory);
+    await persistKeyChoice(this.#settings, this.#directory);
     await this.#startCertificate(keys.clusterKey);
-    await requireKeysOf({ ...keys, files: systemFiles, directory: this.#directory.segments });
+    await requireMatchingMasterKey({ ...keys, files: systemFiles, directory: this.#directory.segments });
     const load = await this.#parts.start(
       'admission control',
       () => startAdmission(this.#settings.config, this.#runtime),
@@ -125,7 +125,7 @@ class NodeBuilder {
     const directories = [path, nats, segments, view];
     const reserve = new SpaceReserve({ files: systemFiles, clock, log, directories });
     await reserve.makeRoom();
-    await requireStartRoom(systemFiles, directories);
+    await requireStartupSpace(systemFiles, directories);
     await this.#parts.start(
       'data directory',
       () => claimDataDirectory(this.#directory),

@@ -88,7 +88,7 @@ export class KeyDeletion {
         });
       if (after?.state !== 'deleted') continue;
       log.warn('A KMS key was deleted', { id });
-      await keys.forgetPast(id);
+      await keys.purgeHistory(id);
     }
     this.observe();
   }

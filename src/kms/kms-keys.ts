@@ -17,7 +17,7 @@ import type { CustomerKey, KmsSecrets } from '../objects/customer-key.ts';
 import { settledWithin } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
-import { askedKey } from '../service/encryption/asked-key.ts';
+import { requestedKmsKey } from '../service/encryption/requested-key.ts';
 import type { ChosenKey, KeyService } from '../service/handler.ts';
 import type { KeyErasure } from './erasure/key-erasure.ts';
 import { KeyDeletion } from './key-deletion.ts';
@@ -167,7 +167,7 @@ export class KmsKeys implements KmsSecrets, KeyService {
   /** The buckets that have this key as their default. */
   #bucketsUnder({ id }: KmsKeyRecord): string[] {
     const under = this.#parts.buckets().filter((bucket) => {
-      const asked = askedKey(bucket, {});
+      const asked = requestedKmsKey(bucket, {});
       if (asked === undefined) return false;
       return this.#named(bucket.account, asked.name ?? ALIAS_PREFIX + DEFAULT_ALIAS)?.id === id;
     });

@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { request as plainRequest, type IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import type { VaultConfig } from '../config/config.ts';
-import { answerText } from '../core/body.ts';
+import { readResponseText } from '../core/body.ts';
 import { messageOf, PredastoreError } from '../core/errors.ts';
 import { trustedAuthorities } from '../platform/trusted-authorities.ts';
 
@@ -124,7 +124,7 @@ export class VaultServer {
         sent.end(text);
       });
       const { statusCode: status = 0, headers } = answer;
-      return { status, location: headers.location ?? '', text: await answerText(answer, ANSWER_BYTES_MAX) };
+      return { status, location: headers.location ?? '', text: await readResponseText(answer, ANSWER_BYTES_MAX) };
     } catch (error) {
       if (error instanceof PredastoreError) throw error;
       const reason = options.signal.aborted

@@ -3,7 +3,7 @@
 
 import type { BlobRecord } from '../contracts/records.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { GatheredSeals } from './gathered-seals.ts';
+import type { EmbeddedRecordTable } from './embedded-record-table.ts';
 import { shardBytes } from '../objects/layout.ts';
 import { shapeOf } from '../objects/read/read-plan.ts';
 
@@ -12,11 +12,11 @@ interface WithBlobs {
 }
 
 export class FoundBlobs {
-  readonly #seals: GatheredSeals;
+  readonly #seals: EmbeddedRecordTable;
   readonly #asked: ReadonlySet<NodeId>;
 
   /** `asked`: the nodes whose shards `seals` knows. */
-  constructor(seals: GatheredSeals, asked: ReadonlySet<NodeId>) {
+  constructor(seals: EmbeddedRecordTable, asked: ReadonlySet<NodeId>) {
     this.#seals = seals;
     this.#asked = asked;
   }

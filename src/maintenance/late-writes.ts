@@ -14,7 +14,7 @@ import type { SweepCoverage } from './repair-coverage.ts';
 interface LateWriteParts {
   readonly self: NodeId;
   readonly ring: Pick<MoveRing, 'epoch' | 'members'>;
-  readonly coverage: Pick<SweepCoverage, 'invalidate' | 'noteOwed' | 'noteSettled'>;
+  readonly coverage: Pick<SweepCoverage, 'invalidate' | 'notePendingRepair' | 'clearPendingRepair'>;
 }
 
 export function lateWriteWatcher({ self, ring, coverage }: LateWriteParts): RecordWatcher {
@@ -36,10 +36,10 @@ export function lateWriteWatcher({ self, ring, coverage }: LateWriteParts): Reco
   return {
     onChange(_subject: string, change: BlobChange): void {
       const { after, added, released } = change;
-      for (const blob of released) coverage.noteSettled(blob.write);
+      for (const blob of released) coverage.clearPendingRepair(blob.write);
       for (const blob of after) {
-        if (isOwed(blob)) coverage.noteOwed(blob.write);
-        else coverage.noteSettled(blob.write);
+        if (isOwed(blob)) coverage.notePendingRepair(blob.write);
+        else coverage.clearPendingRepair(blob.write);
       }
       if (added.some((blob) => isOnRemovedNode(blob)) || movesToRemovedNode(change))
         coverage.invalidate('a write placed a shard on a removed node');

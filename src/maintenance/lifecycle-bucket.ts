@@ -15,8 +15,8 @@ import type { Versioned } from '../metadata/log/commits.ts';
 import {
   coveredPrefixes,
   currentExpiry,
-  endsUploads,
-  endsVersions,
+  expiresUploads,
+  expiresVersions,
   loneMarkerExpiry,
   noncurrentExpiry,
   uploadExpiry,
@@ -32,7 +32,7 @@ import {
 } from '../objects/object-store.ts';
 import type { Clock } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';
-import type { Pace } from './pace.ts';
+import type { Throttle } from './throttle.ts';
 
 /** Rows a page: a millisecond or two of reading. */
 const PAGE_ROWS = 500;
@@ -43,7 +43,7 @@ const BREATH_MS = 5;
 /** Deletions under way at once: they wait for disks, not for us. */
 const AT_ONCE = 8;
 
-export type EndedKind = 'expired' | 'marked' | 'noncurrent' | 'markers' | 'uploads' | 'passedOver';
+export type LifecycleActionKind = 'expired' | 'marked' | 'noncurrent' | 'markers' | 'uploads' | 'passedOver';
 
 export interface WalkParts {
   readonly objects: Pick<ObjectStore, 'listVersions' | 'remove'>;
@@ -52,12 +52,12 @@ export interface WalkParts {
   readonly current: (name: string) => Versioned<BucketRecord> | undefined;
   readonly calendar: Calendar;
   /** Deletions, not bytes. */
-  readonly pace: Pace;
+  readonly pace: Throttle;
   readonly clock: Clock;
   readonly stopping: AbortSignal;
   readonly requestId: () => string;
   readonly examined: (rows: number) => void;
-  readonly ended: (kind: EndedKind, key: string, ruleId: string) => void;
+  readonly ended: (kind: LifecycleActionKind, key: string, ruleId: string) => void;
 }
 
 /** Told how far the walk is; false ends it. */
@@ -107,7 +107,7 @@ export class BucketWalk {
   }
 
   async #walkVersions(after: string, keep: Keep): Promise<boolean> {
-    for (const prefix of coveredPrefixes(this.#rules, endsVersions)) {
+    for (const prefix of coveredPrefixes(this.#rules, expiresVersions)) {
       let keyMarker = after;
       let versionMarker = '';
       for (;;) {
@@ -224,7 +224,7 @@ export class BucketWalk {
   }
 
   async #walkUploads(after: string, keep: Keep): Promise<boolean> {
-    for (const prefix of coveredPrefixes(this.#rules, endsUploads)) {
+    for (const prefix of coveredPrefixes(this.#rules, expiresUploads)) {
       let keyMarker = after;
       let uploadIdMarker = '';
       for (;;) {
@@ -280,7 +280,7 @@ export class BucketWalk {
     return running;
   }
 
-  #count(kind: EndedKind, key: string, { ruleId }: Due): void {
+  #count(kind: LifecycleActionKind, key: string, { ruleId }: Due): void {
     this.#parts.ended(kind, key, ruleId);
   }
 

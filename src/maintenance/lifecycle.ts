@@ -17,9 +17,9 @@ import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import type { CounterMetric, GaugeMetric, Metrics } from '../platform/metrics.ts';
 import type { Random } from '../platform/random.ts';
-import { BucketWalk, type EndedKind, type WalkParts } from './lifecycle-bucket.ts';
+import { BucketWalk, type LifecycleActionKind, type WalkParts } from './lifecycle-bucket.ts';
 import { LifecycleLease, type PlannedPass } from './lifecycle-lease.ts';
-import { Pace } from './pace.ts';
+import { Throttle } from './throttle.ts';
 
 const MS_PER_SECOND = 1000;
 /** Passes in a day that is not a real one. */
@@ -45,7 +45,7 @@ export interface LifecycleLimits {
   readonly stopping: AbortSignal;
 }
 
-export interface LifecycleReport extends Readonly<Record<EndedKind, number>> {
+export interface LifecycleReport extends Readonly<Record<LifecycleActionKind, number>> {
   readonly running: boolean;
   readonly examined: number;
   /** Node that is at it, or was last, as of the last look; empty: none. */
@@ -56,7 +56,7 @@ export interface LifecycleReport extends Readonly<Record<EndedKind, number>> {
   readonly completed: string;
 }
 
-const NOTHING: Readonly<Record<EndedKind, number>> = {
+const NOTHING: Readonly<Record<LifecycleActionKind, number>> = {
   expired: 0,
   marked: 0,
   noncurrent: 0,
@@ -183,7 +183,7 @@ export class Lifecycle {
     }
     await this.#lease.finish(pass);
     const fields = Object.fromEntries(
-      Object.entries(this.#counts).map(([kind, count]) => [kind, count - before[kind as EndedKind]]),
+      Object.entries(this.#counts).map(([kind, count]) => [kind, count - before[kind as LifecycleActionKind]]),
     );
     const isNews = Object.values(fields).some((count) => count > 0);
     this.#sources.logger[isNews ? 'info' : 'debug']('lifecycle pass finished', fields);
@@ -197,7 +197,7 @@ export class Lifecycle {
       multipart,
       current: (name) => metadata.viewedBucket(name),
       calendar,
-      pace: new Pace(clock, deletionsPerSecondMax),
+      pace: new Throttle(clock, deletionsPerSecondMax),
       clock,
       stopping,
       requestId: () => `lifecycle-${random.bytes(8).toString('hex')}`,

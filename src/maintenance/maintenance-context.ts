@@ -12,7 +12,7 @@ import type { Logger } from '../platform/log.ts';
 import type { Metrics } from '../platform/metrics.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
-import type { Pace } from './pace.ts';
+import type { Throttle } from './throttle.ts';
 
 export interface MaintenanceContext {
   readonly self: NodeId;
@@ -25,9 +25,9 @@ export interface MaintenanceContext {
   readonly ring: MoveRing;
   readonly state: MaintenanceState;
   /** Shared by everything that moves shards. */
-  readonly pace: Pace;
+  readonly pace: Throttle;
   /** How busy the processors are, from 0 to 1. Default: not at all. */
-  readonly busyShare?: () => number;
+  readonly cpuUtilization?: () => number;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;

@@ -5,15 +5,15 @@
 // shards to the stream that it sees next.
 //
 // Invariants:
-//   1. The file is replaced atomically (platform/owned-file.ts).
+//   1. The file is replaced atomically (platform/atomic-file.ts).
 //   2. A file that cannot be parsed is logged and replaced by an empty state.
 
 import { readFile } from 'node:fs/promises';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
 import type { Logger } from '../platform/log.ts';
-import { PRIVATE_MODE, replaceFile } from '../platform/owned-file.ts';
+import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
 
-export interface ScrubNote {
+export interface ScrubCheckpoint {
   /** Key of the last shard looked at, as text; empty: none in this pass. */
   readonly after: string;
   /** Milliseconds since 1970. */
@@ -28,7 +28,7 @@ export interface Notes {
   readonly v: 1;
   /** Identity of the metadata stream that the shards of this node were written under; empty: not known yet. */
   readonly stream: string;
-  readonly scrub: ScrubNote;
+  readonly scrub: ScrubCheckpoint;
 }
 
 const BLANK: Notes = {
@@ -84,7 +84,7 @@ async function readNotes(path: string, logger: Logger): Promise<Notes> {
 function areNotes(value: unknown): value is Notes {
   if (typeof value !== 'object' || value === null) return false;
   const notes = value as Partial<Record<keyof Notes, unknown>>;
-  const scrub = notes.scrub as Partial<Record<keyof ScrubNote, unknown>> | null | undefined;
+  const scrub = notes.scrub as Partial<Record<keyof ScrubCheckpoint, unknown>> | null | undefined;
   if (notes.v !== 1 || typeof notes.stream !== 'string' || typeof scrub !== 'object' || scrub === null)
     return false;
   const counts = [scrub.startedMs, scrub.shards, scrub.damaged, scrub.completedMs];

@@ -7,11 +7,11 @@ import { RepairQueue } from './repair-queue.ts';
 import { RepairSweep, type SweepReport } from './repair-sweep.ts';
 import { Lifecycle, type LifecycleReport, type LifecycleSources } from './lifecycle.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
-import type { CopyReport, MetadataCopies } from './metadata-copies.ts';
+import type { BackupReport, MetadataBackups } from './metadata-backups.ts';
 import { Orphans, type OrphanReport } from './orphans.ts';
 import { Periodic } from './periodic.ts';
 import { Scrub, type ScrubReport } from './scrub.ts';
-import { ShardMender, type MenderTotals } from './shard-mender.ts';
+import { ShardRepairer, type ShardRepairTotals } from './shard-repairer.ts';
 
 export interface MaintenancePlan {
   readonly repair: { readonly enabled: boolean; readonly workers: number; readonly intervalMs: number };
@@ -32,12 +32,12 @@ export interface MaintenancePlan {
 }
 
 export interface MaintenanceReport {
-  readonly repair: MenderTotals &
+  readonly repair: ShardRepairTotals &
     SweepReport & { readonly journalPaid: number; readonly journalPostponed: number };
   readonly scrub: ScrubReport;
   readonly orphans: OrphanReport;
   readonly lifecycle: LifecycleReport;
-  readonly copies: CopyReport | undefined;
+  readonly copies: BackupReport | undefined;
 }
 
 export type MaintenanceTask = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
@@ -45,7 +45,7 @@ export type MaintenanceTask = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'co
 /** What lifecycle rules act upon, and the copies of the metadata, beside what all tasks have. */
 export type MaintenanceStores = Pick<LifecycleSources, 'objects' | 'multipart' | 'random'> & {
   /** Absent: this process keeps none. */
-  readonly copies?: MetadataCopies;
+  readonly copies?: MetadataBackups;
 };
 
 /**
@@ -62,20 +62,20 @@ const TASKS: readonly MaintenanceTask[] = ['repair', 'scrub', 'orphans', 'lifecy
 
 export class Maintenance {
   readonly #stopping = new AbortController();
-  readonly #mender: ShardMender;
+  readonly #mender: ShardRepairer;
   readonly #drain: RepairQueue;
   readonly #sweep: RepairSweep;
   readonly #scrub: Scrub;
   readonly #orphans: Orphans;
   readonly #lifecycle: Lifecycle;
-  readonly #copies: MetadataCopies | undefined;
+  readonly #copies: MetadataBackups | undefined;
   readonly #tasks: Readonly<Record<MaintenanceTask, Periodic>>;
   readonly #running: Promise<unknown>;
 
   constructor(context: MaintenanceContext, stores: MaintenanceStores, plan: MaintenancePlan) {
     const stopping = this.#stopping.signal;
     const { workers } = plan.repair;
-    this.#mender = new ShardMender(context, stopping);
+    this.#mender = new ShardRepairer(context, stopping);
     this.#drain = new RepairQueue(context, this.#mender, stopping);
     this.#sweep = new RepairSweep(context, this.#mender, { stopping, workers });
     this.#scrub = new Scrub(context, this.#mender, { limits: plan.scrub, stopping });

@@ -1,7 +1,7 @@
 // Rebuilds the metadata from the records that are embedded in shards, after JetStream and every view are
 // lost.
 //
-// The caller scans the shards (gathered-seals.ts). This module decides the state of each key and writes it to
+// The caller scans the shards (embedded-record-table.ts). This module decides the state of each key and writes it to
 // a view, from which metadata/recovery/stream-succession.ts creates the new stream.
 //
 // A shard records its write, but not what happened to the object later. The rebuild therefore uses these
@@ -13,7 +13,7 @@
 //     caller sets `completesUploads`.
 //   - A bucket gets the name, id and account that are embedded in its newest write.
 //
-// With a metadata backup (copied-metadata.ts), the rebuild starts from the backup and skips every write that
+// With a metadata backup (backup-loader.ts), the rebuild starts from the backup and skips every write that
 // the backup lists as referenced or replaced:
 //   - Writes after the backup are added by the rules above. If both the backed-up object and a newer write of
 //     its key are readable, the newer one wins and the key is reported: either the older one was replaced in
@@ -38,7 +38,7 @@ import {
   type WriteId,
 } from '../core/ids.ts';
 import { MULTIPART_PARTS_MAX } from '../core/limits.ts';
-import type { FoundSeal, GatheredSeals } from './gathered-seals.ts';
+import type { FoundEmbeddedRecord, EmbeddedRecordTable } from './embedded-record-table.ts';
 import {
   decoded,
   decodeObject,
@@ -46,7 +46,7 @@ import {
   encodeObject,
   encodeRecord,
 } from '../metadata/records/record-codec.ts';
-import type { SealedBucket } from '../objects/write/sealed-record.ts';
+import type { EmbeddedBucket } from '../objects/write/embedded-record.ts';
 import {
   bucketSubject,
   objectSubject,
@@ -60,17 +60,17 @@ import { scanParts } from '../metadata/view/upload-listing.ts';
 import type { View } from '../metadata/view/view.ts';
 import { assembledObject } from '../objects/multipart/assembled-object.ts';
 import { checksumOfParts } from '../objects/multipart/part-checksums.ts';
-import { CopiedMetadata, type CheckedCopy } from './copied-metadata.ts';
+import { BackupLoader, type VerifiedBackup } from './backup-loader.ts';
 import { FoundBlobs } from './found-blobs.ts';
 import { NameList, type NamedKeys } from './name-list.ts';
 import { ViewFiller } from './view-filler.ts';
 
 export interface RebuildPlan {
-  readonly seals: GatheredSeals;
+  readonly seals: EmbeddedRecordTable;
   /** Empty. */
   readonly view: View;
   /** What is begun with; its records are held against the shards. */
-  readonly copy?: CheckedCopy;
+  readonly copy?: VerifiedBackup;
   /** Every node whose shards were looked at. */
   readonly nodes: ReadonlySet<NodeId>;
   /** Uploads whose parts follow each other from 1 become objects; otherwise they are open again. */
@@ -93,11 +93,11 @@ export interface RebuildReport {
   /** Restored without some of its ACL, tags, headers, metadata: they were too large for the seal. */
   readonly partial: number;
   /** With a copy: what became of it. */
-  readonly copied?: CopiedReport;
+  readonly copied?: BackupRestoreReport;
 }
 
 /** Names are `bucket/key`. */
-export interface CopiedReport {
+export interface BackupRestoreReport {
   readonly path: string;
   readonly node: NodeId;
   readonly takenMs: number;
@@ -139,7 +139,7 @@ export async function rebuildMetadata(plan: RebuildPlan): Promise<RebuildReport>
 class MetadataRebuild {
   readonly #plan: RebuildPlan;
   readonly #blobs: FoundBlobs;
-  readonly #buckets = new Map<string, SealedBucket>();
+  readonly #buckets = new Map<string, EmbeddedBucket>();
   readonly #counts: Counts = {
     buckets: 0,
     objects: 0,
@@ -152,7 +152,7 @@ class MetadataRebuild {
     partial: 0,
   };
   readonly #filler: ViewFiller;
-  readonly #copied: CopiedMetadata | undefined;
+  readonly #copied: BackupLoader | undefined;
   readonly #undecided = new NameList();
   readonly #early = new NameList();
 
@@ -162,7 +162,7 @@ class MetadataRebuild {
     this.#blobs = new FoundBlobs(plan.seals, nodes);
     this.#filler = new ViewFiller(view);
     const parts = { view, filler: this.#filler, blobs: this.#blobs, asked: nodes };
-    this.#copied = copy && new CopiedMetadata({ ...parts, copy });
+    this.#copied = copy && new BackupLoader({ ...parts, copy });
   }
 
   async run(): Promise<RebuildReport> {
@@ -242,14 +242,14 @@ class MetadataRebuild {
   }
 
   /** Made before the copy, and not in it: it had been deleted, or is in it under its own name. */
-  #wasBucketBefore({ id, created }: SealedBucket & { readonly id: string }): boolean {
+  #wasBucketBefore({ id, created }: EmbeddedBucket & { readonly id: string }): boolean {
     const known = this.#plan.view.buckets.list().some(({ record }) => record.id === id);
     return !known && this.#precedesCopy(Date.parse(created), CLOCK_SLACK_MS);
   }
 
   /** A name belongs to the bucket that was made last: an earlier one of the same name had been deleted. */
   #nameBuckets(): void {
-    const byName = new Map<string, { readonly writtenMs: number; readonly bucket: SealedBucket }>();
+    const byName = new Map<string, { readonly writtenMs: number; readonly bucket: EmbeddedBucket }>();
     for (const group of this.#plan.seals.groups()) {
       for (const { write, sealed } of group) {
         if (sealed.in === undefined || this.#isKnown(write) || !this.#blobs.isReadable(sealed.record))
@@ -264,7 +264,7 @@ class MetadataRebuild {
     for (const { bucket } of byName.values()) this.#buckets.set(bucket.id, bucket);
   }
 
-  async #restoreGroup(group: readonly FoundSeal[]): Promise<void> {
+  async #restoreGroup(group: readonly FoundEmbeddedRecord[]): Promise<void> {
     const news = group.filter(({ write }) => !this.#isKnown(write));
     const readable = news.filter(({ sealed }) => this.#blobs.isReadable(sealed.record));
     this.#counts.unreadable += news.length - readable.length;
@@ -331,7 +331,7 @@ class MetadataRebuild {
     bucketId: string,
     key: string,
     uploadId: string,
-    seals: readonly FoundSeal[],
+    seals: readonly FoundEmbeddedRecord[],
   ): Promise<void> {
     const address = { bucketId, key, uploadId };
     const subject = uploadSubject(bucketId, uploadId, key);
@@ -373,7 +373,7 @@ class MetadataRebuild {
   }
 
   /** Of parts that were sealed without their upload: everything but the bytes is as if nothing had been said. */
-  #plainUpload(bucketId: string, key: string, id: string, seals: readonly FoundSeal[]): UploadRecord {
+  #plainUpload(bucketId: string, key: string, id: string, seals: readonly FoundEmbeddedRecord[]): UploadRecord {
     this.#counts.partial += 1;
     const [first] = seals;
     const account = this.#buckets.get(bucketId)?.account ?? '';
@@ -397,7 +397,7 @@ class MetadataRebuild {
   }
 
   /** An upload that the copy would have open. */
-  #hadEnded(seals: readonly FoundSeal[]): boolean {
+  #hadEnded(seals: readonly FoundEmbeddedRecord[]): boolean {
     const [first] = seals;
     const initiated = uploadOf(seals)?.initiated;
     if (first === undefined) return true;
@@ -413,13 +413,13 @@ function newestParts(parts: readonly PartRecord[]): readonly PartRecord[] {
   return [...byNumber.values()].sort((a, b) => a.number - b.number);
 }
 
-function versioningOf({ versioning }: SealedBucket): Pick<BucketRecord, 'versioning'> {
+function versioningOf({ versioning }: EmbeddedBucket): Pick<BucketRecord, 'versioning'> {
   return versioning === undefined ? {} : { versioning };
 }
 
 function isNewer(
-  one: { readonly writtenMs: number; readonly bucket: SealedBucket },
-  other: { readonly writtenMs: number; readonly bucket: SealedBucket },
+  one: { readonly writtenMs: number; readonly bucket: EmbeddedBucket },
+  other: { readonly writtenMs: number; readonly bucket: EmbeddedBucket },
 ): boolean {
   const { created } = one.bucket;
   if (created !== other.bucket.created) return created > other.bucket.created;
@@ -433,15 +433,15 @@ function byAge(a: ObjectRecord, b: ObjectRecord): number {
   return a.modified < b.modified ? -1 : 1;
 }
 
-function objectOf({ sealed }: FoundSeal): readonly ObjectRecord[] {
+function objectOf({ sealed }: FoundEmbeddedRecord): readonly ObjectRecord[] {
   return sealed.upload === undefined ? [sealed.record] : [];
 }
 
-function partOf({ sealed }: FoundSeal): readonly PartRecord[] {
+function partOf({ sealed }: FoundEmbeddedRecord): readonly PartRecord[] {
   return sealed.upload === undefined ? [] : [sealed.record];
 }
 
-function uploadOf(seals: readonly FoundSeal[]): UploadRecord | undefined {
+function uploadOf(seals: readonly FoundEmbeddedRecord[]): UploadRecord | undefined {
   for (const { sealed } of seals)
     if (sealed.upload !== undefined && sealed.of !== undefined) return sealed.of;
   return undefined;

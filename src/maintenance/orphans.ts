@@ -19,12 +19,12 @@ import type { ShardKey } from '../core/shard-key.ts';
 import { shardKeyText } from '../core/shard-key.ts';
 import { messageOf } from '../core/errors.ts';
 import { writeTimeMs, type WriteId } from '../core/ids.ts';
-import type { BlobNames, BlobWalk } from '../metadata/blobs/blob-walk.ts';
+import type { ReferencedBlob, BlobWalk } from '../metadata/blobs/blob-walk.ts';
 import type { CounterMetric, GaugeMetric } from '../platform/metrics.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { rowStateOf } from './shard-state.ts';
-import { ThreadShare } from './thread-share.ts';
-import { UnnamedWrites } from './unnamed-writes.ts';
+import { ScanThrottle } from './scan-throttle.ts';
+import { UnreferencedWrites } from './unreferenced-writes.ts';
 
 /** A millisecond or two of the thread. */
 const PAGE_KEYS = 50;
@@ -57,7 +57,7 @@ interface Suspect {
 /** What one walk over the store has found so far. */
 interface Look {
   readonly suspects: Map<string, Suspect>;
-  readonly unnamed: UnnamedWrites;
+  readonly unnamed: UnreferencedWrites;
   /** Shards that some record places on another node. Another record may still place them here. */
   readonly candidates: ShardKey[];
   shards: number;
@@ -67,7 +67,7 @@ export class Orphans {
   readonly #context: MaintenanceContext;
   readonly #graceMs: number;
   readonly #stopping: AbortSignal;
-  readonly #share: ThreadShare;
+  readonly #share: ScanThrottle;
   readonly #collected: CounterMetric;
   readonly #suspectGauge: GaugeMetric;
   readonly #heldGauge: GaugeMetric;
@@ -84,7 +84,7 @@ export class Orphans {
     this.#context = context;
     this.#graceMs = options.graceMs;
     this.#stopping = options.stopping;
-    this.#share = new ThreadShare(context, options.stopping);
+    this.#share = new ScanThrottle(context, options.stopping);
     this.#collected = metrics.counter(
       'predastore_orphans_collected_total',
       'Orphaned shards deleted',
@@ -155,7 +155,7 @@ export class Orphans {
   }
 
   /** Returns why this many orphans are implausible, or '' if they are plausible. */
-  async #doubtAbout(unnamed: UnnamedWrites, shards: number): Promise<string> {
+  async #doubtAbout(unnamed: UnreferencedWrites, shards: number): Promise<string> {
     const usualMax = Math.max(HOLD_SHARDS, shards * HOLD_FRACTION);
     if (unnamed.count <= usualMax) return '';
     const finding = `${unnamed.count} of ${shards} shards are referenced by no record`;
@@ -177,7 +177,7 @@ export class Orphans {
 
   async #look(): Promise<Look> {
     const { metadata, store } = this.#context;
-    const look: Look = { suspects: new Map(), unnamed: new UnnamedWrites(), candidates: [], shards: 0 };
+    const look: Look = { suspects: new Map(), unnamed: new UnreferencedWrites(), candidates: [], shards: 0 };
     const walk = metadata.blobs.walk();
     this.#share.begin();
     try {
@@ -217,7 +217,7 @@ export class Orphans {
 
   /** The shards of a blob that are stored here although its records place them elsewhere. `keys` is the current page of the store. */
   async #placedElsewhere(
-    { write, blobs, isOfLargeRecord }: BlobNames,
+    { write, blobs, isOfLargeRecord }: ReferencedBlob,
     keys: readonly ShardKey[],
   ): Promise<readonly ShardKey[]> {
     const { self, store } = this.#context;

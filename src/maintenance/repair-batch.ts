@@ -6,7 +6,7 @@
 import type { Clock } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';
 import { TimeSlice } from '../platform/steps.ts';
-import type { Repair, ShardMender, StagedRepair } from './shard-mender.ts';
+import type { Repair, ShardRepairer, StagedRepair } from './shard-repairer.ts';
 
 /** Repairs that may wait for a worker; `add` waits before it takes more. */
 const QUEUED_MAX = 64;
@@ -21,7 +21,7 @@ export interface BatchedRepair extends Repair {
 }
 
 interface BatchOptions<Item> {
-  readonly mender: Pick<ShardMender, 'mend' | 'adopt' | 'stage' | 'record'>;
+  readonly mender: Pick<ShardRepairer, 'mend' | 'adopt' | 'stage' | 'record'>;
   readonly workers: number;
   readonly clock: Clock;
   readonly stopping: AbortSignal;

@@ -74,13 +74,13 @@ export class SweepCoverage {
   }
 
   /** A record says that this node lacks a shard of the write. */
-  noteOwed(write: WriteId): void {
+  notePendingRepair(write: WriteId): void {
     if (this.#owed.size >= OWED_MAX) this.invalidate('many writes did not reach it');
     else if (!this.#owed.has(write)) this.#owed.set(write, this.#parts.clock.monotonicMs());
   }
 
   /** The shard was rebuilt, or no record names the write any more. */
-  noteSettled(write: WriteId): void {
+  clearPendingRepair(write: WriteId): void {
     if (this.#owed.size > 0) this.#owed.delete(write);
   }
 

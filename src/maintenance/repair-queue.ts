@@ -1,5 +1,5 @@
 // Processes this node's entries in the repair journal as they arrive. A few workers long-poll the journal and
-// pass each entry to shard-mender.ts.
+// pass each entry to shard-repairer.ts.
 //
 // Invariants:
 //   1. A worker acknowledges an entry only when its shards are intact or no record references them. Otherwise
@@ -10,8 +10,8 @@ import { errorCodeOf, messageOf } from '../core/errors.ts';
 import type { QueuedRepair } from '../metadata/metadata-store.ts';
 import { settled, supervise } from '../platform/supervise.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
-import { OwedRecords } from './owed-records.ts';
-import type { ShardMender } from './shard-mender.ts';
+import { LargeRecordRepair } from './large-record-repair.ts';
+import type { ShardRepairer } from './shard-repairer.ts';
 import { rowStateOf } from './shard-state.ts';
 
 /** One wait at the journal; a longer one costs nothing but the time to notice a lost connection. */
@@ -24,12 +24,12 @@ const POSTPONE_MAX_MS = 5 * 60_000;
 
 export class RepairQueue {
   readonly #context: MaintenanceContext;
-  readonly #mender: ShardMender;
+  readonly #mender: ShardRepairer;
   readonly #stopping: AbortSignal;
   #paid = 0;
   #postponed = 0;
 
-  constructor(context: MaintenanceContext, mender: ShardMender, stopping: AbortSignal) {
+  constructor(context: MaintenanceContext, mender: ShardRepairer, stopping: AbortSignal) {
     this.#context = context;
     this.#mender = mender;
     this.#stopping = stopping;
@@ -42,13 +42,13 @@ export class RepairQueue {
 
   /** Runs `workers` until the signal fires. */
   async run(workers: number): Promise<void> {
-    const records = new OwedRecords(this.#context, this.#mender, { workers, stopping: this.#stopping });
+    const records = new LargeRecordRepair(this.#context, this.#mender, { workers, stopping: this.#stopping });
     await Promise.all(Array.from({ length: workers }, () => this.#work(records))).finally(() =>
       records.close(),
     );
   }
 
-  async #work(records: OwedRecords): Promise<void> {
+  async #work(records: LargeRecordRepair): Promise<void> {
     const { clock, logger, metadata } = this.#context;
     while (!this.#isStopping()) {
       try {
@@ -69,7 +69,7 @@ export class RepairQueue {
     }
   }
 
-  async #pay(debt: QueuedRepair, records: OwedRecords): Promise<void> {
+  async #pay(debt: QueuedRepair, records: LargeRecordRepair): Promise<void> {
     const { logger, self, store } = this.#context;
     const { blob, damaged } = debt.entry;
     const indices = (damaged ?? blob.missing ?? []).filter((index) => blob.nodes[index] === self);

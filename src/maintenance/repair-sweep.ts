@@ -14,13 +14,13 @@ import { shardBytes } from '../objects/layout.ts';
 import { shapeOf } from '../objects/read/read-plan.ts';
 import { movesOf } from '../objects/repair/shard-moves.ts';
 import type { GaugeMetric } from '../platform/metrics.ts';
-import type { BlobNames } from '../metadata/metadata-store.ts';
+import type { ReferencedBlob } from '../metadata/metadata-store.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { RepairBatch, type BatchedRepair } from './repair-batch.ts';
 import { ProtectionCensus, type Protection } from './repair-census.ts';
-import type { ShardMender } from './shard-mender.ts';
+import type { ShardRepairer } from './shard-repairer.ts';
 import { rowStateOf } from './shard-state.ts';
-import { ThreadShare } from './thread-share.ts';
+import { ScanThrottle } from './scan-throttle.ts';
 
 export interface SweepReport {
   readonly running: boolean;
@@ -57,11 +57,11 @@ const NOTHING_FOUND = { blobs: 0, lost: 0, owed: 0, failed: 0, moving: 0, total:
 
 export class RepairSweep {
   readonly #context: MaintenanceContext;
-  readonly #mender: ShardMender;
+  readonly #mender: ShardRepairer;
   readonly #stopping: AbortSignal;
   readonly #workers: number;
   readonly #unhealthy: GaugeMetric;
-  readonly #share: ThreadShare;
+  readonly #share: ScanThrottle;
   #startedMs = 0;
   #report: Omit<SweepReport, 'missing'> = {
     ...NOTHING_FOUND,
@@ -79,13 +79,13 @@ export class RepairSweep {
 
   constructor(
     context: MaintenanceContext,
-    mender: ShardMender,
+    mender: ShardRepairer,
     limits: { stopping: AbortSignal; workers: number },
   ) {
     this.#context = context;
     this.#mender = mender;
     this.#stopping = limits.stopping;
-    this.#share = new ThreadShare(context, limits.stopping);
+    this.#share = new ScanThrottle(context, limits.stopping);
     this.#workers = limits.workers;
     this.#unhealthy = context.metrics.gauge(
       'predastore_repair_outstanding_shards',
@@ -166,7 +166,7 @@ export class RepairSweep {
   }
 
   /** What other nodes have and this one should: computed alike everywhere, so that each node does its own. */
-  #movesTo({ blobs, write, isOfLargeRecord }: BlobNames, census: ProtectionCensus): readonly Finding[] {
+  #movesTo({ blobs, write, isOfLargeRecord }: ReferencedBlob, census: ProtectionCensus): readonly Finding[] {
     const { ring, self } = this.#context;
     const findings = new Map<string, Finding>();
     // Records that share a blob disagree after a move that was interrupted, so each variant is checked.
@@ -184,7 +184,7 @@ export class RepairSweep {
     return [...findings.values()];
   }
 
-  async #findingsOf(page: readonly BlobNames[], census: ProtectionCensus): Promise<readonly Finding[]> {
+  async #findingsOf(page: readonly ReferencedBlob[], census: ProtectionCensus): Promise<readonly Finding[]> {
     const { self, store } = this.#context;
     const findings: Finding[] = [];
     for (const names of page) {

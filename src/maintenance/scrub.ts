@@ -15,9 +15,9 @@ import { shardKeyText, type ShardKey } from '../core/shard-key.ts';
 import type { CounterMetric, GaugeMetric } from '../platform/metrics.ts';
 import type { ShardVerdict } from '../segments/shard-store.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
-import type { ScrubNote } from './maintenance-state.ts';
-import { Pace } from './pace.ts';
-import type { ShardMender } from './shard-mender.ts';
+import type { ScrubCheckpoint } from './maintenance-state.ts';
+import { Throttle } from './throttle.ts';
+import type { ShardRepairer } from './shard-repairer.ts';
 
 const PAGE_KEYS = 64;
 /** How much of a pass a crash may repeat. */
@@ -35,7 +35,7 @@ export interface ScrubLimits {
   readonly bytesPerSecondMax: number;
 }
 
-export interface ScrubReport extends ScrubNote {
+export interface ScrubReport extends ScrubCheckpoint {
   readonly running: boolean;
   readonly shardsInStore: number;
   readonly bytesPerSecond: number;
@@ -43,14 +43,14 @@ export interface ScrubReport extends ScrubNote {
 
 export class Scrub {
   readonly #context: MaintenanceContext;
-  readonly #mender: ShardMender;
+  readonly #mender: ShardRepairer;
   readonly #limits: ScrubLimits;
   readonly #stopping: AbortSignal;
-  readonly #pace: Pace;
+  readonly #pace: Throttle;
   readonly #bytes: CounterMetric;
   readonly #damaged: CounterMetric;
   readonly #completed: GaugeMetric;
-  #note: ScrubNote;
+  #note: ScrubCheckpoint;
   #running = false;
   #shardsInStore = 0;
   #savedMs = 0;
@@ -59,7 +59,7 @@ export class Scrub {
 
   constructor(
     context: MaintenanceContext,
-    mender: ShardMender,
+    mender: ShardRepairer,
     options: { readonly limits: ScrubLimits; readonly stopping: AbortSignal },
   ) {
     const { metrics, clock, state } = context;
@@ -67,7 +67,7 @@ export class Scrub {
     this.#mender = mender;
     this.#limits = options.limits;
     this.#stopping = options.stopping;
-    this.#pace = new Pace(clock, options.limits.bytesPerSecondMax);
+    this.#pace = new Throttle(clock, options.limits.bytesPerSecondMax);
     this.#note = state.notes.scrub;
     this.#bytes = metrics.counter(
       'predastore_scrub_bytes_total',
@@ -168,7 +168,7 @@ export class Scrub {
       });
       const blob = await metadata.blobs.find(writeId, ({ nodes }) => nodes[index] === self);
       if (blob === undefined) return;
-      await metadata.oweRepair({ v: 1, blob, damaged: [index] }).catch((reason: unknown) => {
+      await metadata.enqueueRepair({ v: 1, blob, damaged: [index] }).catch((reason: unknown) => {
         logger.error('cannot queue a damaged shard; the next scrub retries it', { reason: messageOf(reason) });
       });
     }

@@ -9,7 +9,7 @@
 
 import type { StreamMetadata } from './stream-metadata.ts';
 
-export type { BlobNames } from './blobs/blob-walk.ts';
+export type { ReferencedBlob } from './blobs/blob-walk.ts';
 export type { ReclaimEntry } from './blobs/reclaim-queue.ts';
 export type { QueuedRepair, RepairEntry } from './blobs/repair-journal.ts';
 export type { CommitOutcome, Expectation, Versioned, ViewCondition, WriteWatch } from './log/commits.ts';
@@ -27,5 +27,5 @@ export type { ListedVersion, VersionEntry, VersionPage, VersionQuery } from './v
 /** What `objects/` and `buckets/` may ask. */
 export type MetadataStore = Pick<
   StreamMetadata,
-  'objects' | 'versions' | 'buckets' | 'uploads' | 'quotas' | 'oweRepair' | 'reached' | 'viewedBucket'
+  'objects' | 'versions' | 'buckets' | 'uploads' | 'quotas' | 'enqueueRepair' | 'reached' | 'viewedBucket'
 >;

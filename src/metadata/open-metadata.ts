@@ -2,11 +2,11 @@
 // streams, and starts the feed of the view.
 
 import type { BusConnection } from '../bus/connection.ts';
-import { accountOf, LeaderProof } from '../bus/leader-proof.ts';
+import { accountOf, LeaderProof } from '../bus/jetstream/leader-proof.ts';
 import { newerPatchOf, requireSuitableServer } from '../bus/server-version.ts';
-import { StreamAdmin } from '../bus/stream-admin.ts';
-import { StreamClient } from '../bus/stream-client.ts';
-import { WorkQueue } from '../bus/work-queue.ts';
+import { StreamAdmin } from '../bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../bus/jetstream/stream-client.ts';
+import { WorkQueue } from '../bus/jetstream/work-queue.ts';
 import { STREAM_MESSAGES_DEFAULT } from '../core/limits.ts';
 import type { SpaceStat } from '../platform/files.ts';
 import type { Logger } from '../platform/log.ts';
@@ -18,21 +18,21 @@ import { ViewFeed } from './log/view-feed.ts';
 import { openStreams, replicasOf, type StreamsOptions } from './open-streams.ts';
 import { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import { ViewComparison } from './quorum/view-comparison.ts';
-import type { ViewLines } from './recovery/view-transfer.ts';
-import { MetadataRoom } from './space/metadata-room.ts';
-import { readRoom, type ServerStorage } from './space/room-readings.ts';
+import type { ViewTransport } from './recovery/view-transfer.ts';
+import { MetadataCapacity } from './space/metadata-capacity.ts';
+import { readCapacity, type ServerStorage } from './space/capacity-readings.ts';
 import { ServerDisks } from './space/server-disks.ts';
 import { StreamTruncation, type TruncationOptions } from './space/stream-truncation.ts';
 import { StreamMetadata, type Durability } from './stream-metadata.ts';
 import { METADATA_STREAM, REPAIR_STREAM, repairSubject } from './subjects.ts';
-import { ViewUpkeep, type UpkeepParts } from './view/view-upkeep.ts';
+import { ViewMaintenance, type ViewMaintenanceParts } from './view/view-maintenance.ts';
 import { View } from './view/view.ts';
 
 export interface MetadataOptions
   extends
     StreamsOptions,
-    Pick<TruncationOptions, 'keepForStragglers' | 'publishedTo'>,
-    Pick<UpkeepParts, 'viewReserveBytes'> {
+    Pick<TruncationOptions, 'keepForStragglers' | 'publishedSequence'>,
+    Pick<ViewMaintenanceParts, 'viewReserveBytes'> {
   /** A connection to the system account of the same servers; absent if none is configured. */
   readonly system?: BusConnection;
   /** Serves reads without proof that the leader has a quorum, so they may be stale. Default false. */
@@ -41,7 +41,7 @@ export interface MetadataOptions
   readonly directory: string;
   /** How it is known that the server syncs every write. */
   readonly durability: Durability;
-  readonly lines?: ViewLines;
+  readonly lines?: ViewTransport;
   readonly metrics: Metrics;
   /** What streams may take on each NATS server before new objects are refused; the servers take `reserveOf` it more. Default: not known. */
   readonly fileStoreBytes?: number;
@@ -63,7 +63,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   reportDurability(options);
   const admin = await StreamAdmin.open(connection, options.clock);
   const view = await View.open(options);
-  const upkeep = new ViewUpkeep({ ...options, view });
+  const upkeep = new ViewMaintenance({ ...options, view });
   try {
     await upkeep.checkAtStart();
     await openStreams(options, admin, view);
@@ -76,7 +76,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   const { room, disks } = openRoom(options, admin);
   const log = new MetadataLog({
     ...options,
-    client: new StreamClient(connection, METADATA_STREAM).heedingElections(),
+    client: new StreamClient(connection, METADATA_STREAM).failOnLeaderChange(),
     trust,
     leadership: await proofOfLeader(options),
     believesLeader: servers === 1 || options.believesLeader === true,
@@ -114,20 +114,20 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
 function openRoom(
   options: MetadataOptions,
   admin: StreamAdmin,
-): { readonly room: MetadataRoom; readonly disks: ServerDisks } {
+): { readonly room: MetadataCapacity; readonly disks: ServerDisks } {
   const { connection, self, servers, clock, logger, metrics, serverStorage } = options;
   const { fileStoreBytes = Infinity, serverDisk: ownDisk } = options;
   const replicas = replicasOf(options);
   const disks = new ServerDisks({ connection, self, servers, ownDisk, limitBytes: fileStoreBytes, clock });
-  const read = (): ReturnType<typeof readRoom> =>
-    readRoom({ admin, replicas, fileStoreBytes, disks, serverStorage });
-  return { room: new MetadataRoom({ read, clock, logger, metrics }), disks };
+  const read = (): ReturnType<typeof readCapacity> =>
+    readCapacity({ admin, replicas, fileStoreBytes, disks, serverStorage });
+  return { room: new MetadataCapacity({ read, clock, logger, metrics }), disks };
 }
 
 function repairJournal(options: MetadataOptions, admin: StreamAdmin): RepairJournal {
   const { connection, self, clock, random, logger } = options;
   return new RepairJournal({
-    client: new StreamClient(connection, REPAIR_STREAM).heedingElections(),
+    client: new StreamClient(connection, REPAIR_STREAM).failOnLeaderChange(),
     queue: new WorkQueue({
       connection,
       admin,

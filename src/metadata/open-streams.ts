@@ -7,26 +7,26 @@
 
 import type { BusConnection } from '../bus/connection.ts';
 import {
-  isRefusalOfJetStream,
+  isJetStreamRejection,
   REPLICAS_REQUIRED,
   type StreamAdmin,
   type StreamSettings,
   type StreamState,
-} from '../bus/stream-admin.ts';
-import { StreamClient } from '../bus/stream-client.ts';
+} from '../bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../bus/jetstream/stream-client.ts';
 import { isPredastoreError, PredastoreError, wrapError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
 import {
   METADATA_CONSUMERS_MAX,
   METADATA_HISTORY,
-  METADATA_HISTORY_WHOLE,
+  METADATA_HISTORY_UNTRUNCATED,
   METADATA_RECORD_BYTES_MAX,
 } from '../core/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { noMetrics } from '../platform/metrics.ts';
 import type { Random } from '../platform/random.ts';
-import { withStartPatience, wordOf } from '../platform/start-patience.ts';
+import { withStartupRetry, classifyStartupFailure } from '../platform/startup-retry.ts';
 import { supervise } from '../platform/supervise.ts';
 import { repairStreamSettings } from './blobs/repair-journal.ts';
 import { MetadataLog } from './log/metadata-log.ts';
@@ -42,13 +42,13 @@ import {
 import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import type { View } from './view/view.ts';
 
-/** Longer than any operation goes on trying (METADATA_PATIENCE_MS); the server keeps the ids of this long in memory. */
+/** Longer than any operation goes on trying (METADATA_RETRY_TIMEOUT_MS); the server keeps the ids of this long in memory. */
 const DUPLICATE_WINDOW_MS = 30_000;
 /** Pause between two looks at a stream that is being restored. */
 const RESTORATION_LOOK_MS = 1_000;
 /** An empty stream in the place of the one we know may be about to be replaced by a restore; past this it is a loss. */
 const EMPTY_STREAM_MS = 3_000;
-const JOURNAL_PATIENCE_MS = 100;
+const JOURNAL_OPEN_WAIT_MS = 100;
 const UNLIMITED = -1;
 
 export interface StreamsOptions {
@@ -97,7 +97,7 @@ function streamSettings(replicas: number): StreamSettings {
     subjects: [METADATA_SUBJECTS],
     replicas,
     purpose: 'key-value',
-    history: METADATA_HISTORY_WHOLE,
+    history: METADATA_HISTORY_UNTRUNCATED,
     historyMin: METADATA_HISTORY,
     // Headers count; the largest record has 64 KiB of room.
     messageBytesMax: METADATA_RECORD_BYTES_MAX + 64 * 1024,
@@ -119,18 +119,18 @@ async function prepareStreams(options: StreamsOptions, admin: StreamAdmin, view:
     else if ((await admin.verify(streamSettings(replicas))) === undefined) throw missingStream();
     await admin.requireLeader();
     if (view.stream === '' || replicas === 1) await admin.ensure(repairStreamSettings(replicas));
-    else await ensureJournalBeside(options, admin);
+    else await ensureJournalInBackground(options, admin);
   });
 }
 
 /** Its election may end seconds after the others, and no request needs it. What is wrong with it at once is still thrown. */
-function ensureJournalBeside(options: StreamsOptions, admin: StreamAdmin): Promise<void> {
+function ensureJournalInBackground(options: StreamsOptions, admin: StreamAdmin): Promise<void> {
   const { clock, logger, connection } = options;
   const ensured = patiently(options, async () => {
     if (!connection.nats.isClosed()) await admin.ensure(repairStreamSettings(replicasOf(options)));
   });
   supervise(ensured, logger, 'opening the repair journal');
-  return Promise.race([ensured, clock.sleep(JOURNAL_PATIENCE_MS)]);
+  return Promise.race([ensured, clock.sleep(JOURNAL_OPEN_WAIT_MS)]);
 }
 
 /** If the stream that the view follows was lost: restores it, or waits for the node that does, and follows the new one. */
@@ -254,7 +254,7 @@ const UNJUDGED = {
   applied: 0,
   check: () => Promise.resolve(),
   pictures: () => false,
-  refuseFenced: () => undefined,
+  throwIfFenced: () => undefined,
 };
 /** A restore writes two small records. */
 const ANY_ROOM = { refuses: () => false, require: () => undefined, refused: () => undefined };
@@ -268,9 +268,9 @@ function missingStream(): PredastoreError {
 async function patiently<T>(options: StreamsOptions, work: () => Promise<T>): Promise<T> {
   const { clock, random, logger: log, startPatienceMs: doubtMs } = options;
   try {
-    return await withStartPatience({ clock, random, log, doubtMs }, 'opening the metadata', work, (error) => {
-      const isSaid = error instanceof MetadataLoss || isRefusalOfJetStream(error);
-      return isSaid || !isPredastoreError(error) ? 'doubtful' : wordOf(error);
+    return await withStartupRetry({ clock, random, log, doubtMs }, 'opening the metadata', work, (error) => {
+      const isSaid = error instanceof MetadataLoss || isJetStreamRejection(error);
+      return isSaid || !isPredastoreError(error) ? 'doubtful' : classifyStartupFailure(error);
     });
   } catch (error) {
     throw wrapError('metadata-unavailable', 'JetStream is not ready', error);

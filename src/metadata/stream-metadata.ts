@@ -1,16 +1,16 @@
 // The metadata plane of one node. It provides the tables, which commit to the stream and read from the view,
 // and runs the background tasks that feed, verify and repair the view and truncate the stream.
 
-import type { StreamAdmin, StreamState } from '../bus/stream-admin.ts';
+import type { StreamAdmin, StreamState } from '../bus/jetstream/stream-admin.ts';
 import type { BusConnection } from '../bus/connection.ts';
-import { StreamTail } from '../bus/stream-tail.ts';
+import { StreamTail } from '../bus/jetstream/stream-tail.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { RateLimitTable } from '../contracts/rate-limits.ts';
 import type { SiteTable } from '../contracts/sites.ts';
 import type { UsageTable } from '../contracts/usage.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
-import { METADATA_PATIENCE_MS } from '../core/limits.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../core/limits.ts';
 import type { ShardKey } from '../core/shard-key.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
@@ -30,9 +30,9 @@ import { QuotaGate } from './quota/quota-gate.ts';
 import type { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import type { ViewComparison } from './quorum/view-comparison.ts';
 import { healView, type HealerParts } from './recovery/view-healer.ts';
-import { ViewSender, type ViewLines } from './recovery/view-transfer.ts';
+import { ViewSender, type ViewTransport } from './recovery/view-transfer.ts';
 import { KeyErasureSteps } from './space/key-erasure.ts';
-import type { MetadataRoom, RoomReport } from './space/metadata-room.ts';
+import type { MetadataCapacity, CapacityReport } from './space/metadata-capacity.ts';
 import type { ServerDisks } from './space/server-disks.ts';
 import type { StreamTruncation } from './space/stream-truncation.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
@@ -45,7 +45,7 @@ import { siteTable } from './tables/site-table.ts';
 import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
 import { versionTable, type VersionTable } from './tables/version-table.ts';
-import type { ViewUpkeep } from './view/view-upkeep.ts';
+import type { ViewMaintenance } from './view/view-maintenance.ts';
 import { warmView } from './view/view-warming.ts';
 import type { View, ViewSnapshot } from './view/view.ts';
 
@@ -88,7 +88,7 @@ export interface PlaneStatus {
   readonly objects: number;
   readonly buckets: number;
   readonly reclaimQueue: number;
-  readonly room: RoomReport;
+  readonly room: CapacityReport;
 }
 
 export interface PlaneParts {
@@ -99,14 +99,14 @@ export interface PlaneParts {
   readonly log: MetadataLog;
   readonly journal: RepairJournal;
   readonly admin: StreamAdmin;
-  readonly room: MetadataRoom;
+  readonly room: MetadataCapacity;
   readonly disks: Pick<ServerDisks, 'close'>;
   readonly connection: BusConnection;
   readonly directory: string;
-  readonly upkeep: ViewUpkeep;
+  readonly upkeep: ViewMaintenance;
   readonly comparison: ViewComparison;
   readonly deletions: DeletionQuorum;
-  readonly lines?: ViewLines;
+  readonly lines?: ViewTransport;
   readonly truncation: Pick<StreamTruncation, 'run' | 'look' | 'truncateThrough'>;
   readonly clock: Clock;
   readonly random: Random;
@@ -131,7 +131,7 @@ export class StreamMetadata {
   readonly sites: SiteTable;
   readonly blobs: BlobLedger;
   /** Whether there is room for more metadata: asked before a body is taken. */
-  readonly room: MetadataRoom;
+  readonly room: MetadataCapacity;
   readonly #parts: PlaneParts;
   readonly #follower: ViewFollower;
   readonly #sender: ViewSender;
@@ -163,7 +163,7 @@ export class StreamMetadata {
       log,
       view,
       read,
-      glimpse: (subject) => feed.recordAt(subject),
+      peek: (subject) => feed.recordAt(subject),
       lastPartChange: (uploadId) => feed.lastPartChange(uploadId),
       catchUp: () => this.#catchUpWritten(),
       delivered: feed.delivered,
@@ -202,7 +202,7 @@ export class StreamMetadata {
       name: `view-${parts.self}`,
       follower: this.#follower,
     };
-    this.#tail = new StreamTail({ ...tailing, start: view.position, comesNear: true });
+    this.#tail = new StreamTail({ ...tailing, start: view.position, preferLocalConsumer: true });
     this.#running = this.#run({ ...tailing, tail: this.#tail, sender: this.#sender });
   }
 
@@ -235,7 +235,7 @@ export class StreamMetadata {
       if (!trust.fenced) throw error;
       return 0;
     });
-    while (!(await feed.delivered.reached(upTo, METADATA_PATIENCE_MS))) {
+    while (!(await feed.delivered.reached(upTo, METADATA_RETRY_TIMEOUT_MS))) {
       if (trust.fenced || signal.aborted) return;
       logger.info('the metadata view is catching up with the stream', { at: feed.position, upTo });
     }
@@ -276,15 +276,15 @@ export class StreamMetadata {
   }
 
   /** Durable once resolved. */
-  async oweRepair(entry: RepairEntry): Promise<void> {
+  async enqueueRepair(entry: RepairEntry): Promise<void> {
     // The journal uses the same storage, and the sweep finds in the records whatever it lacks.
     this.room.require('change');
     await this.#parts.journal.owe(entry);
   }
 
   /** Of this node; undefined: the journal does not say. */
-  repairsOwed(): Promise<number | undefined> {
-    return this.#parts.journal.owedBy(this.#parts.self);
+  pendingRepairCount(): Promise<number | undefined> {
+    return this.#parts.journal.pendingCountOf(this.#parts.self);
   }
 
   /** The next pending repair of this node, or `undefined` when the journal had none within `limitMs`. */
@@ -300,7 +300,7 @@ export class StreamMetadata {
     const { trust, view } = this.#parts;
     // After the stream has lost records, a queued blob may be the last copy of an object.
     if (trust.fenced) return [];
-    const beforeMs = this.#reclaimClock.ripeBeforeMs(graceMs);
+    const beforeMs = this.#reclaimClock.graceCutoffMs(graceMs);
     const ripe = view.read(() => view.reclaim.ripe(beforeMs, limit));
     if (ripe.length === 0) return [];
     // A delayed copy or completion may name these blobs. After this it is in the view, or is never stored.
@@ -328,7 +328,7 @@ export class StreamMetadata {
 
   /** The bucket's record as the local view has it (for the commit check after `reached`). */
   viewedBucket(name: string): Versioned<BucketRecord> | undefined {
-    this.#parts.view.refuseUnusable();
+    this.#parts.view.throwIfUnusable();
     return this.#parts.view.buckets.get(name);
   }
 
@@ -399,13 +399,13 @@ export class StreamMetadata {
   async #catchUp(): Promise<void> {
     const { trust, log, feed } = this.#parts;
     await feed.reach(await log.extent());
-    trust.refuseFenced();
+    trust.throwIfFenced();
   }
 
   /** The same for what is listed. */
   async #catchUpWritten(): Promise<void> {
     const { trust, log, feed } = this.#parts;
     await feed.reachWritten(await log.extent());
-    trust.refuseFenced();
+    trust.throwIfFenced();
   }
 }

@@ -232,7 +232,7 @@ export const isOperatorNote = (subject: string): boolean =>
   subject.startsWith(QUOTAS) || subject.startsWith(RATE_LIMITS) || subject.startsWith(SITES);
 
 /** Where a write is condemned (blob-ledger.ts). */
-export function condemnedSubject(write: WriteId): string {
+export function orphanMarkSubject(write: WriteId): string {
   return CONDEMNED + write;
 }
 

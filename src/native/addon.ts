@@ -61,7 +61,7 @@ export const QuicOrder = {
   /** Sends bytes, which are copied at once. */
   WRITE: 4,
   /** The same; WRITTEN follows when QUIC has taken all that was written so far. */
-  WRITE_AND_TELL: 5,
+  WRITE_AND_NOTIFY: 5,
   FINISH: 6,
   /** Aborts both directions. */
   RESET: 7,

@@ -4,9 +4,9 @@ import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import type { Random } from '../platform/random.ts';
-import type { ErasureCode } from '../shards/erasure-code.ts';
+import type { ErasureCode } from '../shards/erasure/erasure-code.ts';
 import type { ShardClient } from '../shards/shard-client.ts';
-import type { BodyTurns } from './body-turns.ts';
+import type { BodyScheduler } from './body-scheduler.ts';
 import type { DamageReporter } from './repair/damage-reports.ts';
 
 /** How new blobs are coded. */
@@ -31,7 +31,7 @@ export interface BlobContext {
   readonly erasureCode: (k: number, m: number) => ErasureCode;
   readonly shards: ShardClient;
   /** One for the process. */
-  readonly bodyTurns: BodyTurns;
+  readonly bodyTurns: BodyScheduler;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -148,7 +148,7 @@ export interface KmsSecrets {
 }
 
 /** The keys and permissions that a request supplies to decrypt an object. */
-export interface ShownKeys {
+export interface DecryptionKeys {
   readonly customerKey?: CustomerKey;
   /** Throws unless the caller may decrypt with this key of the cluster. Absent: it may with none. */
   readonly permitKms?: ((use: KmsUse) => Promise<void>) | undefined;
@@ -158,7 +158,7 @@ export interface ShownKeys {
 export async function unlockObject(
   secrets: KmsSecrets,
   { kms, customerKey: kept }: Pick<ObjectProperties, 'kms' | 'customerKey'>,
-  shown: ShownKeys,
+  shown: DecryptionKeys,
 ): Promise<ObjectCipher | undefined | KeyRefusal> {
   if (kms === undefined) return unlock(kept, shown.customerKey);
   if (shown.customerKey !== undefined) return { kind: 'key-unneeded' };

@@ -107,11 +107,11 @@ export function coveredPrefixes(
   return ordered.filter((prefix) => !ordered.some((other) => other !== prefix && prefix.startsWith(other)));
 }
 
-export function endsVersions({ Expiration, NoncurrentVersionExpiration }: LifecycleRule): boolean {
+export function expiresVersions({ Expiration, NoncurrentVersionExpiration }: LifecycleRule): boolean {
   return Expiration !== undefined || NoncurrentVersionExpiration !== undefined;
 }
 
-export function endsUploads({ AbortIncompleteMultipartUpload: abort }: LifecycleRule): boolean {
+export function expiresUploads({ AbortIncompleteMultipartUpload: abort }: LifecycleRule): boolean {
   return abort !== undefined;
 }
 
@@ -126,7 +126,7 @@ function earliest(
 ): Due | undefined {
   let first: Due | undefined;
   for (const rule of rules) {
-    if (!isEnabled(rule) || !isAbout(rule, candidate)) continue;
+    if (!isEnabled(rule) || !ruleMatches(rule, candidate)) continue;
     const atMs = timeOf(rule);
     if (atMs !== undefined && (first === undefined || atMs < first.atMs)) first = { atMs, ruleId: rule.ID };
   }
@@ -157,7 +157,7 @@ export function prefixOf({
 }
 
 /** Whether the filter of a rule takes an object; rules of replication have the same. */
-export function isAbout(rule: Pick<LifecycleRule, 'Prefix' | 'Filter'>, candidate: Candidate): boolean {
+export function ruleMatches(rule: Pick<LifecycleRule, 'Prefix' | 'Filter'>, candidate: Candidate): boolean {
   if (!candidate.key.startsWith(prefixOf(rule))) return false;
   const { And: all, ...alone } = rule.Filter ?? {};
   return hasTags(candidate, tagsOf(rule)) && hasSize(candidate, all ?? alone);

@@ -7,7 +7,7 @@
 import type { BodyAdmission } from '../core/body-admission.ts';
 import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../core/body.ts';
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
-import type { CustomerKey, KeyRefusal, ShownKeys } from './customer-key.ts';
+import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
 import type { EventNote } from '../metadata/log/event-note.ts';
 import type { ListPage, VersionPage, VersionQuery } from '../metadata/metadata-store.ts';
 
@@ -42,10 +42,10 @@ export interface VersionLocator extends ObjectLocator {
   readonly versionId?: string;
 }
 
-export type NotFound = { readonly kind: 'no-such-key' | 'no-such-bucket' | 'no-such-version' } | DeletedHere;
+export type NotFound = { readonly kind: 'no-such-key' | 'no-such-bucket' | 'no-such-version' } | DeleteMarkerFound;
 
 /** A delete marker is where an object is asked for. */
-export interface DeletedHere {
+export interface DeleteMarkerFound {
   readonly kind: 'delete-marker';
   readonly marker: ObjectRecord;
   /** The marker was asked for by its version; otherwise it is current. */
@@ -102,7 +102,7 @@ export type PutOutcome =
   /** Others kept changing the object; the condition could be neither met nor refuted. */
   | { readonly kind: 'conflict' };
 
-export interface GetRequest extends VersionLocator, ShownKeys {
+export interface GetRequest extends VersionLocator, DecryptionKeys {
   readonly conditions: Conditions;
   /** Absent for the node's own reads, which take no part of the memory budget. */
   readonly admission?: BodyAdmission | undefined;

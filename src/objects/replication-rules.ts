@@ -5,7 +5,7 @@
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';
-import { isAbout } from './expiry.ts';
+import { ruleMatches } from './expiry.ts';
 
 type Version = Pick<ObjectRecord, 'size' | 'tags' | 'kms' | 'deleteMarker'>;
 
@@ -35,8 +35,8 @@ function appliesTo(rule: ReplicationRule, key: string, version: Version): boolea
   // As at AWS, SSE-KMS objects are replicated only if the rule says so.
   const includesKms = rule.SourceSelectionCriteria?.SseKmsEncryptedObjects?.Status === 'Enabled';
   if (kms !== undefined && !includesKms) return false;
-  if (deleteMarker === true) return includesMarkers(rule) && isAbout(rule, { key });
-  return isAbout(rule, { key, size, ...(tags && { tags }) });
+  if (deleteMarker === true) return includesMarkers(rule) && ruleMatches(rule, { key });
+  return ruleMatches(rule, { key, size, ...(tags && { tags }) });
 }
 
 /** A rule without `Filter` (the first version of the schema) always includes them. */

@@ -6,7 +6,7 @@ import { hkdfSync } from 'node:crypto';
 import { open, type FileHandle } from 'node:fs/promises';
 import { PredastoreError, messageOf, systemCodeOf } from '../core/errors.ts';
 import type { Random } from './random.ts';
-import { PRIVATE_MODE, createFile } from './owned-file.ts';
+import { PRIVATE_MODE, createFile } from './atomic-file.ts';
 
 const MASTER_KEY_BYTES = 32;
 /** Permission bits of group and others: none may be set. */

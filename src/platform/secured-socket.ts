@@ -8,7 +8,7 @@ import { Socket } from 'node:net';
 import { FrontWrite } from '../native/addon.ts';
 
 /** The connection inside the core. */
-export interface FrontLine {
+export interface FrontConnection {
   /** One of FrontWrite. */
   write(head: Uint8Array, body: Uint8Array): number;
   /** Registers the callback for a write that returned LENT: the core still reads its buffers. */
@@ -38,10 +38,10 @@ export class SecuredSocket extends Socket {
   readonly tlsVersion: '1.2' | '1.3';
   override readonly remoteAddress: string;
   override readonly remotePort: number;
-  readonly #line: FrontLine;
+  readonly #line: FrontConnection;
 
   /** `peer` as FrontEvent.ARRIVED has it. */
-  constructor(descriptor: number, peer: string, line: FrontLine) {
+  constructor(descriptor: number, peer: string, line: FrontConnection) {
     super({
       fd: descriptor,
       readable: true,

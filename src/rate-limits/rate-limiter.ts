@@ -2,7 +2,7 @@
 //
 // A call to which no limit can apply costs two map lookups and allocates nothing.
 
-import type { OperationCall, OperationHandler, OperationReply } from '../bus/operation.ts';
+import type { OperationCall, OperationHandler, OperationReply } from '../bus/rpc/operation.ts';
 import { operations, type OperationName } from '../contracts/operations.ts';
 import type { RateLimitTable } from '../contracts/rate-limits.ts';
 import type { BucketRecord } from '../contracts/records.ts';

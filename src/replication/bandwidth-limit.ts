@@ -2,7 +2,7 @@
 
 import type { DailyHours, SiteConfig } from '../config/config.ts';
 import type { OutgoingBody } from '../core/body.ts';
-import { Pace } from '../maintenance/pace.ts';
+import { Throttle } from '../maintenance/throttle.ts';
 import type { Clock } from '../platform/clock.ts';
 
 /** The wall clock can jump, so a wait for the `full_speed` hours polls it. */
@@ -12,14 +12,14 @@ export class BandwidthLimit {
   readonly #clock: Clock;
   readonly #fullSpeed: DailyHours | undefined;
   /** Undefined if the rate is unlimited or 0. */
-  readonly #limiter: Pace | undefined;
+  readonly #limiter: Throttle | undefined;
   readonly #isRateZero: boolean;
 
   constructor({ bytesPerSecondMax, fullSpeed }: Partial<SiteConfig>, clock: Clock) {
     this.#clock = clock;
     this.#fullSpeed = fullSpeed;
     this.#isRateZero = bytesPerSecondMax === 0;
-    this.#limiter = bytesPerSecondMax ? new Pace(clock, bytesPerSecondMax) : undefined;
+    this.#limiter = bytesPerSecondMax ? new Throttle(clock, bytesPerSecondMax) : undefined;
   }
 
   /** Whether no transfer may begin now. */

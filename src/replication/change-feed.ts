@@ -1,9 +1,9 @@
 // Follows the metadata stream from its present end, so that the replicator learns of every later commit.
 
 import type { BusConnection } from '../bus/connection.ts';
-import { StreamAdmin } from '../bus/stream-admin.ts';
-import type { TailMessage } from '../bus/stream-session.ts';
-import { StreamTail, type TailFollower } from '../bus/stream-tail.ts';
+import { StreamAdmin } from '../bus/jetstream/stream-admin.ts';
+import type { TailMessage } from '../bus/jetstream/stream-session.ts';
+import { StreamTail, type TailFollower } from '../bus/jetstream/stream-tail.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from '../metadata/subjects.ts';
 import type { Clock } from '../platform/clock.ts';

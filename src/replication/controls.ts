@@ -1,6 +1,6 @@
 // What operators have requested of replication in the whole cluster: a pause, or a verification.
 
-import type { KvBucket } from '../bus/kv-bucket.ts';
+import type { KvBucket } from '../bus/jetstream/kv-bucket.ts';
 import type { RequestOf } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import type { PublisherLease } from '../events/publisher-lease.ts';

@@ -4,7 +4,7 @@
 // replicators: the feed and the inventory keep counting.
 
 import { setMaxListeners } from 'node:events';
-import type { TailMessage } from '../bus/stream-session.ts';
+import type { TailMessage } from '../bus/jetstream/stream-session.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import { messageOf } from '../core/errors.ts';
 import type { MetadataStore } from '../metadata/metadata-store.ts';

@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { NO_PAYLOAD, pathOf, signedHttpHeaders, UNSIGNED_PAYLOAD } from '../auth/sign-http.ts';
 import type { SiteConfig } from '../config/config.ts';
-import { answerText, type OutgoingBody } from '../core/body.ts';
+import { readResponseText, type OutgoingBody } from '../core/body.ts';
 import { messageOf, PredastoreError } from '../core/errors.ts';
 import { percentEncoded } from '../core/text.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -120,7 +120,7 @@ export class RemoteSite {
     const target = text === '' ? path : `${path}?${text}`;
     try {
       const answer = await this.#exchange({ method, path: target, headers: signed }, body);
-      const said = await answerText(answer, ANSWER_BYTES_MAX);
+      const said = await readResponseText(answer, ANSWER_BYTES_MAX);
       // What is left of the body has no reader.
       if (body !== undefined && (answer.statusCode ?? 0) >= 300) answer.destroy();
       return this.#judge(answer, said);

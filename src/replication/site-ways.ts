@@ -15,7 +15,7 @@ import { settledWithin, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { supervise } from '../platform/supervise.ts';
 import { trustedAuthorities } from '../platform/trusted-authorities.ts';
-import { QuicVisitor } from '../transport/http-over-quic.ts';
+import { HttpQuicClient } from '../transport/quic/http-over-quic.ts';
 
 const SOCKETS = { keepAlive: true, maxSockets: 16 };
 /** A satellite needs a second to greet back. */
@@ -38,7 +38,7 @@ export class SiteWays {
   readonly #tcp: Way;
   /** Whether the authorities of HTTPS have to be read. */
   #isDoubted = true;
-  #visitor: QuicVisitor | undefined;
+  #visitor: HttpQuicClient | undefined;
   #quic: Way | undefined;
   #greeting: Promise<void> | undefined;
   #restsUntilMs = -Infinity;
@@ -108,9 +108,9 @@ export class SiteWays {
     }
   }
 
-  async #openVisitor(core: NativeCore): Promise<QuicVisitor> {
+  async #openVisitor(core: NativeCore): Promise<HttpQuicClient> {
     const { port, hostname } = this.#endpoint;
-    return QuicVisitor.open(core, {
+    return HttpQuicClient.open(core, {
       host: hostname.replace(/^\[|\]$/g, ''),
       port: this.#site.quicPort ?? Number(port === '' ? 443 : port),
       authorities: await this.#authorities(),
@@ -134,9 +134,9 @@ export class SiteWays {
 
 /** Its connections are streams. */
 class QuicAgent extends PlainAgent {
-  readonly #visitor: QuicVisitor;
+  readonly #visitor: HttpQuicClient;
 
-  constructor(visitor: QuicVisitor) {
+  constructor(visitor: HttpQuicClient) {
     super(SOCKETS);
     this.#visitor = visitor;
   }

@@ -11,7 +11,7 @@ import { decodeFileHeader } from './format/file-header.ts';
 import { parseSegmentFileName } from './write/segment.ts';
 
 /** Throws `store-damaged` when a file in `directory` has an intact header that names another store. */
-export async function refuseForeignSegments(files: Files, directory: string, storeId: Buffer): Promise<void> {
+export async function rejectForeignSegments(files: Files, directory: string, storeId: Buffer): Promise<void> {
   for (const name of await onDisk('listing segments', files.readdir(directory))) {
     if (parseSegmentFileName(name) === undefined) continue;
     const path = join(directory, name);

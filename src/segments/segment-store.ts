@@ -11,8 +11,8 @@ import { PredastoreError, messageOf } from '../core/errors.ts';
 import { LIST_SHARDS_MAX, SHARDS_MAX } from '../core/limits.ts';
 import { shardKeyText, type ShardKey } from '../core/shard-key.ts';
 import type { Logger } from '../platform/log.ts';
-import { Company } from '../platform/company.ts';
-import { CacheAllowance } from './write/cache-allowance.ts';
+import { BatchDelay } from '../platform/batch-delay.ts';
+import { PageCacheBudget } from './write/page-cache-budget.ts';
 import { Committer, type CommitRequest } from './write/committer.ts';
 import type { Expectation } from './write/publisher.ts';
 import { Compactor } from './compaction/compactor.ts';
@@ -29,7 +29,7 @@ import { lockDirectory, type DirectoryLock } from './directory-lock.ts';
 import { onDisk } from './disk-errors.ts';
 import { extentBytes } from './format/extent.ts';
 import { FileCache } from './read/file-cache.ts';
-import { refuseForeignSegments } from './foreign-segments.ts';
+import { rejectForeignSegments } from './foreign-segments.ts';
 import { FreeSpace } from './free-space.ts';
 import { randomNonces, type NonceSource } from './format/nonces.ts';
 import { ShardNumbers } from './write/shard-numbers.ts';
@@ -136,13 +136,13 @@ async function assemble(
   const state = await loadOrCreateState(options, index);
   const { storeId, keySlots } = state.current;
   const { keys, isCurrent } = unwrapWith(masterKeysOf(options), storeId, keySlots);
-  await refuseForeignSegments(files, segmentsDirectory, storeId);
+  await rejectForeignSegments(files, segmentsDirectory, storeId);
   if (index.stateSequence > state.current.sequence)
     throw storeRewound('the state file is older than the index');
   // This also replaces a version 1 state, before anything of format 2 is written.
   const { sequence } = await state.update(() => ({}));
   await index.setStateSequence(sequence);
-  if (!isCurrent) await wrapAnew(options.masterKey, options, state, keys);
+  if (!isCurrent) await rewrapDataKeys(options.masterKey, options, state, keys);
   if (index.marks.size > 0) {
     const shards = await findLateRows({ files, directory: segmentsDirectory, keys, index, syncs: true });
     await index.apply(NO_CHANGE);
@@ -169,7 +169,7 @@ async function assemble(
 }
 
 /** Wraps the data keys under `masterKey`; the state is replaced whole, so a crash leaves them under one key or the other. */
-async function wrapAnew(
+async function rewrapDataKeys(
   masterKey: Uint8Array,
   { random, logger }: CheckedOptions,
   state: StateFile,
@@ -237,10 +237,10 @@ class SegmentStore implements ShardStore {
   readonly #numbers: ShardNumbers;
   readonly #nonces: NonceSource;
   readonly #space: FreeSpace;
-  readonly #cacheAllowance: CacheAllowance;
+  readonly #pageCacheBudget: PageCacheBudget;
   readonly #committer: Committer;
   /** Large windows are sealed and opened on the thread pool. */
-  readonly #sealsBeside: boolean;
+  readonly #encryptsOffThread: boolean;
   readonly #metrics: StoreMetrics;
   readonly #access: ShardAccess;
   readonly #writers = new OpenWriters();
@@ -256,18 +256,18 @@ class SegmentStore implements ShardStore {
     this.#numbers = new ShardNumbers(state);
     this.#nonces = randomNonces(options.random, clock);
     this.#space = new FreeSpace(options);
-    this.#cacheAllowance = new CacheAllowance(clock, options.cachedBurstBytes, options.busyShare);
+    this.#pageCacheBudget = new PageCacheBudget(clock, options.cachedBurstBytes, options.cpuUtilization);
     this.#metrics = storeMetrics(metrics);
-    this.#sealsBeside = options.sealWorkers > 0;
-    const sealsBeside = this.#sealsBeside;
+    this.#encryptsOffThread = options.sealWorkers > 0;
+    const encryptsOffThread = this.#encryptsOffThread;
     this.#access = new ShardAccess({
       ...parts,
       ...options,
-      sealsBeside,
+      encryptsOffThread,
       metrics: this.#metrics,
     });
     const onBatch = (operations: number): void => this.#metrics.batch.observe(operations);
-    const company = new Company(clock, options.busyShare);
+    const company = new BatchDelay(clock, options.cpuUtilization);
     this.#committer = new Committer({
       index,
       segments,
@@ -288,7 +288,7 @@ class SegmentStore implements ShardStore {
       ...this.#parts,
       files: options.files,
       logger: options.logger,
-      sealsBeside: this.#sealsBeside,
+      encryptsOffThread: this.#encryptsOffThread,
       nonces: this.#nonces,
       access: this.#access,
       committer: this.#committer,
@@ -324,7 +324,7 @@ class SegmentStore implements ShardStore {
     const isCached =
       lengthBytes < this.#parts.options.directBytesMin ||
       this.#writers.count >= DIRECT_WRITERS_MAX ||
-      this.#cacheAllowance.take(lengthBytes);
+      this.#pageCacheBudget.take(lengthBytes);
     const { segments } = this.#parts;
     const reservation = await segments.reserve(lengthBytes, isCached ? 'new' : 'direct');
     const expects: Expectation = { kind: request.replaces === true ? 'anything' : 'absent' };
@@ -335,7 +335,7 @@ class SegmentStore implements ShardStore {
       reservation,
       nonces: this.#nonces,
       clock: this.#parts.options.clock,
-      sealsBeside: this.#sealsBeside,
+      encryptsOffThread: this.#encryptsOffThread,
       commit: (shard) => this.#commit({ expects, isSynced: false, ...shard }),
       release: (unused) => {
         this.#writers.remove(writer);
@@ -441,7 +441,7 @@ class SegmentStore implements ShardStore {
     }
     const { storeId, keySlots } = state.current;
     if (keySlots.every((slot) => opensWith(masterKey, storeId, slot))) return 'unchanged';
-    await wrapAnew(masterKey, options, state, keys);
+    await rewrapDataKeys(masterKey, options, state, keys);
     return 'rotated';
   }
 

@@ -8,13 +8,13 @@ import { systemFiles, type Files } from '../platform/files.ts';
 import { silentLogger, type Logger } from '../platform/log.ts';
 import { noMetrics, type Metrics } from '../platform/metrics.ts';
 import { kernelRandom, type Random } from '../platform/random.ts';
-import type { CompactionSettings } from './compaction/compaction-pace.ts';
+import type { CompactionSettings } from './compaction/compaction-throttle.ts';
 import { KEY_BYTES } from './format/data-key.ts';
 import { FILE_HEADER_BYTES, FRAGMENT_BYTES, INLINE_BYTES_MAX } from './format/extent.ts';
 import { DEFAULT_WATERMARKS, type Watermarks } from './free-space.ts';
 import type { OpenIndexTables } from './index/index-tables.ts';
 import { openLmdbTables } from './index/lmdb-tables.ts';
-import type { Lateness } from './write/publisher.ts';
+import type { IndexFlushLimits } from './write/publisher.ts';
 
 export interface SegmentStoreOptions {
   /** Data directory of its own; created when absent. */
@@ -38,7 +38,7 @@ export interface SegmentStoreOptions {
   readonly watermarks?: Watermarks;
   /** Segment and sidecar files kept open for reading. */
   readonly openFilesMax?: number;
-  /** Disk reads up to this size may block the thread while the page cache answers (read-pace.ts); zero: never. */
+  /** Disk reads up to this size may block the thread while the page cache answers (sync-read-policy.ts); zero: never. */
   readonly blockingReadBytesMax?: number;
   /**
    * Above zero, large shards are encrypted and decrypted on Node's thread pool; the number itself is not used
@@ -50,11 +50,11 @@ export interface SegmentStoreOptions {
   /** How many bytes of such shards use the page cache anyway, per five minutes. Default: none. */
   readonly cachedBurstBytes?: number;
   /**
-   * CPU utilization from 0 to 1. When it is high, group commit waits for more commits (platform/company.ts)
+   * CPU utilization from 0 to 1. When it is high, group commit waits for more commits (platform/batch-delay.ts)
    * and no burst is cached. Default: 0.
    */
-  readonly busyShare?: () => number;
-  readonly lateness?: Lateness;
+  readonly cpuUtilization?: () => number;
+  readonly lateness?: IndexFlushLimits;
   /** Background compaction. If absent, compaction runs only when `compact` is called. */
   readonly compaction?: CompactionSettings;
 }
@@ -65,7 +65,7 @@ export type CheckedOptions = Required<Omit<SegmentStoreOptions, Optional>> &
   Pick<SegmentStoreOptions, Optional>;
 
 const OPEN_FILES_MAX = 256;
-const LATENESS: Lateness = { msMax: 1000, rowsMax: 512 };
+const LATENESS: IndexFlushLimits = { msMax: 1000, rowsMax: 512 };
 /** Shorter shards share writes, and would waste more than a hundredth of the disk on whole pages. */
 const DIRECT_BYTES_MIN = 256 * 1024;
 /** A range of one cell, wherever it begins. */
@@ -95,7 +95,7 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
     sealWorkers: 0,
     directBytesMin: DIRECT_BYTES_MIN,
     cachedBurstBytes: 0,
-    busyShare: () => 0,
+    cpuUtilization: () => 0,
     lateness: LATENESS,
     ...options,
   };

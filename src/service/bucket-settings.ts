@@ -2,14 +2,14 @@
 // failures to S3 errors.
 
 import type { BucketSettings } from '../contracts/bucket-settings.ts';
-import type { OperationHandler } from '../bus/operation.ts';
+import type { OperationHandler } from '../bus/rpc/operation.ts';
 import type { Revision } from '../buckets/bucket-store.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import { operations, type OperationName, type RequestOf } from '../contracts/operations.ts';
 import { S3Error, type S3ErrorCode } from '../contracts/s3-errors.ts';
 import { present } from '../core/assert.ts';
 import { BUCKET_SETTINGS_BYTES_MAX } from '../core/limits.ts';
-import { enterCurrentBucket, noSuchBucket, type BucketRequest } from './access/access.ts';
+import { authorizeCurrentBucket, noSuchBucket, type BucketRequest } from './access/access.ts';
 import { untyped, type Result, type ServiceParts } from './handler.ts';
 
 type OnBucket = {
@@ -24,7 +24,7 @@ export function onBucket<Name extends OnBucket>(
 ): OperationHandler {
   const { action } = operations[name];
   return untyped<Name>(async (request, call) => {
-    const bucket = await enterCurrentBucket(parts, call, request, present(action, 'its action'));
+    const bucket = await authorizeCurrentBucket(parts, call, request, present(action, 'its action'));
     return { result: await answer(bucket, request) };
   });
 }

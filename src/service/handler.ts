@@ -1,7 +1,7 @@
 // Defines the typed form of an operation handler, its adapter to the untyped handlers of bus/, and the
 // dependencies that handlers receive (`ServiceParts`).
 
-import type { OperationCall, OperationHandler, OperationReply } from '../bus/operation.ts';
+import type { OperationCall, OperationHandler, OperationReply } from '../bus/rpc/operation.ts';
 import type { ObjectOwnership, ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { UsageTable } from '../contracts/usage.ts';

@@ -2,7 +2,7 @@
 //
 // Handlers translate between the S3 API and the modules below, such as objects/ and buckets/. Subscriptions
 // and message envelopes belong to bus/.
-import type { OperationHandler } from '../bus/operation.ts';
+import type { OperationHandler } from '../bus/rpc/operation.ts';
 import type { OperationName } from '../contracts/operations.ts';
 import { guarded } from './access/guards.ts';
 import { aclOperations } from './acl/operations.ts';

@@ -10,13 +10,13 @@
 import { bodyBuffers } from '../core/buffer-pool.ts';
 import { PredastoreError, wrapError } from '../core/errors.ts';
 import type { TransportStream } from '../transport/transport.ts';
-import type { IdleWatch } from './idle-watch.ts';
+import type { IdleTimeout } from './idle-timeout.ts';
 
 const NOTHING = new Uint8Array(0);
 
 export class Exchange {
   readonly #stream: TransportStream;
-  readonly #watch: IdleWatch;
+  readonly #watch: IdleTimeout;
   readonly #watchReads: boolean;
   #rest: Uint8Array = NOTHING;
   /** The pooled buffer that contains the last chunk. */
@@ -27,7 +27,7 @@ export class Exchange {
   #broken = false;
 
   /** `watchReads: false` is for a reader that listens all the time while it sends; it counts its waits by `waitFor`. */
-  constructor(stream: TransportStream, watch: IdleWatch, watchReads = true) {
+  constructor(stream: TransportStream, watch: IdleTimeout, watchReads = true) {
     this.#stream = stream;
     this.#watch = watch;
     this.#watchReads = watchReads;

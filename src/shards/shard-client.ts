@@ -7,7 +7,7 @@
 import type { ByteRange } from '../core/body.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { ShardKey } from '../core/shard-key.ts';
-import type { PeerPace } from './peer-pace.ts';
+import type { PeerLatency } from './client/peer-latency.ts';
 
 export interface ShardPut {
   readonly key: ShardKey;
@@ -66,7 +66,7 @@ export interface ShardClient {
   /** Its connection was lost and is being dialled again: calls are let through, and wait for that. */
   isRedialled(node: NodeId): boolean;
   /** The read latency of a node. Readers record their samples in it. */
-  pace(node: NodeId): PeerPace;
+  pace(node: NodeId): PeerLatency;
   /** A write made no progress at a node within the bound of the caller: one step towards giving the node up. */
   stalled(node: NodeId): void;
   /** True for the node of this very process: its shards cost no network. */

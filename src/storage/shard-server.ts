@@ -21,10 +21,10 @@ import {
   STORAGE_UPLOADS_MAX,
 } from '../core/limits.ts';
 import { Limiter } from '../platform/limiter.ts';
-import { memoryLimitBytes } from '../platform/process-reading.ts';
+import { memoryLimitBytes } from '../platform/process-usage.ts';
 import { supervise } from '../platform/supervise.ts';
 import { Exchange } from '../shards/exchange.ts';
-import { IdleWatch } from '../shards/idle-watch.ts';
+import { IdleTimeout } from '../shards/idle-timeout.ts';
 import {
   ABSENT_REPLY,
   decodeHeader,
@@ -133,15 +133,15 @@ class StreamShardServer implements ShardServer {
     timer.cancel();
   }
 
-  #watch(stream: TransportStream): IdleWatch {
-    return new IdleWatch({
+  #watch(stream: TransportStream): IdleTimeout {
+    return new IdleTimeout({
       clock: this.#clock,
       limitMs: SHARD_IDLE_TIMEOUT_MS,
       onStall: () => stream.abort(new PredastoreError('peer-stalled', 'no progress for too long')),
     });
   }
 
-  async #serve(exchange: Exchange, watch: IdleWatch, peer: PeerId): Promise<void> {
+  async #serve(exchange: Exchange, watch: IdleTimeout, peer: PeerId): Promise<void> {
     const startedMs = this.#clock.monotonicMs();
     let operation: ShardRequest['kind'] | 'unknown' = 'unknown';
     try {

@@ -1,8 +1,8 @@
 // Creates the transport of the requested kind: QUIC, TLS or in-process.
 
 import { createPipeTransport, type PipeNetwork } from './pipe-transport.ts';
-import { createQuicTransport } from './quic-transport.ts';
-import { createTlsTransport } from './tls-transport.ts';
+import { createQuicTransport } from './quic/quic-transport.ts';
+import { createTlsTransport } from './tls/tls-transport.ts';
 import type { AdapterOptions } from './transport-options.ts';
 import type { Transport } from './transport.ts';
 

@@ -5,10 +5,10 @@
 
 import { errorCodeOf, messageOf, PredastoreError, wrapError } from '../core/errors.ts';
 import { TRANSPORT_CREDIT_BYTES, TRANSPORT_STREAMS_MAX } from '../core/limits.ts';
-import { abortedByPeer } from './frame.ts';
-import { FramedStream, type StreamCarrier } from './framed-stream.ts';
-import { listenerClosed } from './lane-acceptor.ts';
-import { OpenEnds } from './open-ends.ts';
+import { abortedByPeer } from './framing/frame.ts';
+import { FramedStream, type StreamCarrier } from './framing/framed-stream.ts';
+import { listenerClosed } from './framing/lane-acceptor.ts';
+import { OpenEndpoints } from './open-endpoints.ts';
 import { requireExpected, type AdapterOptions } from './transport-options.ts';
 import type {
   PeerAddress,
@@ -59,7 +59,7 @@ class PipeTransport implements Transport {
   readonly self: PeerId;
   readonly #options: AdapterOptions;
   readonly #network: PipeNetwork;
-  readonly #open = new OpenEnds();
+  readonly #open = new OpenEndpoints();
 
   constructor(options: AdapterOptions, network: PipeNetwork) {
     this.self = options.nodeKey.peerId;

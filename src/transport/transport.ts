@@ -44,7 +44,7 @@ export interface TransportConnection {
   readonly closed: Promise<Error>;
   openStream(): Promise<TransportStream>;
   /** Returns a stream if one is available without waiting. Otherwise use `openStream`. */
-  streamAtHand?(): TransportStream | undefined;
+  tryOpenStream?(): TransportStream | undefined;
   close(): Promise<void>;
 }
 

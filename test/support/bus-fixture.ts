@@ -6,20 +6,20 @@ import { connect, type NatsConnection } from '@nats-io/transport-node';
 
 import { Client, type ClientOptions } from '../../src/client/client.ts';
 import { connectBus, type Bus, type BusOptions } from '../../src/bus/connection.ts';
-import type { CallerCheck } from '../../src/bus/operation-parts.ts';
-import { LocalBodies } from '../../src/bus/local-bodies.ts';
-import type { TicketRegistry } from '../../src/bus/ticket-registry.ts';
+import type { CallerCheck } from '../../src/bus/rpc/operation-parts.ts';
+import { LocalBodies } from '../../src/bus/body/local-bodies.ts';
+import type { TicketRegistry } from '../../src/bus/body/ticket-registry.ts';
 import type {
   CallContext,
   OperationCall,
   OperationHandler,
   OperationReply,
-} from '../../src/bus/operation.ts';
+} from '../../src/bus/rpc/operation.ts';
 import {
   serveOperations,
   type OperationServer,
   type ServedOperation,
-} from '../../src/bus/operation-server.ts';
+} from '../../src/bus/rpc/operation-server.ts';
 import { operations, type OperationName } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
 import { validateRequest } from '../../src/contracts/validators.ts';

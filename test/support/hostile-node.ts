@@ -5,7 +5,7 @@ import { silentLogger } from '../../src/platform/log.ts';
 import { noMetrics } from '../../src/platform/metrics.ts';
 import { systemRandom } from '../../src/platform/random.ts';
 import { systemClock } from '../../src/platform/clock.ts';
-import { createShardClient } from '../../src/shards/node-shard-client.ts';
+import { createShardClient } from '../../src/shards/client/node-shard-client.ts';
 import type { ShardClient } from '../../src/shards/shard-client.ts';
 import { encodeGetReply, OK_REPLY } from '../../src/shards/wire-format.ts';
 import { createTransport } from '../../src/transport/create-transport.ts';

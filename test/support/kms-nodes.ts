@@ -29,7 +29,7 @@ export function kmsNodes(vault = undefined, clock = new ManualClock()) {
       return rows.get(id);
     },
     streamTimeMs: async () => clock.nowMs() + skew.streamMs,
-    forgetPast: async (id) => void forgotten.add(id),
+    purgeHistory: async (id) => void forgotten.add(id),
     use: async () => ({ objects: 0, bytes: 0, versions: 0, versionBytes: 0, uploads: 0, next: '' }),
   };
   const cipher = new SecretCipher(systemRandom.bytes(32));

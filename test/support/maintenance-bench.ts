@@ -5,15 +5,15 @@ import { composeWriteId, nodeId, type WriteId } from '../../src/core/ids.ts';
 import type { ShardKey } from '../../src/core/shard-key.ts';
 import type { MaintenanceContext } from '../../src/maintenance/maintenance-context.ts';
 import { MaintenanceState } from '../../src/maintenance/maintenance-state.ts';
-import { Pace } from '../../src/maintenance/pace.ts';
+import { Throttle } from '../../src/maintenance/throttle.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
-import { BodyTurns } from '../../src/objects/body-turns.ts';
+import { BodyScheduler } from '../../src/objects/body-scheduler.ts';
 import { systemClock, type Clock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { noMetrics } from '../../src/platform/metrics.ts';
 import { systemRandom } from '../../src/platform/random.ts';
 import type { ShardStore } from '../../src/segments/shard-store.ts';
-import { createErasureCode } from '../../src/shards/reed-solomon.ts';
+import { createErasureCode } from '../../src/shards/erasure/reed-solomon.ts';
 import { createRing } from '../../src/shards/ring.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { store as append } from './segment-stores.ts';
@@ -39,7 +39,7 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
       self: SELF,
       coding: { k: 2, m: 1, floor: 2 },
       ring: () => ring,
-      bodyTurns: new BodyTurns(clock),
+      bodyTurns: new BodyScheduler(clock),
       erasureCode: createErasureCode,
       shards: new MemoryShards(3),
       clock,
@@ -48,7 +48,7 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
     },
     ring: { epoch: 1, members: new Map(), order: (hash) => ring.order(hash) },
     state: await MaintenanceState.open(join(directory, 'maintenance.json'), silentLogger),
-    pace: new Pace(clock, 1e12),
+    pace: new Throttle(clock, 1e12),
     clock,
     logger: silentLogger,
     metrics: noMetrics,

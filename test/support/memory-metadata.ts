@@ -58,7 +58,7 @@ export class MemoryMetadata implements MetadataStore {
       await this.before('object.get');
       return this.held.get(objectName(address));
     },
-    glimpse: (address, version) =>
+    peek: (address, version) =>
       version === undefined
         ? this.glimpsed(objectName(address))
         : this.archive.get(versionName({ ...address, version })),
@@ -66,7 +66,7 @@ export class MemoryMetadata implements MetadataStore {
       await this.before('object.put');
       return this.#put(this.held, objectName(address), record, expected);
     },
-    watchWrite: (write) => ({ isCondemned: () => this.condemned.has(write), end: () => undefined }),
+    watchWrite: (write) => ({ isMarkedOrphan: () => this.condemned.has(write), end: () => undefined }),
     isUnchanged: (address, revision, version) => {
       const found =
         version === undefined
@@ -207,7 +207,7 @@ export class MemoryMetadata implements MetadataStore {
 
   readonly quotas = { isLimited: () => false };
 
-  async oweRepair(entry: RepairEntry): Promise<void> {
+  async enqueueRepair(entry: RepairEntry): Promise<void> {
     this.owed.push(entry);
   }
 

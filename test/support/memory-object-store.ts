@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import { propertiesOf } from '../../src/objects/object-properties.ts';
 import type { BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
 import { bodyOf, collect, type IncomingBody } from '../../src/core/body.ts';
-import { judgeRead, judgeWrite } from '../../src/objects/read/conditions.ts';
+import { evaluateReadConditions, evaluateWriteConditions } from '../../src/objects/read/conditions.ts';
 import { applyRange } from '../../src/objects/read/range-header.ts';
 import type {
   GetOutcome,
@@ -52,7 +52,7 @@ export class MemoryObjectStore implements ObjectStore {
     this.requestIds.push(request.requestId);
     if (this.nextPut !== undefined) return this.nextPut;
     const bytes = await collect(body.bytes, LIMIT_BYTES);
-    const verdict = judgeWrite(
+    const verdict = evaluateWriteConditions(
       request.conditions,
       this.#held.get(nameOf(request.bucket, request.key))?.record,
     );
@@ -90,7 +90,7 @@ export class MemoryObjectStore implements ObjectStore {
     const held = this.#held.get(nameOf(request.bucket, request.key));
     if (held === undefined) return { kind: 'no-such-key' };
     const { record, revision } = held;
-    const verdict = judgeRead(request.conditions, record);
+    const verdict = evaluateReadConditions(request.conditions, record);
     if (verdict === 'not-modified') return { kind: verdict, record };
     if (verdict === 'precondition-failed') return { kind: verdict };
     const ranged = applyRange(request.range, record.size);
@@ -104,7 +104,7 @@ export class MemoryObjectStore implements ObjectStore {
     if (failure !== undefined) throw failure;
     const name = nameOf(request.bucket, request.key);
     const held = this.#held.get(name);
-    const verdict = judgeWrite(request.conditions, held?.record);
+    const verdict = evaluateWriteConditions(request.conditions, held?.record);
     if (verdict !== 'proceed') return { kind: verdict };
     if (held === undefined) return { kind: 'absent' };
     this.#held.delete(name);

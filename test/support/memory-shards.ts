@@ -5,7 +5,7 @@ import { PredastoreError } from '../../src/core/errors.ts';
 import type { ByteRange } from '../../src/core/body.ts';
 import { nodeId, type NodeId } from '../../src/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../src/core/shard-key.ts';
-import { PeerPace } from '../../src/shards/peer-pace.ts';
+import { PeerLatency } from '../../src/shards/client/peer-latency.ts';
 import type {
   NodeCondition,
   ShardClient,
@@ -43,7 +43,7 @@ const CHUNK_BYTES = 50_000;
 
 export class MemoryShards implements ShardClient {
   readonly stored = new Map<NodeId, Map<string, Buffer>>();
-  readonly paces = new Map<NodeId, PeerPace>();
+  readonly paces = new Map<NodeId, PeerLatency>();
   /** Nodes that a write gave up for lack of progress. */
   readonly stalls: NodeId[] = [];
   readonly faults = new Map<NodeId, NodeFaults>();
@@ -143,8 +143,8 @@ export class MemoryShards implements ShardClient {
     return this.faults.get(node)?.redialled === true;
   }
 
-  pace(node: NodeId): PeerPace {
-    const pace = this.paces.get(node) ?? new PeerPace();
+  pace(node: NodeId): PeerLatency {
+    const pace = this.paces.get(node) ?? new PeerLatency();
     this.paces.set(node, pace);
     return pace;
   }

@@ -13,7 +13,7 @@ export class ModelFeed {
     position: { applied: 0, safe: 0 },
     truncatedTo: 0,
     reclaim: { length: 0 },
-    refuseUnusable: () => undefined,
+    throwIfUnusable: () => undefined,
     requireWritable: () => undefined,
     recordAt: (subject) => this.rows.get(subject),
     apply: async ({ messages, applied, safe }) => {

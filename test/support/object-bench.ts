@@ -1,7 +1,7 @@
 // The objects room on memory peers: real object and multipart stores over MemoryMetadata and MemoryShards.
 
-import { BodyTurns } from '../../src/objects/body-turns.ts';
-import { CommitTurns } from '../../src/objects/commit/commit-turns.ts';
+import { BodyScheduler } from '../../src/objects/body-scheduler.ts';
+import { CommitQueue } from '../../src/objects/commit/commit-queue.ts';
 import type { BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
 import { bodyOf, collect, type IncomingBody } from '../../src/core/body.ts';
 import { nodeId } from '../../src/core/ids.ts';
@@ -12,7 +12,7 @@ import { createMultipartStore } from '../../src/objects/multipart/stored-uploads
 import { systemClock, type Clock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { systemRandom } from '../../src/platform/random.ts';
-import { createErasureCode } from '../../src/shards/reed-solomon.ts';
+import { createErasureCode } from '../../src/shards/erasure/reed-solomon.ts';
 import { createRing } from '../../src/shards/ring.ts';
 import { MemoryMetadata } from './memory-metadata.ts';
 import { MemoryShards } from './memory-shards.ts';
@@ -36,8 +36,8 @@ export class ObjectBench {
       self: nodeId(1),
       coding: { k: 2, m: 1, floor: 2 },
       ring: () => ring,
-      turns: new CommitTurns(),
-      bodyTurns: new BodyTurns(clock),
+      turns: new CommitQueue(),
+      bodyTurns: new BodyScheduler(clock),
       erasureCode: createErasureCode,
       shards: this.shards,
       metadata: this.metadata,

@@ -1,6 +1,6 @@
 // A service over in-memory stores, called the way the bus calls it: validated request in, validated reply out.
 
-import type { CallContext, OperationReply } from '../../src/bus/operation.ts';
+import type { CallContext, OperationReply } from '../../src/bus/rpc/operation.ts';
 import type { OperationName, ReplyOf } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
 import { validateReply, validateRequest, withoutNulls } from '../../src/contracts/validators.ts';

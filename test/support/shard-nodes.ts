@@ -13,7 +13,7 @@ import { noMetrics } from '../../src/platform/metrics.ts';
 import { systemRandom } from '../../src/platform/random.ts';
 import type { ShardStore } from '../../src/segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../../src/segments/store-options.ts';
-import { createShardClient, type NodeLocation } from '../../src/shards/node-shard-client.ts';
+import { createShardClient, type NodeLocation } from '../../src/shards/client/node-shard-client.ts';
 import type { ShardClient } from '../../src/shards/shard-client.ts';
 import { createShardServer, type ShardServer } from '../../src/storage/shard-server.ts';
 import { PipeNetwork } from '../../src/transport/pipe-transport.ts';

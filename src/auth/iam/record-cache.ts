@@ -20,7 +20,7 @@ export interface RecordBucket {
 export interface BucketListener {
   onLive(): void;
   onChange(key: string): void;
-  onDoubt(): void;
+  onInterrupted(): void;
 }
 
 export class RecordCache<Record> {
@@ -50,7 +50,7 @@ export class RecordCache<Record> {
         this.#known.delete(key);
         onChange();
       },
-      onDoubt: () => {
+      onInterrupted: () => {
         this.#live = false;
         this.#known.clear();
         onChange();

@@ -180,6 +180,6 @@ export function keyAppliesTo(rule: KeyRule, action: string): boolean {
 }
 
 /** Keys whose value is a property of the stored object: it has to be looked up before a decision. */
-export function asksForObject(key: string): boolean {
+export function needsStoredObject(key: string): boolean {
   return key.startsWith('s3:existingobjecttag/');
 }

@@ -6,12 +6,12 @@
 
 import { BUCKET_POLICY_BYTES_MAX, POLICY_STATEMENTS_MAX, POLICY_VALUES_MAX } from '../../core/limits.ts';
 import { actionsNamedBy, levelOfAction } from './actions.ts';
-import { keyAppliesTo, asksForObject, ruleOfKey } from './condition-keys.ts';
+import { keyAppliesTo, needsStoredObject, ruleOfKey } from './condition-keys.ts';
 import { compileCondition, parseOperator, type Condition, type ConditionText } from './condition.ts';
 import { parseIpRange } from '../../core/ip-range.ts';
 import { Pattern } from './pattern.ts';
 import { Principals, type PrincipalAliases } from './principal.ts';
-import { reachOfStatement, type Matcher, type PolicyQuestion, type Statement } from './statement.ts';
+import { reachOfStatement, type Matcher, type PolicyRequest, type Statement } from './statement.ts';
 
 /** What a policy says of a request. `account`: it hands the decision to the account of the caller. */
 export type PolicyVerdict = 'deny' | 'allow' | 'allow-account' | 'none';
@@ -19,7 +19,7 @@ export type PolicyVerdict = 'deny' | 'allow' | 'allow-account' | 'none';
 export interface Policy {
   readonly statements: readonly Statement[];
   /** Some condition asks for a property of the stored object. */
-  readonly asksForObject: boolean;
+  readonly needsStoredObject: boolean;
 }
 
 /** Why a document is no policy, in AWS's words. */
@@ -49,7 +49,7 @@ const RESOURCE_PREFIX = /^arn:aws[a-z-]*:s3:::/;
 const ACTION = /^(\*|s3:[A-Za-z*?]+)$/i;
 
 /** What all statements together say: an explicit Deny wins over every Allow. */
-export function evaluate(policy: Policy, question: PolicyQuestion): PolicyVerdict {
+export function evaluate(policy: Policy, question: PolicyRequest): PolicyVerdict {
   let verdict: PolicyVerdict = 'none';
   for (const statement of policy.statements) {
     const reach = reachOfStatement(statement, question);
@@ -87,7 +87,7 @@ export function parseIdentityPolicy(text: string): Policy {
 
 function policyOf(statements: readonly Statement[]): Policy {
   const conditions = statements.flatMap((statement) => statement.conditions);
-  return { statements, asksForObject: conditions.some(({ key }) => asksForObject(key)) };
+  return { statements, needsStoredObject: conditions.some(({ key }) => needsStoredObject(key)) };
 }
 
 function openDocument(text: string): { version: string; statements: readonly Json[] } {

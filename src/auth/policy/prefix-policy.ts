@@ -28,7 +28,7 @@ export function policyForPrefix(policy: Policy, scope: ResourcePrefix): Policy {
         : !coversAll({ ...statement.resources, inverted: !statement.resources.inverted }, scope);
     return counts ? [{ ...statement, conditions, resources: ANY_RESOURCE }] : [];
   });
-  return { statements, asksForObject: false };
+  return { statements, needsStoredObject: false };
 }
 
 function coversAll({ inverted, entries }: Matcher, { prefix, values }: ResourcePrefix): boolean {

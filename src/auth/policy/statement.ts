@@ -8,7 +8,7 @@ import type { RequestValues } from './pattern.ts';
 import { ANONYMOUS, type Caller, type Principals, type Reach } from './principal.ts';
 
 /** What is asked of a policy. */
-export interface PolicyQuestion {
+export interface PolicyRequest {
   /** Lower case: `s3:getobject`. */
   readonly action: string;
   /** `arn:aws:s3:::bucket` or `arn:aws:s3:::bucket/key`. */
@@ -47,7 +47,7 @@ export interface Statement {
 }
 
 /** How a statement speaks of a request: not at all, of its caller's account, or of its caller. */
-export function reachOfStatement(statement: Statement, question: PolicyQuestion): Reach {
+export function reachOfStatement(statement: Statement, question: PolicyRequest): Reach {
   if (statement.unsupported && statement.effect === 'Allow') return 'none';
   const reach = reachOfPrincipals(statement, question.caller);
   if (reach === 'none') return 'none';
@@ -75,7 +75,7 @@ function reachOfPrincipals({ principals }: Statement, caller: Caller): Reach {
 function includes(
   statement: Statement,
   list: 'actions' | 'resources',
-  { action, resource, values }: PolicyQuestion,
+  { action, resource, values }: PolicyRequest,
 ): boolean {
   const { inverted, entries } = statement[list];
   const subject = list === 'actions' ? action : resource;

@@ -8,7 +8,7 @@ import { resolve } from 'node:path';
 import { deriveNkey, type NatsRole } from '../../bus/nkey.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { INBOX_PREFIX, NATS_ROLES } from '../../host/nats/nats-permissions.ts';
-import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../platform/owned-file.ts';
+import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../platform/atomic-file.ts';
 import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess, type ClusterAccess } from './cluster-access.ts';
 import { parseLine, say, type Command } from './command.ts';
 import { exportLine } from './shell-lines.ts';

@@ -32,7 +32,7 @@ export interface NodeState extends NodeObservation {
   readonly traffic: Traffic | undefined;
   readonly freeFraction: number | undefined;
   /** Shards that it should have and has not. */
-  readonly owedShards: number | undefined;
+  readonly pendingRepairShards: number | undefined;
 }
 
 /**
@@ -117,7 +117,7 @@ export class ClusterWatcher {
       repair: observed?.repair,
       traffic: samples === undefined ? undefined : trafficIn(samples),
       freeFraction: status?.free_fraction ?? sumOf(samples ?? '', 'predastore_segments_free_fraction'),
-      owedShards: sumOf(samples ?? '', 'predastore_repair_outstanding_shards'),
+      pendingRepairShards: sumOf(samples ?? '', 'predastore_repair_outstanding_shards'),
     };
   }
 
@@ -171,13 +171,13 @@ export function describeNode({ id, condition, pid, status, freeFraction }: NodeS
     ...(status?.is_leader === true ? ['metadata leader'] : []),
     ...(status?.objects === undefined ? [] : [`${status.objects} objects`]),
     ...(freeFraction === undefined ? [] : [`${Math.round(freeFraction * 100)}% free`]),
-    ...arrearsOf(status),
+    ...pendingWorkOf(status),
     ...fullnessOf(status?.metadata_used_percent),
     ...(expires === undefined ? [] : [`certificate until ${expires.slice(0, 10)}`]),
   ].join('  ');
 }
 
-function arrearsOf(status: NodeState['status']): readonly string[] {
+function pendingWorkOf(status: NodeState['status']): readonly string[] {
   const {
     repairs_owed: owed = 0,
     shards_missing: missing = 0,

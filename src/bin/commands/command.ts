@@ -33,11 +33,11 @@ export function parseLine<O extends Options>(args: readonly string[], options: O
   try {
     return parseArgs({ args: [...args], options, allowPositionals: true });
   } catch (error) {
-    throw new PredastoreError('invalid-config', slipIn(error, Object.keys(options)), error);
+    throw new PredastoreError('invalid-config', usageErrorText(error, Object.keys(options)), error);
   }
 }
 
-function slipIn(error: unknown, known: readonly string[]): string {
+function usageErrorText(error: unknown, known: readonly string[]): string {
   const [, flag] = /'(-[^' ]+)/.exec(messageOf(error)) ?? [];
   if (systemCodeOf(error) !== 'ERR_PARSE_ARGS_UNKNOWN_OPTION' || flag === undefined)
     return `${messageOf(error)}; see --help.`;

@@ -20,7 +20,7 @@ export const dev: Command = {
   summary: 'run a cluster on this machine until Ctrl-C',
   run: async (args) => {
     const cluster = namedCluster(args);
-    await cluster.requireRoomAndAddresses();
+    await cluster.requireSpaceAndAddresses();
     const interrupted = new AbortController();
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
       process.on(signal, () => interrupted.abort());
@@ -59,7 +59,7 @@ async function launch(cluster: LocalCluster, started: NodeId[], interrupted: Abo
 }
 
 async function showReady(cluster: LocalCluster, started: readonly NodeId[]): Promise<void> {
-  await cluster.untilReadyInTheirTime(servingNodes(cluster));
+  await cluster.untilReadyWhileProgressing(servingNodes(cluster));
   say('');
   const endpoints = endpointsOf(cluster);
   for (const endpoint of endpoints) say(`endpoint   ${endpoint}`);

@@ -96,7 +96,7 @@ function placesOf(nodes: readonly StoppedNode[]): string {
   return nodes.map(({ directory }) => directory.path).join(', ');
 }
 
-interface Wishes {
+interface RebuildFlags {
   readonly applies: boolean;
   readonly completesUploads: boolean;
   readonly fromCopies: boolean;
@@ -105,7 +105,7 @@ interface Wishes {
 async function fromShards(
   all: readonly StoppedNode[],
   keyFiles: StoreKeyFiles,
-  { applies, completesUploads, fromCopies }: Wishes,
+  { applies, completesUploads, fromCopies }: RebuildFlags,
 ): Promise<number> {
   const nodes = all.filter(({ directory }) => existsSync(directory.segments));
   const [target] = nodes;

@@ -93,7 +93,7 @@ function pictureOf(nodes: readonly NodeState[], before: Look, now: Look): readon
 
 /** A node whose metrics cannot be read from here has no rates. */
 function rowOf(node: NodeState, rates: Rates | undefined): readonly string[] {
-  const { id, condition, freeFraction, owedShards } = node;
+  const { id, condition, freeFraction, pendingRepairShards } = node;
   const known = (value: number | undefined, text: (value: number) => string): string =>
     value === undefined ? '-' : text(value);
   return [
@@ -104,7 +104,7 @@ function rowOf(node: NodeState, rates: Rates | undefined): readonly string[] {
     known(rates?.receivedPerSecond, bytesText),
     known(rates?.sentPerSecond, bytesText),
     known(freeFraction, (value) => `${Math.round(value * 100)}%`),
-    known(owedShards, String),
+    known(pendingRepairShards, String),
     condition,
   ];
 }

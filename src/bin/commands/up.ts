@@ -10,7 +10,7 @@ export const up: Command = {
   summary: 'start a cluster on this machine; -w waits until it is ready',
   run: async (args) => {
     const cluster = namedCluster(args, ['-w']);
-    await cluster.requireRoomAndAddresses();
+    await cluster.requireSpaceAndAddresses();
     await cluster.prepare();
     await ensureNats(cluster);
     const started = [];
@@ -20,7 +20,7 @@ export const up: Command = {
       `started ${started.length} nodes${others === 0 ? '' : `, ${others} ran already`}; logs in ${cluster.directory}/logs`,
     );
     if (!args.includes('-w')) return 0;
-    await cluster.untilReadyInTheirTime(servingNodes(cluster));
+    await cluster.untilReadyWhileProgressing(servingNodes(cluster));
     say('ready');
     for (const line of awsLines(cluster)) say(line);
     return 0;

@@ -14,7 +14,7 @@ import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { nodeId, parseWriteId, type NodeId } from '../../core/ids.ts';
-import type { FoundShard } from '../../maintenance/gathered-seals.ts';
+import type { FoundShard } from '../../maintenance/embedded-record-table.ts';
 
 export const RECORD_FILE_END = '.records.gz';
 

@@ -11,12 +11,12 @@ import {
   runningNode,
   type DataDirectory,
 } from '../../host/data/data-directory.ts';
-import { forgetKeys, loadNodeKeys, type NodeKeys } from '../../host/data/node-keys.ts';
+import { zeroizeKeys, loadNodeKeys, type NodeKeys } from '../../host/data/node-keys.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { systemRandom } from '../../platform/random.ts';
-import { isWrappedWith, rotateState } from '../../segments/rotate-state.ts';
+import { isWrappedWith, rotateMasterKeyOffline } from '../../segments/master-key-rotation.ts';
 import type { MaintenanceCommand } from './maintenance-command.ts';
 
 /** How long a running node may take: one small file, but its disk may be busy. */
@@ -33,7 +33,7 @@ export const rotate: MaintenanceCommand = {
       process.stdout.write(`node ${settings.node.id}: ${await rotateNode(directory, keys)}\n`);
       return 0;
     } finally {
-      forgetKeys(keys);
+      zeroizeKeys(keys);
     }
   },
 };
@@ -58,7 +58,7 @@ async function rotateNode(directory: DataDirectory, keys: NodeKeys): Promise<str
 async function rotateStopped(directory: DataDirectory, keys: NodeKeys): Promise<string> {
   await claimDataDirectory(directory);
   try {
-    const outcome = await rotateState({
+    const outcome = await rotateMasterKeyOffline({
       ...keys,
       directory: directory.segments,
       files: systemFiles,

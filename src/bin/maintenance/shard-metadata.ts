@@ -17,15 +17,15 @@ import {
 } from '../../host/data/data-directory.ts';
 import { moveAside } from '../../host/data/move-aside.ts';
 import type { StoreKeys } from '../../host/data/node-keys.ts';
-import { checkCopy, type CheckedCopy } from '../../maintenance/copied-metadata.ts';
+import { verifyBackup, type VerifiedBackup } from '../../maintenance/backup-loader.ts';
 import {
   rebuildMetadata,
-  type CopiedReport,
+  type BackupRestoreReport,
   type RebuildReport,
 } from '../../maintenance/metadata-rebuild.ts';
 import type { NamedKeys } from '../../maintenance/name-list.ts';
-import { CopyDirectory, type ShelvedCopy } from '../../maintenance/copy-directory.ts';
-import { GatheredSeals, type FoundShard } from '../../maintenance/gathered-seals.ts';
+import { BackupDirectory, type BackupFile } from '../../maintenance/backup-directory.ts';
+import { EmbeddedRecordTable, type FoundShard } from '../../maintenance/embedded-record-table.ts';
 import { rebuiltStreamName } from '../../metadata/recovery/stream-succession.ts';
 import { View } from '../../metadata/view/view.ts';
 import { systemClock } from '../../platform/clock.ts';
@@ -103,7 +103,7 @@ async function rebuild(plan: ShardMetadataPlan): Promise<ShardMetadataReport> {
   const { directory } = plan.target;
   const working = join(directory.path, 'rebuild', 'working');
   await rm(working, { recursive: true, force: true });
-  const seals = await GatheredSeals.open(join(working, 'seals'));
+  const seals = await EmbeddedRecordTable.open(join(working, 'seals'));
   const logger = createLogger('warn', { node: plan.target.id });
   const made = join(working, 'view');
   const view = await View.open({ directory: made, clock: systemClock, logger });
@@ -135,11 +135,11 @@ async function rebuild(plan: ShardMetadataPlan): Promise<ShardMetadataReport> {
 /** The newest copy that is whole, of every node at hand; or one that was brought. */
 async function chooseCopy(
   plan: ShardMetadataPlan,
-): Promise<{ readonly copy: CheckedCopy; readonly refused: readonly RefusedCopy[] }> {
+): Promise<{ readonly copy: VerifiedBackup; readonly refused: readonly RefusedCopy[] }> {
   const refused: RefusedCopy[] = [];
   for (const { path } of await copiesOf([...plan.nodes, plan.target])) {
     try {
-      return { copy: await checkCopy(path), refused };
+      return { copy: await verifyBackup(path), refused };
     } catch (error) {
       refused.push({ path, reason: messageOf(error) });
     }
@@ -152,18 +152,18 @@ async function chooseCopy(
 }
 
 /** Copies that nodes made, and those that were brought to one into `rebuild/`; newest first. */
-export async function copiesOf(nodes: readonly StoppedNode[]): Promise<readonly ShelvedCopy[]> {
+export async function copiesOf(nodes: readonly StoppedNode[]): Promise<readonly BackupFile[]> {
   const directories = new Set(
     nodes.flatMap(({ directory }) => [directory.metadataCopies, join(directory.path, 'rebuild')]),
   );
-  const found: ShelvedCopy[] = [];
+  const found: BackupFile[] = [];
   for (const directory of directories)
-    found.push(...(await new CopyDirectory(directory, systemFiles).copies()));
+    found.push(...(await new BackupDirectory(directory, systemFiles).copies()));
   return found.sort((a, b) => b.takenMs - a.takenMs || b.applied - a.applied);
 }
 
 /** One line: how many there are, and how old the newest is. */
-export function describeCopies(copies: readonly ShelvedCopy[], nowMs: number): string {
+export function describeCopies(copies: readonly BackupFile[], nowMs: number): string {
   const [newest] = copies;
   if (newest === undefined) return 'no copies of the metadata';
   const { takenMs, applied, records } = newest;
@@ -176,7 +176,7 @@ function agoText(ageMs: number): string {
   return minutes < 48 * 60 ? `${Math.round(minutes / 60)} hours` : `${Math.round(minutes / 1440)} days`;
 }
 
-async function gather({ nodes, target, keys }: ShardMetadataPlan, seals: GatheredSeals) {
+async function gather({ nodes, target, keys }: ShardMetadataPlan, seals: EmbeddedRecordTable) {
   const found = { nodes: nodes.map(({ id }) => id), shards: 0, unreadableSeals: 0, damagedBytes: 0 };
   const add = (shard: FoundShard): void => {
     found.shards += 1;
@@ -249,7 +249,7 @@ const LOST_WITH_COPY = [
 ];
 const NAMES_SHOWN = 20;
 
-function describeCopied(copied: CopiedReport): readonly string[] {
+function describeCopied(copied: BackupRestoreReport): readonly string[] {
   const { node, takenMs, records, applied, path } = copied;
   const lists: readonly (readonly [NamedKeys, string])[] = [
     [copied.deleted, 'objects of the copy are left out: their shards are gone, they were deleted since'],

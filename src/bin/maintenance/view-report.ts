@@ -11,7 +11,7 @@ import { parseSubject, quotaAccount } from '../../metadata/subjects.ts';
 import { View } from '../../metadata/view/view.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { createLogger } from '../../platform/json-logger.ts';
-import { PRIVATE_MODE, replaceFile } from '../../platform/owned-file.ts';
+import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
 
 export interface ViewReport {
   /** When the stream was made that the view pictures. */

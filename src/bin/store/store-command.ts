@@ -58,12 +58,12 @@ export interface StoreCommandSpec {
 }
 
 /** What is around a command: replaced by tests. */
-export interface Surroundings {
+export interface CommandContext {
   readonly environment: Environment;
   output(json: boolean, quiet: boolean): Output;
 }
 
-const PROCESS: Surroundings = { environment: process.env, output: processOutput };
+const PROCESS: CommandContext = { environment: process.env, output: processOutput };
 
 export function storeCommand(spec: StoreCommandSpec): Command {
   const { parameters, summary } = spec;
@@ -73,7 +73,7 @@ export function storeCommand(spec: StoreCommandSpec): Command {
 export async function runStoreCommand(
   spec: StoreCommandSpec,
   args: readonly string[],
-  surroundings: Surroundings,
+  surroundings: CommandContext,
 ): Promise<number> {
   const { values, positionals } = parse(spec, args);
   if (positionals.length > spec.argsMax) throw misuse(`too many arguments: ${positionals.join(' ')}`);

@@ -19,7 +19,7 @@ import { isWildcard } from '../../config/address.ts';
 import type { Config, NodeConfig } from '../../config/config.ts';
 import { PredastoreError, messageOf, systemCodeOf } from '../../core/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../platform/owned-file.ts';
+import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../platform/atomic-file.ts';
 import type { Random } from '../../platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from './certificate-files.ts';
 import { S3_ALGORITHM, isClusterAuthority, pemOf, type S3Authority } from './s3-authority.ts';

@@ -2,7 +2,7 @@
 // leader of the metadata stream and caches the result briefly.
 
 import type { AccessKeyRecords } from '../../auth/access-keys.ts';
-import type { KvReader } from '../../bus/kv-reader.ts';
+import type { KvReader } from '../../bus/jetstream/kv-reader.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
 import type { AccessKeyTable } from '../../metadata/metadata-store.ts';
 import { decodeAccessKey } from '../../metadata/records/record-codec.ts';
@@ -24,7 +24,7 @@ const REMEMBERED_MS = 5_000;
 const REMEMBERED_MAX = 10_000;
 
 /** For a node that has no view: a gateway without shards. */
-export class DistantAccessKeys implements AccessKeyRecords {
+export class RemoteAccessKeys implements AccessKeyRecords {
   readonly #reader: KvReader;
   readonly #clock: Clock;
   readonly #found = new Map<string, { readonly record: AccessKeyRecord; readonly untilMs: number }>();

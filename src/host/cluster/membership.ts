@@ -9,7 +9,7 @@ import { storageNodes, type Config, type StorageNode } from '../../config/config
 import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
-import type { NodeLocation } from '../../shards/node-shard-client.ts';
+import type { NodeLocation } from '../../shards/client/node-shard-client.ts';
 import type { PeerId } from '../../transport/transport.ts';
 
 /** Refuses a key that is not the one the configuration pins for this node. */

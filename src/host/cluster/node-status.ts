@@ -11,7 +11,7 @@ import { askOverBus, firstAnswer } from '../../health/observe.ts';
 import { isReady } from '../../health/shard-state.ts';
 import type { SweepCoverage } from '../../maintenance/repair-coverage.ts';
 import type { SweepReport } from '../../maintenance/repair-sweep.ts';
-import type { RoomReport } from '../../metadata/space/metadata-room.ts';
+import type { CapacityReport } from '../../metadata/space/metadata-capacity.ts';
 import type { MetadataPlane, PlaneStatus } from '../../metadata/metadata-store.ts';
 import { nativeCoreProblem, nativeCoreState } from '../../platform/native-status.ts';
 import type { ShardStore } from '../../segments/shard-store.ts';
@@ -39,7 +39,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
   const { config, self, metadata, store, certificate } = sources;
   // A store that cannot tell is reported by its gauges; the rest is told all the same.
   const space = store?.status().catch(() => undefined);
-  const [status, owed] = await Promise.all([metadata.status(), metadata.repairsOwed()]);
+  const [status, owed] = await Promise.all([metadata.status(), metadata.pendingRepairCount()]);
   const freeFraction = (await space)?.freeFraction;
   const { ready, reason } = judge(status, sources);
   const leader = natsNodes(config).find((node) => natsServerName(node) === status.leader);
@@ -171,11 +171,11 @@ function judge(status: PlaneStatus, { config, membership, metadata }: StatusSour
   return room.isLow ? { ready: true, reason: `ready, but ${describeRoom(room)}` } : { ready: true };
 }
 
-function percentOf({ usedFraction }: RoomReport): number {
+function percentOf({ usedFraction }: CapacityReport): number {
   return Math.min(1000, Math.floor(usedFraction * 100));
 }
 
-function describeRoom(room: RoomReport): string {
+function describeRoom(room: CapacityReport): string {
   const used = room.of === 'unknown' ? 'used up' : `${percentOf(room)}% used`;
   return `the metadata storage is ${used}${room.isFull ? ': new objects are refused' : ''}`;
 }

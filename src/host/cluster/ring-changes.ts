@@ -7,7 +7,7 @@
 //      shards are then rebuilt on other nodes.
 //   3. Of two concurrent changes, one fails with an error.
 //   4. The shard count that permits a removal starts only when the node can no longer record a move to itself
-//      (maintenance/shard-mender.ts).
+//      (maintenance/shard-repairer.ts).
 
 import { messageOf } from '../../core/errors.ts';
 import { nodeId, type NodeId } from '../../core/ids.ts';

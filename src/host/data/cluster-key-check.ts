@@ -32,7 +32,7 @@ export interface ClusterKeyPlan {
 }
 
 /** Waits for `work`, which needs the cluster; rejects with the true reason once it is known that it cannot succeed. */
-export async function withOneClusterKey<T>(
+export async function withClusterKeyCheck<T>(
   plan: ClusterKeyPlan,
   runtime: Omit<Runtime, 'metrics'>,
   work: () => Promise<T>,

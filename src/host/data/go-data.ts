@@ -14,7 +14,7 @@ const EARLIER_ROOTS = ['distributed/nodes', 'distributed/db'];
 const MOVING = 'docs/from-go-predastore.md';
 
 /** Refuses to start a node beside such data; one that has run here before has been decided about. */
-export async function refuseGoData(basePath: string, directory: DataDirectory): Promise<void> {
+export async function rejectGoData(basePath: string, directory: DataDirectory): Promise<void> {
   if (isUsed(directory)) return;
   const found = await findGoData(basePath);
   if (found.length === 0) return;

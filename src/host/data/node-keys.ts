@@ -11,7 +11,7 @@
 import { existsSync } from 'node:fs';
 import type { Config } from '../../config/config.ts';
 import { loadMasterKey, loadSharedKey } from '../../platform/master-key.ts';
-import { PRIVATE_MODE, replaceFile } from '../../platform/owned-file.ts';
+import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
 import { isUsed, type DataDirectory } from './data-directory.ts';
 import type { NodeSettings } from '../node-settings.ts';
 
@@ -54,7 +54,7 @@ function takesIamKey({ config }: KeyFiles, directory: DataDirectory): boolean {
 }
 
 /** Remembers the choice for the next start; the directory is ours and nothing else has been written yet. */
-export async function keepKeyChoice(files: KeyFiles, directory: DataDirectory): Promise<void> {
+export async function persistKeyChoice(files: KeyFiles, directory: DataDirectory): Promise<void> {
   if (!takesIamKey(files, directory) || existsSync(directory.iamKeyMarker)) return;
   await replaceFile(directory.iamKeyMarker, '', PRIVATE_MODE);
 }
@@ -68,12 +68,12 @@ export async function withStoreKeys<T>(
   try {
     return await work(keys);
   } finally {
-    forgetKeys(keys);
+    zeroizeKeys(keys);
   }
 }
 
 /** Overwrites the secrets; what was derived from them stays with those who need it. */
-export function forgetKeys({
+export function zeroizeKeys({
   masterKey,
   previousMasterKey,
   clusterKey,

@@ -7,7 +7,7 @@
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { messageOf, systemCodeOf } from '../../core/errors.ts';
-import { PUBLIC_MODE, replaceFile } from '../../platform/owned-file.ts';
+import { PUBLIC_MODE, replaceFile } from '../../platform/atomic-file.ts';
 import type { Clock } from '../../platform/clock.ts';
 
 export interface ProcessRecord {

@@ -9,13 +9,13 @@ import { natsRecordFile } from '../nats/nats-supervisor.ts';
 import { runningProcess } from '../data/process-record.ts';
 import { ownerOf, type SocketAddress, type SocketOwner } from './socket-owner.ts';
 
-export interface ListeningPlace extends SocketAddress {
+export interface ListenerAddress extends SocketAddress {
   /** What listens there. */
   readonly what: string;
 }
 
 /** Why a node cannot listen; `problem` ends without a full stop. */
-export interface AddressObstacle {
+export interface ListenProblem {
   readonly problem: string;
   readonly mend: string;
   /** Where the data of the Predastore lies that has the address already. */
@@ -33,16 +33,16 @@ export async function requireFreeAddresses(
   directory: DataDirectory,
 ): Promise<void> {
   await requireUnused(directory);
-  const obstacle = await obstacleFor(listening, directory);
+  const obstacle = await findListenProblem(listening, directory);
   if (obstacle === undefined) return;
   throw new PredastoreError('invalid-config', `${obstacle.problem}. ${obstacle.mend}`);
 }
 
 /** The first address that the node cannot have. */
-export async function obstacleFor(
+export async function findListenProblem(
   listening: ListeningNode,
   directory: DataDirectory,
-): Promise<AddressObstacle | undefined> {
+): Promise<ListenProblem | undefined> {
   // A server that a killed node left behind is ended by the next one.
   const isNatsLeft = (await runningProcess(natsRecordFile(directory.nats))) !== undefined;
   const places = placesOf(listening, isNatsLeft);
@@ -53,15 +53,15 @@ export async function obstacleFor(
       return { problem, mend: 'Give each an address or a port of its own.' };
     }
     const error = await tryToListen(place);
-    if (error !== undefined) return obstacleAt(place, error);
+    if (error !== undefined) return explainListenError(place, error);
   }
   return undefined;
 }
 
-function placesOf({ config, node }: ListeningNode, isNatsLeft: boolean): readonly ListeningPlace[] {
+function placesOf({ config, node }: ListeningNode, isNatsLeft: boolean): readonly ListenerAddress[] {
   const { gateway, storage } = node;
   const plain = gateway === undefined ? undefined : plainListenerOf(config, node);
-  const places: ListeningPlace[] = [];
+  const places: ListenerAddress[] = [];
   if (gateway !== undefined) places.push({ ...gateway, protocol: 'tcp', what: 'S3' });
   if (plain !== undefined) places.push({ ...plain, protocol: 'tcp', what: 'plain S3' });
   const server = isNatsLeft ? undefined : natsNodes(config).find(({ id }) => id === node.id)?.natsServer;
@@ -84,12 +84,12 @@ function placesOf({ config, node }: ListeningNode, isNatsLeft: boolean): readonl
   return places;
 }
 
-function isSame(one: ListeningPlace, other: ListeningPlace): boolean {
+function isSame(one: ListenerAddress, other: ListenerAddress): boolean {
   return one.host === other.host && one.port === other.port && one.protocol === other.protocol;
 }
 
 /** Listens for a moment; resolves with what stands against it. */
-function tryToListen({ host, port, protocol }: ListeningPlace): Promise<Error | undefined> {
+function tryToListen({ host, port, protocol }: ListenerAddress): Promise<Error | undefined> {
   return new Promise((resolve) => {
     if (protocol === 'tcp') {
       const server = createServer();
@@ -107,7 +107,7 @@ function tryToListen({ host, port, protocol }: ListeningPlace): Promise<Error | 
 }
 
 /** What an error of listening means to who starts the node. */
-export async function obstacleAt(place: ListeningPlace, error: Error): Promise<AddressObstacle> {
+export async function explainListenError(place: ListenerAddress, error: Error): Promise<ListenProblem> {
   const { host, port, what } = place;
   switch (systemCodeOf(error)) {
     case 'EADDRINUSE':
@@ -130,7 +130,7 @@ export async function obstacleAt(place: ListeningPlace, error: Error): Promise<A
   }
 }
 
-function taken(place: ListeningPlace, owner: SocketOwner | undefined): AddressObstacle {
+function taken(place: ListenerAddress, owner: SocketOwner | undefined): ListenProblem {
   const mend = 'Stop it, or choose another port.';
   if (owner === undefined) {
     const how = `\`ss -lnp 'sport = :${place.port}'\` as root names it`;
@@ -141,7 +141,7 @@ function taken(place: ListeningPlace, owner: SocketOwner | undefined): AddressOb
   return { problem, mend, ...(takenFor === undefined ? {} : { takenFor }) };
 }
 
-function nameOf({ host, port, protocol, what }: ListeningPlace): string {
+function nameOf({ host, port, protocol, what }: ListenerAddress): string {
   const address = isIPv6(host) ? `[${host}]` : host;
   return `${protocol === 'udp' ? 'UDP ' : ''}${address}:${port} for ${what}`;
 }

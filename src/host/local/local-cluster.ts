@@ -18,17 +18,17 @@ import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { createMasterKey, loadMasterKey } from '../../platform/master-key.ts';
 import { systemFiles } from '../../platform/files.ts';
-import { PRIVATE_MODE } from '../../platform/owned-file.ts';
+import { PRIVATE_MODE } from '../../platform/atomic-file.ts';
 import type { Random } from '../../platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from '../certificates/certificate-files.ts';
 import { dataDirectoryOf, ensurePrivateDirectory, runningNode } from '../data/data-directory.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeAnswer } from './endpoint-probe.ts';
 import { DRAIN_LIMIT_MS } from '../lifecycle.ts';
-import { obstacleFor } from './free-addresses.ts';
+import { findListenProblem } from './free-addresses.ts';
 import { tailOf } from './log-tail.ts';
-import { natsRecordFile, stoppingNats } from '../nats/nats-supervisor.ts';
+import { natsRecordFile, natsStopOptions } from '../nats/nats-supervisor.ts';
 import { runningProcess, signalProcess, stopRecorded, writeRecord } from '../data/process-record.ts';
-import { requireStartRoom } from '../start-room.ts';
+import { requireStartupSpace } from '../startup-space.ts';
 
 /** For a look whether somebody listens. */
 const CONNECT_TIMEOUT_MS = 2_000;
@@ -89,14 +89,14 @@ export class LocalCluster {
   }
 
   /** Throws when a node that does not run yet has no room or cannot listen: asked before anything is made for it. */
-  async requireRoomAndAddresses(): Promise<void> {
+  async requireSpaceAndAddresses(): Promise<void> {
     const { config, directory } = this;
     for (const node of this.nodes) {
       if ((await this.pidOf(node.id)) !== undefined) continue;
       const data = dataDirectoryOf(directory, node.id);
       // A node that has been here before may have a reserve to start with.
-      if (!existsSync(data.path)) await requireStartRoom(systemFiles, [data.path]);
-      const obstacle = await obstacleFor({ config, node }, data);
+      if (!existsSync(data.path)) await requireStartupSpace(systemFiles, [data.path]);
+      const obstacle = await findListenProblem({ config, node }, data);
       if (obstacle === undefined) continue;
       const { problem, mend, takenFor } = obstacle;
       const isOther = takenFor !== undefined && resolve(takenFor) !== resolve(directory);
@@ -180,7 +180,7 @@ export class LocalCluster {
   }
 
   /** The same for an operator: it takes as long as the nodes have something to do, and `tell` hears what that is. */
-  async untilReadyInTheirTime(ids: readonly NodeId[]): Promise<void> {
+  async untilReadyWhileProgressing(ids: readonly NodeId[]): Promise<void> {
     const { clock, tell } = this.#options;
     for (const id of ids) {
       let [said, saidAtMs, toldAtMs] = ['', clock.monotonicMs(), clock.monotonicMs()];
@@ -235,7 +235,7 @@ export class LocalCluster {
   /** Drains and ends a node, and a NATS server it may have left behind. */
   async stop(id: NodeId): Promise<boolean> {
     const { clock, tell } = this.#options;
-    const stoppingServer = stoppingNats(clock, () =>
+    const stoppingServer = natsStopOptions(clock, () =>
       tell?.(`node ${id}: waiting for its nats-server to write its state and exit`),
     );
     let serverEndedMs = Infinity;

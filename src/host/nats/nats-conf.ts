@@ -15,7 +15,7 @@ import { deriveNkey, type NatsRole } from '../../bus/nkey.ts';
 import { natsNodes, type Config, type NatsNode } from '../../config/config.ts';
 import { STREAM_CHUNK_BYTES_MAX } from '../../core/limits.ts';
 import { assert } from '../../core/assert.ts';
-import { reserveOf } from '../../metadata/space/metadata-room.ts';
+import { reserveOf } from '../../metadata/space/metadata-capacity.ts';
 import { deriveSecret } from '../../platform/master-key.ts';
 import { permissionsConf } from './nats-permissions.ts';
 import { spreadOf } from './stream-replicas.ts';

@@ -5,7 +5,7 @@ const STREAM = /(Starting restore|Restored .*) for stream '([^']+)'/;
 const PREFIX = /^\[\d+\] \S+ \S+ \[\w+\]\s*/;
 
 /** What it is at: the streams that it has begun to read and not finished, else the last that it said. */
-export function presentWorkIn(log: string): string {
+export function currentActivityIn(log: string): string {
   const lines = log.trimEnd().split('\n');
   const unfinished = new Set<string>();
   for (const line of lines) {

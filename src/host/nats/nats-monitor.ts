@@ -9,7 +9,7 @@ import { get as getPlain } from 'node:http';
 import { get } from 'node:https';
 import type { NatsConfig } from '../../config/config.ts';
 import { PredastoreError, messageOf } from '../../core/errors.ts';
-import type { ServerStorage } from '../../metadata/space/room-readings.ts';
+import type { ServerStorage } from '../../metadata/space/capacity-readings.ts';
 import type { Logger } from '../../platform/log.ts';
 
 const TIMEOUT_MS = 5_000;

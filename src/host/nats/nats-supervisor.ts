@@ -7,7 +7,7 @@
 //      repeated exits before it was ever ready fail the start.
 //   3. `stop` ends the server in any state. The server also ends when this process exits, except by kill -9.
 //   4. Startup and shutdown have no fixed timeout, because their duration grows with the metadata. The
-//      supervisor gives up only on a server that makes no progress (life-signs.ts).
+//      supervisor gives up only on a server that makes no progress (progress-watchdog.ts).
 
 import { spawn, type ChildProcess } from 'node:child_process';
 import { mkdir, open, rm } from 'node:fs/promises';
@@ -16,12 +16,12 @@ import { join } from 'node:path';
 import { PredastoreError, messageOf } from '../../core/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
-import { PRIVATE_MODE, replaceFile } from '../../platform/owned-file.ts';
+import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
 import { backoffMs, type Random } from '../../platform/random.ts';
 import { supervise } from '../../platform/supervise.ts';
-import { SILENCE_MAX_MS, WorkWatch } from './life-signs.ts';
+import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
 import { tailOf } from '../local/log-tail.ts';
-import { presentWorkIn } from './nats-log.ts';
+import { currentActivityIn } from './nats-log.ts';
 import { endProcess, recordOf, stopRecorded, writeRecord, type StopOptions } from '../data/process-record.ts';
 
 const READY_POLL_MS = 50;
@@ -56,8 +56,8 @@ export function natsRecordFile(directory: string): string {
 }
 
 /** How a nats-server is ended: in its own time, as long as it does something. `tell` hears now and then that it still does. */
-export function stoppingNats(clock: Clock, tell: (waitedMs: number) => void): StopOptions {
-  const watch = new WorkWatch(clock, tell);
+export function natsStopOptions(clock: Clock, tell: (waitedMs: number) => void): StopOptions {
+  const watch = new ProgressWatchdog(clock, tell);
   return { clock, mayGoOn: async (_waitedMs, pid) => !(await watch.isSilent(pid)) };
 }
 
@@ -129,7 +129,7 @@ export class NatsSupervisor {
 
   #patience(whom: string): StopOptions {
     const { clock, log } = this.#options;
-    return stoppingNats(clock, (waitedMs) =>
+    return natsStopOptions(clock, (waitedMs) =>
       log.info(`${whom} is writing its state: waiting for it to exit`, { waitedS: inSeconds(waitedMs) }),
     );
   }
@@ -185,9 +185,9 @@ export class NatsSupervisor {
 
   async #untilReady(): Promise<void> {
     const { clock, host, port, serverName, log } = this.#options;
-    const watch = new WorkWatch(clock, (waitedMs) => {
+    const watch = new ProgressWatchdog(clock, (waitedMs) => {
       const waiting = async (): Promise<void> => {
-        const says = presentWorkIn(await tailOf(this.#logFile));
+        const says = currentActivityIn(await tailOf(this.#logFile));
         log.info('waiting for nats-server to load its streams', {
           waitedS: inSeconds(waitedMs),
           says,

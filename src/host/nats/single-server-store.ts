@@ -14,7 +14,7 @@ import { assert } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { noMetrics } from '../../platform/metrics.ts';
-import { PRIVATE_MODE, replaceFile } from '../../platform/owned-file.ts';
+import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
 import { dataDirectoryOf } from '../data/data-directory.ts';
 import { moveAside } from '../data/move-aside.ts';
 import type { NodeSettings, Runtime } from '../node-settings.ts';

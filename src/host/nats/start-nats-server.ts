@@ -3,7 +3,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { natsEncrypted, type Config, type NatsNode } from '../../config/config.ts';
-import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../platform/owned-file.ts';
+import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../platform/atomic-file.ts';
 import { cacheDirectoryFor } from '../local/cache-directory.ts';
 import { ensureNatsServer } from './nats-binary.ts';
 import { issueNatsCertificate, natsAuthorityPem } from '../certificates/nats-certificates.ts';

@@ -14,7 +14,7 @@ import {
   loopUtilizationMeter,
   memoryLimitBytes,
   readProcess,
-} from '../../platform/process-reading.ts';
+} from '../../platform/process-usage.ts';
 import type { Runtime } from '../node-settings.ts';
 
 export interface RunningAdmission {

@@ -1,8 +1,8 @@
 // Starts this node's publisher of bucket events, which is active only while it holds the lease.
 
 import type { Bus } from '../../bus/connection.ts';
-import { KvBucket } from '../../bus/kv-bucket.ts';
-import { StreamAdmin } from '../../bus/stream-admin.ts';
+import { KvBucket } from '../../bus/jetstream/kv-bucket.ts';
+import { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
 import type { Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { EventLog } from '../../events/event-log.ts';

@@ -19,10 +19,10 @@ import type { Site } from '../../gateway/site.ts';
 import { nativeCore } from '../../native/addon.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { PressureGauge } from '../../platform/pressure.ts';
-import { descriptorsLimit } from '../../platform/process-reading.ts';
+import { descriptorsLimit } from '../../platform/process-usage.ts';
 import { admitAnonymousDocument } from '../../service/access/anonymous-documents.ts';
 import { isOperator } from '../../service/access/operators.ts';
-import { QuicHost } from '../../transport/http-over-quic.ts';
+import { HttpQuicServer } from '../../transport/quic/http-over-quic.ts';
 import { createWebsite } from '../../website/website.ts';
 import type { Runtime } from '../node-settings.ts';
 import type { ServedCertificate } from '../certificates/served-certificate.ts';
@@ -92,7 +92,7 @@ export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise
   const { minTlsVersion: minVersion } = config.s3;
   const secured = certificate === undefined ? {} : { tls: { ...certificate.current, minVersion } };
   const listeners: Listener[] = [];
-  let quic: QuicHost | undefined;
+  let quic: HttpQuicServer | undefined;
   const stop = async (): Promise<void> => {
     await Promise.all(listeners.map((listener) => listener.close(GATEWAY_DRAIN_MS)));
     await quic?.close();
@@ -158,13 +158,13 @@ async function openQuicHost(
   listener: Listener,
   certificate: ServedCertificate,
   { clock, log }: Pick<Runtime, 'clock' | 'log'>,
-): Promise<QuicHost | undefined> {
+): Promise<HttpQuicServer | undefined> {
   const { quicPort: port = listener.port } = config.s3;
   if (nativeCore === null || port === 0) return undefined;
   const onSocket = (socket: Duplex): void => listener.take(socket);
   try {
     const options = { host: at.host, port, ...certificate.current, clock, logger: log, onSocket };
-    return await QuicHost.open(nativeCore, options);
+    return await HttpQuicServer.open(nativeCore, options);
   } catch (error) {
     log.warn('cannot open the QUIC listener: replication from other sites uses HTTPS only', { udpPort: port, reason: messageOf(error) });
     return undefined;

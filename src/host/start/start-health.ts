@@ -47,7 +47,7 @@ export function startSweepCoverage(
     report: () => maintenance.report.repair,
     requestSweep: () => maintenance.ask('repair'),
     journalled: async () => {
-      const entries = await metadata.repairsOwed();
+      const entries = await metadata.pendingRepairCount();
       // The view has to show the repairs whose entries have just left the journal.
       await metadata.blobs.catchUp();
       return entries;

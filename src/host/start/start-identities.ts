@@ -16,14 +16,14 @@ import { SecretBox } from '../../auth/iam/secret-box.ts';
 import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
 import { SecretCipher } from '../../auth/secret-cipher.ts';
 import { connectBus, type Bus } from '../../bus/connection.ts';
-import { KvReader } from '../../bus/kv-reader.ts';
-import { OriginSigner } from '../../bus/origin-signature.ts';
+import { KvReader } from '../../bus/jetstream/kv-reader.ts';
+import { OriginSigner } from '../../bus/rpc/origin-signature.ts';
 import type { Config, IamConfig } from '../../config/config.ts';
 import type { AccessKeyTable } from '../../metadata/metadata-store.ts';
 import { deriveSecret, loadSharedKey } from '../../platform/master-key.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { ACCESS_KEY_PREFIX } from '../cluster/access-key-changes.ts';
-import { DistantAccessKeys, recordsOfView } from '../cluster/access-key-records.ts';
+import { RemoteAccessKeys, recordsOfView } from '../cluster/access-key-records.ts';
 import type { Runtime } from '../node-settings.ts';
 import { loginOf } from './start-bus.ts';
 
@@ -58,7 +58,7 @@ export async function startIdentities(
   const log = runtime.log.child({ part: 'identities' });
   const reader = new KvReader({ ...runtime, connection: bus.control, log });
   const made = new AccessKeys({
-    records: accessKeys === undefined ? new DistantAccessKeys(reader, clock) : recordsOfView(accessKeys),
+    records: accessKeys === undefined ? new RemoteAccessKeys(reader, clock) : recordsOfView(accessKeys),
     cipher: accessKeyCipher(clusterKey),
     nowMs: () => clock.nowMs(),
     log,

@@ -5,12 +5,12 @@ import { storageNodes, type Config } from '../../config/config.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { Maintenance, type MaintenanceReport } from '../../maintenance/maintenance.ts';
-import { MetadataCopies, type CopyReport } from '../../maintenance/metadata-copies.ts';
+import { MetadataBackups, type BackupReport } from '../../maintenance/metadata-backups.ts';
 import { MaintenanceState } from '../../maintenance/maintenance-state.ts';
-import { Pace } from '../../maintenance/pace.ts';
+import { Throttle } from '../../maintenance/throttle.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../platform/files.ts';
-import { busyShare } from '../../platform/process-reading.ts';
+import { cpuUtilization } from '../../platform/process-usage.ts';
 import type { BlobContext } from '../../objects/blob-context.ts';
 import type { MoveRing } from '../../objects/repair/shard-moves.ts';
 import type { ShardStore } from '../../segments/shard-store.ts';
@@ -41,15 +41,15 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
     objects,
     ring,
     state: await MaintenanceState.open(parts.stateFile, logger),
-    pace: new Pace(clock, config.maintenance.bytesPerSecondMax),
-    busyShare,
+    pace: new Throttle(clock, config.maintenance.bytesPerSecondMax),
+    cpuUtilization,
     clock,
     logger,
     metrics,
   };
   const { objects: objectStore, multipart } = stores;
   const place = { self: objects.self, directory: parts.copiesDirectory, files: systemFiles };
-  const copies = await MetadataCopies.open(
+  const copies = await MetadataBackups.open(
     { ...place, metadata, clock, logger, metrics },
     {
       ...config.maintenance.copies,
@@ -68,7 +68,7 @@ function shareOf(config: Config, self: NodeId): number {
 }
 
 /** What `s3.admin.maintenance` is answered with. */
-export function maintenanceAnswers(
+export function maintenanceHandler(
   self: NodeId,
   maintenance: Maintenance,
 ): (request: RequestOf<'AdminMaintenance'>) => Promise<ReplyOf<'AdminMaintenance'>> {
@@ -136,7 +136,7 @@ function replyOf(
   };
 }
 
-function copiesOf(copies: CopyReport): NonNullable<ReplyOf<'AdminMaintenance'>['copies']> {
+function copiesOf(copies: BackupReport): NonNullable<ReplyOf<'AdminMaintenance'>['copies']> {
   const { running, kept, applied, records, failures, held } = copies;
   return { running, kept, newest: timeText(copies.newestMs), applied, records, failures, held };
 }

@@ -3,16 +3,16 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Bus } from '../../bus/connection.ts';
-import { keepReplicas, type ReplicaPlan } from '../../bus/replica-keeper.ts';
-import { StreamAdmin } from '../../bus/stream-admin.ts';
+import { reconcileReplicas, type ReplicaPlan } from '../../bus/jetstream/replica-reconciler.ts';
+import { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
 import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { VIEW_RESERVE_BYTES } from '../../core/limits.ts';
-import { publishedTo, resumePublisherAt } from '../../events/publisher-lease.ts';
+import { publishedSequence, resumePublisherAt } from '../../events/publisher-lease.ts';
 import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
 import { openMetadata } from '../../metadata/open-metadata.ts';
 import type { Peer } from '../../metadata/recovery/peer-data.ts';
-import type { ViewLines } from '../../metadata/recovery/view-transfer.ts';
+import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
@@ -39,7 +39,7 @@ export interface MetadataPlan {
   readonly bus: Bus;
   /** For the system account of the NATS servers. */
   readonly system: Bus | undefined;
-  readonly lines: ViewLines;
+  readonly lines: ViewTransport;
   readonly directory: string;
   /** Where the shards of this node lie. */
   readonly segments: string;
@@ -70,8 +70,8 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     directory,
     streamMessages: config.nats.streamMessages,
     keepForStragglers: FOR_STRAGGLERS * config.nats.streamMessages,
-    publishedTo: () =>
-      publishedTo(leases).catch((error: unknown) => {
+    publishedSequence: () =>
+      publishedSequence(leases).catch((error: unknown) => {
         runtime.log.warn('cannot read the position of the event publisher: truncation of the metadata stream waits', { error });
         return 0;
       }),
@@ -102,7 +102,7 @@ async function runReplicaKeeper({ config, bus }: MetadataPlan, { clock, log }: R
     clock,
     logger: log.child({ part: 'replicas' }),
   };
-  await Promise.all([keepReplicas(options, closed.signal), bus.control.closed.finally(() => closed.abort())]);
+  await Promise.all([reconcileReplicas(options, closed.signal), bus.control.closed.finally(() => closed.abort())]);
 }
 
 function replicaPlanOf(config: Config): ReplicaPlan {

@@ -1,7 +1,7 @@
 // Builds the object, multipart and bucket stores on top of this node's metadata plane and shard client.
 
-import { BodyTurns } from '../../objects/body-turns.ts';
-import { CommitTurns } from '../../objects/commit/commit-turns.ts';
+import { BodyScheduler } from '../../objects/body-scheduler.ts';
+import { CommitQueue } from '../../objects/commit/commit-queue.ts';
 import { createBucketStore } from '../../buckets/stored-buckets.ts';
 import type { BucketStore } from '../../buckets/bucket-store.ts';
 import type { Config } from '../../config/config.ts';
@@ -16,7 +16,7 @@ import type { ObjectStore } from '../../objects/object-store.ts';
 import { createObjectStore } from '../../objects/stored-objects.ts';
 import { createMultipartStore } from '../../objects/multipart/stored-uploads.ts';
 import type { LocalView } from '../../service/handler.ts';
-import { createErasureCode } from '../../shards/reed-solomon.ts';
+import { createErasureCode } from '../../shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../../shards/shard-client.ts';
 import type { Runtime } from '../node-settings.ts';
 
@@ -49,9 +49,9 @@ export function createObjectContext(
     self,
     coding: { k: dataShards, m: parityShards, floor: writeFloor },
     ring: () => ring,
-    turns: new CommitTurns(),
+    turns: new CommitQueue(),
     kmsSecrets,
-    bodyTurns: new BodyTurns(clock),
+    bodyTurns: new BodyScheduler(clock),
     erasureCode: createErasureCode,
     shards,
     metadata,

@@ -1,7 +1,7 @@
 // Starts replication on a node. Every node takes part in the election, and answers operators.
 
 import type { Bus } from '../../bus/connection.ts';
-import type { KvBucket } from '../../bus/kv-bucket.ts';
+import type { KvBucket } from '../../bus/jetstream/kv-bucket.ts';
 import type { Config } from '../../config/config.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';

@@ -5,11 +5,11 @@ import type { Admission } from '../../admission/admission.ts';
 import { principalArnOf } from '../../auth/credentials.ts';
 import { SignatureVerifier } from '../../auth/sigv4.ts';
 import type { Bus } from '../../bus/connection.ts';
-import type { LocalBodies } from '../../bus/local-bodies.ts';
-import { serveOperations, type OperationServer } from '../../bus/operation-server.ts';
-import type { TicketRegistry } from '../../bus/ticket-registry.ts';
+import type { LocalBodies } from '../../bus/body/local-bodies.ts';
+import { serveOperations, type OperationServer } from '../../bus/rpc/operation-server.ts';
+import type { TicketRegistry } from '../../bus/body/ticket-registry.ts';
 import type { Config } from '../../config/config.ts';
-import type { OperationHandler } from '../../bus/operation.ts';
+import type { OperationHandler } from '../../bus/rpc/operation.ts';
 import { operationNames, operations, type ReplyOf } from '../../contracts/operations.ts';
 import { validateRequest } from '../../contracts/validators.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -17,10 +17,10 @@ import type { NodeId } from '../../core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { BusCallers } from '../../service/access/bus-callers.ts';
 import type { HealthSource } from '../../service/admin/operations.ts';
-import { AnswerBook } from '../../service/idempotency/answer-book.ts';
-import { answerStream } from '../../service/idempotency/answer-stream.ts';
+import { IdempotencyStore } from '../../service/idempotency/idempotency-store.ts';
+import { openIdempotencyBucket } from '../../service/idempotency/idempotency-bucket.ts';
 import { withIdempotency } from '../../service/idempotency/idempotent.ts';
-import { withRoom } from '../../service/access/guards.ts';
+import { withCapacityCheck } from '../../service/access/guards.ts';
 import type { KeyService } from '../../service/handler.ts';
 import { logDelivery } from '../../service/logging/delivery.ts';
 import { withNoEffectWarnings } from '../../service/no-effect/warnings.ts';
@@ -97,7 +97,7 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
     clock: runtime.clock,
     log: runtime.log,
   });
-  const checked = withRoom(table, plan.metadata.room);
+  const checked = withCapacityCheck(table, plan.metadata.room);
   plan.accessLog.deliverWith(logDelivery(checked.PutObject));
   // What was done while there was room is answered again without any.
   const answered = withIdempotency(checked, startAnswerBook(plan, runtime));
@@ -156,10 +156,10 @@ function callersOf({ config, identities }: ServerPlan, { clock }: Runtime): BusC
   return new BusCallers({ trust: config.nats.trust, originSigner, verifier });
 }
 
-function startAnswerBook({ config, self, bus }: ServicePlan, runtime: Runtime): AnswerBook {
+function startAnswerBook({ config, self, bus }: ServicePlan, runtime: Runtime): IdempotencyStore {
   const { clock, random } = runtime;
   const log = runtime.log.child({ part: 'idempotency' });
   const replicas = streamReplicas(config);
-  const stream = answerStream({ connection: bus.control, replicas, clock, random });
-  return new AnswerBook({ stream, clock, random, log, node: self });
+  const stream = openIdempotencyBucket({ connection: bus.control, replicas, clock, random });
+  return new IdempotencyStore({ stream, clock, random, log, node: self });
 }

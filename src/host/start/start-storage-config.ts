@@ -2,15 +2,15 @@
 // answer it from Predastore's configuration file; a node answers only if none of them is running.
 
 import type { Bus } from '../../bus/connection.ts';
-import { FallbackAnswer } from '../../bus/fallback-answer.ts';
+import { FallbackResponder } from '../../bus/rpc/fallback-responder.ts';
 import { natsNodes, type Config } from '../../config/config.ts';
 import type { StorageConfigReply } from '../../contracts/messages.ts';
 import type { Runtime } from '../node-settings.ts';
 
 const SUBJECT = 'spinifex.storage.config';
 
-export function startStorageConfig(config: Config, bus: Bus, runtime: Runtime): Promise<FallbackAnswer> {
-  const answer = new FallbackAnswer({
+export function startStorageConfig(config: Config, bus: Bus, runtime: Runtime): Promise<FallbackResponder> {
+  const answer = new FallbackResponder({
     connection: bus.control,
     subject: SUBJECT,
     queueGroup: config.nats.queueGroup,

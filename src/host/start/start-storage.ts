@@ -3,7 +3,7 @@
 import type { Config } from '../../config/config.ts';
 import { isPredastoreError } from '../../core/errors.ts';
 import { systemFiles } from '../../platform/files.ts';
-import { busyShare, memoryLimitBytes } from '../../platform/process-reading.ts';
+import { cpuUtilization, memoryLimitBytes } from '../../platform/process-usage.ts';
 import { openLmdbTables } from '../../segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../../segments/index/rebuild-index.ts';
 import type { ShardStore } from '../../segments/shard-store.ts';
@@ -54,7 +54,7 @@ function storeOptionsOf(plan: StorePlan, runtime: Runtime) {
     clock: runtime.clock,
     logger: runtime.log.child({ part: 'segments' }),
     metrics: runtime.metrics,
-    busyShare,
+    cpuUtilization,
     compaction: plan.config.compaction,
     sealWorkers: plan.config.segments.sealWorkers,
     cachedBurstBytes: memoryLimitBytes() * CACHED_BURST_SHARE,

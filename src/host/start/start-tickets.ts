@@ -4,13 +4,13 @@
 // The listener gets a new key at every start, and every ticket names it. The key that authenticates the node
 // to other members is never presented to clients.
 
-import { TicketRegistry } from '../../bus/ticket-registry.ts';
+import { TicketRegistry } from '../../bus/body/ticket-registry.ts';
 import { TICKET_CONNECTIONS_MAX } from '../../core/limits.ts';
 import { createTransport } from '../../transport/create-transport.ts';
 import { generateNodeKey } from '../../transport/node-key.ts';
 import type { Runtime } from '../node-settings.ts';
 
-export interface TicketDoor {
+export interface TicketListener {
   readonly desk: TicketRegistry;
   close(): Promise<void>;
 }
@@ -19,7 +19,7 @@ export interface TicketDoor {
 export async function startTickets(
   { host, port }: { host: string; port: number },
   { clock, random, log, metrics }: Runtime,
-): Promise<TicketDoor> {
+): Promise<TicketListener> {
   const logger = log.child({ part: 'tickets' });
   const nodeKey = generateNodeKey();
   const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;

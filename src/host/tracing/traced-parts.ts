@@ -1,6 +1,6 @@
 // Wraps a node's operation handlers and shard transfers in tracing spans.
 
-import type { OperationHandler } from '../../bus/operation.ts';
+import type { OperationHandler } from '../../bus/rpc/operation.ts';
 import { isPredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';

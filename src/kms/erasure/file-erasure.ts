@@ -6,12 +6,12 @@
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorCodeOf, messageOf, PredastoreError } from '../../core/errors.ts';
-import { CopyDirectory } from '../../maintenance/copy-directory.ts';
-import { rewriteCopy } from '../../maintenance/copy-rewrite.ts';
+import { BackupDirectory } from '../../maintenance/backup-directory.ts';
+import { rewriteBackupFile } from '../../maintenance/backup-rewrite.ts';
 import { withoutSecrets, type DeletedKeys, type KeyErasureSteps } from '../../metadata/space/key-erasure.ts';
 import { kmsKeySubject } from '../../metadata/subjects.ts';
 import { systemFiles } from '../../platform/files.ts';
-import { PRIVATE_MODE, replaceFile } from '../../platform/owned-file.ts';
+import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
 import { filesBelow, ifExists, KeySearch, versionOfFile } from './key-search.ts';
 
 /** Corrupt pages can make LMDB end the process, which must not happen at every start. */
@@ -105,7 +105,7 @@ export class FileErasure {
       const key = bySubject.get(subject);
       return key === undefined ? payload : withoutSecrets(payload, key);
     };
-    return rewriteCopy(path, replace, this.#parts.signal);
+    return rewriteBackupFile(path, replace, this.#parts.signal);
   }
 
   async #rewriteView(path: string, deleted: DeletedKeys): Promise<void> {
@@ -129,7 +129,7 @@ export class FileErasure {
 
   /** Backups that were begun after the last deletion are not read. */
   async #oldBackups({ records, revision }: DeletedKeys): Promise<readonly string[]> {
-    const backups = await new CopyDirectory(this.#parts.directories.metadataCopies, systemFiles).copies();
+    const backups = await new BackupDirectory(this.#parts.directories.metadataCopies, systemFiles).copies();
     const dueMs = records.reduce((last, { deletes = '' }) => Math.max(last, Date.parse(deletes)), 0);
     return backups
       .filter(({ applied, takenMs }) => !(applied >= revision && takenMs >= dueMs))

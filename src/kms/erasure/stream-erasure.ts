@@ -3,7 +3,7 @@
 // Any node may truncate, and several at once do no harm. metadata/space/key-erasure.ts explains the padding.
 
 import { join } from 'node:path';
-import { CopyDirectory } from '../../maintenance/copy-directory.ts';
+import { BackupDirectory } from '../../maintenance/backup-directory.ts';
 import type { DeletedKeys, KeyErasureSteps } from '../../metadata/space/key-erasure.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -72,7 +72,7 @@ export class StreamErasure {
   async #areLiveKeysSafe(): Promise<boolean> {
     const { steps, directories, needsBackup } = this.#parts;
     if (!needsBackup) return true;
-    const [newest] = await new CopyDirectory(directories.metadataCopies, systemFiles).copies();
+    const [newest] = await new BackupDirectory(directories.metadataCopies, systemFiles).copies();
     return steps
       .keys()
       .every(({ record, revision }) => record.state === 'deleted' || revision <= (newest?.applied ?? 0));

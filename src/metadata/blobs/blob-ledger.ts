@@ -16,7 +16,7 @@ import { runInSlices } from '../../platform/steps.ts';
 import type { ViewCondition } from '../log/commits.ts';
 import { REVISED } from '../log/event-note.ts';
 import type { StreamTrust } from '../log/stream-trust.ts';
-import { condemnedSubject } from '../subjects.ts';
+import { orphanMarkSubject } from '../subjects.ts';
 import type { TableParts } from '../tables/table-parts.ts';
 import { ViewBlobs } from './view-blobs.ts';
 import { withBlobs } from '../records/record-codec.ts';
@@ -24,7 +24,7 @@ import { withBlobs } from '../records/record-codec.ts';
 /** How often a record that others keep changing is tried. */
 const REVISE_TRIES_MAX = 8;
 /** Limits concurrent orphan marks, so that they do not delay the commits of requests. */
-const CONDEMN_AT_ONCE = 16;
+const ORPHAN_MARKS_AT_ONCE = 16;
 
 export interface LedgerParts extends TableParts {
   readonly trust: StreamTrust;
@@ -81,15 +81,15 @@ export class BlobLedger extends ViewBlobs {
     let lastMark = 0;
     const condemnOne = async (write: WriteId): Promise<void> => {
       const outcome = await log.commit({
-        subject: condemnedSubject(write),
+        subject: orphanMarkSubject(write),
         record: undefined,
         expected: 'any',
       });
       assert(outcome.kind === 'committed', 'a commit without expectation or condition has no conflict');
       lastMark = Math.max(lastMark, outcome.revision);
     };
-    for (let at = 0; at < writes.length; at += CONDEMN_AT_ONCE)
-      await Promise.all(writes.slice(at, at + CONDEMN_AT_ONCE).map(condemnOne));
+    for (let at = 0; at < writes.length; at += ORPHAN_MARKS_AT_ONCE)
+      await Promise.all(writes.slice(at, at + ORPHAN_MARKS_AT_ONCE).map(condemnOne));
     await log.revokeGuards(lastMark);
   }
 

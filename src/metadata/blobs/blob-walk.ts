@@ -23,7 +23,7 @@ const REPORTED_MAX = 200_000;
 const VISITS_MAX = 3;
 
 /** A blob as the records that name it have it. */
-export interface BlobNames {
+export interface ReferencedBlob {
   readonly write: WriteId;
   /** Different ways in which records name it; usually one. */
   readonly blobs: readonly BlobRecord[];
@@ -32,7 +32,7 @@ export interface BlobNames {
 }
 
 /** Yields `undefined` wherever the walk may be interrupted. */
-type Visit<Result = void> = Generator<BlobNames | undefined, Result, void>;
+type Visit<Result = void> = Generator<ReferencedBlob | undefined, Result, void>;
 
 export class BlobWalk {
   readonly #records: BlobRecords;
@@ -54,18 +54,18 @@ export class BlobWalk {
   }
 
   /** Every blob that a record names. Pages may be empty. */
-  all(): Generator<readonly BlobNames[], void> {
+  all(): Generator<readonly ReferencedBlob[], void> {
     return this.#paged(this.#visitAll());
   }
 
   /** These blobs and all others of their large records, except for what was reported before. Pages may be empty. */
-  around(writes: Iterable<WriteId>): Generator<readonly BlobNames[], void> {
+  around(writes: Iterable<WriteId>): Generator<readonly ReferencedBlob[], void> {
     return this.#paged(this.#visitEach(writes));
   }
 
-  *#paged(visit: Visit): Generator<readonly BlobNames[], void> {
+  *#paged(visit: Visit): Generator<readonly ReferencedBlob[], void> {
     const slice = new TimeSlice();
-    let page: BlobNames[] = [];
+    let page: ReferencedBlob[] = [];
     for (const names of visit) {
       if (names !== undefined) page.push(names);
       if (page.length < PAGE_BLOBS && !slice.isOver) continue;

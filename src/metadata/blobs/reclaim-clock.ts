@@ -29,7 +29,7 @@ export class ReclaimClock {
   }
 
   /** Entries queued at or before this wall time have passed the grace period. Zero if none has. */
-  ripeBeforeMs(graceMs: number): number {
+  graceCutoffMs(graceMs: number): number {
     const monotonicMs = this.#clock.monotonicMs();
     const offsetMs = this.#clock.nowMs() - monotonicMs;
     const byMs = Math.round(offsetMs - this.#offsetMs);

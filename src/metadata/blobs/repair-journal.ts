@@ -5,9 +5,9 @@
 // the journal is full, the append fails and the caller may continue, because the repair sweep finds the same
 // shards.
 
-import type { StreamSettings } from '../../bus/stream-admin.ts';
-import type { StreamClient } from '../../bus/stream-client.ts';
-import type { WorkItem, WorkQueue } from '../../bus/work-queue.ts';
+import type { StreamSettings } from '../../bus/jetstream/stream-admin.ts';
+import type { StreamClient } from '../../bus/jetstream/stream-client.ts';
+import type { WorkItem, WorkQueue } from '../../bus/jetstream/work-queue.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { count, fields, list, that } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
@@ -30,7 +30,7 @@ const PATIENCE_MS = 60_000;
 /** The limit on concurrent writes. Further repairs are left to the sweep. */
 const WAITING_MAX = 1_000;
 /** The status of a node waits for it. */
-const COUNT_PATIENCE_MS = 1_000;
+const PENDING_COUNT_TIMEOUT_MS = 1_000;
 const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 2_000;
 const DUPLICATE_WINDOW_MS = 120_000;
@@ -58,7 +58,7 @@ const repair = that(fields({ blob }, { damaged: list(count) }), ({ blob: { nodes
 export const decodeRepair = (bytes: Uint8Array) => decode('repair', repair, bytes) as RepairEntry;
 
 /** The nodes that hold, or should hold, these shards of a blob. */
-export function owingNodes({ nodes }: BlobRecord, indices: readonly number[] = []): ReadonlySet<NodeId> {
+export function nodesToRepair({ nodes }: BlobRecord, indices: readonly number[] = []): ReadonlySet<NodeId> {
   return new Set(indices.flatMap((index) => nodes[index] ?? []));
 }
 
@@ -108,16 +108,16 @@ export class RepairJournal {
   async #write(entry: RepairEntry): Promise<void> {
     const payload = Buffer.from(JSON.stringify(entry));
     const { blob, damaged } = entry;
-    for (const node of owingNodes(blob, damaged ?? blob.missing)) {
+    for (const node of nodesToRepair(blob, damaged ?? blob.missing)) {
       const messageId = `${blob.write}.${node}${damaged === undefined ? '' : '.damaged'}`;
       await this.#append({ subject: repairSubject(node), payload, messageId });
     }
   }
 
   /** How many entries a node has; undefined: the journal does not say. */
-  async owedBy(node: NodeId): Promise<number | undefined> {
+  async pendingCountOf(node: NodeId): Promise<number | undefined> {
     const subject = repairSubject(node);
-    const outcome = await this.#parts.client.info(COUNT_PATIENCE_MS, subject);
+    const outcome = await this.#parts.client.info(PENDING_COUNT_TIMEOUT_MS, subject);
     return outcome.kind === 'info' ? (outcome.info.state.subjects?.[subject] ?? 0) : undefined;
   }
 

@@ -14,7 +14,7 @@ import type { Logger } from '../../platform/log.ts';
 import { runInSlices, type Steps } from '../../platform/steps.ts';
 import { BlobRecords, isLarge, type ReadView } from './blob-records.ts';
 import { hasUnreadable, readReference } from './blob-references.ts';
-import { BlobWalk, type BlobNames } from './blob-walk.ts';
+import { BlobWalk, type ReferencedBlob } from './blob-walk.ts';
 import type { RecordChanges } from './record-changes.ts';
 
 const LOOKUPS_MAX = 3;
@@ -100,7 +100,7 @@ export class ViewBlobs {
   }
 
   /** Every blob that a record names, in pages, some of which may be empty. What is written behind the walk is not seen by it. */
-  *pages(): Generator<readonly BlobNames[], void> {
+  *pages(): Generator<readonly ReferencedBlob[], void> {
     const walk = this.walk();
     try {
       yield* walk.all();

@@ -1,19 +1,19 @@
-// Retries one operation on the metadata stream with backoff until its deadline (METADATA_PATIENCE_MS).
+// Retries one operation on the metadata stream with backoff until its deadline (METADATA_RETRY_TIMEOUT_MS).
 
-import type { AppendOutcome } from '../../bus/stream-client.ts';
+import type { AppendOutcome } from '../../bus/jetstream/stream-client.ts';
 import { PredastoreError } from '../../core/errors.ts';
-import { METADATA_PATIENCE_MS, METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
+import { METADATA_RETRY_TIMEOUT_MS, METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { backoffMs, type Random } from '../../platform/random.ts';
-import type { MetadataRoom } from '../space/metadata-room.ts';
+import type { MetadataCapacity } from '../space/metadata-capacity.ts';
 
 const RETRY_BASE_MS = 20;
 /** A leader election takes most of the time until the deadline, and a longer backoff would miss its end. */
 const RETRY_MAX_MS = 250;
 
 interface AttemptOptions {
-  readonly room: Pick<MetadataRoom, 'refused'>;
+  readonly room: Pick<MetadataCapacity, 'refused'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -32,8 +32,8 @@ export class Attempt {
 
   constructor(options: AttemptOptions) {
     this.#options = options;
-    this.#deadlineMs = options.clock.monotonicMs() + METADATA_PATIENCE_MS;
-    this.#wallDeadlineMs = options.clock.nowMs() + METADATA_PATIENCE_MS;
+    this.#deadlineMs = options.clock.monotonicMs() + METADATA_RETRY_TIMEOUT_MS;
+    this.#wallDeadlineMs = options.clock.nowMs() + METADATA_RETRY_TIMEOUT_MS;
   }
 
   /** How long the next try may take. */

@@ -11,7 +11,7 @@
 // A guard serves one commit at a time, because the stream refuses concurrent appends that name the same subject in
 // their expectation.
 
-import type { AppendOutcome, StreamClient } from '../../bus/stream-client.ts';
+import type { AppendOutcome, StreamClient } from '../../bus/jetstream/stream-client.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { ORPHAN_GRACE_MIN_MS } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';

@@ -12,7 +12,7 @@
 //      receiving the commit: then it is not stored and never can be. A commit with a guard (guards.ts) has at
 //      most one try that can still be stored, because the guard is renewed before the next try.
 //   4. While the node is fenced, reads and commits are refused.
-//   5. A commit checks the capacity first (space/metadata-room.ts). A barrier needs no space: if the stream
+//   5. A commit checks the capacity first (space/metadata-capacity.ts). A barrier needs no space: if the stream
 //      is full, a purge proves the leader's quorum as well as an append does.
 
 import { setMaxListeners } from 'node:events';
@@ -22,7 +22,7 @@ import type {
   LastOutcome,
   OutgoingMessage,
   StreamClient,
-} from '../../bus/stream-client.ts';
+} from '../../bus/jetstream/stream-client.ts';
 import { assert } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId, WriteId } from '../../core/ids.ts';
@@ -35,11 +35,11 @@ import { Attempt } from './attempt.ts';
 import { encodeNote } from './event-note.ts';
 import type { Commit, CommitOutcome, RequestBarrier, WriteWatch } from './commits.ts';
 import { Guards, type Guard } from './guards.ts';
-import { SharedAnswers } from './shared-answers.ts';
-import type { MetadataRoom } from '../space/metadata-room.ts';
+import { SharedBarriers } from './shared-barriers.ts';
+import type { MetadataCapacity } from '../space/metadata-capacity.ts';
 import { StreamExtent, type ExtentOptions } from './stream-extent.ts';
 import type { StreamTrust } from './stream-trust.ts';
-import { barrierSubject, condemnedSubject, parseSubject } from '../subjects.ts';
+import { barrierSubject, orphanMarkSubject, parseSubject } from '../subjects.ts';
 import type { CommitWatch, ViewFeed } from './view-feed.ts';
 
 const NO_PAYLOAD = new Uint8Array(0);
@@ -49,8 +49,8 @@ const CONFLICT = { kind: 'conflict' } as const;
 export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'> {
   readonly client: StreamClient;
   readonly self: NodeId;
-  readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures' | 'refuseFenced'>;
-  readonly room: Pick<MetadataRoom, 'refuses' | 'require' | 'refused'>;
+  readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures' | 'throwIfFenced'>;
+  readonly room: Pick<MetadataCapacity, 'refuses' | 'require' | 'refused'>;
   /** Absent: the stream is being made, and nobody else writes there. */
   readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'truncatedTo' | 'watch'>;
   readonly clock: Clock;
@@ -63,7 +63,7 @@ export class MetadataLog {
   readonly #options: LogOptions;
   readonly #extent: StreamExtent;
   readonly #guards: Guards;
-  readonly #answers = new SharedAnswers();
+  readonly #answers = new SharedBarriers();
   readonly #retries: CounterMetric;
   readonly #closing = new AbortController();
   /** Message ids are this and a number: unique to this process, whatever a caller uses for request ids. */
@@ -122,8 +122,8 @@ export class MetadataLog {
   watchWrite(write: WriteId): WriteWatch {
     const { feed } = this.#options;
     assert(feed !== undefined, 'a node that writes shards has a view');
-    const watch = feed.watch([condemnedSubject(write)], this.#instance);
-    return { isCondemned: () => watch.others > 0, end: watch.end };
+    const watch = feed.watch([orphanMarkSubject(write)], this.#instance);
+    return { isMarkedOrphan: () => watch.others > 0, end: watch.end };
   }
 
   /** Commits a record or tombstone under the given expectation. */
@@ -364,7 +364,7 @@ export class MetadataLog {
 
   #refuse(): void {
     if (this.#closing.signal.aborted) throw new PredastoreError('store-closed', 'metadata is closed');
-    this.#options.trust.refuseFenced();
+    this.#options.trust.throwIfFenced();
   }
 
   #begin(operation: string): Attempt {
@@ -434,7 +434,7 @@ function messageFor({ subject, record, note, over, asOf }: Place): OutgoingMessa
   };
 }
 
-/** Deletions free space, and the cluster's bookkeeping records replace older ones (R1, R2 in metadata-room.ts). */
+/** Deletions free space, and the cluster's bookkeeping records replace older ones (R1, R2 in metadata-capacity.ts). */
 function requireRoom(room: LogOptions['room'], commits: readonly Omit<Commit, 'expected'>[]): void {
   const use = commits.some(({ record }) => record === undefined) ? 'deletion' : 'change';
   if (room.refuses(use) && !commits.every(({ subject }) => isOwnNote(subject))) room.require(use);

@@ -2,14 +2,14 @@
 // local view has reached the extent.
 //
 // Invariants:
-//   1. An answer counts only if a quorum follows the answering leader at that moment (bus/leader-proof.ts),
+//   1. An answer counts only if a quorum follows the answering leader at that moment (bus/jetstream/leader-proof.ts),
 //      and if it is not behind the local view. Without that proof the node appends a barrier message instead,
 //      unless `believesLeader` is set.
 //   2. An answer that was given while the leader's Raft log did not grow stays valid until that log grows.
 //      Until then, only the quorum is queried.
 
-import type { Leadership, LeaderProof } from '../../bus/leader-proof.ts';
-import type { ExtentOutcome, StreamClient } from '../../bus/stream-client.ts';
+import type { Leadership, LeaderProof } from '../../bus/jetstream/leader-proof.ts';
+import type { ExtentOutcome, StreamClient } from '../../bus/jetstream/stream-client.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 import type { Attempt } from './attempt.ts';
@@ -37,7 +37,7 @@ export interface ExtentOptions {
 }
 
 /** Supplied by MetadataLog: its retries, its check for a closed or fenced node, and its barrier message. */
-export interface ExtentTries {
+export interface ExtentRetryHooks {
   readonly begin: () => Attempt;
   readonly refuse: () => void;
   /** Where no leader is believed: appends a message, which proves as much. */
@@ -48,7 +48,7 @@ type Extent = Extract<ExtentOutcome, { readonly kind: 'extent' }>;
 
 export class StreamExtent {
   readonly #options: ExtentOptions;
-  readonly #tries: ExtentTries;
+  readonly #tries: ExtentRetryHooks;
   readonly #barrier: Barrier;
   readonly #contradictions: CounterMetric;
   #quickestMs: number | undefined;
@@ -58,7 +58,7 @@ export class StreamExtent {
   /** What the stream said between two answers of a leader whose log stood still. */
   #still: (Leadership & { readonly group: string; readonly lastSequence: number }) | undefined;
 
-  constructor(options: ExtentOptions, tries: ExtentTries) {
+  constructor(options: ExtentOptions, tries: ExtentRetryHooks) {
     const { clock, leadership, believesLeader } = options;
     this.#options = options;
     this.#tries = tries;

@@ -5,7 +5,7 @@
 // object, and "absent" could permit a deletion. The fence is stored in the view and survives restarts. An
 // operator lifts it by restoring the stream or replacing the view (docs/operate.md).
 
-import type { StreamState } from '../../bus/stream-admin.ts';
+import type { StreamState } from '../../bus/jetstream/stream-admin.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../platform/metrics.ts';
@@ -37,7 +37,7 @@ export class StreamTrust {
     return this.#view.stream === created;
   }
 
-  refuseFenced(): void {
+  throwIfFenced(): void {
     if (this.fenced) throw new PredastoreError('metadata-fenced', `metadata is fenced: ${this.#view.fence}`);
   }
 
@@ -45,7 +45,7 @@ export class StreamTrust {
   async check(sequence: number, appliedBefore: number): Promise<void> {
     if (sequence > appliedBefore) return;
     await this.fence(`the stream went backwards: it assigned sequence ${sequence}, but the view is at ${appliedBefore}`);
-    this.refuseFenced();
+    this.throwIfFenced();
   }
 
   /** At the beginning of a session: is it the stream that the view follows? Fences the node if not. */

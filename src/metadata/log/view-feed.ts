@@ -4,10 +4,10 @@
 // A message is first "delivered" (readable by subject, from memory) and later "written" (in LMDB, and visible
 // to listings). The feed never queries the stream; metadata-log.ts does.
 
-import type { TailMessage } from '../../bus/stream-session.ts';
-import type { TailBatch, TailPosition } from '../../bus/stream-tail.ts';
+import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
+import type { TailBatch, TailPosition } from '../../bus/jetstream/stream-tail.ts';
 import { PredastoreError } from '../../core/errors.ts';
-import { METADATA_PATIENCE_MS, RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../core/limits.ts';
+import { METADATA_RETRY_TIMEOUT_MS, RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../platform/metrics.ts';
@@ -120,7 +120,7 @@ export class ViewFeed {
 
   /** The record of a subject as of everything delivered. */
   recordAt(subject: string): Versioned<Buffer> | undefined {
-    this.#view.refuseUnusable();
+    this.#view.throwIfUnusable();
     return this.#recent.get(subject) ?? this.#remember(subject, this.#find(subject));
   }
 
@@ -164,14 +164,14 @@ export class ViewFeed {
 
   /** Resolves when everything up to a revision was delivered. Like `reachWritten`, it rejects if the view is unusable. */
   async reach(revision: number): Promise<void> {
-    if (!(await this.delivered.reached(revision, METADATA_PATIENCE_MS))) throw behind(revision);
-    this.#view.refuseUnusable();
+    if (!(await this.delivered.reached(revision, METADATA_RETRY_TIMEOUT_MS))) throw behind(revision);
+    this.#view.throwIfUnusable();
   }
 
   /** Resolves when everything up to a revision can be listed. */
   async reachWritten(revision: number): Promise<void> {
-    if (!(await this.isWrittenWithin(revision, METADATA_PATIENCE_MS))) throw behind(revision);
-    this.#view.refuseUnusable();
+    if (!(await this.isWrittenWithin(revision, METADATA_RETRY_TIMEOUT_MS))) throw behind(revision);
+    this.#view.throwIfUnusable();
   }
 
   /** Resolves with true when everything up to a revision is on disk, or with false after `limitMs`. */

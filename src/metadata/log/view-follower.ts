@@ -6,18 +6,18 @@
 //   2. A view never continues in another history of its stream. The node is fenced instead.
 
 import type { BusConnection } from '../../bus/connection.ts';
-import type { StreamAdmin, StreamState } from '../../bus/stream-admin.ts';
-import { StreamClient } from '../../bus/stream-client.ts';
-import type { TailMessage } from '../../bus/stream-session.ts';
-import type { TailBatch, TailFollower, TailPosition } from '../../bus/stream-tail.ts';
+import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../../bus/jetstream/stream-client.ts';
+import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
+import type { TailBatch, TailFollower, TailPosition } from '../../bus/jetstream/stream-tail.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { decodeFloor, decodeTruncation } from '../records/record-codec.ts';
-import { fetchOnce, type ViewLines } from '../recovery/view-transfer.ts';
-import type { MetadataRoom } from '../space/metadata-room.ts';
+import { fetchOnce, type ViewTransport } from '../recovery/view-transfer.ts';
+import type { MetadataCapacity } from '../space/metadata-capacity.ts';
 import {
   ALL_NOTES,
   ANY_ACCESS_KEY,
@@ -41,9 +41,9 @@ export interface FollowerParts {
   readonly log: MetadataLog;
   readonly trust: StreamTrust;
   readonly admin: StreamAdmin;
-  readonly room: Pick<MetadataRoom, 'grown'>;
+  readonly room: Pick<MetadataCapacity, 'grown'>;
   readonly connection: BusConnection;
-  readonly lines?: ViewLines;
+  readonly lines?: ViewTransport;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called after every change of the members and of the ring. */

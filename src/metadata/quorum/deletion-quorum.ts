@@ -7,7 +7,7 @@
 import { count, fields, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { nodeId, parseWriteId } from '../../core/ids.ts';
-import { METADATA_PATIENCE_MS } from '../../core/limits.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../core/limits.ts';
 import type { ShardKey } from '../../core/shard-key.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { ViewPoll, type PollParts } from './view-poll.ts';
@@ -82,7 +82,7 @@ export class DeletionQuorum {
   /** The majority uses these shards. Either a record named them while the nodes answered, or this view is wrong. */
   async #judgeOwnView(disputed: readonly ShardKey[]): Promise<void> {
     const { self, log, feed, view } = this.#parts;
-    if (disputed.length === 0 || !(await feed.isWrittenWithin(await log.extent(), METADATA_PATIENCE_MS)))
+    if (disputed.length === 0 || !(await feed.isWrittenWithin(await log.extent(), METADATA_RETRY_TIMEOUT_MS)))
       return;
     if ((await view.blobs.usesOf(disputed, self)).some((use) => use === 'unused' || use === 'queued'))
       view.rot ??= 'It lacks references to shards that the majority of the nodes have';

@@ -13,7 +13,7 @@
 //   S3. A view that goes further than the restored one is never given up: its node refuses to start.
 //   S4. Earlier versions refuse the successor, by its history limit or by version 2 of the succession record.
 
-import type { StreamAdmin, StreamSettings, StreamState } from '../../bus/stream-admin.ts';
+import type { StreamAdmin, StreamSettings, StreamState } from '../../bus/jetstream/stream-admin.ts';
 import type { SuccessionRecord } from '../../contracts/records.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { METADATA_HISTORY } from '../../core/limits.ts';
@@ -86,7 +86,7 @@ export async function follow(parts: SuccessionParts, state: StreamState | undefi
   }
   logger.warn('the metadata stream was restored: following the new one', { lost, applied });
   // Version 1 wrote every record into the new stream, under new revisions.
-  await (found.v === 1 ? view.beginAnew() : view.adopt(state.created));
+  await (found.v === 1 ? view.resetForNewStream() : view.adopt(state.created));
   return 'followed';
 }
 

@@ -7,10 +7,10 @@
 //   1. The replacement is verified completely before the old view goes.
 //   2. The view of a node never goes back: the replacement follows the stream until it has all that the old one had.
 
-import { StreamTail, type TailOptions } from '../../bus/stream-tail.ts';
+import { StreamTail, type TailOptions } from '../../bus/jetstream/stream-tail.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { METADATA_PATIENCE_MS } from '../../core/limits.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../core/limits.ts';
 import { noMetrics, type Metrics } from '../../platform/metrics.ts';
 import { ViewFeed } from '../log/view-feed.ts';
 import type { FollowerParts, ViewFollower } from '../log/view-follower.ts';
@@ -118,7 +118,7 @@ async function overtake(parts: HealerParts, other: View, path: string): Promise<
   try {
     for (
       let before = 0;
-      !(await itsFeed.delivered.reached(feed.position, METADATA_PATIENCE_MS));
+      !(await itsFeed.delivered.reached(feed.position, METADATA_RETRY_TIMEOUT_MS));
       before = itsFeed.position
     ) {
       signal.throwIfAborted();

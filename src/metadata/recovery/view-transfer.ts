@@ -3,7 +3,7 @@
 //
 // The receiver finds a sender on `s3.view.any`, and then sends requests to `s3.view.<node id>`. Only nodes
 // may publish there. The sender serves a snapshot in chunks, and releases it when no request has come for
-// IDLE_MS. The chunks bypass NATS if both nodes have a direct connection (`ViewLines`).
+// IDLE_MS. The chunks bypass NATS if both nodes have a direct connection (`ViewTransport`).
 //
 // Invariants:
 //   1. When `fetchOnce` resolves, the file at `path` is complete and durable. The caller verifies its
@@ -19,7 +19,7 @@ import { checked, count, fields } from '../../contracts/stored-fields.ts';
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { METADATA_REQUEST_TIMEOUT_MS, VIEW_PIECE_BYTES } from '../../core/limits.ts';
+import { METADATA_REQUEST_TIMEOUT_MS, VIEW_CHUNK_BYTES } from '../../core/limits.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { systemFiles, type OpenFile } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
@@ -44,26 +44,26 @@ const PIECE_TRIES_MAX = 5;
 /** Enough for half a megabit a second, and less than IDLE_MS. */
 const PIECE_TIMEOUT_MS_MAX = 20_000;
 /** Gigabytes that are synced at once would hold up the NATS server on the same disk. */
-const SYNC_BYTES = 16 * VIEW_PIECE_BYTES;
+const SYNC_BYTES = 16 * VIEW_CHUNK_BYTES;
 const PROGRESS_BYTES = 1024 ** 3;
-export const PIECE_ANSWER_BYTES_MAX = 4 + VIEW_PIECE_BYTES;
+export const VIEW_CHUNK_REPLY_BYTES_MAX = 4 + VIEW_CHUNK_BYTES;
 const pieceQuestion = fields({ offset: count, applied: count }, {});
 
 /** The address at which a node serves its view directly. */
-export type ViewDoor = Pick<NodeRecord, 'id' | 'host' | 'port' | 'peerId'>;
+export type ViewEndpoint = Pick<NodeRecord, 'id' | 'host' | 'port' | 'peerId'>;
 
 /** Transfers chunks over a direct connection instead of NATS. */
-export interface ViewLines {
+export interface ViewTransport {
   /** Until `dismiss`, `read` serves the client that authenticates with the key `guest`. */
-  invite(guest: string, read: (question: Buffer) => Promise<Uint8Array>): ViewDoor | undefined;
+  invite(guest: string, read: (question: Buffer) => Promise<Uint8Array>): ViewEndpoint | undefined;
   dismiss(): void;
-  visit(): ViewVisit;
+  visit(): ViewTransportClient;
 }
 
-export interface ViewVisit {
+export interface ViewTransportClient {
   readonly guest: string;
   /** Undefined if the direct connection does not work. */
-  ask(door: ViewDoor, question: string): Promise<Buffer | undefined>;
+  ask(door: ViewEndpoint, question: string): Promise<Buffer | undefined>;
   close(): Promise<void>;
 }
 
@@ -72,7 +72,7 @@ export interface ViewVisit {
  * and has a format listed in `reads` (which earlier versions omit). `write` opens a snapshot for the transfer.
  * `read` returns a chunk of that snapshot, preceded by four bytes of CRC-32.
  */
-export type ViewQuestion =
+export type ViewTransferRequest =
   | { readonly ask: 'position' }
   | { readonly ask: 'write'; readonly upTo: number; readonly guest?: string | undefined }
   | {
@@ -103,7 +103,7 @@ export interface ViewPosition {
 interface WrittenView {
   readonly applied: number;
   readonly bytes?: number;
-  readonly door?: ViewDoor | undefined;
+  readonly door?: ViewEndpoint | undefined;
 }
 
 type Handed = Awaited<ReturnType<View['image']>> & { readonly generation: number };
@@ -117,7 +117,7 @@ export interface ViewSenderOptions {
   readonly allowsHandover: () => Promise<boolean>;
   readonly progress: () => Pick<ViewPosition, 'fetchedBytes' | 'isStalled'>;
   readonly directory: string;
-  readonly lines?: ViewLines;
+  readonly lines?: ViewTransport;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -140,7 +140,7 @@ export class ViewSender {
       data: Uint8Array;
       respond(payload: Uint8Array | string): boolean;
     }): void => {
-      const answer = this.#answer(JSON.parse(Buffer.from(message.data).toString('utf8')) as ViewQuestion);
+      const answer = this.#answer(JSON.parse(Buffer.from(message.data).toString('utf8')) as ViewTransferRequest);
       answer.then(
         (payload) => payload !== undefined && message.respond(payload),
         (error: unknown) => options.logger.warn('failed to answer a request for the metadata view', { reason: messageOf(error) }),
@@ -156,7 +156,7 @@ export class ViewSender {
     await this.#forget();
   }
 
-  async #answer(question: ViewQuestion): Promise<Uint8Array | string | undefined> {
+  async #answer(question: ViewTransferRequest): Promise<Uint8Array | string | undefined> {
     switch (question.ask) {
       case 'position': {
         const position = this.#position;
@@ -183,7 +183,7 @@ export class ViewSender {
       await feed?.reachWritten(revision);
   }
 
-  #holds({ stream, upTo, reads = [], not = [] }: ViewQuestion & { readonly ask: 'holding' }): boolean {
+  #holds({ stream, upTo, reads = [], not = [] }: ViewTransferRequest & { readonly ask: 'holding' }): boolean {
     const position = this.#position;
     return (
       !not.includes(position.node) &&
@@ -200,7 +200,7 @@ export class ViewSender {
   }
 
   /** What was begun earlier may serve others as well, unless more has left the stream since. */
-  async #begin({ upTo, guest }: ViewQuestion & { readonly ask: 'write' }): Promise<WrittenView> {
+  async #begin({ upTo, guest }: ViewTransferRequest & { readonly ask: 'write' }): Promise<WrittenView> {
     const earlier = await this.#handed;
     const isOutdated = earlier?.generation !== this.#options.view.generation || earlier.applied < upTo;
     // Two nodes that need different positions would otherwise cancel each other's transfer again and again.
@@ -237,9 +237,9 @@ export class ViewSender {
     const handed = await this.#handed;
     if (handed?.applied !== applied)
       throw new PredastoreError('peer-protocol', 'the requested snapshot of the view was released');
-    const isLast = offset + VIEW_PIECE_BYTES * PIECES_AT_ONCE >= handed.image.bytes;
+    const isLast = offset + VIEW_CHUNK_BYTES * PIECES_AT_ONCE >= handed.image.bytes;
     this.#readMs = isLast ? -Infinity : this.#options.clock.monotonicMs();
-    const piece = bodyBuffers.take(PIECE_ANSWER_BYTES_MAX);
+    const piece = bodyBuffers.take(VIEW_CHUNK_REPLY_BYTES_MAX);
     const bytes = piece.subarray(0, 4 + (await handed.image.read(piece.subarray(4), offset)));
     bytes.writeUInt32BE(crc32(bytes.subarray(4)), 0);
     return bytes;
@@ -281,7 +281,7 @@ export class ViewSender {
 
 export interface FetchOptions {
   readonly connection: BusConnection;
-  readonly lines?: ViewLines;
+  readonly lines?: ViewTransport;
   /** Of which stream. */
   readonly stream: string;
   /** The view has to hold everything up to here. */
@@ -305,11 +305,11 @@ export async function fetchOnce(options: FetchOptions): Promise<NodeId> {
   }
 }
 
-async function fetchOn(options: FetchOptions, visit: ViewVisit | undefined): Promise<NodeId> {
+async function fetchOn(options: FetchOptions, visit: ViewTransportClient | undefined): Promise<NodeId> {
   const { connection, clock, logger, stream, upTo, not, path, signal } = options;
   const ask = (
     subject: string,
-    question: ViewQuestion,
+    question: ViewTransferRequest,
     timeoutMs = METADATA_REQUEST_TIMEOUT_MS,
   ): Promise<Buffer> => connection.ask(subject, JSON.stringify(question), timeoutMs);
   const found = read(
@@ -365,7 +365,7 @@ async function fetchPieces(
       const answer = await ask(offset, timeoutMs);
       const piece = answer.subarray(4);
       if (
-        piece.length !== Math.min(VIEW_PIECE_BYTES, bytes - offset) ||
+        piece.length !== Math.min(VIEW_CHUNK_BYTES, bytes - offset) ||
         crc32(piece) !== answer.readUInt32BE(0)
       )
         throw new PredastoreError('peer-protocol', 'received a corrupt chunk of the metadata view');
@@ -384,7 +384,7 @@ async function fetchPieces(
   const work = async (): Promise<void> => {
     while (next < bytes) {
       const offset = next;
-      next += VIEW_PIECE_BYTES;
+      next += VIEW_CHUNK_BYTES;
       const piece = await pieceAt(offset);
       await file.pwrite(piece, offset);
       onFetched?.(piece.length);

@@ -4,7 +4,7 @@
 // stream is padded until a new block begins, and then truncated behind the padding, which deletes the older blocks.
 // The padding also makes the servers compact their Raft logs. Nodes that lag are handled as in every truncation.
 
-import type { StreamAdmin } from '../../bus/stream-admin.ts';
+import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
 import type { KmsKeyRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
 import { errorCodeOf, PredastoreError } from '../../core/errors.ts';
@@ -16,7 +16,7 @@ import { decodeKmsKey, encodeRecord } from '../records/record-codec.ts';
 import { kmsKeyRow, METADATA_STREAM, PADDING_SUBJECT } from '../subjects.ts';
 import { compactKeptView } from '../view/view-compaction.ts';
 import type { View } from '../view/view.ts';
-import type { MetadataRoom } from './metadata-room.ts';
+import type { MetadataCapacity } from './metadata-capacity.ts';
 import type { StreamTruncation } from './stream-truncation.ts';
 
 /** Together 9 MiB: a block has 8 MiB at most, and a server compacts its Raft log after as many. */
@@ -36,7 +36,7 @@ interface KeyErasureParts {
   readonly feed: Pick<ViewFeed, 'reachWritten'>;
   readonly log: Pick<MetadataLog, 'commit'>;
   readonly admin: Pick<StreamAdmin, 'state'>;
-  readonly room: Pick<MetadataRoom, 'require'>;
+  readonly room: Pick<MetadataCapacity, 'require'>;
   readonly truncation: Pick<StreamTruncation, 'truncateThrough'>;
   readonly random: Random;
 }
@@ -50,7 +50,7 @@ export class KeyErasureSteps {
 
   /** All KMS keys of the view, with their revisions. */
   keys(): readonly Versioned<KmsKeyRecord>[] {
-    this.#parts.view.refuseUnusable();
+    this.#parts.view.throwIfUnusable();
     return this.#parts.view.kmsKeys.list();
   }
 

@@ -8,10 +8,10 @@ import type { BusConnection } from '../../bus/connection.ts';
 import { nodeId, type NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { SpaceStat } from '../../platform/files.ts';
-import { reserveOf, type RoomReading } from './metadata-room.ts';
+import { reserveOf, type CapacityReading } from './metadata-capacity.ts';
 
 const SUBJECT = 's3.room.';
-/** Three looks of metadata-room.ts: a node that is silent for longer is one whose server may be gone as well. */
+/** Three looks of metadata-capacity.ts: a node that is silent for longer is one whose server may be gone as well. */
 const HEARD_MS = 30_000;
 
 export interface ServerDisksOptions {
@@ -26,7 +26,7 @@ export interface ServerDisksOptions {
   readonly clock: Clock;
 }
 
-type Disk = Pick<RoomReading, 'usedBytes' | 'limitBytes'>;
+type Disk = Pick<CapacityReading, 'usedBytes' | 'limitBytes'>;
 
 export class ServerDisks {
   readonly #options: ServerDisksOptions;
@@ -41,7 +41,7 @@ export class ServerDisks {
   }
 
   /** Measures our disk and tells the others; the reading that counts, where enough servers are known. */
-  async read(): Promise<RoomReading | undefined> {
+  async read(): Promise<CapacityReading | undefined> {
     const { connection, self, servers, ownDisk, limitBytes, clock } = this.#options;
     if (ownDisk !== undefined) {
       const disk = diskOf(await ownDisk(), limitBytes);

@@ -11,24 +11,24 @@
 //   T2. Before the first truncation, the stream gets a setting that earlier versions refuse.
 //   T3. The note that says how far the stream may be truncated is committed first. The oldest messages are
 //       removed first, which guards rely on (log/guards.ts).
-//   T4. Truncation waits for nodes that make progress, and up to VIEW_GIVEN_UP_MS for a node that does not
+//   T4. Truncation waits for nodes that make progress, and up to VIEW_ABSENCE_TIMEOUT_MS for a node that does not
 //       answer. For a node that is stalled or timed out, and for unpublished events, the stream keeps more
 //       messages, up to a limit. When capacity is low, it waits only for nodes that make progress.
 
 import type { BusConnection } from '../../bus/connection.ts';
-import type { StreamAdmin, StreamState } from '../../bus/stream-admin.ts';
+import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
 import { messageOf } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { METADATA_HISTORY, METADATA_REQUEST_TIMEOUT_MS, VIEW_GIVEN_UP_MS } from '../../core/limits.ts';
+import { METADATA_HISTORY, METADATA_REQUEST_TIMEOUT_MS, VIEW_ABSENCE_TIMEOUT_MS } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../platform/metrics.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { decodeTruncation, encodeRecord } from '../records/record-codec.ts';
-import { viewSubject, type ViewPosition, type ViewQuestion } from '../recovery/view-transfer.ts';
+import { viewSubject, type ViewPosition, type ViewTransferRequest } from '../recovery/view-transfer.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subjects.ts';
 import type { ViewComparison } from '../quorum/view-comparison.ts';
-import type { MetadataRoom } from './metadata-room.ts';
+import type { MetadataCapacity } from './metadata-capacity.ts';
 
 /** What is written between two looks lies in the memory of the servers, on top of what they keep. */
 const INTERVAL_MS = 10_000;
@@ -48,13 +48,13 @@ export interface TruncationOptions {
   readonly comparison: Pick<ViewComparison, 'compare'>;
   readonly self: NodeId;
   readonly nodes: () => readonly { readonly id: NodeId }[];
-  readonly room: Pick<MetadataRoom, 'isLow'>;
+  readonly room: Pick<MetadataCapacity, 'isLow'>;
   /** Messages that stay. */
   readonly keep: number;
   /** Messages that stay for those who are behind. Default: `keep`. */
   readonly keepForStragglers?: number;
   /** Up to where the events of commits are published. Absent: nobody publishes any. */
-  readonly publishedTo?: () => Promise<number>;
+  readonly publishedSequence?: () => Promise<number>;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -114,7 +114,7 @@ export class StreamTruncation {
 
   /**
    * Truncates up to `upTo`, however few messages the stream has and whichever node's turn it is. A silent node is waited
-   * for until VIEW_GIVEN_UP_MS after `sinceMs`. Returns what prevents the truncation for now, or undefined if it is done.
+   * for until VIEW_ABSENCE_TIMEOUT_MS after `sinceMs`. Returns what prevents the truncation for now, or undefined if it is done.
    */
   async truncateThrough(upTo: number, sinceMs: number, signal: AbortSignal): Promise<string | undefined> {
     const { admin, log } = this.#options;
@@ -132,12 +132,12 @@ export class StreamTruncation {
   }
 
   async #obstacleTo(upTo: number, state: StreamState, sinceMs: number): Promise<string | undefined> {
-    const { publishedTo, clock } = this.#options;
+    const { publishedSequence, clock } = this.#options;
     const { positions, silent } = await this.#askPositions(state);
-    if (silent.length > 0 && clock.monotonicMs() - sinceMs < VIEW_GIVEN_UP_MS)
-      return `it waits up to ${VIEW_GIVEN_UP_MS / 60_000} minutes for node ${silent.join(', ')}`;
+    if (silent.length > 0 && clock.monotonicMs() - sinceMs < VIEW_ABSENCE_TIMEOUT_MS)
+      return `it waits up to ${VIEW_ABSENCE_TIMEOUT_MS / 60_000} minutes for node ${silent.join(', ')}`;
     if (positions.some(({ applied }) => applied < upTo)) return 'the view of a node is behind';
-    if (((await publishedTo?.()) ?? Infinity) < upTo) return 'bucket events are not published yet';
+    if (((await publishedSequence?.()) ?? Infinity) < upTo) return 'bucket events are not published yet';
     if (((await this.#agreedPosition()) ?? 0) < upTo)
       return 'no majority of the views has confirmed the records';
     return undefined;
@@ -185,10 +185,10 @@ export class StreamTruncation {
     wanted: number,
     positions: readonly ViewPosition[],
   ): Promise<number> {
-    const { nodes, room, publishedTo, keepForStragglers: most = wanted } = this.#options;
+    const { nodes, room, publishedSequence, keepForStragglers: most = wanted } = this.#options;
     const upTo = Math.min(boundaryOf(state, wanted), ...positions.map(({ applied }) => applied));
     if (room.isLow) return upTo;
-    const unneededTo = positions.length < nodes().length ? 0 : ((await publishedTo?.()) ?? Infinity);
+    const unneededTo = positions.length < nodes().length ? 0 : ((await publishedSequence?.()) ?? Infinity);
     const surplusTo = state.messages > most * (1 + SLACK) ? boundaryOf(state, most) : 0;
     return Math.min(upTo, Math.max(unneededTo, surplusTo));
   }
@@ -216,7 +216,7 @@ export class StreamTruncation {
   async #positions(state: StreamState): Promise<readonly ViewPosition[] | undefined> {
     const { self, room, clock } = this.#options;
     const { positions, silent } = await this.#askPositions(state);
-    const oldestMs = clock.monotonicMs() - VIEW_GIVEN_UP_MS;
+    const oldestMs = clock.monotonicMs() - VIEW_ABSENCE_TIMEOUT_MS;
     const isWaitedFor =
       !room.isLow && silent.some((id) => (this.#heardMs.get(id) ?? this.#startedMs) > oldestMs);
     const isFirst = positions.every(({ node }) => node >= self);
@@ -227,7 +227,7 @@ export class StreamTruncation {
     state: StreamState,
   ): Promise<{ readonly positions: readonly ViewPosition[]; readonly silent: readonly NodeId[] }> {
     const { connection, nodes, clock } = this.#options;
-    const question: ViewQuestion = { ask: 'position' };
+    const question: ViewTransferRequest = { ask: 'position' };
     const asked = nodes().map(async ({ id }) => {
       try {
         const answer = await connection.ask(
@@ -255,7 +255,7 @@ export class StreamTruncation {
     const work = applied + fetchedBytes;
     const sinceMs = applied < state.lastSequence && known?.work === work ? known.sinceMs : nowMs;
     this.#behind.set(node, { work, sinceMs });
-    return stream === state.created && !isStalled && nowMs - sinceMs < VIEW_GIVEN_UP_MS;
+    return stream === state.created && !isStalled && nowMs - sinceMs < VIEW_ABSENCE_TIMEOUT_MS;
   }
 }
 

@@ -3,7 +3,7 @@
 //
 // Invariant: two records never get the same id, even if they are created concurrently.
 
-import type { StreamAdmin } from '../../bus/stream-admin.ts';
+import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
 import type { AccessKeyRecord, KmsKeyRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { Expectation } from '../log/commits.ts';
@@ -11,7 +11,7 @@ import { decodeAccessKey, decoded, decodeKmsKey, encodeRecord } from '../records
 import { accessKeySubject, kmsKeySubject, METADATA_STREAM, PADDING_SUBJECT } from '../subjects.ts';
 import { keyUse, type KeyUsePage } from '../view/key-use.ts';
 import { aliasName } from '../view/view.ts';
-import { commitSeen, type TableParts } from './table-parts.ts';
+import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
 /** Operators who change one record at the same time disagree at most this often. */
 const CHANGE_TRIES_MAX = 5;
@@ -54,7 +54,7 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
       return keyUse(view, id, after);
     },
     /** Makes the earlier records of a key unreadable for clients of NATS. The files keep them (space/key-erasure.ts). */
-    forgetPast: async (id: string): Promise<void> => {
+    purgeHistory: async (id: string): Promise<void> => {
       const now = await read(kmsKeySubject(id));
       if (now !== undefined) await admin.forget(METADATA_STREAM, kmsKeySubject(id), now.revision - 1);
     },
@@ -83,7 +83,7 @@ function writtenRecords<Kept extends AccessKeyRecord | KmsKeyRecord>(
   /** False: somebody else was faster. */
   const write = async (id: string, kept: Kept | undefined, expected: Expectation): Promise<boolean> => {
     const record = kept && encodeRecord(kept);
-    return (await commitSeen(parts, { subject: subjectOf(id), record, expected })).kind === 'committed';
+    return (await commitAndAwaitView(parts, { subject: subjectOf(id), record, expected })).kind === 'committed';
   };
   return {
     /** As of now: also one that was made a moment ago at another node. */

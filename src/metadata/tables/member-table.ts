@@ -10,7 +10,7 @@ import type { NodeId } from '../../core/ids.ts';
 import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
 import { decoded, decodeNode, encodeRecord } from '../records/record-codec.ts';
 import { nodeSubject, RING_SUBJECT } from '../subjects.ts';
-import { commitSeen, type TableParts } from './table-parts.ts';
+import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
 /** Two processes that claim one id at the same time disagree at most this often before one of them is refused. */
 const REGISTER_TRIES_MAX = 5;
@@ -29,9 +29,9 @@ export function memberTable(parts: TableParts) {
       const subject = nodeSubject(record.id);
       for (let tries = 0; tries < REGISTER_TRIES_MAX; tries += 1) {
         const last = decoded(await read(subject), decodeNode);
-        if (last !== undefined) refuseStranger(record, last.record);
+        if (last !== undefined) throwIfKeyDiffers(record, last.record);
         const expected = last === undefined ? 'absent' : { revision: last.revision };
-        const outcome = await commitSeen(parts, { subject, record: encodeRecord(record), expected });
+        const outcome = await commitAndAwaitView(parts, { subject, record: encodeRecord(record), expected });
         if (outcome.kind === 'committed') return;
       }
       throw new PredastoreError('metadata-unavailable', `the record of node ${record.id} keeps changing`);
@@ -57,7 +57,7 @@ export function memberTable(parts: TableParts) {
 
     /** Changes it; in the view when it resolves with `committed`. */
     changeRing: (record: RingRecord, expected: Expectation): Promise<CommitOutcome> =>
-      commitSeen(parts, { subject: RING_SUBJECT, record: encodeRecord(record), expected }),
+      commitAndAwaitView(parts, { subject: RING_SUBJECT, record: encodeRecord(record), expected }),
 
     /** Once this resolves, a conditional commit that was checked against an older ring is in the stream already, or is never stored. */
     enforceRing: (): Promise<void> => log.revokeGuards(view.ring?.revision ?? 0),
@@ -75,7 +75,7 @@ export function memberTable(parts: TableParts) {
   };
 }
 
-function refuseStranger(record: NodeRecord, known: NodeRecord): void {
+function throwIfKeyDiffers(record: NodeRecord, known: NodeRecord): void {
   if (known.peerId === record.peerId) return;
   throw new PredastoreError(
     'peer-rejected',

@@ -8,12 +8,12 @@ import type { Clock } from '../../platform/clock.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
 import { decoded, decodeLifecycle, encodeRecord } from '../records/record-codec.ts';
 import { LIFECYCLE_SUBJECT, quotaSubject, rateLimitSubject } from '../subjects.ts';
-import { commitSeen, type TableParts } from './table-parts.ts';
+import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
 /** How long a report waits for the stream before it answers from the view as it is. */
-const REPORT_PATIENCE_MS = 2_000;
+const USAGE_CATCH_UP_TIMEOUT_MS = 2_000;
 
-export interface KeptLifecycle extends Versioned<LifecycleRecord> {
+export interface StoredLifecycle extends Versioned<LifecycleRecord> {
   /** When it was written, by the clock of the stream's leader: milliseconds since 1970; 0: so long ago that it has left the stream. */
   readonly storedMs: number;
 }
@@ -24,7 +24,7 @@ export type LifecycleTable = ReturnType<typeof lifecycleTable>;
 export function lifecycleTable({ log, read }: TableParts) {
   return {
     /** Undefined: nobody has had the lease yet. */
-    get: async (): Promise<KeptLifecycle | undefined> => {
+    get: async (): Promise<StoredLifecycle | undefined> => {
       // From the leader, which knows when it was written; the compare-and-set decides.
       const last = await log.last(LIFECYCLE_SUBJECT);
       if (last?.payload.length === 0) return undefined;
@@ -48,7 +48,7 @@ export function usageTable(parts: TableParts, clock: Clock): UsageTable {
     catchUp,
     tryCatchUp: () =>
       new Promise((resolve) => {
-        const timer = clock.after(REPORT_PATIENCE_MS, resolve);
+        const timer = clock.after(USAGE_CATCH_UP_TIMEOUT_MS, resolve);
         const end = (): void => {
           timer.cancel();
           resolve();
@@ -61,7 +61,7 @@ export function usageTable(parts: TableParts, clock: Clock): UsageTable {
     quotas: () => view.notes.quotas.records(),
     setQuota: async (account, quota) => {
       const record = quota && encodeRecord({ v: 1, quota });
-      await commitSeen(parts, { subject: quotaSubject(account), record, expected: 'any' });
+      await commitAndAwaitView(parts, { subject: quotaSubject(account), record, expected: 'any' });
     },
   };
 }
@@ -75,7 +75,7 @@ export function rateLimitTable(parts: TableParts): RateLimitTable {
     accounts: () => view.notes.rateLimits.records(),
     setOfAccount: async (account, rateLimit) => {
       const record = rateLimit && encodeRecord({ v: 1, rateLimit });
-      await commitSeen(parts, { subject: rateLimitSubject(account), record, expected: 'any' });
+      await commitAndAwaitView(parts, { subject: rateLimitSubject(account), record, expected: 'any' });
     },
   };
 }

@@ -42,7 +42,7 @@ export interface HeadChange {
 
 export type ObjectTable = ReturnType<typeof objectTable>;
 
-export function objectTable({ log, view, read, glimpse, catchUp }: TableParts) {
+export function objectTable({ log, view, read, peek, catchUp }: TableParts) {
   // The feed gives the same one again while it remembers an object: who reads it range by range has it decoded once.
   const known = new WeakMap<Versioned<Buffer>, Versioned<ObjectRecord>>();
   const objectOf = (kept: Versioned<Buffer> | undefined): Versioned<ObjectRecord> | undefined => {
@@ -59,9 +59,9 @@ export function objectTable({ log, view, read, glimpse, catchUp }: TableParts) {
      * What the local view has, perhaps of long ago: a hint of what `get` will say, never an answer.
      * `version`: its name, if it is archived.
      */
-    glimpse: (address: ObjectAddress, version?: string): Versioned<ObjectRecord> | undefined => {
+    peek: (address: ObjectAddress, version?: string): Versioned<ObjectRecord> | undefined => {
       try {
-        return objectOf(glimpse(subjectOf(address, version)));
+        return objectOf(peek(subjectOf(address, version)));
       } catch {
         return undefined; // a damaged row gives no hint; `get` reports what is wrong
       }
@@ -90,7 +90,7 @@ export function objectTable({ log, view, read, glimpse, catchUp }: TableParts) {
 
     /** Whether the local view still has the record at this revision. `version`: its name, if it is archived. */
     isUnchanged: (address: ObjectAddress, revision: number, version?: string): boolean =>
-      glimpse(subjectOf(address, version))?.revision === revision,
+      peek(subjectOf(address, version))?.revision === revision,
 
     /** `committed` has the revision of the new head, or of its tombstone. */
     change: (address: ObjectAddress, change: HeadChange): Promise<CommitOutcome> =>

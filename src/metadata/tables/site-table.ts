@@ -4,7 +4,7 @@ import type { SiteTable } from '../../contracts/sites.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { decoded, decodeSite, encodeRecord } from '../records/record-codec.ts';
 import { siteSubject } from '../subjects.ts';
-import { commitSeen, type TableParts } from './table-parts.ts';
+import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
 const CHANGE_TRIES_MAX = 5;
 
@@ -22,7 +22,7 @@ export function siteTable(parts: TableParts): SiteTable {
         const after = changed(before?.record);
         if (after === before?.record) return;
         const expected = before === undefined ? 'absent' : { revision: before.revision };
-        const outcome = await commitSeen(parts, { subject, record: after && encodeRecord(after), expected });
+        const outcome = await commitAndAwaitView(parts, { subject, record: after && encodeRecord(after), expected });
         if (outcome.kind === 'committed') return;
       }
       throw new PredastoreError('metadata-unavailable', `site ${name} keeps changing`);

@@ -1,7 +1,7 @@
 // Declares the dependencies that all metadata tables share. Each table is an object that a factory function
 // returns, and most take their type from that function.
 
-import { METADATA_PATIENCE_MS } from '../../core/limits.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../core/limits.ts';
 import type { Commit, CommitOutcome, Versioned } from '../log/commits.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { RevisionWaiters } from '../log/revision-waiters.ts';
@@ -13,7 +13,7 @@ export interface TableParts {
   /** The record of a subject, with every commit acknowledged before the call; also one that has left the stream. */
   readonly read: (subject: string) => Promise<Versioned<Buffer> | undefined>;
   /** What was delivered of it, without asking anybody. */
-  readonly glimpse: (subject: string) => Versioned<Buffer> | undefined;
+  readonly peek: (subject: string) => Versioned<Buffer> | undefined;
   /** No part of the upload was delivered after this revision. */
   readonly lastPartChange: (uploadId: string) => number;
   /** Resolves when the rows of the view hold every commit acknowledged before the call. Throws when it cannot, or is fenced. */
@@ -23,11 +23,11 @@ export interface TableParts {
 }
 
 /** A commit that is in the view when it resolves. */
-export async function commitSeen(
+export async function commitAndAwaitView(
   { log, delivered }: Pick<TableParts, 'log' | 'delivered'>,
   commit: Commit,
 ): Promise<CommitOutcome> {
   const outcome = await log.commit(commit);
-  if (outcome.kind === 'committed') await delivered.reached(outcome.revision, METADATA_PATIENCE_MS);
+  if (outcome.kind === 'committed') await delivered.reached(outcome.revision, METADATA_RETRY_TIMEOUT_MS);
   return outcome;
 }

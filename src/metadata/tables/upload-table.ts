@@ -13,7 +13,7 @@
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
 import { errorCodeOf, PredastoreError } from '../../core/errors.ts';
-import { LIST_PARTS_MAX, METADATA_PATIENCE_MS } from '../../core/limits.ts';
+import { LIST_PARTS_MAX, METADATA_RETRY_TIMEOUT_MS } from '../../core/limits.ts';
 import { nextTurn } from '../../platform/clock.ts';
 import type { CommitOutcome, Expectation, Versioned, ViewCondition } from '../log/commits.ts';
 import { decoded, decodePart, decodeUpload, encodeRecord } from '../records/record-codec.ts';
@@ -93,12 +93,12 @@ export function uploadTable(parts: TableParts) {
 }
 
 function viewedPart(
-  { glimpse }: TableParts,
+  { peek }: TableParts,
   { bucketId, uploadId }: UploadAddress,
   number: number,
 ): PartRecord | undefined {
   try {
-    return decoded(glimpse(partSubject(bucketId, uploadId, number)), decodePart)?.record;
+    return decoded(peek(partSubject(bucketId, uploadId, number)), decodePart)?.record;
   } catch (error) {
     // A corrupt part must remain replaceable.
     if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
@@ -131,17 +131,17 @@ async function readParts(
 
 /** Looking up 10,000 parts takes hundreds of milliseconds, so it is done only if a part came after they were read. */
 function isUnchanged(
-  { glimpse, lastPartChange }: TableParts,
+  { peek, lastPartChange }: TableParts,
   address: UploadAddress,
   uploaded: readonly Versioned<PartRecord>[],
 ): boolean {
   const { bucketId, uploadId } = address;
-  if (glimpse(subjectOf(address)) === undefined) return false;
+  if (peek(subjectOf(address)) === undefined) return false;
   const changedAt = lastPartChange(uploadId);
   return uploaded.every(
     (part) =>
       changedAt <= (readAt.get(part) ?? -1) ||
-      glimpse(partSubject(bucketId, uploadId, part.record.number))?.revision === part.revision,
+      peek(partSubject(bucketId, uploadId, part.record.number))?.revision === part.revision,
   );
 }
 
@@ -152,7 +152,7 @@ async function wasOpenAt(
 ): Promise<boolean> {
   const subject = subjectOf(address);
   const isInView = (): boolean => view.recordAt(subject) !== undefined;
-  const isDelivered = await delivered.reached(revision, METADATA_PATIENCE_MS);
+  const isDelivered = await delivered.reached(revision, METADATA_RETRY_TIMEOUT_MS);
   const end = view.uploadEnd(address.uploadId);
   if (end !== undefined) return end > revision;
   if (isDelivered && isInView()) return true;

@@ -11,7 +11,7 @@ export interface DecodedRowsOptions<Kept> {
   /** What else it is found by; undefined: nothing. */
   readonly nameOf?: (record: Kept) => string | undefined;
   /** Where a record cannot be read the last one stays in force. Otherwise there is none then. */
-  readonly outlivesDamage?: boolean;
+  readonly keepsLastOnDamage?: boolean;
 }
 
 export class DecodedRows<Kept> {
@@ -54,13 +54,13 @@ export class DecodedRows<Kept> {
 
   /** `row`: undefined where there is none any more. */
   take(id: string, row: Buffer | undefined): void {
-    const { decode, onDamage, onChange, outlivesDamage = false } = this.#options;
+    const { decode, onDamage, onChange, keepsLastOnDamage = false } = this.#options;
     const before = this.#byId.get(id)?.record;
     try {
       this.#set(id, row && decodedRow(row, decode));
     } catch (error) {
       onDamage(id, error);
-      if (!outlivesDamage) this.#set(id, undefined);
+      if (!keepsLastOnDamage) this.#set(id, undefined);
     }
     onChange?.(before, this.#byId.get(id)?.record);
   }

@@ -4,7 +4,7 @@
 // its rows. A record that fails its old checksum stays corrupt in the new file.
 
 import { crc32 } from 'node:zlib';
-import type { TailPosition } from '../../bus/stream-tail.ts';
+import type { TailPosition } from '../../bus/jetstream/stream-tail.ts';
 import { isPredastoreError } from '../../core/errors.ts';
 import type { Logger } from '../../platform/log.ts';
 import { isDeleteMarker, namingRecord } from '../records/record-codec.ts';
@@ -13,7 +13,7 @@ import { unpackRecord } from './packed-record.ts';
 import type { RowChanges } from './row-changes.ts';
 import { recordsOf } from './stored-row.ts';
 import { addUsage, countRecord } from './usage-rows.ts';
-import { RotError, stored } from './view-rows.ts';
+import { ViewCorruptionError, stored } from './view-rows.ts';
 import { STATE_KEY, type ViewState } from './view-state.ts';
 import { ViewStore } from './view-store.ts';
 import {
@@ -70,7 +70,7 @@ export async function legacyStateOf(path: string): Promise<LegacyState | undefin
   }
 }
 
-/** Writes a new file at `to`, which is durable when the promise resolves. Throws a `RotError` if keys are corrupt. */
+/** Writes a new file at `to`, which is durable when the promise resolves. Throws a `ViewCorruptionError` if keys are corrupt. */
 export async function convertView(from: string, old: LegacyState, to: string, logger: Logger): Promise<void> {
   const { position, stream, fence, knowsAccessKeys } = old;
   const knowsNotes = old.notesTo === position.applied || undefined;
@@ -176,11 +176,11 @@ function groupRows(first: Buffer, group: Buffer): readonly LegacyRow[] {
   if (group.length > INDEX_AT && group.subarray(0, CHECKED_GROUP.length).equals(CHECKED_GROUP)) {
     const valuesAt = INDEX_AT + group.readUInt16BE(INDEX_AT - 2);
     const checksum = crc32(group.subarray(INDEX_AT - 2, valuesAt), crc32(first, group.length));
-    if (checksum !== group.readUInt32BE(CHECKED_GROUP.length)) throw new RotError('A group of rows');
+    if (checksum !== group.readUInt32BE(CHECKED_GROUP.length)) throw new ViewCorruptionError('A group of rows');
     return entriesOf(first, group, INDEX_AT, valuesAt);
   }
   const revision = group.length < RECORD_AT ? 0 : group.readUIntBE(2, 6);
-  if (revision === 0 || revision >= REVISION_MAX) throw new RotError('A group of rows');
+  if (revision === 0 || revision >= REVISION_MAX) throw new ViewCorruptionError('A group of rows');
   return [[first, group]];
 }
 
@@ -196,6 +196,6 @@ function entriesOf(first: Buffer, group: Buffer, indexAt: number, valuesAt?: num
     rows.push([key, group.subarray(valueAt, valueEnd)]);
     at = valuesAt === undefined ? valueEnd : keyEnd;
   }
-  if (valueEnd !== group.length) throw new RotError('A group of rows');
+  if (valueEnd !== group.length) throw new ViewCorruptionError('A group of rows');
   return rows;
 }

@@ -82,7 +82,7 @@ export interface Scan<Entry> extends Pick<ListQuery, 'prefix' | 'delimiter' | 'l
 }
 
 export function scanObjects(tables: ViewTables, query: ListQuery): ListPage {
-  const objects = plainSource(tables.objects, query.bucketId);
+  const objects = singleRowSource(tables.objects, query.bucketId);
   return scanPage({
     ...query,
     sources: [objects],
@@ -99,7 +99,7 @@ export function scanObjects(tables: ViewTables, query: ListQuery): ListPage {
 }
 
 /** A table with a row for each key. */
-export function plainSource(rows: RowGroups, bucketId: string): Source {
+export function singleRowSource(rows: RowGroups, bucketId: string): Source {
   const headBytes = viewKey(bucketId, Buffer.alloc(0)).length;
   return {
     rows,
@@ -109,7 +109,7 @@ export function plainSource(rows: RowGroups, bucketId: string): Source {
 }
 
 /** One with several rows for each key, whose `tailBytes` after it tell them apart. */
-export function manifoldSource(rows: RowGroups, bucketId: string, tailBytes: number): Source {
+export function multiRowSource(rows: RowGroups, bucketId: string, tailBytes: number): Source {
   const headBytes = viewKey(bucketId, Buffer.alloc(0)).length;
   return {
     rows,

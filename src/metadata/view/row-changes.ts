@@ -56,7 +56,7 @@ export class RowChanges {
     return this.#sum;
   }
 
-  /** Throws a `RotError` for a corrupt value. */
+  /** Throws a `ViewCorruptionError` for a corrupt value. */
   get(key: Buffer): Buffer | undefined {
     const { row, isChanged } = this.#slotOf(key);
     return row && (isChanged ? bytesOf(row[1]) : this.rows.verified(key, row));

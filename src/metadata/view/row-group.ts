@@ -7,7 +7,7 @@
 // Keys and values are latin1 strings here, because strings are sliced and compared much faster than buffers.
 
 import { crc32 } from 'node:zlib';
-import { RotError } from './view-rows.ts';
+import { ViewCorruptionError } from './view-rows.ts';
 
 const INDEX_LENGTH_AT = 4;
 const NEXT_SHARED_AT = 6;
@@ -55,13 +55,13 @@ export function covers({ first, next }: Bounds, key: string): boolean {
   return key >= first && (next === NO_NEXT || key < next);
 }
 
-/** Throws a `RotError` if the bounds or the index are corrupt. Values are verified when they are read. */
+/** Throws a `ViewCorruptionError` if the bounds or the index are corrupt. Values are verified when they are read. */
 export function decodeGroup(seed: number, first: string, bytes: Buffer): Group {
   const text = textOf(bytes);
   const indexAt = NEXT_AT + numberAt(text, NEXT_LENGTH_AT);
   const valuesAt = indexAt + numberAt(text, INDEX_LENGTH_AT);
   if (text.length < NEXT_AT || bytes.readUInt32BE(0) !== groupChecksum(seed, first, bytes, valuesAt))
-    throw new RotError('A group of rows');
+    throw new ViewCorruptionError('A group of rows');
   const next = first.slice(0, text.charCodeAt(NEXT_SHARED_AT)) + text.slice(NEXT_AT, indexAt);
   return { first, next, index: text.slice(indexAt, valuesAt), values: text.slice(valuesAt) };
 }

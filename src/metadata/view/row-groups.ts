@@ -2,7 +2,7 @@
 //
 // LMDB has no checksums: a flipped bit in a key or in a branch page makes it report that a row does not exist. The
 // groups of a table cover the whole key space without gaps, and each names the next one, so a lookup or scan that LMDB
-// misdirects ends in a `RotError` and never in "absent". Groups also fill pages, which LMDB leaves half empty when keys
+// misdirects ends in a `ViewCorruptionError` and never in "absent". Groups also fill pages, which LMDB leaves half empty when keys
 // grow in many places at once, and store common key prefixes once.
 //
 // Invariant: exactly one group covers each key, also in an empty table.
@@ -22,7 +22,7 @@ import {
   type Group,
   type Row,
 } from './row-group.ts';
-import { CorruptRowError, RotError } from './view-rows.ts';
+import { CorruptRowError, ViewCorruptionError } from './view-rows.ts';
 
 /** Sums stay exact in a JavaScript number. */
 export const SUM_MODULUS = 2 ** 48;
@@ -40,7 +40,7 @@ interface RowRange extends Pick<RangeOptions, 'limit' | 'transaction'> {
   readonly end?: Buffer;
 }
 
-/** Lookups and scans throw a `RotError` when they meet corruption. */
+/** Lookups and scans throw a `ViewCorruptionError` when they meet corruption. */
 export class RowGroups {
   readonly groups: Database<Buffer, Buffer>;
   /** Starts every checksum of this table. */
@@ -101,7 +101,7 @@ export class RowGroups {
       const group = this.#groupAt(this.groupKeyOf(bytesOf(first), { offset: 1 }));
       return group.next === first ? group : undefined;
     } catch (error) {
-      if (error instanceof RotError) return undefined;
+      if (error instanceof ViewCorruptionError) return undefined;
       throw error;
     }
   }
@@ -139,6 +139,6 @@ function lowerBound(start: Buffer | undefined): string {
   return start === undefined || start.length === 0 ? FIRST_KEY : textOf(start);
 }
 
-function brokenChain(): RotError {
-  return new RotError('The order of the rows');
+function brokenChain(): ViewCorruptionError {
+  return new ViewCorruptionError('The order of the rows');
 }

@@ -65,12 +65,12 @@ export function storedRow(tables: ViewTables, subject: string): Buffer | undefin
     return tables.uploads.getBinary(uploadRowKey(name.bucketId, name.key, name.uploadId));
   if (name.kind === 'part')
     return tables.parts.getBinary(partRowKey(name.bucketId, name.uploadId, name.number));
-  const [table, rowKey] = smallPlace(name, subject) ?? [];
+  const [table, rowKey] = smallTableLocation(name, subject) ?? [];
   return table && rowKey && tables[table].getBinary(rowKey);
 }
 
 /** Table and row key of what has few rows, each under its own name. */
-export function smallPlace(name: RecordName, subject: string): readonly [TableName, Buffer] | undefined {
+export function smallTableLocation(name: RecordName, subject: string): readonly [TableName, Buffer] | undefined {
   if (name.kind === 'bucket') return ['buckets', Buffer.from(name.name)];
   if (name.kind === 'node') return ['nodes', Buffer.from(name.id)];
   if (name.kind === 'ring') return ['nodes', RING_ROW];

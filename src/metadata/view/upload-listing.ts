@@ -6,7 +6,7 @@
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../log/commits.ts';
 import { decodePart, decodeUpload } from '../records/record-codec.ts';
-import { manifoldSource, NUL, scanPage, type ListQuery, type Page } from './listing.ts';
+import { multiRowSource, NUL, scanPage, type ListQuery, type Page } from './listing.ts';
 import { escapedKey, partRowKey, partsEnd, decodedRow, UPLOAD_TAIL_BYTES } from './view-rows.ts';
 import type { ViewTables } from './view-tables.ts';
 
@@ -44,7 +44,7 @@ export function scanUploads(tables: ViewTables, query: UploadQuery): UploadPage 
   const tail = ids.length === 0 ? AFTER_ALL_IDS : Buffer.concat([NUL, ids, NUL]);
   return scanPage({
     ...query,
-    sources: [manifoldSource(tables.uploads, bucketId, UPLOAD_TAIL_BYTES)],
+    sources: [multiRowSource(tables.uploads, bucketId, UPLOAD_TAIL_BYTES)],
     marker: keyMarker,
     behind: (marker) => [Buffer.concat([escapedKey(bucketId, marker), tail])],
     entryOf: ({ row }) => ({

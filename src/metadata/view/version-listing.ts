@@ -13,9 +13,9 @@ import type { Versioned } from '../log/commits.ts';
 import { decodeObject, decodeSummary, type ObjectSummary } from '../records/record-codec.ts';
 import { versionName } from '../subjects.ts';
 import {
-  manifoldSource,
+  multiRowSource,
   NUL,
-  plainSource,
+  singleRowSource,
   scanPage,
   type FoundRow,
   type ListedObject,
@@ -53,7 +53,7 @@ export type VersionEntry = VersionPage['entries'][number];
 
 export function scanVersions(tables: ViewTables, query: VersionQuery): VersionPage {
   const { bucketId, keyMarker, versionMarker } = query;
-  const archive = manifoldSource(tables.versions, bucketId, VERSION_TAIL_BYTES);
+  const archive = multiRowSource(tables.versions, bucketId, VERSION_TAIL_BYTES);
   const currentName = currentNames(tables, bucketId);
   let previousKey: Buffer | undefined;
   const isLatest = ({ source, key, rowKey }: FoundRow): boolean => {
@@ -64,7 +64,7 @@ export function scanVersions(tables: ViewTables, query: VersionQuery): VersionPa
   };
   return scanPage({
     ...query,
-    sources: [plainSource(tables.objects, bucketId), plainSource(tables.markers, bucketId), archive],
+    sources: [singleRowSource(tables.objects, bucketId), singleRowSource(tables.markers, bucketId), archive],
     marker: keyMarker,
     behind: (marker) => startsBehind(tables, bucketId, marker, versionMarker),
     isRepeated: ({ source, key, row }) =>

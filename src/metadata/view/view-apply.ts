@@ -2,14 +2,14 @@
 //
 // Invariant: a transaction ends after a whole message, and stores the position of that message.
 
-import type { TailMessage } from '../../bus/stream-session.ts';
-import type { TailBatch } from '../../bus/stream-tail.ts';
+import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
+import type { TailBatch } from '../../bus/jetstream/stream-tail.ts';
 import { runInSlices, type Steps } from '../../platform/steps.ts';
 import type { RecordChanges } from '../blobs/record-changes.ts';
 import type { AccountTotals } from '../quota/account-totals.ts';
 import { ViewBatch } from './view-batch.ts';
 import { digestOf, type ViewDigests } from './view-digests.ts';
-import type { ViewPlace } from './view-directory.ts';
+import type { ViewDirectoryOptions } from './view-directory.ts';
 import type { ViewState } from './view-state.ts';
 import type { ViewEdit } from './view-store.ts';
 import type { ChangedTables } from './view-tables.ts';
@@ -26,7 +26,7 @@ interface AppliedView {
   update(edit: ViewEdit): Promise<void>;
 }
 
-interface ApplyParts extends Pick<ViewPlace, 'clock' | 'logger'> {
+interface ApplyParts extends Pick<ViewDirectoryOptions, 'clock' | 'logger'> {
   readonly view: AppliedView;
   readonly digests: ViewDigests;
 }

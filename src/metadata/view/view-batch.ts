@@ -6,7 +6,7 @@
 //   2. A blob that both a record and its replacement reference never appears unreferenced.
 //   3. A part is kept only while its upload is open (U1), and the end of an upload removes its parts (U2).
 
-import type { TailMessage } from '../../bus/stream-session.ts';
+import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
 import { messageOf } from '../../core/errors.ts';
 import { NULL_VERSION } from '../../core/ids.ts';
 import type { Logger } from '../../platform/log.ts';
@@ -16,7 +16,7 @@ import type { RecordChanges } from '../blobs/record-changes.ts';
 import { decodeSummary, isDeleteMarker, type Naming, namingRecord } from '../records/record-codec.ts';
 import { parseSubject, partSubject, type RecordName } from '../subjects.ts';
 import type { ChangedTables } from './view-tables.ts';
-import { smallPlace } from './stored-row.ts';
+import { smallTableLocation } from './stored-row.ts';
 import { addUsage, countRecord, type Counted } from './usage-rows.ts';
 import {
   openUploadKey,
@@ -76,7 +76,7 @@ export class ViewBatch {
     else if (name.kind === 'foreign')
       this.#logger.warn('unknown subject in the metadata stream', { subject });
     else {
-      const [table, rowKey] = smallPlace(name, subject) ?? [];
+      const [table, rowKey] = smallTableLocation(name, subject) ?? [];
       if (table !== undefined && rowKey !== undefined) this.tables[table].set(rowKey, rowOf(message));
     }
   }

@@ -16,7 +16,7 @@ import {
   type Group,
 } from './row-group.ts';
 import { SUM_MODULUS, type RowGroups, type Totals } from './row-groups.ts';
-import { RotError } from './view-rows.ts';
+import { ViewCorruptionError } from './view-rows.ts';
 import { readState } from './view-state.ts';
 import { TABLES, type ViewTables } from './view-tables.ts';
 
@@ -101,7 +101,7 @@ function intactGroup({ seed }: RowGroups, key: Buffer, value: Buffer): Group | u
   try {
     return decodeGroup(seed, textOf(key), value);
   } catch (error) {
-    if (error instanceof RotError) return undefined;
+    if (error instanceof ViewCorruptionError) return undefined;
     throw error;
   }
 }

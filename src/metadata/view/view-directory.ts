@@ -6,14 +6,14 @@
 import { existsSync } from 'node:fs';
 import { link, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { TailPosition } from '../../bus/stream-tail.ts';
+import type { TailPosition } from '../../bus/jetstream/stream-tail.ts';
 import { messageOf, wrapError } from '../../core/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import { convertView, legacyStateOf } from './legacy-view.ts';
 import { canBeOpened, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
-import { isRot, RotError } from './view-rows.ts';
+import { isViewCorruption, ViewCorruptionError } from './view-rows.ts';
 import { BLANK_STATE } from './view-state.ts';
 import { ViewStore } from './view-store.ts';
 
@@ -23,7 +23,7 @@ const EARLIER_FILES = ['view-8.lmdb', 'rows.lmdb', 'records.lmdb', 'metadata.lmd
 const TEMPORARY = /^(?:metadata|records)\.fetch(?:ed|ing)-[0-9]+\.lmdb(?:-lock)?$/;
 const REPLACED_FILE = 'replaced.lmdb';
 
-export interface ViewPlace {
+export interface ViewDirectoryOptions {
   readonly directory: string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -32,7 +32,7 @@ export interface ViewPlace {
 let temporaries = 0;
 
 /** A path for a new file that the next start removes. */
-export function temporaryPath({ directory, clock }: ViewPlace): string {
+export function temporaryPath({ directory, clock }: ViewDirectoryOptions): string {
   temporaries += 1;
   return join(directory, `records.fetching-${Math.floor(clock.nowMs())}${temporaries}.lmdb`);
 }
@@ -43,7 +43,7 @@ export async function removeView(path: string): Promise<void> {
 }
 
 /** Opens the view of a directory, or creates an empty one if there is no usable view. */
-export async function openViewStore(place: ViewPlace): Promise<ViewStore> {
+export async function openViewStore(place: ViewDirectoryOptions): Promise<ViewStore> {
   const { directory, logger } = place;
   await mkdir(directory, { recursive: true });
   const names = await readdir(directory);
@@ -63,15 +63,15 @@ export async function openViewStore(place: ViewPlace): Promise<ViewStore> {
 }
 
 /** Converts a fetched view of an earlier format in place. */
-export async function convertFetched(place: ViewPlace, path: string): Promise<void> {
-  if (!(await canBeOpened(path))) throw new RotError('The file');
+export async function convertFetched(place: ViewDirectoryOptions, path: string): Promise<void> {
+  if (!(await canBeOpened(path))) throw new ViewCorruptionError('The file');
   const state = await legacyStateOf(path);
   if (state === undefined) return;
   await produce(place, path, (made) => convertView(path, state, made, place.logger));
 }
 
 /** Keeps the current view under another name before it is replaced. The view that was kept before is removed. */
-export async function keepReplaced({ directory, logger }: ViewPlace): Promise<void> {
+export async function keepReplaced({ directory, logger }: ViewDirectoryOptions): Promise<void> {
   const path = join(directory, REPLACED_FILE);
   await rm(path, { force: true });
   await link(join(directory, VIEW_FILE), path);
@@ -79,22 +79,22 @@ export async function keepReplaced({ directory, logger }: ViewPlace): Promise<vo
 }
 
 /** Undefined if there is no file, or if it was damaged and has been moved aside. */
-async function openCurrent(place: ViewPlace): Promise<ViewStore | undefined> {
+async function openCurrent(place: ViewDirectoryOptions): Promise<ViewStore | undefined> {
   const path = join(place.directory, VIEW_FILE);
   if (!existsSync(path)) return undefined;
   try {
-    if (!(await canBeOpened(path))) throw new RotError('The file');
+    if (!(await canBeOpened(path))) throw new ViewCorruptionError('The file');
     return await ViewStore.open(path);
   } catch (error) {
     // A full disk or a lack of file descriptors says nothing against the file.
-    if (!isRot(error)) throw error;
+    if (!isViewCorruption(error)) throw error;
     await setAside(place, VIEW_FILE, messageOf(error));
     return undefined;
   }
 }
 
 /** Converts the view of an earlier version, unless the current view is at least as far along in the same stream. */
-async function takeEarlier(place: ViewPlace, name: string): Promise<void> {
+async function takeEarlier(place: ViewDirectoryOptions, name: string): Promise<void> {
   const { directory, logger } = place;
   const path = join(directory, name);
   const current = await openCurrent(place);
@@ -102,7 +102,7 @@ async function takeEarlier(place: ViewPlace, name: string): Promise<void> {
   let isOtherStream: boolean;
   try {
     const state = (await canBeOpened(path)) ? await legacyStateOf(path) : undefined;
-    if (state === undefined) throw new RotError('The file');
+    if (state === undefined) throw new ViewCorruptionError('The file');
     isOtherStream = current !== undefined && current.state.stream !== state.stream;
     if (!isOtherStream && isAhead(state.position, current)) {
       logger.warn(
@@ -112,7 +112,7 @@ async function takeEarlier(place: ViewPlace, name: string): Promise<void> {
       await install(place, (made) => convertView(path, state, made, logger));
     }
   } catch (error) {
-    if (isRot(error)) return setAside(place, name, messageOf(error));
+    if (isViewCorruption(error)) return setAside(place, name, messageOf(error));
     const advice = 'it is unchanged; the conversion needs free space for a second copy';
     throw wrapError('metadata-unavailable', `cannot convert the metadata view ${path} (${advice})`, error);
   }
@@ -123,13 +123,13 @@ function isAhead({ applied }: TailPosition, current: ViewStore | undefined): boo
   return current === undefined || applied > current.state.position.applied;
 }
 
-function install(place: ViewPlace, write: (path: string) => Promise<void>): Promise<void> {
+function install(place: ViewDirectoryOptions, write: (path: string) => Promise<void>): Promise<void> {
   return produce(place, join(place.directory, VIEW_FILE), write);
 }
 
 /** Lets `write` make a complete, closed view, and then moves it to `path` durably. */
 async function produce(
-  place: ViewPlace,
+  place: ViewDirectoryOptions,
   path: string,
   write: (made: string) => Promise<void>,
 ): Promise<void> {
@@ -145,7 +145,7 @@ async function produce(
 }
 
 async function setAside(
-  { directory, clock, logger }: ViewPlace,
+  { directory, clock, logger }: ViewDirectoryOptions,
   name: string,
   reason: string,
 ): Promise<void> {

@@ -50,7 +50,7 @@ export async function canBeOpened(path: string): Promise<boolean> {
   try {
     const size = await file.sizeBytes();
     if (size === 0) return true;
-    const bytes = Number(promisedBytes(await readMetaPages(file)) ?? Infinity);
+    const bytes = Number(declaredFileBytes(await readMetaPages(file)) ?? Infinity);
     if (size + UNWRITTEN_BYTES_MAX < bytes) return false;
     if (size < bytes) await truncate(path, bytes);
     return true;
@@ -67,7 +67,7 @@ export async function readMetaPages(file: Pick<OpenFile, 'pread'>): Promise<Buff
 }
 
 /** How long the file is that has these meta pages; undefined: they are none. */
-export function promisedBytes(metaPages: Buffer): bigint | undefined {
+export function declaredFileBytes(metaPages: Buffer): bigint | undefined {
   const first = readMeta(metaPages.subarray(0, VIEW_PAGE_BYTES));
   const second = readMeta(metaPages.subarray(VIEW_PAGE_BYTES));
   if (first === undefined || second === undefined) return undefined;

@@ -7,7 +7,7 @@
 
 import { PredastoreError } from '../../core/errors.ts';
 import { systemFiles, type OpenFile } from '../../platform/files.ts';
-import { promisedBytes, readMetaPages } from './view-file.ts';
+import { declaredFileBytes, readMetaPages } from './view-file.ts';
 
 const META_READS_MAX = 100;
 const COPIED_AT_ONCE_BYTES = 1024 * 1024;
@@ -20,7 +20,7 @@ export class ViewImage {
   #isClosed = false;
 
   private constructor(file: OpenFile, metaPages: Buffer, release: () => void) {
-    this.bytes = Number(promisedBytes(metaPages));
+    this.bytes = Number(declaredFileBytes(metaPages));
     this.#file = file;
     this.#metaPages = metaPages;
     this.#release = release;

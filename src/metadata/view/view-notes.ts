@@ -18,7 +18,7 @@ export class ViewNotes {
   constructor(onDamage: (id: string, error: unknown) => void) {
     this.quotas = new DecodedRows({ onDamage, decode: decodeQuota });
     this.rateLimits = new DecodedRows({ onDamage, decode: decodeRateLimit });
-    this.sites = new DecodedRows({ onDamage, decode: decodeSite, outlivesDamage: true });
+    this.sites = new DecodedRows({ onDamage, decode: decodeSite, keepsLastOnDamage: true });
     this.#truncation = new DecodedRows({ onDamage, decode: decodeTruncation });
   }
 

@@ -3,7 +3,7 @@
 // LMDB faults pages in one at a time. If the view is not in memory, each overwrite would otherwise block the
 // thread that serves requests for four disk reads.
 
-import type { TailMessage } from '../../bus/stream-session.ts';
+import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
 import { writeIdBytes } from '../../core/ids.ts';
 import { runInSlices, type Steps } from '../../platform/steps.ts';
 import { blobsOf, decodeObject } from '../records/record-codec.ts';

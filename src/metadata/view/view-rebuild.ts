@@ -9,7 +9,7 @@ import { runInSlices, type Steps } from '../../platform/steps.ts';
 import { allRecordsOf, type ViewRecord } from './stored-row.ts';
 import { ViewBatch } from './view-batch.ts';
 import { digestOf } from './view-digests.ts';
-import type { ViewPlace } from './view-directory.ts';
+import type { ViewDirectoryOptions } from './view-directory.ts';
 import { readState } from './view-state.ts';
 import { ViewStore } from './view-store.ts';
 import type { ViewTables } from './view-tables.ts';
@@ -20,7 +20,7 @@ const RECORDS_PER_TRANSACTION = 500;
 export async function rebuildView(
   { tables, transaction }: { readonly tables: ViewTables; readonly transaction: Transaction },
   path: string,
-  { clock, logger }: ViewPlace,
+  { clock, logger }: ViewDirectoryOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const { totals, ...state } = readState(tables.state, transaction);

@@ -35,24 +35,24 @@ export const VERSION_TAIL_BYTES = VERSION_SEPARATOR.length + VERSION_ID_BYTES;
 export const RING_ROW = Buffer.from('ring');
 
 /** The disk returned other bytes than were written. */
-export class RotError extends PredastoreError {
+export class ViewCorruptionError extends PredastoreError {
   constructor(what: string) {
     super('metadata-corrupt', `${what} of the metadata view is corrupt`);
   }
 }
 
 /** Only the value of one row is corrupt. Its neighbours can be read, and the row can be replaced. */
-export class CorruptRowError extends RotError {
+export class CorruptRowError extends ViewCorruptionError {
   constructor() {
     super('A row');
   }
 }
 
 /** LMDB's errors for damaged pages: page not found, corrupted, invalid, cursor full, incompatible and bad transaction. */
-const LMDB_ROT: ReadonlySet<unknown> = new Set([-30_797, -30_796, -30_793, -30_787, -30_784, -30_782]);
+const LMDB_CORRUPTION_CODES: ReadonlySet<unknown> = new Set([-30_797, -30_796, -30_793, -30_787, -30_784, -30_782]);
 
-export function isRot(error: unknown): boolean {
-  return error instanceof RotError || LMDB_ROT.has((error as { readonly code?: unknown } | undefined)?.code);
+export function isViewCorruption(error: unknown): boolean {
+  return error instanceof ViewCorruptionError || LMDB_CORRUPTION_CODES.has((error as { readonly code?: unknown } | undefined)?.code);
 }
 
 export function viewKey(bucketId: string, key: Uint8Array): Buffer {

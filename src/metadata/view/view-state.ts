@@ -4,9 +4,9 @@
 
 import { crc32 } from 'node:zlib';
 import type { Transaction } from 'lmdb';
-import type { TailPosition } from '../../bus/stream-tail.ts';
+import type { TailPosition } from '../../bus/jetstream/stream-tail.ts';
 import type { Totals } from './row-groups.ts';
-import { RotError } from './view-rows.ts';
+import { ViewCorruptionError } from './view-rows.ts';
 import type { Rows, TableName } from './view-tables.ts';
 
 export const VIEW_FORMAT = 'predastore-view-9';
@@ -49,11 +49,11 @@ export function encodeState(state: StoredState): Buffer {
   return row;
 }
 
-/** Throws a `RotError` if the row is missing or corrupt. */
+/** Throws a `ViewCorruptionError` if the row is missing or corrupt. */
 export function readState(rows: Rows, transaction?: Transaction): StoredState {
   const row = rows.get(STATE_KEY, transaction && { transaction });
   const json = row?.subarray(CHECKSUM_BYTES);
   if (json === undefined || json.length === 0 || row?.readUInt32BE() !== crc32(json))
-    throw new RotError('The state');
+    throw new ViewCorruptionError('The state');
   return JSON.parse(json.toString('utf8')) as StoredState;
 }

@@ -1,7 +1,7 @@
 // Names the tables of the view and opens their LMDB environment.
 
 import { open, type Database, type RootDatabase } from 'lmdb';
-import { FREE_PAGES_AT_HAND } from '../../platform/lmdb-commit.ts';
+import { FREE_PAGE_CACHE_OPTIONS } from '../../platform/lmdb-commit.ts';
 import type { RowChanges } from './row-changes.ts';
 import { RowGroups } from './row-groups.ts';
 
@@ -68,7 +68,7 @@ export function openRows<Name extends string>(
 ): Readonly<Record<Name, Rows>> & { readonly root: RootDatabase<Buffer, Buffer> } {
   const root = open<Buffer, Buffer>({
     ...settings,
-    ...FREE_PAGES_AT_HAND,
+    ...FREE_PAGE_CACHE_OPTIONS,
     path,
     pageSize: VIEW_PAGE_BYTES,
     maxDbs: DATABASES_MAX,

@@ -10,8 +10,8 @@
 //   3. While more than GATHERED_MESSAGES_MAX messages are buffered, `add` applies backpressure to the tail.
 //   4. No write moves the position of the view back, and none begins during a reset.
 
-import type { TailBatch, TailPosition } from '../../bus/stream-tail.ts';
-import type { TailMessage } from '../../bus/stream-session.ts';
+import type { TailBatch, TailPosition } from '../../bus/jetstream/stream-tail.ts';
+import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
 import { messageOf } from '../../core/errors.ts';
 import { TAIL_BATCH_MESSAGES } from '../../core/limits.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
@@ -21,7 +21,7 @@ import type { View } from './view.ts';
 /** How long a message is buffered so that others can share its transaction. After a crash it is delivered again. */
 const COMPANY_MS = 250;
 /** The delay while a snapshot is open: no page is reused then, and even a small transaction writes dozens. */
-const COMPANY_BESIDE_COPY_MS = 5_000;
+const SNAPSHOT_FLUSH_DELAY_MS = 5_000;
 const RETRY_MS = 500;
 /** A transaction that has taken this long, or has failed this often in a row, counts as stalled. */
 const STALLED_MS = 30_000;
@@ -134,7 +134,7 @@ export class ViewWriter {
     const { awaited, clock, view } = this.#options;
     if (awaited() || this.#messages.length >= TAIL_BATCH_MESSAGES) this.flush();
     else
-      this.#company ??= clock.after(view.hasSnapshots ? COMPANY_BESIDE_COPY_MS : COMPANY_MS, () =>
+      this.#company ??= clock.after(view.hasSnapshots ? SNAPSHOT_FLUSH_DELAY_MS : COMPANY_MS, () =>
         this.flush(),
       );
   }

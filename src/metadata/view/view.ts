@@ -10,8 +10,8 @@
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Transaction } from 'lmdb';
-import type { TailMessage } from '../../bus/stream-session.ts';
-import type { TailBatch, TailPosition } from '../../bus/stream-tail.ts';
+import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
+import type { TailBatch, TailPosition } from '../../bus/jetstream/stream-tail.ts';
 import type {
   AccessKeyRecord,
   BucketRecord,
@@ -24,7 +24,7 @@ import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { WriteId } from '../../core/ids.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { causeOfCommit } from '../../platform/lmdb-commit.ts';
-import { pageWaits } from '../../platform/process-reading.ts';
+import { majorPageFaults } from '../../platform/process-usage.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { ViewBlobs } from '../blobs/view-blobs.ts';
 import {
@@ -43,7 +43,7 @@ import { kmsKeyOf, parseSubject, type RecordName } from '../subjects.ts';
 import { DecodedRows } from './decoded-rows.ts';
 import { ViewImage } from './view-image.ts';
 import { LEGACY_FORMATS } from './legacy-view.ts';
-import { recordsOf, smallPlace, storedRow, type ViewRecord } from './stored-row.ts';
+import { recordsOf, smallTableLocation, storedRow, type ViewRecord } from './stored-row.ts';
 import { usageIn } from './usage-rows.ts';
 import { applyBatch, type ViewChanges } from './view-apply.ts';
 import { rowOf } from './view-batch.ts';
@@ -56,13 +56,13 @@ import {
   openViewStore,
   removeView,
   temporaryPath,
-  type ViewPlace,
+  type ViewDirectoryOptions,
 } from './view-directory.ts';
 import { VIEW_FILE } from './view-file.ts';
 import { ViewNotes } from './view-notes.ts';
 import { prefetchFor } from './view-prefetch.ts';
 import { rebuildView } from './view-rebuild.ts';
-import { CorruptRowError, decodedRow, RING_ROW, isRot } from './view-rows.ts';
+import { CorruptRowError, decodedRow, RING_ROW, isViewCorruption } from './view-rows.ts';
 import { BLANK_STATE, readState, VIEW_FORMAT, type ViewState } from './view-state.ts';
 import { ViewStore, type ViewEdit } from './view-store.ts';
 import type { ViewTables } from './view-tables.ts';
@@ -87,7 +87,7 @@ export interface ViewSnapshot {
 }
 
 export class View {
-  readonly #place: ViewPlace;
+  readonly #place: ViewDirectoryOptions;
   readonly #digests = new ViewDigests();
   #store: ViewStore;
   readonly changes = new RecordChanges();
@@ -122,7 +122,7 @@ export class View {
   /** Counts the replacements of the file. What was found out about one file says nothing about the next. */
   generation = 0;
 
-  private constructor(store: ViewStore, place: ViewPlace) {
+  private constructor(store: ViewStore, place: ViewDirectoryOptions) {
     const { logger } = place;
     this.#store = store;
     this.#place = place;
@@ -135,14 +135,14 @@ export class View {
     const onChange = this.accountTotals.replaceBucket;
     this.buckets = new DecodedRows({ onDamage, onChange, decode: decodeBucket, nameOf: ({ id }) => id });
     this.#nodes = new DecodedRows({ onDamage, decode: decodeNode });
-    this.#rings = new DecodedRows({ onDamage, decode: decodeRing, outlivesDamage: true });
+    this.#rings = new DecodedRows({ onDamage, decode: decodeRing, keepsLastOnDamage: true });
     this.accessKeys = new DecodedRows({
       onDamage,
       decode: decodeAccessKey,
       nameOf: ({ account }) => account,
     });
     // Without one that is in force objects could not be read.
-    this.kmsKeys = new DecodedRows({ onDamage, decode: decodeKmsKey, nameOf: aliasOf, outlivesDamage: true });
+    this.kmsKeys = new DecodedRows({ onDamage, decode: decodeKmsKey, nameOf: aliasOf, keepsLastOnDamage: true });
     this.notes = new ViewNotes(onDamage);
     this.#load();
   }
@@ -174,7 +174,7 @@ export class View {
   }
 
   /** Opens the view. A file that cannot be opened is moved aside, and an empty view takes its place. */
-  static async open({ directory, clock, logger }: ViewPlace): Promise<View> {
+  static async open({ directory, clock, logger }: ViewDirectoryOptions): Promise<View> {
     const place = { directory, clock, logger };
     return new View(await openViewStore(place), place);
   }
@@ -206,7 +206,7 @@ export class View {
     return this.unusable ?? this.rot;
   }
 
-  refuseUnusable(): void {
+  throwIfUnusable(): void {
     if (this.unusable === undefined) return;
     throw new PredastoreError(
       'metadata-unavailable',
@@ -237,7 +237,7 @@ export class View {
 
   /** Runs `look` on the tables, and records any corruption that it meets. */
   read<T>(look: (tables: ViewTables) => T): T {
-    this.refuseUnusable();
+    this.throwIfUnusable();
     try {
       return look(this.tables);
     } catch (error) {
@@ -247,7 +247,7 @@ export class View {
   }
 
   #notice(error: unknown): void {
-    if (isRot(error)) this.rot ??= messageOf(error);
+    if (isViewCorruption(error)) this.rot ??= messageOf(error);
   }
 
   *#noticing(records: Generator<ViewRecord>): Generator<ViewRecord> {
@@ -287,7 +287,7 @@ export class View {
     try {
       for (const { value } of this.tables.usage.getRange()) count += usageIn(value).objects;
     } catch (error) {
-      if (!isRot(error)) throw error;
+      if (!isViewCorruption(error)) throw error;
       this.#notice(error);
       return 0;
     }
@@ -338,7 +338,7 @@ export class View {
       const { subject, payload, sequence } = message;
       const name = parseSubject(subject);
       if (name.kind === 'upload' && payload.length === 0) this.#rememberEnd(name.uploadId, sequence);
-      if (smallPlace(name, subject) !== undefined) this.#remember(name, subject, rowOf(message));
+      if (smallTableLocation(name, subject) !== undefined) this.#remember(name, subject, rowOf(message));
       if (name.kind === 'node' || name.kind === 'ring') membersChanged = true;
     }
     return membersChanged;
@@ -347,11 +347,11 @@ export class View {
   /** Applies a batch and its position, one call at a time. After a failure the view may hold the beginning of the batch. */
   async apply(batch: ViewChanges): Promise<void> {
     const { clock, logger } = this.#place;
-    const waitsBefore = pageWaits();
+    const waitsBefore = majorPageFaults();
     if (this.#isCold) await this.#prefetch(batch.messages);
     await applyBatch({ view: this, digests: this.#digests, clock, logger }, batch);
     const waitsMax = Math.max(COLD_WAITS_MIN, COLD_WAITS_PER_MESSAGE * batch.messages.length);
-    this.#isCold = pageWaits() - waitsBefore > waitsMax;
+    this.#isCold = majorPageFaults() - waitsBefore > waitsMax;
   }
 
   async #prefetch(messages: readonly TailMessage[]): Promise<void> {
@@ -386,7 +386,7 @@ export class View {
   }
 
   /** Empties the view, to be filled from a restored stream that has every record (succession version 1). The old file is kept. */
-  beginAnew(): Promise<void> {
+  resetForNewStream(): Promise<void> {
     return this.#replaceByEmpty(BLANK_STATE);
   }
 
@@ -408,7 +408,7 @@ export class View {
 
   /** The view as it is now, whatever is applied meanwhile. The caller closes it, soon. */
   snapshot(): ViewSnapshot {
-    this.refuseUnusable();
+    this.throwIfUnusable();
     const { tables } = this;
     const { transaction, close } = this.#beginRead();
     try {

@@ -14,7 +14,7 @@ const VIEW_PATIENCE_MS = 20;
 const REOPEN_TRIES_MAX = 5;
 
 /** True when the bucket outlives the commit with sequence `revision`; false when it was deleted without seeing it. */
-export async function bucketStillThere(
+export async function bucketSurvivedCommit(
   metadata: MetadataStore,
   bucket: BucketRecord,
   revision: number,

@@ -10,9 +10,9 @@
 // (bucket-condition.ts), and the shards that it names cannot have been deleted (`CommitTarget.condition`).
 // Otherwise the result is `raced`.
 
-import { bucketStillThere } from './bucket-check.ts';
+import { bucketSurvivedCommit } from './bucket-check.ts';
 import { bucketUnchanged, enforceVersioning } from './bucket-condition.ts';
-import { judgeWrite, unconditional, type WriteVerdict } from '../read/conditions.ts';
+import { evaluateWriteConditions, unconditional, type WriteVerdict } from '../read/conditions.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
 import { isLive, nextVersion, versioningOf } from './next-version.ts';
 import { placeReplica } from './place-replica.ts';
@@ -48,7 +48,7 @@ export interface CommitBasis {
 export type CommitDecision =
   CommitBasis | { readonly kind: 'refused'; readonly verdict: Exclude<WriteVerdict, 'proceed'> };
 
-export type CommitEnding =
+export type CommitResult =
   /** As it was committed: in a versioned bucket with its version. */
   | { readonly kind: 'committed'; readonly record: ObjectRecord }
   /** Something that the decision relied on has changed, and nothing was written. */
@@ -58,15 +58,15 @@ export type CommitEnding =
 /** Evaluates the preconditions on the current record. Compare-and-set keeps the result valid. */
 export async function decideCommit(context: ObjectContext, target: CommitTarget): Promise<CommitDecision> {
   if (unconditional(target.conditions)) return { kind: 'go', expected: 'any' };
-  return judgeCommit(target.conditions, await context.metadata.objects.get(addressOf(target)));
+  return evaluateCommit(target.conditions, await context.metadata.objects.get(addressOf(target)));
 }
 
 /** The same on a record that has been read already. */
-export function judgeCommit(
+export function evaluateCommit(
   conditions: Conditions,
   current: Versioned<ObjectRecord> | undefined,
 ): CommitDecision {
-  const verdict = judgeWrite(conditions, current && isLive(current.record) ? current.record : undefined);
+  const verdict = evaluateWriteConditions(conditions, current && isLive(current.record) ? current.record : undefined);
   if (verdict !== 'proceed') return { kind: 'refused', verdict };
   return current === undefined
     ? { kind: 'go', expected: 'absent' }
@@ -79,9 +79,9 @@ export function commitOnce(
   target: CommitTarget,
   record: ObjectRecord,
   basis: CommitBasis,
-): Promise<CommitEnding> {
+): Promise<CommitResult> {
   const { completes } = target;
-  const commit = (): Promise<CommitEnding> => commitRecord(context, target, record, basis);
+  const commit = (): Promise<CommitResult> => commitRecord(context, target, record, basis);
   if (completes === undefined) return commitObjectWithinQuota(context, target, record, commit);
   // Until the upload has ended its bytes count twice, so other writes must not be refused in between.
   return commitObjectWithinQuota(context, target, record, async () => {
@@ -96,7 +96,7 @@ async function commitRecord(
   target: CommitTarget,
   record: ObjectRecord,
   basis: CommitBasis,
-): Promise<CommitEnding> {
+): Promise<CommitResult> {
   const { metadata } = context;
   const address = addressOf(target);
   const condition = bucketUnchanged(metadata, target.bucket, target.condition);
@@ -112,7 +112,7 @@ async function commitRecord(
   );
   if (outcome.kind === 'conflict') return { kind: 'raced' };
   const { revision } = outcome;
-  if (await bucketStillThere(metadata, target.bucket, revision)) return { kind: 'committed', record };
+  if (await bucketSurvivedCommit(metadata, target.bucket, revision)) return { kind: 'committed', record };
   await metadata.objects.remove(address, target.requestId, { revision });
   return { kind: 'no-such-bucket' };
 }
@@ -128,7 +128,7 @@ async function commitVersion(
   context: ObjectContext,
   target: CommitTarget,
   { record, basis, versioning, condition }: NewVersion,
-): Promise<CommitEnding> {
+): Promise<CommitResult> {
   const { metadata } = context;
   const address = addressOf(target);
   await enforceVersioning(metadata, target.bucket);
@@ -155,8 +155,8 @@ async function keepVersion(
   target: CommitTarget,
   record: ObjectRecord,
   revision: number,
-): Promise<CommitEnding> {
-  if (await bucketStillThere(context.metadata, target.bucket, revision)) return { kind: 'committed', record };
+): Promise<CommitResult> {
+  if (await bucketSurvivedCommit(context.metadata, target.bucket, revision)) return { kind: 'committed', record };
   await removeVersion(context, addressOf(target), record);
   return { kind: 'no-such-bucket' };
 }
@@ -176,7 +176,7 @@ async function removeVersion(
 }
 
 /** Queues the commit behind others for the same key. In an unversioned bucket it runs at once. */
-export function inTurn<T>(
+export function runSerialized<T>(
   context: ObjectContext,
   { bucket, key }: ObjectLocator,
   commit: () => Promise<T>,

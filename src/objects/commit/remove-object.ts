@@ -5,8 +5,8 @@
 // Each node deletes the shards later, from the reclaim queue of its view.
 
 import { bucketUnchanged } from './bucket-condition.ts';
-import { commitOnce, decideCommit, inTurn, judgeCommit, type CommitDecision } from './commit-object.ts';
-import { judgeWrite, unconditional } from '../read/conditions.ts';
+import { commitOnce, decideCommit, runSerialized, evaluateCommit, type CommitDecision } from './commit-object.ts';
+import { evaluateWriteConditions, unconditional } from '../read/conditions.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
 import { isLive, replicaOf, versioningOf } from './next-version.ts';
 import { lockVerdict } from '../object-lock.ts';
@@ -26,7 +26,7 @@ export async function removeObject(context: ObjectContext, request: RemoveReques
   // Archived versions go independently of each other, and so in no line.
   if (versionId !== undefined)
     return retryCommit(context, conditions, () => removeVersion(context, request, versionId));
-  return inTurn(context, request, () =>
+  return runSerialized(context, request, () =>
     retryCommit(context, conditions, () =>
       versioningOf(context, request.bucket) === undefined
         ? removeOnly(context, request)
@@ -45,7 +45,7 @@ async function removeOnly(context: ObjectContext, request: RemoveRequest): Promi
   if (!condition()) return { kind: 'raced' };
   if (current === undefined) return explainAbsence(context, request);
   if (isAnother(request, current)) return { kind: 'conflict' };
-  const verdict = judgeWrite(request.conditions, current.record);
+  const verdict = evaluateWriteConditions(request.conditions, current.record);
   if (verdict !== 'proceed') return { kind: verdict };
   const isAny = unconditional(request.conditions) && request.expiry === undefined;
   const expected = isAny ? 'any' : { revision: current.revision };
@@ -95,14 +95,14 @@ async function decideMarker(
   if (expiry === undefined && unconditional(conditions)) return decideCommit(context, request);
   const current = await context.metadata.objects.get(addressOf(request));
   if (current === undefined)
-    return expiry === undefined ? judgeCommit(conditions, current) : { kind: 'conflict' };
+    return expiry === undefined ? evaluateCommit(conditions, current) : { kind: 'conflict' };
   return isAnother(request, current) ? { kind: 'conflict' } : judgeFound(conditions, current);
 }
 
 /** AWS: no condition holds for a delete marker. */
 function judgeFound(conditions: Conditions, found: Versioned<ObjectRecord>): CommitDecision {
   return isLive(found.record) || unconditional(conditions)
-    ? judgeCommit(conditions, found)
+    ? evaluateCommit(conditions, found)
     : { kind: 'refused', verdict: 'precondition-failed' };
 }
 
@@ -149,5 +149,5 @@ function removedVersion(record: ObjectRecord): RemoveOutcome {
 async function explainAbsence(context: ObjectContext, request: RemoveRequest): Promise<RemoveOutcome> {
   const bucket = await context.metadata.buckets.get(request.bucket.name);
   if (bucket?.record.id !== request.bucket.id) return { kind: 'no-such-bucket' };
-  return { kind: judgeWrite(request.conditions, undefined) === 'proceed' ? 'absent' : 'no-such-key' };
+  return { kind: evaluateWriteConditions(request.conditions, undefined) === 'proceed' ? 'absent' : 'no-such-key' };
 }

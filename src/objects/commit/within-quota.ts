@@ -112,7 +112,7 @@ async function holding<T>(
 /** The deletion of an object is never refused, although it adds a marker. */
 function hidesObject({ metadata }: ObjectContext, object: ObjectLocator, record: ObjectRecord): boolean {
   if (isLive(record)) return false;
-  const current = metadata.objects.glimpse(addressOf(object))?.record;
+  const current = metadata.objects.peek(addressOf(object))?.record;
   if (current === undefined || !isLive(current)) return false;
   // An older marker of another site is archived, and leaves the object visible.
   return record.versionId === undefined || isLaterVersion(record.versionId, current.versionId);
@@ -140,7 +140,7 @@ function replacedVersion(
   const isReplica = record.replication === 'REPLICA';
   if (versioning === 'Enabled' && !isReplica) return undefined;
   const viewed = (version?: string): ObjectRecord | undefined =>
-    context.metadata.objects.glimpse(addressOf(object), version)?.record;
+    context.metadata.objects.peek(addressOf(object), version)?.record;
   const current = viewed();
   if (current === undefined || versioning === undefined) return current;
   if (!isReplica) return versionName(current) === NULL_VERSION ? current : viewed(NULL_VERSION);

@@ -7,7 +7,7 @@ import { createDigest } from '../../platform/digests.ts';
 import { hasFullChecksum, inheritedChecksums, partsOfCopy } from './copy-checksums.ts';
 import { copyThrough } from './copy-through.ts';
 import { journalMissing, missingShardsOf } from '../write/after-write.ts';
-import { commitOnce, decideCommit, judgeCommit, type CommitDecision } from '../commit/commit-object.ts';
+import { commitOnce, decideCommit, evaluateCommit, type CommitDecision } from '../commit/commit-object.ts';
 import { addressOf, type FoundRecord } from '../read/find-record.ts';
 import { versioningOf } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
@@ -76,7 +76,7 @@ async function decide(
   source: FoundRecord,
 ): Promise<CommitDecision> {
   const isCurrent = isOntoItself(request) && source.isCurrent;
-  return isCurrent ? judgeCommit(request.conditions, source) : decideCommit(context, request);
+  return isCurrent ? evaluateCommit(request.conditions, source) : decideCommit(context, request);
 }
 
 /** An older version that is copied onto its key is restored by that. */

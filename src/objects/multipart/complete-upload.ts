@@ -12,7 +12,7 @@ import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX } from '../../core/limits.ts';
 import { nextTurn } from '../../platform/clock.ts';
 import { assembledObject } from './assembled-object.ts';
 import { journalMissing } from '../write/after-write.ts';
-import { commitOnce, judgeCommit, type CommitDecision } from '../commit/commit-object.ts';
+import { commitOnce, evaluateCommit, type CommitDecision } from '../commit/commit-object.ts';
 import { chooseParts, type ChosenParts, type PartsRefusal } from './completed-parts.ts';
 import { unconditional } from '../read/conditions.ts';
 import { isKeyRefusal, unlockObject, type KeyRefusal } from '../customer-key.ts';
@@ -60,7 +60,7 @@ async function tryToComplete(context: ObjectContext, request: CompleteUploadRequ
   }
   const decision: CommitDecision = unconditional(request.conditions)
     ? { kind: 'go', expected: 'any' }
-    : judgeCommit(request.conditions, current);
+    : evaluateCommit(request.conditions, current);
   if (decision.kind === 'refused') return { kind: decision.verdict };
   const numbers = new Set(request.parts.map(({ number }) => number));
   // An empty list means all parts.

@@ -2,7 +2,7 @@
 
 import { composeWriteId } from '../../core/ids.ts';
 import { newKeyRecord } from '../customer-key.ts';
-import { bucketStillThere } from '../commit/bucket-check.ts';
+import { bucketSurvivedCommit } from '../commit/bucket-check.ts';
 import { commitUploadWithinQuota } from '../commit/within-quota.ts';
 import type { UploadRecord } from '../../contracts/records.ts';
 import type { CreateUploadOutcome, CreateUploadRequest } from './multipart-store.ts';
@@ -44,7 +44,7 @@ async function commitUpload(
   const outcome = await metadata.uploads.create(bucket.id, record);
   if (outcome.kind === 'conflict') return { kind: 'no-such-bucket' };
   const { revision } = outcome;
-  if (await bucketStillThere(metadata, bucket, revision))
+  if (await bucketSurvivedCommit(metadata, bucket, revision))
     return { kind: 'created', uploadId: id, initiated: record.initiated };
   await metadata.uploads.remove({ bucketId: bucket.id, key, uploadId: id }, { revision });
   return { kind: 'no-such-bucket' };

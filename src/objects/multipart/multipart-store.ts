@@ -12,7 +12,7 @@ import type {
 import type { BodyAdmission } from '../../core/body-admission.ts';
 import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../../core/body.ts';
 import type { PartPage, UploadPage, UploadQuery } from '../../metadata/metadata-store.ts';
-import type { CustomerKey, KeyRefusal, ShownKeys } from '../customer-key.ts';
+import type { CustomerKey, KeyRefusal, DecryptionKeys } from '../customer-key.ts';
 import type {
   Conditions,
   NotFound,
@@ -44,7 +44,7 @@ export interface UploadLocator extends ObjectLocator {
 }
 
 /** The keys are those of the upload. */
-export interface UploadPartRequest extends UploadLocator, ShownKeys {
+export interface UploadPartRequest extends UploadLocator, DecryptionKeys {
   /** 1 … 10 000. */
   readonly number: number;
   /** Of the checksum that the sender brings; absent: none. */
@@ -90,7 +90,7 @@ interface PacedRead {
 
 /** Where a copy reads from. `conditions` are those of the x-amz-copy-source-if-* headers. */
 /** The keys decipher the source. */
-export interface CopySource extends VersionLocator, ShownKeys, PacedRead {
+export interface CopySource extends VersionLocator, DecryptionKeys, PacedRead {
   readonly conditions: Conditions;
   /** Absent for the node's own reads, which take no part of the memory budget. */
   readonly admission?: BodyAdmission | undefined;
@@ -124,7 +124,7 @@ export interface CompletedPart {
 }
 
 /** The keys of the upload are needed where it has a checksum, as at AWS. */
-export interface CompleteUploadRequest extends UploadLocator, ShownKeys {
+export interface CompleteUploadRequest extends UploadLocator, DecryptionKeys {
   /** As listed by the client; empty: all parts (a habit of MinIO's that warp relies on). */
   readonly parts: readonly CompletedPart[];
   readonly conditions: Conditions;

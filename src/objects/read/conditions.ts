@@ -19,7 +19,7 @@ export function unconditional(conditions: Conditions): boolean {
 }
 
 /** GET and HEAD: the entity tag conditions win over the dates they stand beside. */
-export function judgeRead(conditions: Conditions, record: ObjectRecord): ReadVerdict {
+export function evaluateReadConditions(conditions: Conditions, record: ObjectRecord): ReadVerdict {
   if (conditions.ifMatch !== undefined) {
     if (!tagMatches(conditions.ifMatch, record.etag)) return 'precondition-failed';
   } else if (modifiedAfter(record, conditions.ifUnmodifiedSince) === true) {
@@ -32,7 +32,7 @@ export function judgeRead(conditions: Conditions, record: ObjectRecord): ReadVer
 }
 
 /** PUT and DELETE. AWS: where nothing is, there is no ETag that could match; size and time then do not matter. */
-export function judgeWrite(conditions: Conditions, record: ObjectRecord | undefined): WriteVerdict {
+export function evaluateWriteConditions(conditions: Conditions, record: ObjectRecord | undefined): WriteVerdict {
   if (record === undefined) return conditions.ifMatch === undefined ? 'proceed' : 'no-such-key';
   if (!looksAsSaid(conditions, record)) return 'precondition-failed';
   if (conditions.ifMatch !== undefined) {

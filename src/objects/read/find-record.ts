@@ -6,7 +6,7 @@ import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
-import type { DeletedHere, NotFound, ObjectLocator, VersionLocator } from '../object-store.ts';
+import type { DeleteMarkerFound, NotFound, ObjectLocator, VersionLocator } from '../object-store.ts';
 
 const LOOKS_MAX = 16;
 
@@ -29,7 +29,7 @@ export async function findRecord(
 export async function findVersion(
   context: ObjectContext,
   object: VersionLocator,
-): Promise<FoundRecord | Exclude<NotFound, DeletedHere>> {
+): Promise<FoundRecord | Exclude<NotFound, DeleteMarkerFound>> {
   const found = await lookUpVersion(context, addressOf(object), object.versionId);
   if (found !== undefined) return found;
   const absent = { kind: object.versionId === undefined ? 'no-such-key' : 'no-such-version' } as const;

@@ -4,7 +4,7 @@
 // data has been sent by then, so the read restarts with the new record.
 
 import { PredastoreError } from '../../core/errors.ts';
-import { judgeRead } from './conditions.ts';
+import { evaluateReadConditions } from './conditions.ts';
 import { isKeyRefusal, unlock, unlockObject } from '../customer-key.ts';
 import { EarlyRead } from './early-read.ts';
 import { addressOf, findRecord } from './find-record.ts';
@@ -44,7 +44,7 @@ export async function getObject(
 
 /** Opens the shards of what the local view has, while the leader is asked what there is. */
 function beginEarly(context: ObjectContext, request: GetRequest): EarlyRead | undefined {
-  const guess = context.metadata.objects.glimpse(addressOf(request));
+  const guess = context.metadata.objects.peek(addressOf(request));
   if (guess === undefined || !isAskedFor(request, guess.record)) return undefined;
   const verdict = judge(request, guess);
   return verdict.kind === 'found' ? new EarlyRead(guess, open(context, request, verdict)) : undefined;
@@ -95,7 +95,7 @@ function judge(request: GetRequest, found: Versioned<ObjectRecord>): FoundObject
   const { record, revision } = found;
   const unlocked = request.recordOnly ? undefined : refusalOfKey(record, request);
   if (isKeyRefusal(unlocked)) return unlocked;
-  const verdict = judgeRead(request.conditions, record);
+  const verdict = evaluateReadConditions(request.conditions, record);
   if (verdict === 'not-modified') return { kind: 'not-modified', record };
   if (verdict === 'precondition-failed') return { kind: 'precondition-failed' };
   if (request.partNumber !== undefined) {

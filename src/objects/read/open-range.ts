@@ -2,7 +2,7 @@
 
 import type { Cipher } from 'node:crypto';
 import { PredastoreError } from '../../core/errors.ts';
-import { LentBody, once, releasing, type ByteRange, type OutgoingBody } from '../../core/body.ts';
+import { BorrowedBufferBody, once, releasing, type ByteRange, type OutgoingBody } from '../../core/body.ts';
 import { openBlob } from './read-blob.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { BlobContext } from '../blob-context.ts';
@@ -38,13 +38,13 @@ export async function openRange(
   const read = (cipher: ObjectCipher | undefined): FillingBody => {
     const plain = deciphered(opened.bytes, first, cipher);
     const all = others.length === 0 ? plain : chain(context, plain, { others, cipher });
-    return new LentBody(lengthBytes, releasing(all, close));
+    return new BorrowedBufferBody(lengthBytes, releasing(all, close));
   };
   return { kind: 'open', degradedShards, read, close };
 }
 
 function openEmpty(): OpenShards {
-  const read = (): FillingBody => new LentBody(0, once(new Uint8Array(0)));
+  const read = (): FillingBody => new BorrowedBufferBody(0, once(new Uint8Array(0)));
   return { kind: 'open', degradedShards: 0, read, close: () => undefined };
 }
 

@@ -6,7 +6,7 @@
 
 import { SHARD_READ_STALL_MS } from '../../core/limits.ts';
 import { settledWithin, type Clock } from '../../platform/clock.ts';
-import type { PeerPace } from '../../shards/peer-pace.ts';
+import type { PeerLatency } from '../../shards/client/peer-latency.ts';
 import type { ReadPlan } from './read-plan.ts';
 import type { ShardSource } from './shard-source.ts';
 
@@ -20,13 +20,13 @@ const STALL_FACTOR = 4;
 const STALL_MIN_MS = 200;
 
 /** How long the next bytes of an open shard may take before another shard is read instead. */
-export function stallOf(pace: PeerPace): number {
+export function stallOf(pace: PeerLatency): number {
   return Math.min(SHARD_READ_STALL_MS, Math.max(STALL_MIN_MS, pace.hedgeDelayMs * STALL_FACTOR));
 }
 
 export interface OpeningSource {
   readonly index: number;
-  readonly pace: PeerPace;
+  readonly pace: PeerLatency;
   /** `undefined`: it cannot be opened. Never rejects. */
   readonly opening: Promise<ShardSource | undefined>;
 }

@@ -22,13 +22,13 @@ import {
   type Stripe,
 } from '../layout.ts';
 import { firstSession, PlanOpening, stallOf, type Session } from './plan-opening.ts';
-import { planRead, shapeOf, type ReadPlan, type ShardOutlook, type SourcePlan } from './read-plan.ts';
+import { planRead, shapeOf, type ReadPlan, type ShardAvailability, type SourcePlan } from './read-plan.ts';
 import type { BlobContext } from '../blob-context.ts';
-import type { Progress } from '../body-turns.ts';
+import type { Progress } from '../body-scheduler.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../core/body.ts';
 import type { NodeId } from '../../core/ids.ts';
-import type { PeerPace } from '../../shards/peer-pace.ts';
+import type { PeerLatency } from '../../shards/client/peer-latency.ts';
 
 export type OpenOutcome =
   | {
@@ -265,7 +265,7 @@ class BlobReading {
     for (const cell of rebuilt) bodyBuffers.give(cell);
   }
 
-  async #openSource(plan: SourcePlan, pace: PeerPace, stallMs: number): Promise<ShardSource | undefined> {
+  async #openSource(plan: SourcePlan, pace: PeerLatency, stallMs: number): Promise<ShardSource | undefined> {
     const { clock, shards } = this.#context;
     const node = this.#nodeOf(plan.index);
     const startedMs = lagFree(clock).monotonicMs();
@@ -303,7 +303,7 @@ class BlobReading {
     return present(this.#blob.nodes[index], 'node of a shard');
   }
 
-  #outlook(index: number): ShardOutlook {
+  #outlook(index: number): ShardAvailability {
     const { clock, shards } = this.#context;
     const node = this.#nodeOf(index);
     const pace = shards.pace(node);
@@ -317,7 +317,7 @@ class BlobReading {
   }
 
   /** Asked once per read and node: a slow node's trial is this whole read. */
-  #slowNodes(node: NodeId, pace: PeerPace, nowMs: number): boolean {
+  #slowNodes(node: NodeId, pace: PeerLatency, nowMs: number): boolean {
     const known = this.#slow.get(node);
     if (known !== undefined) return known;
     const slow = pace.isSlow(nowMs);

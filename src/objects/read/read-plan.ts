@@ -24,7 +24,7 @@ export interface ReadPlan {
   readonly degradedShards: number;
 }
 
-export interface ShardOutlook {
+export interface ShardAvailability {
   readonly local: boolean;
   readonly condition: NodeCondition;
   /** Usual time to an answer; absent: not known. */
@@ -58,7 +58,7 @@ export function planRead(
   blob: BlobRecord,
   range: ByteRange,
   excluded: ReadonlySet<number>,
-  outlook: (index: number) => ShardOutlook,
+  outlook: (index: number) => ShardAvailability,
 ): ReadPlan | undefined {
   const shape = shapeOf(blob);
   const readable = (index: number): boolean => !excluded.has(index) && blob.missing?.includes(index) !== true;
@@ -110,7 +110,7 @@ function planRebuild(
 }
 
 /** The latency that costs nothing, among the nodes of a blob. */
-function freeLatencyMs(outlooks: readonly ShardOutlook[]): number {
+function freeLatencyMs(outlooks: readonly ShardAvailability[]): number {
   let fastestMs = Infinity;
   for (const { local, condition, medianMs } of outlooks) {
     if (!local && condition === 'up' && medianMs !== undefined) fastestMs = Math.min(fastestMs, medianMs);
@@ -120,7 +120,7 @@ function freeLatencyMs(outlooks: readonly ShardOutlook[]): number {
     : Math.max(LATENCY_FREE_MS, LATENCY_FREE_FACTOR * fastestMs);
 }
 
-function sourceCost(range: ByteRange, outlook: ShardOutlook, freeMs: number): number {
+function sourceCost(range: ByteRange, outlook: ShardAvailability, freeMs: number): number {
   const bytes = range.end - range.start;
   const lateMs = Math.max(0, (outlook.medianMs ?? 0) - freeMs);
   const doubt = (outlook.condition === 'up' ? 0 : DOUBT_COST_BYTES) + lateMs * LATENCY_COST_BYTES_PER_MS;

@@ -1,7 +1,7 @@
 // Looks up the source of a copy, evaluates its preconditions and opens it.
 
 import { PredastoreError } from '../../core/errors.ts';
-import { judgeRead } from './conditions.ts';
+import { evaluateReadConditions } from './conditions.ts';
 import { isKeyRefusal, unlockObject } from '../customer-key.ts';
 import { findRecord, type FoundRecord } from './find-record.ts';
 import { READ_TRIES_MAX } from './get-object.ts';
@@ -21,7 +21,7 @@ export async function findSource(
   if ('kind' in found) return { kind: 'source', refusal: found };
   const unlocked = await unlockObject(context.kmsSecrets, found.record, source);
   if (isKeyRefusal(unlocked)) return { kind: 'source', refusal: unlocked };
-  if (judgeRead(source.conditions, found.record) !== 'proceed')
+  if (evaluateReadConditions(source.conditions, found.record) !== 'proceed')
     return { kind: 'source', refusal: { kind: 'precondition-failed' } };
   return found;
 }

@@ -68,7 +68,7 @@ function read(
   address: ObjectAddress,
   version: string | undefined,
 ): Omit<Check, 'expiresMs'> | undefined {
-  const found = objects.glimpse(address, version);
+  const found = objects.peek(address, version);
   return found && { revision: found.revision, digest: digestOf(found.record.blobs) };
 }
 

@@ -19,7 +19,7 @@ const RUN_BYTES_MAX = 2 * 1024 * 1024;
 const RUN_MS_MAX = 250;
 
 /** What sees every byte on its way. */
-export type ByteWitness = Pick<DigestCheck, 'update'>;
+export type ByteObserver = Pick<DigestCheck, 'update'>;
 
 /** Full stripes that follow each other, or the short last one. The code works column by column, so it takes them as one stripe of long cells. */
 export interface StripeRun {
@@ -36,7 +36,7 @@ export interface StripeRun {
 }
 
 interface StripeOptions {
-  readonly digests: ByteWitness;
+  readonly digests: ByteObserver;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** While the sender is slow, only the data of one stripe is held. It is checked with every chunk. */
   readonly sender?: { readonly isSlow: boolean } | undefined;

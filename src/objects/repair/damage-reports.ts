@@ -21,7 +21,7 @@ export interface DamageReporter {
 }
 
 export interface DamageReportParts {
-  readonly metadata: Pick<MetadataStore, 'oweRepair'>;
+  readonly metadata: Pick<MetadataStore, 'enqueueRepair'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -41,7 +41,7 @@ export class DamageReports implements DamageReporter {
     if (nowMs - (this.#reportedMs.get(name) ?? -Infinity) < REPORT_INTERVAL_MS) return;
     if (this.#reportedMs.size >= REPORTS_MAX) this.#reportedMs.clear();
     this.#reportedMs.set(name, nowMs);
-    metadata.oweRepair({ v: 1, blob, damaged: [index] }).catch((error: unknown) => {
+    metadata.enqueueRepair({ v: 1, blob, damaged: [index] }).catch((error: unknown) => {
       const fields = { write: blob.write, index, code: errorCodeOf(error), reason: messageOf(error) };
       logger.warn('failed to queue the repair of a damaged shard; scrubbing will find it', fields);
     });

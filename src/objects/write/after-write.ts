@@ -19,7 +19,7 @@ export function journalMissing(
 ): void {
   for (const blob of blobs) {
     if (blob.missing === undefined) continue;
-    context.metadata.oweRepair({ v: 1, ...addressOf(object), blob }).catch((error: unknown) => {
+    context.metadata.enqueueRepair({ v: 1, ...addressOf(object), blob }).catch((error: unknown) => {
       const fields = { bucket: object.bucket.name, write: blob.write, code: errorCodeOf(error) };
       context.logger.warn('failed to queue the repair of a degraded write; the sweep will find it', fields);
     });

@@ -4,7 +4,7 @@ import { timingSafeEqual } from 'node:crypto';
 import { present } from '../../core/assert.ts';
 import { DigestMismatchError } from '../../core/errors.ts';
 import { createDigest, type Digest } from '../../platform/digests.ts';
-import { Md5Beside } from '../../platform/md5-beside.ts';
+import { OffThreadMd5 } from '../../platform/off-thread-md5.ts';
 import type { DigestAlgorithm, DigestClaim, IncomingBody } from '../../core/body.ts';
 
 export interface VerifiedDigests {
@@ -23,14 +23,14 @@ const RUNS_BESIDE_MAX = 2;
 export class DigestCheck {
   readonly #digests: ReadonlyMap<DigestAlgorithm, Digest>;
   /** The MD5 where it is computed on a thread of its own. */
-  readonly #md5: Md5Beside | undefined;
+  readonly #md5: OffThreadMd5 | undefined;
   readonly #beside: Promise<void>[] = [];
   readonly #announced: readonly DigestAlgorithm[];
   readonly #checksum: DigestAlgorithm | undefined;
 
   private constructor(parts: {
     readonly digests: ReadonlyMap<DigestAlgorithm, Digest>;
-    readonly md5: Md5Beside | undefined;
+    readonly md5: OffThreadMd5 | undefined;
     readonly announced: readonly DigestAlgorithm[];
     readonly checksum: DigestAlgorithm | undefined;
   }) {
@@ -43,7 +43,7 @@ export class DigestCheck {
   /** `checksum` is computed and kept whatever the sender announces. */
   static async start(body: IncomingBody, checksum?: DigestAlgorithm): Promise<DigestCheck> {
     const announced = checksum === undefined ? body.announced : [...body.announced, checksum];
-    const md5 = body.lengthBytes < BESIDE_BYTES_MIN ? undefined : Md5Beside.begin();
+    const md5 = body.lengthBytes < BESIDE_BYTES_MIN ? undefined : OffThreadMd5.begin();
     const digests = new Map<DigestAlgorithm, Digest>();
     for (const algorithm of new Set<DigestAlgorithm>(['md5', ...announced])) {
       if (algorithm !== 'md5' || md5 === undefined) digests.set(algorithm, await createDigest(algorithm));

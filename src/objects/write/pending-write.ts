@@ -17,7 +17,7 @@ export class PendingWrite {
   }
 
   /** The condition for a commit that names the shards. An empty body has none, so it always holds. */
-  readonly isIntact: ViewCondition = () => this.#watch?.isCondemned() !== true;
+  readonly isIntact: ViewCondition = () => this.#watch?.isMarkedOrphan() !== true;
 
   /** Must be called before the first shard is durable. */
   begin(write: WriteId): void {

@@ -9,11 +9,11 @@ import { dropBlobs, journalMissing, missingShardsOf } from './after-write.ts';
 import {
   commitOnce,
   decideCommit,
-  inTurn,
-  judgeCommit,
+  runSerialized,
+  evaluateCommit,
   type CommitBasis,
   type CommitDecision,
-  type CommitEnding,
+  type CommitResult,
 } from '../commit/commit-object.ts';
 import { isKeyRefusal, newKeyRecord, unlock } from '../customer-key.ts';
 import { firstVersion, replicaOf, retained, versioningOf } from '../commit/next-version.ts';
@@ -107,7 +107,7 @@ function withoutDefaultRetention({ properties }: PutRequest, record: ObjectRecor
   return rest;
 }
 
-type Committed = CommitEnding & { readonly kind: 'committed' };
+type Committed = CommitResult & { readonly kind: 'committed' };
 
 interface Uncommitted {
   readonly record: ObjectRecord;
@@ -131,7 +131,7 @@ async function commit(
   const dropUnlessStored = (): void => {
     if (!mayBeStored) dropBlobs(context, record.blobs);
   };
-  const outcome = await inTurn(context, request, () =>
+  const outcome = await runSerialized(context, request, () =>
     retryCommit(context, request.conditions, async () => {
       const decision = await decide(context, request, isFirstTry ? first : undefined).catch(
         (error: unknown) => {
@@ -168,7 +168,7 @@ async function decide(
   const decision =
     versioningOf(context, request.bucket) === undefined
       ? await decideCommit(context, request)
-      : judgeCommit(conditions, await context.metadata.objects.get(addressOf(request)));
+      : evaluateCommit(conditions, await context.metadata.objects.get(addressOf(request)));
   const mayDefer = first !== undefined && decision.kind === 'go' && decision.expected === 'any';
   const asOf = await confirm(mayDefer);
   return decision.kind === 'go' ? { asOf, ...decision } : decision;

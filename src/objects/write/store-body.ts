@@ -4,7 +4,7 @@ import { PredastoreError } from '../../core/errors.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
 import type { PendingWrite } from './pending-write.ts';
 import { writeBlob } from './write-blob.ts';
-import { encodeSealedRecord, sealedBucketOf, type SealedRecord } from './sealed-record.ts';
+import { encodeEmbeddedRecord, embeddedBucketOf, type EmbeddedRecord } from './embedded-record.ts';
 import type { BlobRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
 import type { BlobContext } from '../blob-context.ts';
@@ -50,13 +50,13 @@ export async function storeBody<R extends Described>(
     const { bucket, key } = object;
     const part = upload && { upload: upload.id, of: upload };
     // A record of a part comes with its upload, one of an object without.
-    return encodeSealedRecord({
+    return encodeEmbeddedRecord({
       bucket: bucket.id,
       key,
-      in: sealedBucketOf(bucket),
+      in: embeddedBucketOf(bucket),
       record,
       ...part,
-    } as SealedRecord);
+    } as EmbeddedRecord);
   };
   const write = { bucket: object.bucket.name, key: object.key, body, signal, ...keep };
   const { blob, digests, nearFull } = await writeBlob(context, write, seal);

@@ -20,13 +20,13 @@ import { shardBytes, type BlobShape } from '../layout.ts';
 import { uploadBytes } from '../transfer-memory.ts';
 import { MeteredUpload } from './metered-upload.ts';
 import { place } from './placement.ts';
-import { ShardLane } from './shard-lane.ts';
+import { ShardUploadQueue } from './shard-upload-queue.ts';
 import { readStripes, type StripeRun } from '../read/stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
 import type { BlobContext } from '../blob-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
-import type { ErasureCode } from '../../shards/erasure-code.ts';
+import type { ErasureCode } from '../../shards/erasure/erasure-code.ts';
 
 export interface BlobWrite {
   readonly bucket: string;
@@ -86,7 +86,7 @@ class BlobWriting {
   readonly #writeId: WriteId;
   readonly #code: ErasureCode;
   readonly #nodes: readonly NodeId[];
-  readonly #lanes: readonly ShardLane[];
+  readonly #lanes: readonly ShardUploadQueue[];
   readonly #failures: Error[];
 
   private constructor(parts: {
@@ -94,7 +94,7 @@ class BlobWriting {
     shape: BlobShape;
     writeId: WriteId;
     nodes: readonly NodeId[];
-    lanes: readonly ShardLane[];
+    lanes: readonly ShardUploadQueue[];
     failures: Error[];
   }) {
     this.#context = parts.context;
@@ -121,7 +121,7 @@ class BlobWriting {
     const nodes = [...placement.nodes];
     const spares = [...placement.spares];
     const failures: Error[] = [];
-    const openLane = async (index: number): Promise<ShardLane | undefined> => {
+    const openLane = async (index: number): Promise<ShardUploadQueue | undefined> => {
       const lengthBytes = shardBytes(shape, index);
       if (lengthBytes === 0) return undefined;
       for (let node = nodes[index]; node !== undefined; node = spares.shift()) {
@@ -129,7 +129,7 @@ class BlobWriting {
         try {
           const upload = await context.shards.put(node, { key: { writeId, index }, objectHash, lengthBytes });
           nodes[index] = node;
-          return new ShardLane(index, node, upload);
+          return new ShardUploadQueue(index, node, upload);
         } catch (error) {
           failures.push(error as Error);
         }

@@ -1,6 +1,6 @@
 // The last complete counts, stored in the cluster so that they outlive the leader. docs/formats.md has the format.
 
-import type { KvBucket } from '../../bus/kv-bucket.ts';
+import type { KvBucket } from '../../bus/jetstream/kv-bucket.ts';
 import { mergeCounts, type Counts, type SiteCounts } from './counts.ts';
 
 const KEY = 'replication-status';

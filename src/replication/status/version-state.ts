@@ -5,7 +5,7 @@ import type { BucketRecord, CopyRecord } from '../../contracts/records.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import type { ListedVersion } from '../../metadata/metadata-store.ts';
 import { owedTo, type Owed } from '../../objects/copy-state.ts';
-import { isAbout } from '../../objects/expiry.ts';
+import { ruleMatches } from '../../objects/expiry.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
 import type { ReplicationSites } from '../sites/replication-sites.ts';
 
@@ -115,7 +115,7 @@ function leftOut(
   copy: CopyRecord | undefined,
 ): Verdict | undefined {
   const { deleteMarker, size, tags } = record;
-  if (!isAbout(rule, deleteMarker === true ? { key } : { key, size, ...(tags && { tags }) }))
+  if (!ruleMatches(rule, deleteMarker === true ? { key } : { key, size, ...(tags && { tags }) }))
     return undefined;
   if ((copy?.state ?? unnamedState(record)) === 'COMPLETED') return undefined;
   if (rule.Status !== 'Enabled')

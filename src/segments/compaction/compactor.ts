@@ -12,7 +12,7 @@ import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
 import type { Pressure } from '../free-space.ts';
-import { CompactionPace, type CompactionSettings } from './compaction-pace.ts';
+import { CompactionThrottle, type CompactionSettings } from './compaction-throttle.ts';
 import type { OpenWriters } from '../write/open-writers.ts';
 import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
@@ -49,7 +49,7 @@ const SET_ASIDE_MS = 3_600_000;
 export class Compactor {
   readonly #parts: CompactorParts;
   readonly #stopping = new AbortController();
-  readonly #pace: CompactionPace;
+  readonly #pace: CompactionThrottle;
   /** Segments that could not be emptied, and when they may be tried again. */
   readonly #setAside = new Map<number, number>();
   #pass: Promise<CompactionReport> | undefined;
@@ -59,7 +59,7 @@ export class Compactor {
 
   constructor(parts: CompactorParts) {
     this.#parts = parts;
-    this.#pace = new CompactionPace(parts);
+    this.#pace = new CompactionThrottle(parts);
   }
 
   /** Starts background compaction, if it is configured. */

@@ -33,7 +33,7 @@ export interface ShardMoverParts {
   readonly segments: SegmentSet;
   readonly keys: KeyRing;
   readonly access: ShardAccess;
-  readonly sealsBeside: boolean;
+  readonly encryptsOffThread: boolean;
   readonly nonces: NonceSource;
   readonly committer: Committer;
   readonly logger: Logger;
@@ -47,7 +47,7 @@ export interface MoveCount {
 }
 
 /** Called after every step with what it did; may wait, and throws to end the move. */
-export type Breather = (step: MoveCount) => Promise<void>;
+export type MoveStepCallback = (step: MoveCount) => Promise<void>;
 
 interface Live {
   readonly entry: IndexEntry;
@@ -73,7 +73,7 @@ export class ShardMover {
   }
 
   /** Moves what is alive out of a retired segment; when nothing is left in it, it is removed after its last reader. */
-  async empty(source: Segment, breathe: Breather): Promise<MoveCount> {
+  async empty(source: Segment, breathe: MoveStepCallback): Promise<MoveCount> {
     const { segments, files } = this.#parts;
     const total = { shards: 0, bytes: 0, stuck: 0 };
     source.readers += 1;
@@ -145,7 +145,7 @@ export class ShardMover {
 
   /** `undefined` when the source does not give the shard back as it was committed. */
   async #copy(source: Segment, { entry, row }: Live): Promise<Copy | undefined> {
-    const { segments, committer, nonces, sealsBeside, logger } = this.#parts;
+    const { segments, committer, nonces, encryptsOffThread, logger } = this.#parts;
     const { extent } = entry;
     const reservation = await segments.reserve(extent.lengthBytes, 'moved');
     const writer = new SegmentShardWriter({
@@ -155,7 +155,7 @@ export class ShardMover {
       lengthBytes: extent.lengthBytes,
       reservation,
       nonces,
-      sealsBeside,
+      encryptsOffThread,
       commit: (shard) => committer.commit({ expects: { kind: 'extent', extent }, isSynced: true, ...shard }),
       release: (unused) => {
         if (unused) segments.giveBack(reservation);

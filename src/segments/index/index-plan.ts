@@ -4,7 +4,7 @@
 import { isPredastoreError } from '../../core/errors.ts';
 import { shardKeyText, type ShardKey } from '../../core/shard-key.ts';
 import { storedBytes } from '../format/extent.ts';
-import { NOTHING_ALIVE, type IndexChange, type IndexEntry, type SegmentTotals } from './shard-index.ts';
+import { EMPTY_SEGMENT_TOTALS, type IndexChange, type IndexEntry, type SegmentTotals } from './shard-index.ts';
 
 export interface IndexPlanParts {
   /** A row of the index; throws `shard-corrupt` when it is damaged. */
@@ -84,7 +84,7 @@ export class IndexPlan {
   #count({ extent, rowBytes }: IndexEntry, sign: 1 | -1): void {
     const { segment } = extent;
     const { liveShards, liveBytes } =
-      this.#totals.get(segment) ?? this.#parts.totalsOf(segment) ?? NOTHING_ALIVE;
+      this.#totals.get(segment) ?? this.#parts.totalsOf(segment) ?? EMPTY_SEGMENT_TOTALS;
     this.#totals.set(segment, {
       liveShards: Math.max(0, liveShards + sign),
       liveBytes: Math.max(0, liveBytes + sign * storedBytes(extent, rowBytes)),

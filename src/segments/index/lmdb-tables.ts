@@ -3,7 +3,7 @@
 // No cursor or read transaction outlives a call, because an open one would keep LMDB from reusing old pages.
 
 import { open, type Database, type RangeOptions, type RootDatabase } from 'lmdb';
-import { FREE_PAGES_AT_HAND, lmdbCommit } from '../../platform/lmdb-commit.ts';
+import { FREE_PAGE_CACHE_OPTIONS, lmdbCommit } from '../../platform/lmdb-commit.ts';
 import { settled } from '../../platform/supervise.ts';
 import { diskError } from '../disk-errors.ts';
 import type { IndexTable, IndexTableRow, IndexTables } from './index-tables.ts';
@@ -106,7 +106,7 @@ function openTables(directory: string, readOnly: boolean): IndexTables {
     // that cannot be handled, so a failed commit would crash the process.
     eventTurnBatching: false,
     readOnly,
-    ...FREE_PAGES_AT_HAND,
+    ...FREE_PAGE_CACHE_OPTIONS,
   });
   return new LmdbTables(root);
 }

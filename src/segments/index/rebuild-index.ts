@@ -19,7 +19,7 @@ import type { Files } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import { unwrapWith, type KeyRing } from '../format/data-key.ts';
 import { onDisk } from '../disk-errors.ts';
-import { refuseForeignSegments } from '../foreign-segments.ts';
+import { rejectForeignSegments } from '../foreign-segments.ts';
 import { committedEntries } from './committed-entries.ts';
 import type { OpenIndexTables } from './index-tables.ts';
 import { findLateRows } from './late-rows.ts';
@@ -78,7 +78,7 @@ export async function rebuildIndex(options: RebuildOptions): Promise<RebuildRepo
   if (state === undefined) throw new PredastoreError('store-damaged', `${directory} has no state file`);
   const { storeId, keySlots, sequence } = state.current;
   const { keys } = unwrapWith(masterKeysOf(options), storeId, keySlots);
-  await refuseForeignSegments(files, join(directory, SEGMENTS_DIRECTORY), storeId);
+  await rejectForeignSegments(files, join(directory, SEGMENTS_DIRECTORY), storeId);
   const working = join(directory, WORKING);
   await onDisk('preparing the new index', prepare(files, working));
   const index = ShardIndex.open(working, openIndexTables);

@@ -34,7 +34,7 @@ export interface SegmentTotals {
   readonly liveBytes: number;
 }
 
-export const NOTHING_ALIVE: SegmentTotals = { liveShards: 0, liveBytes: 0 };
+export const EMPTY_SEGMENT_TOTALS: SegmentTotals = { liveShards: 0, liveBytes: 0 };
 
 /** What is alive, as far as the rows say. */
 export interface LiveCount {
@@ -46,7 +46,7 @@ export interface LiveCount {
 
 /** An upper bound: a shard with a corrupt row may be in any segment, so it is counted in each. */
 export function totalsIn({ totals, damagedRows }: LiveCount, segment: number): SegmentTotals {
-  const { liveShards, liveBytes } = totals.get(segment) ?? NOTHING_ALIVE;
+  const { liveShards, liveBytes } = totals.get(segment) ?? EMPTY_SEGMENT_TOTALS;
   return { liveShards: liveShards + damagedRows, liveBytes };
 }
 
@@ -173,7 +173,7 @@ export class ShardIndex {
         continue;
       }
       const { extent, rowBytes } = decodeEntry(key, value);
-      const { liveShards, liveBytes } = totals.get(extent.segment) ?? NOTHING_ALIVE;
+      const { liveShards, liveBytes } = totals.get(extent.segment) ?? EMPTY_SEGMENT_TOTALS;
       totals.set(extent.segment, {
         liveShards: liveShards + 1,
         liveBytes: liveBytes + storedBytes(extent, rowBytes),

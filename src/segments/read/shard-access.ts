@@ -13,7 +13,7 @@ import type { Logger } from '../../platform/log.ts';
 import type { KeyRing } from '../format/data-key.ts';
 import { diskError } from '../disk-errors.ts';
 import type { FileCache } from './file-cache.ts';
-import { ReadPace } from './read-pace.ts';
+import { SyncReadPolicy } from './sync-read-policy.ts';
 import { FragmentRuns } from '../sealing/fragment-runs.ts';
 import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
@@ -28,7 +28,7 @@ export interface ShardAccessParts {
   readonly segments: SegmentSet;
   readonly keys: KeyRing;
   readonly cache: FileCache;
-  readonly sealsBeside: boolean;
+  readonly encryptsOffThread: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: StoreMetrics;
@@ -37,14 +37,14 @@ export interface ShardAccessParts {
 
 export class ShardAccess {
   readonly #parts: ShardAccessParts;
-  readonly #pace: ReadPace;
+  readonly #pace: SyncReadPolicy;
   /** For background reads, which must never block the event loop. */
-  readonly #unhurried: ReadPace;
+  readonly #unhurried: SyncReadPolicy;
 
   constructor(parts: ShardAccessParts) {
     this.#parts = parts;
-    this.#pace = new ReadPace(parts.clock, parts.blockingReadBytesMax);
-    this.#unhurried = new ReadPace(parts.clock, 0);
+    this.#pace = new SyncReadPolicy(parts.clock, parts.blockingReadBytesMax);
+    this.#unhurried = new SyncReadPolicy(parts.clock, 0);
   }
 
   open(key: ShardKey, range?: ByteRange): SegmentShardReader | undefined {
@@ -93,8 +93,8 @@ export class ShardAccess {
     }
   }
 
-  #reader(entry: IndexEntry, range: ByteRange | undefined, pace: ReadPace): SegmentShardReader {
-    const { keys, segments, cache, sealsBeside } = this.#parts;
+  #reader(entry: IndexEntry, range: ByteRange | undefined, pace: SyncReadPolicy): SegmentShardReader {
+    const { keys, segments, cache, encryptsOffThread } = this.#parts;
     const { extent } = entry;
     const segment = segments.get(extent.segment);
     const runs = new FragmentRuns(keys.keyOf(extent), entry, extent);
@@ -109,7 +109,7 @@ export class ShardAccess {
       path: segment.pathOf(extent),
       runs,
       cache,
-      opensBeside: sealsBeside,
+      decryptsOffThread: encryptsOffThread,
       pace,
       onCorrupt: (error) => this.#tell(error, segment),
       release: () => segments.releaseReader(segment),

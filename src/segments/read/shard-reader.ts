@@ -17,7 +17,7 @@ import { settled } from '../../platform/supervise.ts';
 import { diskError } from '../disk-errors.ts';
 import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, runBytes, type Extent } from '../format/extent.ts';
 import type { FileCache } from './file-cache.ts';
-import type { ReadPace } from './read-pace.ts';
+import type { SyncReadPolicy } from './sync-read-policy.ts';
 import { OPEN, type FragmentRuns } from '../sealing/fragment-runs.ts';
 import type { ShardReader, ShardStat } from '../shard-store.ts';
 
@@ -34,8 +34,8 @@ export interface ReaderParts {
   readonly runs: FragmentRuns;
   readonly cache: FileCache;
   /** Large runs are opened on the thread pool. */
-  readonly opensBeside: boolean;
-  readonly pace: ReadPace;
+  readonly decryptsOffThread: boolean;
+  readonly pace: SyncReadPolicy;
   /** Reports corruption to the operator where it is detected; the caller of the reader only repairs it. */
   readonly onCorrupt: (error: PredastoreError) => void;
   /** Called once, when the segment is no longer needed. */
@@ -110,7 +110,7 @@ export class SegmentShardReader implements ShardReader {
 
   /** Pays only where another thread does some of the work. */
   get #readsAhead(): boolean {
-    return this.#windowsAtOnce === 0 || this.#parts.opensBeside;
+    return this.#windowsAtOnce === 0 || this.#parts.decryptsOffThread;
   }
 
   #release(): void {
@@ -129,11 +129,11 @@ export class SegmentShardReader implements ShardReader {
 
   /** A window whose reading failed is left to the collector. */
   async #readWindow(file: OpenFile, first: number, end: number): Promise<ReadWindow> {
-    const { runs, opensBeside, extent } = this.#parts;
+    const { runs, decryptsOffThread, extent } = this.#parts;
     const count = Math.min(READ_FRAGMENTS, end - first);
     const bytes = bodyBuffers.take(runBytes(extent, first, count));
     await this.#fill(bytes, file, extent.offset + first * FRAGMENT_BYTES);
-    if (opensBeside) await runs.runBeside(OPEN, first, count, bytes);
+    if (decryptsOffThread) await runs.runBeside(OPEN, first, count, bytes);
     else runs.run(OPEN, first, count, bytes);
     return { first, count, bytes };
   }

@@ -22,7 +22,7 @@ export type FragmentTask = { readonly kind: 'seal'; readonly nonce: Buffer } | {
 export const OPEN: FragmentTask = { kind: 'open' };
 
 /** Shorter runs are done before a thread of the pool would have begun. */
-const BESIDE_FRAGMENTS_MIN = 9;
+const OFF_THREAD_FRAGMENTS_MIN = 9;
 /** What the core must know of a shard: identity, format, key epoch, shard number, length, and then the base of the nonces. */
 const NONCE_BASE_AT = 16 + 32 + 4 + 2 + 2 + 8 + 8;
 /** The last four bytes of a nonce count the fragments of a run. */
@@ -45,14 +45,14 @@ export class FragmentRuns {
 
   /** Does a task on fragments `first` … `first + count - 1`. Throws `shard-corrupt`. */
   run(task: FragmentTask, first: number, count: number, window: Buffer): void {
-    if (this.#core === null) this.#runTwin(task, first, count, window);
+    if (this.#core === null) this.#runFallback(task, first, count, window);
     else this.#judge(first, this.#core.fragments(...this.#arguments(this.#core, task), first, count, window));
   }
 
   /** The same on a thread of the pool, where that is worth it: nobody touches the window until it has ended. */
   async runBeside(task: FragmentTask, first: number, count: number, window: Buffer): Promise<void> {
     const core = this.#core;
-    if (core === null || count < BESIDE_FRAGMENTS_MIN) this.run(task, first, count, window);
+    if (core === null || count < OFF_THREAD_FRAGMENTS_MIN) this.run(task, first, count, window);
     else {
       const shard = this.#arguments(core, task);
       this.#judge(first, await core.fragmentsBeside(...shard, first, count, window));
@@ -72,7 +72,7 @@ export class FragmentRuns {
     return [FRAGMENT_TASKS.indexOf(task.kind), keyInCore(core, this.#key), this.#shard];
   }
 
-  #runTwin(task: FragmentTask, first: number, count: number, window: Buffer): void {
+  #runFallback(task: FragmentTask, first: number, count: number, window: Buffer): void {
     this.#codec ??= new FragmentCodec(this.#key, this.#identity, this.#extent);
     for (let at = 0; at < count; at += 1) {
       const offset = at * FRAGMENT_BYTES;

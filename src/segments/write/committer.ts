@@ -15,7 +15,7 @@ import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { ShardKey } from '../../core/shard-key.ts';
 import { afterTurn } from '../../platform/clock.ts';
-import type { Company } from '../../platform/company.ts';
+import type { BatchDelay } from '../../platform/batch-delay.ts';
 import type { NonceSource } from '../format/nonces.ts';
 import { diskError } from '../disk-errors.ts';
 import type { Format2Extent, ShardIdentity } from '../format/extent.ts';
@@ -60,7 +60,7 @@ type DeleteTask = Waiting<readonly ShardKey[], number>;
 
 export interface CommitterParts extends PublisherParts {
   readonly nonces: NonceSource;
-  readonly company: Company;
+  readonly company: BatchDelay;
   /** Told about every batch: how many operations shared it. */
   readonly onBatch: (operations: number) => void;
 }

@@ -36,7 +36,7 @@ import type { SegmentSet } from './segment-set.ts';
  * Late rows are written to the index at this age or count. This bounds how much of the sidecars recovery must
  * scan.
  */
-export interface Lateness {
+export interface IndexFlushLimits {
   readonly msMax: number;
   readonly rowsMax: number;
 }
@@ -70,7 +70,7 @@ export interface PublisherParts {
   readonly segments: SegmentSet;
   readonly logger: Logger;
   readonly clock: Clock;
-  readonly lateness: Lateness;
+  readonly lateness: IndexFlushLimits;
 }
 
 export class Publisher {
@@ -97,7 +97,7 @@ export class Publisher {
     return this.#turns.run(async () => {
       if (this.#marks.size + this.#marked.size + this.#parts.index.lateRows === 0) return;
       this.#marks.clear();
-      await this.#catchUpOrTell();
+      await this.#catchUpOrLog();
     });
   }
 
@@ -139,7 +139,7 @@ export class Publisher {
     this.#parts.index.applyLate(change);
     this.#timer ??= this.#parts.clock.after(
       this.#parts.lateness.msMax,
-      () => void this.#turns.run(() => this.#catchUpOrTell()),
+      () => void this.#turns.run(() => this.#catchUpOrLog()),
     );
   }
 
@@ -161,7 +161,7 @@ export class Publisher {
     await this.#write(NO_CHANGE);
   }
 
-  async #catchUpOrTell(): Promise<void> {
+  async #catchUpOrLog(): Promise<void> {
     try {
       await this.#catchUp();
     } catch (error) {

@@ -36,7 +36,7 @@ import {
 import { totalsIn, type LiveCount, type ShardIndex } from '../index/shard-index.ts';
 import { removeIfPresent, storeRewound, type StateFile } from '../format/state-file.ts';
 import { ENTRY_STEP_BYTES } from '../format/sidecar-row.ts';
-import { wholePages } from './window-outlet.ts';
+import { wholePages } from './window-sink.ts';
 
 export interface SegmentSetParts {
   readonly files: Files;

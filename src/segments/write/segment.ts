@@ -6,7 +6,7 @@ import { systemCodeOf, type PredastoreError } from '../../core/errors.ts';
 import type { DirectWrites, Files, OpenFile } from '../../platform/files.ts';
 import type { SegmentKey } from '../format/data-key.ts';
 import { FILE_HEADER_BYTES, extentBytes, type Extent } from '../format/extent.ts';
-import { NOTHING_ALIVE, type IndexEntry, type SegmentTotals } from '../index/shard-index.ts';
+import { EMPTY_SEGMENT_TOTALS, type IndexEntry, type SegmentTotals } from '../index/shard-index.ts';
 
 const NAME_PATTERN = /^([0-9a-f]{16})\.(seg|idx)$/;
 
@@ -58,7 +58,7 @@ export class Segment {
   end: number;
   /** Where the next sidecar entry begins. Stays at the header for a format 1 segment, whose rows do not count as used space. */
   sidecarEnd = FILE_HEADER_BYTES;
-  totals: SegmentTotals = NOTHING_ALIVE;
+  totals: SegmentTotals = EMPTY_SEGMENT_TOTALS;
   /** Present while something may still be written; gone after the last writer of a retired segment. */
   handles: SegmentHandles | undefined;
   /** Readers that were begun and not ended. */

@@ -25,7 +25,7 @@ import {
 import { FragmentRuns } from '../sealing/fragment-runs.ts';
 import type { WatchedWriter } from './open-writers.ts';
 import type { Reservation } from './segment-set.ts';
-import { outletOf, type WindowOutlet } from './window-outlet.ts';
+import { createWindowSink, type WindowSink } from './window-sink.ts';
 
 /** A window that has taken no byte for this long is written early, so that a slow upload holds none. */
 const IDLE_FLUSH_MS = 200;
@@ -42,7 +42,7 @@ export interface WriterParts<Receipt> {
   /** Times the early flush of an idle window. Absent where the bytes do not come from a client. */
   readonly clock?: Pick<Clock, 'after'>;
   /** Large runs are sealed on the thread pool. */
-  readonly sealsBeside: boolean;
+  readonly encryptsOffThread: boolean;
   /** Hands the sealed shard to the committer, with what is still on its way to the disk. */
   readonly commit: (shard: SealedShard) => Promise<Receipt>;
   /** Called once, at the end: `unused` when the extent was never offered to a commit. */
@@ -59,7 +59,7 @@ interface FullWindow {
 export class SegmentShardWriter<Receipt> implements WatchedWriter {
   readonly #parts: WriterParts<Receipt>;
   readonly #extent: Format2Extent;
-  readonly #outlet: WindowOutlet;
+  readonly #outlet: WindowSink;
   readonly #runs: FragmentRuns;
   #received = 0;
   /** A call of the owner is running. */
@@ -89,7 +89,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
       keyEpoch: key.epoch,
       salt: key.salt,
     };
-    this.#outlet = outletOf(segment, this.#extent);
+    this.#outlet = createWindowSink(segment, this.#extent);
     this.#runs = new FragmentRuns(key, identity, this.#extent);
   }
 
@@ -242,10 +242,10 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   }
 
   async #writeWindow({ window, first, count }: FullWindow): Promise<void> {
-    const { nonces, sealsBeside } = this.#parts;
+    const { nonces, encryptsOffThread } = this.#parts;
     try {
       const task = { kind: 'seal', nonce: nonces() } as const;
-      if (sealsBeside) await this.#runs.runBeside(task, first, count, window);
+      if (encryptsOffThread) await this.#runs.runBeside(task, first, count, window);
       else this.#runs.run(task, first, count, window);
       await this.#outlet.write(first, window);
     } catch (error) {

@@ -3,14 +3,14 @@
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/troubleshoot-403-errors.html (access denied
 // message examples).
 
-import { denialOf, resourceOf, type AccessQuestion, type Denial } from '../../auth/authorize.ts';
+import { denialOf, resourceOf, type AccessRequest, type Denial } from '../../auth/authorize.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 
 /**
  * The error for a question that was answered with no; to the owning account it says who may not do what, and
  * why.
  */
-export function accessDenied(question: AccessQuestion, cause?: S3Error): S3Error {
+export function accessDenied(question: AccessRequest, cause?: S3Error): S3Error {
   const { caller, bucket, action } = question;
   const isOwn = bucket === undefined || !('account' in bucket) || bucket.account === caller.accountId;
   const words = isOwn && caller.accountId !== undefined ? reasonOf(denialOf(question), action) : undefined;

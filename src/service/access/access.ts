@@ -8,14 +8,14 @@
 //  3. An `every_account` credential acts as the account that owns the bucket, and as no other.
 //  4. As on AWS, only callers who may list the bucket learn whether a key exists.
 
-import type { CallContext, OperationCall } from '../../bus/operation.ts';
+import type { CallContext, OperationCall } from '../../bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import type { BucketRecord, KmsUse, ObjectRecord } from '../../contracts/records.ts';
 import { isBucketName } from '../../core/bucket-name.ts';
 import {
   authorize,
   denialOf,
-  type AccessQuestion,
+  type AccessRequest,
   type OwnedBucket,
   type StoredObject,
 } from '../../auth/authorize.ts';
@@ -25,7 +25,7 @@ import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../auth/policy/pri
 import { accessDenied } from './access-denied.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { requestValuesOf, type KeyUse } from './request-values.ts';
-import { encryptionOfUpload, keyWrittenUnder } from './written-encryption.ts';
+import { encryptionOfUpload, kmsKeyOfWrite } from './written-encryption.ts';
 import { isAclWaived, requiredActions } from './required-actions.ts';
 
 const ACCOUNT_ID_PATTERN = /^[0-9]{12}$/;
@@ -36,7 +36,7 @@ export interface BucketRequest {
 }
 
 /** The bucket of a request, from the local view. current-view.ts ensures that the view is new enough. */
-export async function enterBucket(
+export async function authorizeBucket(
   parts: ServiceParts,
   call: OperationCall,
   request: BucketRequest,
@@ -46,8 +46,8 @@ export async function enterBucket(
   return admit(parts, call, { request, action, bucket: await parts.buckets.resolve(request.Bucket) });
 }
 
-/** Like `enterBucket`, but with an up-to-date record, for operations on the bucket itself. */
-export async function enterCurrentBucket(
+/** Like `authorizeBucket`, but with an up-to-date record, for operations on the bucket itself. */
+export async function authorizeCurrentBucket(
   parts: ServiceParts,
   call: OperationCall,
   request: BucketRequest,
@@ -57,21 +57,21 @@ export async function enterCurrentBucket(
   return admit(parts, call, { request, action, bucket: await parts.buckets.head(request.Bucket) });
 }
 
-/** Like `enterCurrentBucket`, for policy operations. Other accounts are rejected regardless of the policy. */
-export async function enterOwnBucket(
+/** Like `authorizeCurrentBucket`, for policy operations. Other accounts are rejected regardless of the policy. */
+export async function authorizeOwnBucket(
   parts: ServiceParts,
   call: OperationCall,
   request: BucketRequest,
   action: string,
 ): Promise<BucketRecord> {
-  const bucket = await enterCurrentBucket(parts, call, request, action);
+  const bucket = await authorizeCurrentBucket(parts, call, request, action);
   if (!isOfEveryAccount(parts, call.context) && accountOf(call.context) !== bucket.account) {
     throw new S3Error('MethodNotAllowed');
   }
   return bucket;
 }
 
-/** Resolves the bucket without authorizing anything. The caller then checks each key (`mayOnKey`). */
+/** Resolves the bucket without authorizing anything. The caller then checks each key (`isAllowedOnKey`). */
 export async function findBucket(parts: ServiceParts, request: BucketRequest): Promise<BucketRecord> {
   requireBucketName(request.Bucket);
   const bucket = await parts.buckets.resolve(request.Bucket);
@@ -105,7 +105,7 @@ const ACCOUNT_OF_KEY = /^arn:aws:kms:[^:]*:(\d{12}):key\//;
 const USUAL_KEY = 'alias/aws/s3';
 
 /** What anonymous callers are told where a key of the cluster is needed. */
-export function signatureNeeded(): S3Error {
+export function signatureRequiredError(): S3Error {
   return invalidArgument(
     'Requests specifying Server Side Encryption with AWS KMS managed keys require AWS Signature Version 4.',
     'Authorization',
@@ -113,7 +113,7 @@ export function signatureNeeded(): S3Error {
   );
 }
 
-export interface KeyQuestion {
+export interface KmsAccessRequest {
   readonly action: `kms:${'Decrypt' | 'Encrypt' | 'GenerateDataKey' | 'ReEncryptFrom' | 'ReEncryptTo'}`;
   readonly use: Omit<KmsUse, 'generation'>;
   readonly object: { readonly bucketName: string; readonly key: string };
@@ -123,11 +123,11 @@ export interface KeyQuestion {
 export async function requireKmsKey(
   parts: ServiceParts,
   call: OperationCall,
-  { action, use, object }: KeyQuestion,
+  { action, use, object }: KmsAccessRequest,
 ): Promise<void> {
   const identity = await identityOf(parts, call.context);
   // Version 2 is as good here, where the operator takes it: the AWS CLI 1 and boto3 write such links.
-  if (identity === undefined) throw signatureNeeded();
+  if (identity === undefined) throw signatureRequiredError();
   const owner = ACCOUNT_OF_KEY.exec(use.key)?.[1];
   const isOwn = identity.caller.accountId === owner;
   if (!isOwn && !isOfEveryAccount(parts, call.context)) throw new S3Error('AccessDenied');
@@ -147,8 +147,8 @@ function aliasesOf({ keyService }: ServiceParts, owner = '', key: string): reado
 
 /** The encryption context: the client's pairs plus the object's ARN, or the bucket's with a bucket key. */
 function keyContextOf(
-  { context, bucketKey }: KeyQuestion['use'],
-  { bucketName, key }: KeyQuestion['object'],
+  { context, bucketKey }: KmsAccessRequest['use'],
+  { bucketName, key }: KmsAccessRequest['object'],
 ): ReadonlyMap<string, string> {
   const arn = `arn:aws:s3:::${bucketName}${bucketKey === true ? '' : `/${key}`}`;
   const said = JSON.parse(Buffer.from(context ?? '', 'base64').toString() || '{}') as Record<string, string>;
@@ -177,7 +177,7 @@ export interface KeyRequest {
 }
 
 /** Whether the caller may do something to one key, for operations on many. */
-export async function mayOnKey(
+export async function isAllowedOnKey(
   parts: ServiceParts,
   call: OperationCall,
   bucket: BucketRecord,
@@ -191,8 +191,8 @@ async function refusalOnKey(
   call: OperationCall,
   bucket: BucketRecord,
   { action, ...request }: KeyRequest & { readonly action: string },
-): Promise<AccessQuestion | undefined> {
-  const identity = standingIn(parts, call.context, await identityOf(parts, call.context), bucket);
+): Promise<AccessRequest | undefined> {
+  const identity = effectiveIdentity(parts, call.context, await identityOf(parts, call.context), bucket);
   if (isPlainlyOwn(parts, identity, bucket)) return undefined;
   return refusalOf(parts, call, { identity, bucket, action, request: definedFields({ ...request }) });
 }
@@ -208,7 +208,7 @@ export async function refusedKeys(
   { action, keys }: { readonly action: string; readonly keys: readonly KeyRequest[] },
 ): Promise<readonly boolean[]> {
   const refused: boolean[] = [];
-  for (const key of keys) refused.push(!(await mayOnKey(parts, call, bucket, { ...key, action })));
+  for (const key of keys) refused.push(!(await isAllowedOnKey(parts, call, bucket, { ...key, action })));
   const isOwn = accountOf(call.context) === bucket.account;
   if (!isOwn && refused.every(Boolean)) throw new S3Error('AccessDenied');
   parts.rateLimits?.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
@@ -265,7 +265,7 @@ async function admit(parts: ServiceParts, call: OperationCall, entrance: Entranc
   if (bucket === undefined) throw noSuchBucket(request.Bucket);
   const found = identityOf(parts, call.context);
   const known = found instanceof Promise ? await found : found;
-  const identity = standingIn(parts, call.context, known, bucket);
+  const identity = effectiveIdentity(parts, call.context, known, bucket);
   if (!isPlainlyOwn(parts, identity, bucket)) {
     const fields: Readonly<Record<string, unknown>> = { ...request };
     const refusal = await refusalOf(parts, call, { identity, bucket, action, request: fields });
@@ -306,7 +306,7 @@ export function isOfEveryAccount(
 }
 
 /** The caller's effective identity in a bucket. A credential's policies restrict it in every account. */
-export function standingIn(
+export function effectiveIdentity(
   parts: ServiceParts,
   context: CallContext,
   identity: Identity | undefined,
@@ -338,7 +338,7 @@ async function refusalOf(
   parts: ServiceParts,
   call: OperationCall,
   question: Question,
-): Promise<AccessQuestion | undefined> {
+): Promise<AccessRequest | undefined> {
   const refusal = await firstRefusal(parts, call, question);
   if (refusal === undefined || question.action !== 's3:PutObject') return refusal;
   // Parts carry no encryption headers, so policies are evaluated against those of their upload.
@@ -351,7 +351,7 @@ async function firstRefusal(
   parts: ServiceParts,
   call: OperationCall,
   question: Question,
-): Promise<AccessQuestion | undefined> {
+): Promise<AccessRequest | undefined> {
   const actions = requiredActions(question.action, question.request);
   const creates = question.action === 's3:PutObject';
   for (const action of actions) {
@@ -376,7 +376,7 @@ async function refusalOfObject(
   parts: ServiceParts,
   call: OperationCall,
   question: Question,
-): Promise<AccessQuestion | undefined> {
+): Promise<AccessRequest | undefined> {
   const object = await storedObject(parts, question);
   const asked = questionOf(parts, call, question, object);
   if (authorize(asked) === 'allow') return undefined;
@@ -402,7 +402,7 @@ function questionOf(
   call: OperationCall,
   { identity, bucket, action, request }: Question,
   object: ObjectRecord | 'new' | 'unknown' | undefined,
-): AccessQuestion {
+): AccessRequest {
   const stored = typeof object === 'object' ? object : undefined;
   const key = request['Key'];
   return {
@@ -441,7 +441,7 @@ function valuesOf(
     operation,
     region: parts.region,
     nowMs: parts.nowMs(),
-    writtenUnder: () => keyWrittenUnder(parts, sources),
+    writtenUnder: () => kmsKeyOfWrite(parts, sources),
   });
 }
 

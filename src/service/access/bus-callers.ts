@@ -9,10 +9,10 @@
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { SignatureVerifier } from '../../auth/sigv4.ts';
-import type { CallerCheck, UncheckedCall } from '../../bus/operation-parts.ts';
-import { COVERED_HEADERS, HEADER, NAME, SIGNED_HEADERS, SIGNED_HOST } from '../../bus/envelope.ts';
-import type { CallContext } from '../../bus/operation.ts';
-import type { OriginSigner } from '../../bus/origin-signature.ts';
+import type { CallerCheck, UncheckedCall } from '../../bus/rpc/operation-parts.ts';
+import { COVERED_HEADERS, HEADER, NAME, SIGNED_HEADERS, SIGNED_HOST } from '../../bus/rpc/envelope.ts';
+import type { CallContext } from '../../bus/rpc/operation.ts';
+import type { OriginSigner } from '../../bus/rpc/origin-signature.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 
 /** `header`: callers are who their headers say. `signed`: callers have to prove it. */

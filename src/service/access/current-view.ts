@@ -7,7 +7,7 @@
 //     changed meanwhile, the answer is discarded and the read is repeated.
 //   - A small PutObject passes it between storing and committing the body, or with its commit (../objects/put-object.ts).
 
-import type { OperationCall, OperationHandler, OperationReply } from '../../bus/operation.ts';
+import type { OperationCall, OperationHandler, OperationReply } from '../../bus/rpc/operation.ts';
 import { operations, type OperationName } from '../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { LocalView, ServiceParts } from '../handler.ts';

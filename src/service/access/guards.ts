@@ -2,7 +2,7 @@
 // consent, a missing key is hidden from callers who may not list the bucket, and new records require free
 // metadata capacity.
 
-import type { OperationCall, OperationHandler } from '../../bus/operation.ts';
+import type { OperationCall, OperationHandler } from '../../bus/rpc/operation.ts';
 import { parseCopySource } from '../../contracts/copy-source.ts';
 import { type OperationName, operations } from '../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
@@ -105,7 +105,7 @@ async function isCharged(parts: ServiceParts, { context, parameters }: Operation
 const TELLING: ReadonlySet<string> = new Set(['NoSuchKey', 'NoSuchVersion']);
 
 /** The key whose existence the operation's error could reveal. */
-function toldKey({ parameters }: OperationCall): Hidden | undefined {
+function keyToConceal({ parameters }: OperationCall): Hidden | undefined {
   const { Bucket: bucketName, Key: key, CopySource: source } = parameters;
   if (typeof source === 'string') return parseCopySource(source);
   if (typeof bucketName !== 'string') return undefined;
@@ -124,7 +124,7 @@ function concealKeys(parts: ServiceParts, table: Table): Table {
         return await handler(call);
       } catch (error) {
         if (!isS3Error(error) || !TELLING.has(error.code)) throw error;
-        const hidden = toldKey(call);
+        const hidden = keyToConceal(call);
         throw hidden === undefined ? error : await concealed(parts, call, hidden, error);
       }
     },
@@ -135,10 +135,10 @@ function concealKeys(parts: ServiceParts, table: Table): Table {
 // While the metadata store is full, requests that would add records fail with 507 before their body is sent.
 //
 // Other requests continue. Reads need no capacity. Deletions, ended uploads, and changes of policies and
-// locks are how capacity is freed, so they use a reserve (metadata/space/metadata-room.ts).
+// locks are how capacity is freed, so they use a reserve (metadata/space/metadata-capacity.ts).
 
 /** Checks the capacity of the metadata store. `require` throws if it is full. */
-export interface RecordRoom {
+export interface RecordCapacity {
   require(use: 'object'): void;
 }
 
@@ -152,9 +152,9 @@ const ADDING: ReadonlySet<OperationName> = new Set<OperationName>([
 ]);
 
 /** The same table, where operations that add records ask for room first. */
-export function withRoom<Table extends Readonly<Record<OperationName, OperationHandler>>>(
+export function withCapacityCheck<Table extends Readonly<Record<OperationName, OperationHandler>>>(
   table: Table,
-  room: RecordRoom,
+  room: RecordCapacity,
 ): Table {
   const guarded = Object.entries(table).map(([name, handler]) => [
     name,
@@ -163,7 +163,7 @@ export function withRoom<Table extends Readonly<Record<OperationName, OperationH
   return Object.fromEntries(guarded) as Table;
 }
 
-function guard(handler: OperationHandler, room: RecordRoom): OperationHandler {
+function guard(handler: OperationHandler, room: RecordCapacity): OperationHandler {
   return async (call) => {
     room.require('object');
     return handler(call);

@@ -4,7 +4,7 @@
 // Invariant: the check fails closed. It denies tenant accounts, unknown principals, and policies that do not
 // allow the action.
 
-import type { CallContext } from '../../bus/operation.ts';
+import type { CallContext } from '../../bus/rpc/operation.ts';
 import { evaluate } from '../../auth/policy/document.ts';
 import type { ServiceParts } from '../handler.ts';
 import { identityOf, isOfEveryAccount } from './access.ts';

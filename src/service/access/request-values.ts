@@ -3,13 +3,13 @@
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/amazon-s3-policy-keys.html. A key that is not
 // listed here has no value, and the condition operator determines the result.
 
-import type { CallContext } from '../../bus/operation.ts';
+import type { CallContext } from '../../bus/rpc/operation.ts';
 import { parseCopySource } from '../../contracts/copy-source.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { Identity } from '../../auth/identity.ts';
 import type { RequestValue, RequestValues } from '../../auth/policy/pattern.ts';
-import { writtenTags } from '../tagging/object-tags.ts';
+import { parseTagging } from '../tagging/object-tags.ts';
 
 export interface ValueSources {
   readonly context: CallContext;
@@ -236,7 +236,7 @@ function requestTags(request: ValueSources['request']): ReadonlyMap<string, stri
 
 function tagsOfText(text: string): readonly unknown[] {
   try {
-    return writtenTags(text);
+    return parseTagging(text);
   } catch {
     // The operation refuses it in its own words.
     return [];

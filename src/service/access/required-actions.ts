@@ -6,7 +6,7 @@
 // conditions
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-delete-enforce.html.
 
-import { denialOf, type AccessQuestion } from '../../auth/authorize.ts';
+import { denialOf, type AccessRequest } from '../../auth/authorize.ts';
 
 type Request = Readonly<Record<string, unknown>>;
 
@@ -59,7 +59,7 @@ export function requiredActions(action: string, request: Request): readonly stri
  *
  * Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/example-bucket-policies-condition-keys.html
  */
-export function isAclWaived(refusal: AccessQuestion, request: Request, bucketOwner: string): boolean {
+export function isAclWaived(refusal: AccessRequest, request: Request, bucketOwner: string): boolean {
   if (refusal.action !== 's3:PutObjectAcl' || denialOf(refusal).endsWith('-deny')) return false;
   const toOwner = new Map([
     ['ACL', ['bucket-owner-full-control']],

@@ -3,7 +3,7 @@
 import type { BucketRecord } from '../../contracts/records.ts';
 import { MULTIPART_PARTS_MAX } from '../../core/limits.ts';
 import type { Identity } from '../../auth/identity.ts';
-import { askedKey, type KeyWishes } from '../encryption/asked-key.ts';
+import { requestedKmsKey, type RequestedEncryption } from '../encryption/requested-key.ts';
 import type { ServiceParts } from '../handler.ts';
 
 interface Write {
@@ -13,11 +13,11 @@ interface Write {
 }
 
 /** ARN of the key of the cluster that will encrypt, whoever names it: the request or its bucket. */
-export function keyWrittenUnder(
+export function kmsKeyOfWrite(
   { keyService }: Pick<ServiceParts, 'keyService'>,
   { identity, bucket, request }: Write,
 ): string | undefined {
-  const asked = bucket && askedKey(bucket, request);
+  const asked = bucket && requestedKmsKey(bucket, request);
   if (bucket === undefined || asked === undefined) return undefined;
   return keyService?.describe(identity?.caller.accountId ?? bucket.account, asked.name).arn;
 }
@@ -26,7 +26,7 @@ export function keyWrittenUnder(
 export async function encryptionOfUpload(
   { multipart }: Pick<ServiceParts, 'multipart'>,
   { bucket, request }: Write & { readonly bucket: BucketRecord },
-): Promise<KeyWishes | undefined> {
+): Promise<RequestedEncryption | undefined> {
   const { Key: key, UploadId: uploadId } = request;
   if (typeof key !== 'string' || typeof uploadId !== 'string') return undefined;
   const found = await multipart.listParts({ bucket, key, uploadId }, MULTIPART_PARTS_MAX, 1);

@@ -6,7 +6,7 @@
 //  2. If object ownership disables ACLs, a new object may carry only an ACL that would change nothing. Any
 //     other ACL is rejected.
 
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AclGrant, AclPermission, AclRecord } from '../../contracts/acl-record.ts';
 import type { BucketRecord } from '../../contracts/records.ts';

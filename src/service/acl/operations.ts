@@ -1,6 +1,6 @@
 // Handles the operations that read and set the ACLs of buckets and objects.
 
-import { enterBucket } from '../access/access.ts';
+import { authorizeBucket } from '../access/access.ts';
 import { onBucket, storeSetting } from '../bucket-settings.ts';
 import { untyped, type ServiceParts } from '../handler.ts';
 import { requireKey } from '../objects/object-headers.ts';
@@ -22,7 +22,7 @@ export const aclOperations = (parts: ServiceParts) => ({
   GetObjectAcl: untyped<'GetObjectAcl'>(async (request, call) => {
     requireKey(request.Key);
     const version = versionOf(request.VersionId);
-    const bucket = await enterBucket(parts, call, request, 's3:GetObjectAcl');
+    const bucket = await authorizeBucket(parts, call, request, 's3:GetObjectAcl');
     const outcome = await parts.objects.head({ bucket, key: request.Key, ...version, conditions: {} });
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
     const { record } = outcome;
@@ -31,7 +31,7 @@ export const aclOperations = (parts: ServiceParts) => ({
   }),
   PutObjectAcl: untyped<'PutObjectAcl'>(async (request, call) => {
     requireKey(request.Key);
-    const bucket = await enterBucket(parts, call, request, 's3:PutObjectAcl');
+    const bucket = await authorizeBucket(parts, call, request, 's3:PutObjectAcl');
     const object = { bucket, key: request.Key, ...versionOf(request.VersionId) };
     const found = await parts.objects.head({ ...object, conditions: {} });
     if (found.kind !== 'found') throw readErrorOf(found, request);

@@ -5,8 +5,8 @@ import { S3Error } from '../../contracts/s3-errors.ts';
 import { BUCKETS_PER_PAGE_MAX } from '../../core/limits.ts';
 import {
   accountAskedFor,
-  enterBucket,
-  enterCurrentBucket,
+  authorizeBucket,
+  authorizeCurrentBucket,
   noSuchBucket,
   requireAccount,
 } from '../access/access.ts';
@@ -24,7 +24,7 @@ export const bucketOperations = (parts: ServiceParts) => ({
   DeleteBucket: untyped(deleteBucket(parts)),
   HeadBucket: onBucket(parts, 'HeadBucket', ({ region }) => ({ BucketRegion: region })),
   GetBucketLocation: untyped<'GetBucketLocation'>(async (request, call) => {
-    const { region } = await enterBucket(parts, call, request, 's3:GetBucketLocation');
+    const { region } = await authorizeBucket(parts, call, request, 's3:GetBucketLocation');
     return { result: region === UNNAMED_REGION ? {} : { LocationConstraint: region } };
   }),
   ListBuckets: untyped(listBuckets(parts)),
@@ -37,7 +37,7 @@ const VERSIONS_LEFT =
 
 export function deleteBucket(parts: ServiceParts): TypedHandler<'DeleteBucket'> {
   return async (request, call) => {
-    const { name, versioning } = await enterCurrentBucket(parts, call, request, 's3:DeleteBucket');
+    const { name, versioning } = await authorizeCurrentBucket(parts, call, request, 's3:DeleteBucket');
     const outcome = await parts.buckets.remove(name);
     switch (outcome.kind) {
       case 'removed':

@@ -7,7 +7,7 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import type { BucketRecord, KmsUse } from '../../contracts/records.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
-import { KMS, type KeyWishes } from './asked-key.ts';
+import { KMS, type RequestedEncryption } from './requested-key.ts';
 import { requireCustomerKeysAllowed } from './rules.ts';
 import { definedFields } from '../handler.ts';
 
@@ -23,7 +23,7 @@ export interface SourceKeyFields {
   readonly CopySourceSSECustomerKeyMD5?: string;
 }
 
-export interface EncryptionFields extends KeyFields, KeyWishes {
+export interface EncryptionFields extends KeyFields, RequestedEncryption {
   readonly SSEKMSEncryptionContext?: string;
 }
 

@@ -1,15 +1,15 @@
 // Implements the S3 side of SSE-KMS: it selects the KMS key of a new object and checks the caller's
 // permission to encrypt or decrypt with a key.
 
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { BucketRecord, KmsUse } from '../../contracts/records.ts';
 import { invalidArgument, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
-import { isOfEveryAccount, requireKmsKey, signatureNeeded, type KeyQuestion } from '../access/access.ts';
+import { isOfEveryAccount, requireKmsKey, signatureRequiredError, type KmsAccessRequest } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
-import { askedKey } from './asked-key.ts';
+import { requestedKmsKey } from './requested-key.ts';
 import { writeKeyOf, type EncryptionFields } from './customer-key.ts';
-import { withoutKms } from './rules.ts';
+import { kmsNotImplemented } from './rules.ts';
 
 /** The key of a new object: of the client, of the cluster, or none beside those of the store. */
 export interface WriteEncryption {
@@ -24,11 +24,11 @@ export async function writeEncryptionOf(
   fields: EncryptionFields & { readonly Key: string },
 ): Promise<WriteEncryption> {
   const own = writeKeyOf(bucket, fields);
-  const asked = own.customerKey === undefined ? askedKey(bucket, fields) : undefined;
+  const asked = own.customerKey === undefined ? requestedKmsKey(bucket, fields) : undefined;
   if (asked === undefined) return own;
-  if (parts.keyService === undefined) throw withoutKms();
+  if (parts.keyService === undefined) throw kmsNotImplemented();
   const { accountId } = call.context;
-  if (accountId === undefined) throw signatureNeeded();
+  if (accountId === undefined) throw signatureRequiredError();
   const context = encryptionContext(fields.SSEKMSEncryptionContext);
   const account = isOfEveryAccount(parts, call.context) ? bucket.account : accountId;
   requireReadableByOwner(bucket, account);
@@ -46,7 +46,7 @@ export async function writeEncryptionOf(
  * without a key policy, nor under its own, which would lock the owner out of a bucket that asks for SSE-KMS.
  */
 function requireReadableByOwner(bucket: BucketRecord, account: string): void {
-  if (account === bucket.account || askedKey(bucket, {}) === undefined) return;
+  if (account === bucket.account || requestedKmsKey(bucket, {}) === undefined) return;
   throw new S3Error(
     'AccessDenied',
     'This bucket encrypts with a KMS key of its owner, which other accounts cannot use. Write with credentials of the owner, or ask for AES256.',
@@ -57,7 +57,7 @@ function requireReadableByOwner(bucket: BucketRecord, account: string): void {
 export function kmsPermit(
   parts: ServiceParts,
   call: OperationCall,
-  object: KeyQuestion['object'],
+  object: KmsAccessRequest['object'],
 ): { readonly permitKms: (use: KmsUse) => Promise<void> } {
   return { permitKms: (use) => requireKmsKey(parts, call, { action: 'kms:Decrypt', use, object }) };
 }
@@ -67,7 +67,7 @@ export async function mayDecrypt(
   parts: ServiceParts,
   call: OperationCall,
   { kms }: { readonly kms?: KmsUse },
-  object: KeyQuestion['object'],
+  object: KmsAccessRequest['object'],
 ): Promise<boolean> {
   if (kms === undefined) return true;
   try {

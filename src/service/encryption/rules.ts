@@ -96,7 +96,7 @@ export function requireCustomerKeysAllowed({ settings }: BucketRecord): void {
 }
 
 /** The refusal where there is no key service. */
-export function withoutKms(): S3Error {
+export function kmsNotImplemented(): S3Error {
   return new S3Error(
     'NotImplemented',
     'Server side encryption with AWS KMS keys is not implemented; every object is encrypted with AES256.',

@@ -2,21 +2,21 @@
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_UpdateObjectEncryption.html, for permissions and refusals.
 
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, KmsUse } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { ReencryptOutcome } from '../../objects/multipart/multipart-store.ts';
-import { enterBucket, requireKmsKey, type KeyQuestion } from '../access/access.ts';
+import { authorizeBucket, requireKmsKey, type KmsAccessRequest } from '../access/access.ts';
 import type { ServiceParts, TypedHandler } from '../handler.ts';
 import { requireKey } from '../objects/object-headers.ts';
 import { writeWarnings } from '../objects/put-object.ts';
 import { absenceErrorOf } from '../reading/object-reading.ts';
 import { versionOf } from '../versioning/version-id.ts';
-import { withoutKms } from './rules.ts';
+import { kmsNotImplemented } from './rules.ts';
 
 type Request = Readonly<RequestOf<'UpdateObjectEncryption'>>;
-type KeyAction = KeyQuestion['action'];
+type KeyAction = KmsAccessRequest['action'];
 
 const KEY_ARN = /^arn:aws[-a-z0-9]*:kms:[-a-z0-9]*:([0-9]{12}):key\/.+$/;
 /** What AWS asks of the key that there is, and of the one that takes its place. */
@@ -28,10 +28,10 @@ export function updateObjectEncryption(parts: ServiceParts): TypedHandler<'Updat
     const { Key: key } = request;
     requireKey(key);
     const version = versionOf(request.VersionId);
-    const bucket = await enterBucket(parts, call, request, 's3:UpdateObjectEncryption');
-    const { arn, bucketKey } = askedKey(request, call, bucket);
-    if (parts.keyService === undefined) throw withoutKms();
-    const permit = async (actions: readonly KeyAction[], use: KeyQuestion['use']): Promise<void> => {
+    const bucket = await authorizeBucket(parts, call, request, 's3:UpdateObjectEncryption');
+    const { arn, bucketKey } = requestedKmsKey(request, call, bucket);
+    if (parts.keyService === undefined) throw kmsNotImplemented();
+    const permit = async (actions: readonly KeyAction[], use: KmsAccessRequest['use']): Promise<void> => {
       const object = { bucketName: bucket.name, key };
       for (const action of actions) await requireKmsKey(parts, call, { action, use, object });
     };
@@ -56,7 +56,7 @@ export function updateObjectEncryption(parts: ServiceParts): TypedHandler<'Updat
   };
 }
 
-function askedKey(
+function requestedKmsKey(
   { ObjectEncryption: { SSEKMS: asked } }: Request,
   { context }: OperationCall,
   bucket: BucketRecord,

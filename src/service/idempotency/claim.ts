@@ -9,8 +9,8 @@ import { IDEMPOTENCY_RENEW_MS } from '../../core/limits.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
-import { encodeClaim, encodeDone, type Answer, type ClaimRecord } from './answer-record.ts';
-import type { KvBucket } from '../../bus/kv-bucket.ts';
+import { encodeClaim, encodeDone, type Answer, type ClaimRecord } from './idempotency-record.ts';
+import type { KvBucket } from '../../bus/jetstream/kv-bucket.ts';
 
 export interface ClaimParts {
   readonly stream: Pick<KvBucket, 'read' | 'write'>;

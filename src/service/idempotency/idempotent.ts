@@ -6,19 +6,19 @@
 // it releases its key.
 
 import { createHash } from 'node:crypto';
-import type { CallContext, OperationCall, OperationHandler, OperationReply } from '../../bus/operation.ts';
+import type { CallContext, OperationCall, OperationHandler, OperationReply } from '../../bus/rpc/operation.ts';
 import { operations, type OperationName } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../../core/limits.ts';
-import type { AnswerBook } from './answer-book.ts';
-import type { DoneRecord } from './answer-record.ts';
+import type { IdempotencyStore } from './idempotency-store.ts';
+import type { DoneRecord } from './idempotency-record.ts';
 import type { Claim } from './claim.ts';
 import { hashedBody, sha256Of } from './hashed-body.ts';
 
 /** The same table, where every operation that changes something remembers its answers in `book`. */
 export function withIdempotency<Table extends Readonly<Record<OperationName, OperationHandler>>>(
   table: Table,
-  book: AnswerBook,
+  book: IdempotencyStore,
 ): Table {
   const wrapped = Object.entries(table).map(([name, handler]) => {
     const { readOnly } = operations[name as OperationName];
@@ -27,12 +27,12 @@ export function withIdempotency<Table extends Readonly<Record<OperationName, Ope
   return Object.fromEntries(wrapped) as Table;
 }
 
-function idempotent(handler: OperationHandler, book: AnswerBook): OperationHandler {
+function idempotent(handler: OperationHandler, book: IdempotencyStore): OperationHandler {
   return async (call) => {
     const { idempotencyKey } = call.context;
     if (idempotencyKey === undefined) return handler(call);
     requireUsable(call.context, idempotencyKey);
-    const standing = await book.enter(scopeOf(call, idempotencyKey), printOf(call));
+    const standing = await book.enter(scopeOf(call, idempotencyKey), fingerprintOfCall(call));
     return standing.kind === 'done' ? replay(standing.record, call) : perform(handler, call, standing.claim);
   };
 }
@@ -100,7 +100,7 @@ function scopeOf({ operation, context }: OperationCall, key: string): string {
 }
 
 /** Parameters in canonical order, and the length of the body. */
-function printOf({ parameters, body }: OperationCall): string {
+function fingerprintOfCall({ parameters, body }: OperationCall): string {
   const text = JSON.stringify([canonical(parameters), body?.lengthBytes ?? 0]);
   return createHash('sha256').update(text).digest('base64');
 }

@@ -10,7 +10,7 @@ import {
   type VersionPage,
   type VersionQuery,
 } from '../../objects/object-store.ts';
-import { enterBucket, noSuchBucket } from '../access/access.ts';
+import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { describeOwner, type AccountFields } from '../account-fields.ts';
 import { listedChecksumsOf } from '../objects/checksums.ts';
 import type { ServiceParts, TypedHandler } from '../handler.ts';
@@ -32,7 +32,7 @@ export function listObjectVersions(parts: ServiceParts): TypedHandler<'ListObjec
     const range = rangeOf(request);
     // Pages of versions are never unlimited: clean-up tools delete a page in one request of at most 1000.
     const size = pageSize(parts, call, request.MaxKeys ?? LIST_KEYS_MAX);
-    const bucket = await enterBucket(parts, call, request, 's3:ListBucketVersions');
+    const bucket = await authorizeBucket(parts, call, request, 's3:ListBucketVersions');
     const query = { bucket, ...range, limit: size.keys };
     let page: VersionPage = { entries: [], truncated: false };
     if (size.keys > 0) {

@@ -4,13 +4,13 @@
 // short pages. Callers with unlimited listing are the exception. They never request a second page, so a page
 // cut short for its size would mislead them: theirs is returned whole or the request fails.
 
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { invalidArgument } from '../../contracts/s3-errors.ts';
 import { LIST_KEYS_MAX, LIST_KEYS_UNLIMITED_MAX, LIST_PAGE_BYTES_MAX } from '../../core/limits.ts';
 import type { ListEntry, ListPage } from '../../objects/object-store.ts';
-import { enterBucket, noSuchBucket } from '../access/access.ts';
+import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { type AccountFields, describeOwner } from '../account-fields.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { listedChecksumsOf } from '../objects/checksums.ts';
@@ -53,7 +53,7 @@ export async function listPage(
   view: { readonly after: string; readonly withOwner: boolean },
 ): Promise<Listing> {
   const size = pageSize(parts, call, request.MaxKeys);
-  const bucket = await enterBucket(parts, call, request, 's3:ListBucket');
+  const bucket = await authorizeBucket(parts, call, request, 's3:ListBucket');
   const { Prefix: prefix = '', Delimiter: delimiter = '' } = request;
   let page: ListPage = { entries: [], truncated: false };
   if (size.keys > 0) {

@@ -2,7 +2,7 @@
 // versioning and default retention apply to them as to any other object.
 
 import { createHash } from 'node:crypto';
-import type { OperationHandler } from '../../bus/operation.ts';
+import type { OperationHandler } from '../../bus/rpc/operation.ts';
 import type { LogBatch, LogDelivery } from '../../contracts/access-log.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { bodyOf } from '../../core/body.ts';

@@ -1,14 +1,14 @@
 // Reads and changes where accesses to a bucket are logged. access-log/ collects the lines; delivery.ts stores them.
 
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { LoggingSettings } from '../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { OBJECT_KEY_BYTES_MAX } from '../../core/limits.ts';
-import { enterCurrentBucket, mayOnKey, requireKmsKey } from '../access/access.ts';
+import { authorizeCurrentBucket, isAllowedOnKey, requireKmsKey } from '../access/access.ts';
 import { onBucket, storeSetting } from '../bucket-settings.ts';
-import { askedKey } from '../encryption/asked-key.ts';
+import { requestedKmsKey } from '../encryption/requested-key.ts';
 import { untyped, type ServiceParts } from '../handler.ts';
 import { logKeyOf } from './delivery.ts';
 
@@ -22,7 +22,7 @@ export const loggingOperations = (parts: ServiceParts) => ({
     settings?.logging === undefined ? {} : { LoggingEnabled: settings.logging },
   ),
   PutBucketLogging: untyped<'PutBucketLogging'>(async (request, call) => {
-    const bucket = await enterCurrentBucket(parts, call, request, 's3:PutBucketLogging');
+    const bucket = await authorizeCurrentBucket(parts, call, request, 's3:PutBucketLogging');
     const { LoggingEnabled: wanted } = request.BucketLoggingStatus;
     const logging = wanted && settingsOf(wanted);
     if (logging !== undefined) await requireWritableTarget(parts, call, bucket, logging);
@@ -51,11 +51,11 @@ async function requireWritableTarget(
   const key = logKeyOf({ source, logging, createdMs: parts.nowMs(), unique: SAMPLE_UNIQUE });
   if (Buffer.byteLength(key) > OBJECT_KEY_BYTES_MAX)
     throw invalid(`The keys of logs would exceed ${OBJECT_KEY_BYTES_MAX} bytes. Shorten TargetPrefix.`);
-  if (!(await mayOnKey(parts, call, target, { action: 's3:PutObject', Key: key }))) {
+  if (!(await isAllowedOnKey(parts, call, target, { action: 's3:PutObject', Key: key }))) {
     const resource = `arn:aws:s3:::${TargetBucket}/${TargetPrefix}*`;
     throw new S3Error('AccessDenied', `To enable logging you need s3:PutObject on ${resource}.`);
   }
-  const asked = askedKey(target, {});
+  const asked = requestedKmsKey(target, {});
   if (asked === undefined || parts.keyService === undefined) return;
   const { algorithm, bucketKey, name } = asked;
   const { arn } = parts.keyService.describe(target.account, name);

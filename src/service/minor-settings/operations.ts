@@ -1,7 +1,7 @@
 // Handles Requester Pays and the unsupported bucket settings. The latter return AWS's default and reject any
 // other value.
 
-import type { OperationHandler } from '../../bus/operation.ts';
+import type { OperationHandler } from '../../bus/rpc/operation.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
 import type { ServiceParts } from '../handler.ts';

@@ -6,7 +6,7 @@ import type { ObjectProperties } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { CreateUploadRequest } from '../../objects/multipart/multipart-store.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
-import { enterBucket, noSuchBucket } from '../access/access.ts';
+import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { digestOf, type ChecksumAlgorithm, type ChecksumType } from '../objects/checksums.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
@@ -32,7 +32,7 @@ export function createMultipartUpload(parts: ServiceParts): TypedHandler<'Create
     const requested = requestedProperties(request);
     const lock = requestedLock(request, earliestRetentionMs(parts, request.ReplicaModified));
     const checksum = checksumOf(request);
-    const bucket = await enterBucket(parts, call, request, 's3:PutObject');
+    const bucket = await authorizeBucket(parts, call, request, 's3:PutObject');
     await changeOfReplica(parts, call, request);
     const key = await writeEncryptionOf(parts, call, bucket, request);
     await requireLockable(parts, call, bucket, lock);

@@ -5,7 +5,7 @@ import type { BucketRecord, UploadRecord } from '../../contracts/records.ts';
 import { invalidArgument } from '../../contracts/s3-errors.ts';
 import { LIST_UPLOADS_MAX } from '../../core/limits.ts';
 import type { UploadEntry, UploadPage } from '../../objects/multipart/multipart-store.ts';
-import { enterBucket, noSuchBucket } from '../access/access.ts';
+import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { type AccountFields, describeAccount, describeOwner } from '../account-fields.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { abortFieldsOf } from '../lifecycle/expiration.ts';
@@ -59,7 +59,7 @@ export function listMultipartUploads(parts: ServiceParts): TypedHandler<'ListMul
     const { Prefix: prefix = '', Delimiter: delimiter = '', KeyMarker: keyMarker = '' } = request;
     const { UploadIdMarker: asked = '' } = request;
     const limit = pageLimit(request.MaxUploads, LIST_UPLOADS_MAX, 'max-uploads');
-    const bucket = await enterBucket(parts, call, request, 's3:ListBucketMultipartUploads');
+    const bucket = await authorizeBucket(parts, call, request, 's3:ListBucketMultipartUploads');
     let page: UploadPage = { entries: [], truncated: false };
     const uploadIdMarker = keyMarker === '' ? '' : asked;
     if (uploadIdMarker !== '' && !isUploadId(uploadIdMarker))

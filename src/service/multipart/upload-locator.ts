@@ -1,11 +1,11 @@
 // Authorizes a request on a multipart upload and identifies the upload. It also validates part numbers and
 // pagination parameters.
 
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX } from '../../core/limits.ts';
 import type { UploadLocator } from '../../objects/multipart/multipart-store.ts';
-import { enterBucket } from '../access/access.ts';
+import { authorizeBucket } from '../access/access.ts';
 import { kmsPermit } from '../encryption/kms.ts';
 import type { ServiceParts } from '../handler.ts';
 import { requireKey } from '../objects/object-headers.ts';
@@ -31,7 +31,7 @@ export async function locateUpload(
   action: string,
 ): Promise<UploadLocator> {
   requireKey(request.Key);
-  const bucket = await enterBucket(parts, call, request, action);
+  const bucket = await authorizeBucket(parts, call, request, action);
   if (!isUploadId(request.UploadId)) throw noSuchUpload(request.UploadId);
   return { bucket, key: request.Key, uploadId: request.UploadId };
 }

@@ -4,13 +4,13 @@ import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import { invalidArgument } from '../../contracts/s3-errors.ts';
 import type { ByteRange } from '../../core/body.ts';
 import { PART_BYTES_MAX } from '../../core/limits.ts';
-import { enterBucket } from '../access/access.ts';
+import { authorizeBucket } from '../access/access.ts';
 import { encryptionOf, partKeyErrorOf, partKeyOf } from '../encryption/customer-key.ts';
 import type { ServiceParts, TypedHandler } from '../handler.ts';
 import { locateUpload, noSuchUpload, requirePartNumber, uploadPermit } from './upload-locator.ts';
 import { digestMissing } from '../object-lock/object-lock.ts';
 import { carriesDigest, checksumDiffersError, checksumFieldsOf, sentDigest } from '../objects/checksums.ts';
-import { enterSource, sourceErrorOf, sourceVersionOf } from '../objects/copy-source.ts';
+import { authorizeCopySource, sourceErrorOf, sourceVersionOf } from '../objects/copy-source.ts';
 import { entityTooLarge, requestBody, writeWarnings } from '../objects/put-object.ts';
 import { quoted } from '../reading/object-reading.ts';
 
@@ -49,8 +49,8 @@ export function uploadPartCopy(parts: ServiceParts): TypedHandler<'UploadPartCop
     const range = rangeOf(request.CopySourceRange);
     // Both permissions count before anything is said of the upload, that of writing before anything is said
     // of the source.
-    await enterBucket(parts, call, request, 's3:PutObject');
-    const entered = await enterSource(parts, call, request);
+    await authorizeBucket(parts, call, request, 's3:PutObject');
+    const entered = await authorizeCopySource(parts, call, request);
     const upload = await locateUpload(parts, call, request, 's3:PutObject');
     const key = partKeyOf(upload.bucket, request);
     const source = range === undefined ? entered : { ...entered, range };

@@ -3,7 +3,7 @@
 // The codes travel in a reply header, over HTTP and NATS alike. The JSON of a reply stays as it is, because its
 // published schema allows no further members.
 
-import type { OperationCall, OperationHandler } from '../../bus/operation.ts';
+import type { OperationCall, OperationHandler } from '../../bus/rpc/operation.ts';
 import { operationNames, operations, type OperationName } from '../../contracts/operations.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';

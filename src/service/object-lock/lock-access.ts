@@ -1,12 +1,12 @@
 // Authorizes Object Lock requests, and checks that the bucket has Object Lock enabled.
 
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
-import { enterBucket, mayOnKey, type KeyRequest } from '../access/access.ts';
+import { authorizeBucket, isAllowedOnKey, type KeyRequest } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { requireKey } from '../objects/object-headers.ts';
-import { isLock, type Lock, type LockSight } from './object-lock.ts';
+import { isLock, type Lock, type LockVisibility } from './object-lock.ts';
 import { readErrorOf } from '../reading/object-reading.ts';
 import { versionOf } from '../versioning/version-id.ts';
 
@@ -21,20 +21,20 @@ interface LockRequest {
  * The bucket of a request that locks a version, once it is clear that the caller may and that there are
  * locks.
  */
-export async function enterLockingBucket(
+export async function authorizeLockedBucket(
   parts: ServiceParts,
   call: OperationCall,
   request: LockRequest,
   action: string,
 ): Promise<BucketRecord> {
   requireKey(request.Key);
-  const bucket = await enterBucket(parts, call, request, action);
+  const bucket = await authorizeBucket(parts, call, request, action);
   await requireLocks(parts, bucket, 'Bucket is missing Object Lock Configuration');
   return bucket;
 }
 
 /** The lock of the version that a request asks for, once it is clear that the caller may. */
-export async function askedLock(
+export async function readVersionLock(
   parts: ServiceParts,
   call: OperationCall,
   request: LockRequest,
@@ -43,7 +43,7 @@ export async function askedLock(
   const { Key: key, VersionId } = request;
   requireKey(key);
   const version = versionOf(VersionId);
-  const bucket = await enterBucket(parts, call, request, action);
+  const bucket = await authorizeBucket(parts, call, request, action);
   const found = await parts.objects.head({ bucket, key, ...version, conditions: {}, recordOnly: true });
   if (found.kind !== 'found') throw readErrorOf(found, request);
   await requireLocks(parts, bucket, 'Bucket is missing Object Lock Configuration');
@@ -85,20 +85,20 @@ export async function bypassesGovernance(
 ): Promise<boolean> {
   const { BypassGovernanceRetention: asks = false, Key, VersionId } = request;
   if (!asks) return false;
-  return mayOnKey(parts, call, bucket, { action: 's3:BypassGovernanceRetention', Key, VersionId });
+  return isAllowedOnKey(parts, call, bucket, { action: 's3:BypassGovernanceRetention', Key, VersionId });
 }
 
-const BLIND: LockSight = { retention: false, legalHold: false };
+const BLIND: LockVisibility = { retention: false, legalHold: false };
 
 /** The lock fields that a reader may see: those that it is allowed to request separately. */
-export function lockSightOf(
+export function lockVisibilityOf(
   parts: ServiceParts,
   call: OperationCall,
   bucket: BucketRecord,
   { Key, VersionId }: KeyRequest,
-): LockSight | Promise<LockSight> {
+): LockVisibility | Promise<LockVisibility> {
   if (bucket.settings?.objectLock === undefined) return BLIND;
-  const may = (action: string): Promise<boolean> => mayOnKey(parts, call, bucket, { action, Key, VersionId });
+  const may = (action: string): Promise<boolean> => isAllowedOnKey(parts, call, bucket, { action, Key, VersionId });
   return Promise.all([may('s3:GetObjectRetention'), may('s3:GetObjectLegalHold')]).then(
     ([retention, legalHold]) => ({ retention, legalHold }),
   );

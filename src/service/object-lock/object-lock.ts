@@ -113,10 +113,10 @@ interface LockReply {
 }
 
 /** What of a version's lock a reader may see. */
-export type LockSight = Readonly<Record<'retention' | 'legalHold', boolean>>;
+export type LockVisibility = Readonly<Record<'retention' | 'legalHold', boolean>>;
 
 /** What a read tells of the lock of a version. */
-export function lockFieldsOf({ retention, legalHold }: Lock, sight: LockSight): LockReply {
+export function lockFieldsOf({ retention, legalHold }: Lock, sight: LockVisibility): LockReply {
   const reply: LockReply = {};
   if (retention !== undefined && sight.retention) {
     reply.ObjectLockMode = retention.mode;

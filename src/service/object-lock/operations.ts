@@ -7,7 +7,7 @@ import { RETENTION_DAYS_MAX, RETENTION_YEARS_MAX } from '../../core/limits.ts';
 import { mayRetain } from '../../objects/object-lock.ts';
 import { changeBucket, notConfigured, onBucket, withSetting } from '../bucket-settings.ts';
 import { type ServiceParts, untyped } from '../handler.ts';
-import { askedLock, bypassesGovernance, enterLockingBucket } from './lock-access.ts';
+import { readVersionLock, bypassesGovernance, authorizeLockedBucket } from './lock-access.ts';
 import { noObjectLock, requestedRetention } from './object-lock.ts';
 import { reviseVersion } from '../objects/object-revision.ts';
 import { earliestRetentionMs } from '../replication/replica.ts';
@@ -30,13 +30,13 @@ export const objectLockOperations = (parts: ServiceParts) => ({
   }),
 
   GetObjectRetention: untyped<'GetObjectRetention'>(async (request, call) => {
-    const { retention } = await askedLock(parts, call, request, 's3:GetObjectRetention');
+    const { retention } = await readVersionLock(parts, call, request, 's3:GetObjectRetention');
     if (retention === undefined) throw noObjectLock();
     return { result: { Retention: { Mode: retention.mode, RetainUntilDate: retention.until } } };
   }),
   PutObjectRetention: untyped<'PutObjectRetention'>(async (request, call) => {
     const action = 's3:PutObjectRetention';
-    const bucket = await enterLockingBucket(parts, call, request, action);
+    const bucket = await authorizeLockedBucket(parts, call, request, action);
     const retention = requestedRetention(
       request.Retention,
       earliestRetentionMs(parts, request.ReplicaModified),
@@ -51,13 +51,13 @@ export const objectLockOperations = (parts: ServiceParts) => ({
   }),
 
   GetObjectLegalHold: untyped<'GetObjectLegalHold'>(async (request, call) => {
-    const { legalHold } = await askedLock(parts, call, request, 's3:GetObjectLegalHold');
+    const { legalHold } = await readVersionLock(parts, call, request, 's3:GetObjectLegalHold');
     if (legalHold === undefined) throw noObjectLock();
     return { result: { LegalHold: { Status: legalHold } } };
   }),
   PutObjectLegalHold: untyped<'PutObjectLegalHold'>(async (request, call) => {
     const action = 's3:PutObjectLegalHold';
-    const bucket = await enterLockingBucket(parts, call, request, action);
+    const bucket = await authorizeLockedBucket(parts, call, request, action);
     const { Status: legalHold } = request.LegalHold;
     await reviseVersion(parts, call, { request, action, bucket }, (now) => ({ ...now, legalHold }));
     return { result: {} };

@@ -6,11 +6,11 @@ import type { ObjectRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { CopyOutcome, CopyRequest } from '../../objects/multipart/multipart-store.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
-import { enterBucket } from '../access/access.ts';
+import { authorizeBucket } from '../access/access.ts';
 import { digestOf, typedChecksumsOf } from './checksums.ts';
 import { commitErrorOf } from '../commit-errors.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';
-import { enterSource, requireTagCopy, sourceErrorOf, sourceVersionOf } from './copy-source.ts';
+import { authorizeCopySource, requireTagCopy, sourceErrorOf, sourceVersionOf } from './copy-source.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
@@ -33,9 +33,9 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
     const requested = requestedProperties(request);
     const lock = requestedLock(request, parts.nowMs());
     const replace = request.MetadataDirective === 'REPLACE' ? replacementOf(request) : undefined;
-    const bucket = await enterBucket(parts, call, request, 's3:PutObject');
+    const bucket = await authorizeBucket(parts, call, request, 's3:PutObject');
     const key = await writeEncryptionOf(parts, call, bucket, request);
-    const source = await enterSource(parts, call, request);
+    const source = await authorizeCopySource(parts, call, request);
     await requireLockable(parts, call, bucket, lock);
     if (request.TaggingDirective !== 'REPLACE') {
       await requireTagCopy(parts, call, source, { bucket, key: request.Key });

@@ -1,12 +1,12 @@
 // Resolves the source of a copy, checks that the caller may read it, and maps read failures to S3 errors.
 
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import { parseCopySource } from '../../contracts/copy-source.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import type { CopySource, SourceRefusal } from '../../objects/multipart/multipart-store.ts';
-import { enterBucket, mayOnKey, noSuchBucket } from '../access/access.ts';
+import { authorizeBucket, isAllowedOnKey, noSuchBucket } from '../access/access.ts';
 import { conditionsOf, preconditionFailed } from '../reading/object-reading.ts';
 import { keyErrorOf, sourceKeyOf, type SourceKeyFields } from '../encryption/customer-key.ts';
 import { kmsPermit } from '../encryption/kms.ts';
@@ -31,7 +31,7 @@ const MARKER_NAMED =
   'The source of a copy request may not specifically refer to a delete marker by version id.';
 
 /** Finds the source and checks that the caller may read it. */
-export async function enterSource(
+export async function authorizeCopySource(
   parts: ServiceParts,
   call: OperationCall,
   request: SourceRequest,
@@ -45,7 +45,7 @@ export async function enterSource(
     ExpectedBucketOwner: request.ExpectedSourceBucketOwner,
     ...(versionId === undefined ? {} : { VersionId: versionId }),
   };
-  const bucket = await enterBucket(parts, call, entrance, 's3:GetObject');
+  const bucket = await authorizeBucket(parts, call, entrance, 's3:GetObject');
   const conditions = conditionsOf(conditionFieldsOf(request));
   return {
     bucket,
@@ -70,7 +70,7 @@ export async function requireTagCopy(
   const reads = { action: 's3:GetObjectTagging', Key: key, VersionId: versionId };
   const writes = { action: 's3:PutObjectTagging', Key: to.key };
   const may =
-    (await mayOnKey(parts, call, bucket, reads)) && (await mayOnKey(parts, call, to.bucket, writes));
+    (await isAllowedOnKey(parts, call, bucket, reads)) && (await isAllowedOnKey(parts, call, to.bucket, writes));
   if (may) return;
   const version = versionId === undefined ? {} : { versionId };
   const source = await parts.objects.head({ bucket, key, conditions: {}, ...version });

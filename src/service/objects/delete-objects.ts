@@ -3,10 +3,10 @@
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
-import { DELETIONS_AT_ONCE_MAX, DELETIONS_PER_REQUEST_MAX } from '../../core/limits.ts';
+import { CONCURRENT_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX } from '../../core/limits.ts';
 import type { Conditions, RemoveOutcome, RemoveRequest } from '../../objects/object-store.ts';
 import { Limiter } from '../../platform/limiter.ts';
-import { enterBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
+import { authorizeBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { objectLocked } from '../object-lock/object-lock.ts';
 import { bypassesGovernance } from '../object-lock/lock-access.ts';
@@ -36,7 +36,7 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
       const bypassGovernance = await bypassesGovernance(parts, call, bucket, asked);
       return removeOne(parts, target, { bucket, bypassGovernance, requestId: id });
     };
-    const limiter = new Limiter(DELETIONS_AT_ONCE_MAX, DELETIONS_PER_REQUEST_MAX);
+    const limiter = new Limiter(CONCURRENT_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX);
     const outcomes = await Promise.all(
       targets.map((target, index) =>
         // A request id of its own for each key: it is what makes a retried commit recognisable.
@@ -114,7 +114,7 @@ export function deleteObject(parts: ServiceParts): TypedHandler<'DeleteObject'> 
   return async (request, call) => {
     requireKey(request.Key);
     const version = versionOf(request.VersionId);
-    const bucket = await enterBucket(parts, call, request, 's3:DeleteObject');
+    const bucket = await authorizeBucket(parts, call, request, 's3:DeleteObject');
     const { requestId } = call.context;
     const conditions = removalConditionsOf(request);
     const bypassGovernance = await bypassesGovernance(parts, call, bucket, request);

@@ -1,11 +1,11 @@
 // Changes the tags, ACL or lock of a stored version without rewriting its data. If the change function
 // returns undefined, the request is denied as a violation of Object Lock.
 
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { ReviseRequest } from '../../objects/object-store.ts';
-import { enterBucket } from '../access/access.ts';
+import { authorizeBucket } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { requireKey } from './object-headers.ts';
 import { objectLocked } from '../object-lock/object-lock.ts';
@@ -35,7 +35,7 @@ export async function reviseVersion(
 ): Promise<{ VersionId?: string }> {
   requireKey(request.Key);
   const version = versionOf(request.VersionId);
-  const bucket = entered ?? (await enterBucket(parts, call, request, action));
+  const bucket = entered ?? (await authorizeBucket(parts, call, request, action));
   const revision = { bucket, key: request.Key, ...version, change, requestId: call.context.requestId };
   const changedAt = await changeOfReplica(parts, call, request);
   const outcome = await parts.objects.revise(changedAt === undefined ? revision : { ...revision, changedAt });

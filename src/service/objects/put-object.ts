@@ -6,7 +6,7 @@
 // PUT's own commit serves, because it is conditional on the stream ending where the view does.
 
 import { isDeepStrictEqual } from 'node:util';
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AclRecord, BucketRecord, ObjectProperties } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
@@ -15,7 +15,7 @@ import { PUT_BYTES_MAX } from '../../core/limits.ts';
 import type { PutOutcome } from '../../objects/object-store.ts';
 import { settled } from '../../platform/supervise.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
-import { enterBucket } from '../access/access.ts';
+import { authorizeBucket } from '../access/access.ts';
 import { defersBarrier, isRefusal } from '../access/current-view.ts';
 import { requirePayer } from '../access/guards.ts';
 import { checksumFieldsOf, withClaims, type BodyClaims } from './checksums.ts';
@@ -155,7 +155,7 @@ async function admit(
   call: OperationCall,
   { request, body, lock }: Asked,
 ): Promise<Admission> {
-  const bucket = await enterBucket(parts, call, request, 's3:PutObject');
+  const bucket = await authorizeBucket(parts, call, request, 's3:PutObject');
   const key = await writeEncryptionOf(parts, call, bucket, request);
   await requireLockable(parts, call, bucket, lock);
   // The sender of a multipart replica has no digest of the whole object.

@@ -8,7 +8,7 @@ import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { Usage } from '../../contracts/usage.ts';
 import { USAGE_PER_PAGE_MAX } from '../../core/limits.ts';
-import { accountOf, mayOnKey } from '../access/access.ts';
+import { accountOf, isAllowedOnKey } from '../access/access.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { decodeToken, encodeToken } from '../listing/listing.ts';
 
@@ -31,7 +31,7 @@ export function listBucketUsage(parts: ServiceParts): TypedHandler<'ListBucketUs
     const listed: BucketRecord[] = [];
     for (const bucket of own) {
       if (listed.length > USAGE_PER_PAGE_MAX) break;
-      if (await mayOnKey(parts, call, bucket, { action: 's3:ListBucket' })) listed.push(bucket);
+      if (await isAllowedOnKey(parts, call, bucket, { action: 's3:ListBucket' })) listed.push(bucket);
     }
     const page = listed.slice(0, USAGE_PER_PAGE_MAX);
     const last = listed.length > page.length ? page.at(-1) : undefined;

@@ -2,15 +2,15 @@
 
 import { mayDecrypt } from '../encryption/kms.ts';
 import type { ServiceParts, TypedHandler } from '../handler.ts';
-import { lockSightOf } from '../object-lock/lock-access.ts';
-import { describeFound, readErrorOf, readQuestion } from './object-reading.ts';
+import { lockVisibilityOf } from '../object-lock/lock-access.ts';
+import { describeFound, readErrorOf, authorizeRead } from './object-reading.ts';
 
 export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {
   return async (request, call) => {
-    const question = await readQuestion(parts, call, request);
+    const question = await authorizeRead(parts, call, request);
     const { bucket } = question;
     // Before the body is open: nothing may fail between that and the reply.
-    const sight = await lockSightOf(parts, call, bucket, request);
+    const sight = await lockVisibilityOf(parts, call, bucket, request);
     const outcome = await parts.objects.get({ admission: call.admission, ...question });
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
     const reply = {
@@ -24,9 +24,9 @@ export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {
 
 export function headObject(parts: ServiceParts): TypedHandler<'HeadObject'> {
   return async (request, call) => {
-    const question = await readQuestion(parts, call, request);
+    const question = await authorizeRead(parts, call, request);
     const { bucket } = question;
-    const sight = await lockSightOf(parts, call, bucket, request);
+    const sight = await lockVisibilityOf(parts, call, bucket, request);
     const outcome = await parts.objects.head(question);
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
     const { ChecksumMode: mode, ...plain } = request;

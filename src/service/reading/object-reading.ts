@@ -2,7 +2,7 @@
 // the object found, and maps failures to S3 errors.
 
 import { partOf } from '../../objects/read/part-range.ts';
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
@@ -13,13 +13,13 @@ import type {
   NotFound,
   ReadRefusal,
 } from '../../objects/object-store.ts';
-import { enterBucket, noSuchBucket } from '../access/access.ts';
+import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { customerKeyOf, encryptionOf, keyErrorOf } from '../encryption/customer-key.ts';
 import { kmsPermit } from '../encryption/kms.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { requirePartNumber } from '../multipart/upload-locator.ts';
-import { lockFieldsOf, type LockSight } from '../object-lock/object-lock.ts';
+import { lockFieldsOf, type LockVisibility } from '../object-lock/object-lock.ts';
 import { readPartChecksumsOf, typedChecksumsOf } from '../objects/checksums.ts';
 import { contentFieldsOf, noSuchKey, propertyFieldsOf, requireKey } from '../objects/object-headers.ts';
 import { tagCountOf } from '../tagging/object-tags.ts';
@@ -29,13 +29,13 @@ import { deletedError, noSuchVersion, versionFieldOf, versionOf } from '../versi
 type ReadRequest = Readonly<RequestOf<'GetObject'>>;
 
 /** Checks key and access, and says what to read. */
-export async function readQuestion(
+export async function authorizeRead(
   parts: ServiceParts,
   call: OperationCall,
   request: ReadRequest,
 ): Promise<GetRequest> {
   requireKey(request.Key);
-  const bucket = await enterBucket(parts, call, request, 's3:GetObject');
+  const bucket = await authorizeBucket(parts, call, request, 's3:GetObject');
   const key = customerKeyOf(request);
   const version = versionOf(request.VersionId);
   const shown = { ...key, ...kmsPermit(parts, call, { bucketName: bucket.name, key: request.Key }) };
@@ -52,7 +52,7 @@ export async function readQuestion(
 export function describeFound(
   found: FoundObject,
   request: ReadRequest,
-  { bucket, sight }: { readonly bucket: BucketRecord; readonly sight: LockSight },
+  { bucket, sight }: { readonly bucket: BucketRecord; readonly sight: LockVisibility },
 ): ReplyOf<'HeadObject'> {
   const { record, range } = found;
   const reply: ReplyOf<'HeadObject'> = {

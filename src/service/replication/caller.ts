@@ -2,10 +2,10 @@
 
 import type { Identity } from '../../auth/identity.ts';
 import type { RequestValues } from '../../auth/policy/pattern.ts';
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { identityOf, standingIn } from '../access/access.ts';
+import { identityOf, effectiveIdentity } from '../access/access.ts';
 import { requestValuesOf } from '../access/request-values.ts';
 import type { ServiceParts } from '../handler.ts';
 
@@ -22,7 +22,7 @@ export async function callerIn(
   bucket: BucketRecord,
   purpose: string,
 ): Promise<SignedCaller> {
-  const identity = standingIn(parts, context, await identityOf(parts, context), bucket);
+  const identity = effectiveIdentity(parts, context, await identityOf(parts, context), bucket);
   const account = identity?.caller.accountId;
   if (identity === undefined || account === undefined)
     throw new S3Error('AccessDenied', `Anonymous users cannot ${purpose}. Please authenticate.`);

@@ -3,12 +3,12 @@
 // A rule belongs to its bucket and outlives the key that installed it. The caller must therefore be able to read and
 // decrypt everything that the rule can ever copy, including objects and KMS keys that are created later.
 
-import { authorize, type AccessQuestion } from '../../auth/authorize.ts';
+import { authorize, type AccessRequest } from '../../auth/authorize.ts';
 import { accountOfArn, type Identity } from '../../auth/identity.ts';
 import { evaluate } from '../../auth/policy/document.ts';
 import type { RequestValues } from '../../auth/policy/pattern.ts';
 import { policyForPrefix, type ResourcePrefix } from '../../auth/policy/prefix-policy.ts';
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
@@ -99,7 +99,7 @@ function requireDecrypt(installer: Installer, region: string): void {
 function callerOver(
   { identity }: Installer,
   scope: ResourcePrefix,
-): Pick<AccessQuestion, 'caller' | 'identity' | 'values'> {
+): Pick<AccessRequest, 'caller' | 'identity' | 'values'> {
   const policies = identity.policies?.map((policy) => policyForPrefix(policy, scope));
   return { caller: identity.caller, identity: policies, values: scope.values };
 }

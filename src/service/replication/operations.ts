@@ -3,7 +3,7 @@
 import type { RequestOf } from '../../contracts/operations.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
-import { enterCurrentBucket } from '../access/access.ts';
+import { authorizeCurrentBucket } from '../access/access.ts';
 import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
 import { untyped, type ServiceParts, type SiteService } from '../handler.ts';
 import { requireInstaller } from './installer.ts';
@@ -17,7 +17,7 @@ export const replicationOperations = (parts: ServiceParts) => ({
     return { ReplicationConfiguration: replication };
   }),
   PutBucketReplication: untyped<'PutBucketReplication'>(async (request, call) => {
-    const bucket = await enterCurrentBucket(parts, call, request, 's3:PutReplicationConfiguration');
+    const bucket = await authorizeCurrentBucket(parts, call, request, 's3:PutReplicationConfiguration');
     if (bucket.versioning !== 'Enabled')
       throw new S3Error(
         'InvalidRequest',

@@ -6,11 +6,11 @@
 //   - With `[s3] explicit_replica_permission`, the bucket's own account also needs such a statement, in either policy.
 
 import type { Policy } from '../../auth/policy/document.ts';
-import { reachOfStatement, type PolicyQuestion } from '../../auth/policy/statement.ts';
-import type { OperationCall } from '../../bus/operation.ts';
+import { reachOfStatement, type PolicyRequest } from '../../auth/policy/statement.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { accessOf, enterBucket, type BucketRequest, type KeyRequest } from '../access/access.ts';
+import { accessOf, authorizeBucket, type BucketRequest, type KeyRequest } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { callerIn } from './caller.ts';
 
@@ -22,7 +22,7 @@ export async function requireReplicaPermission(
   request: BucketRequest & KeyRequest,
   action: ReplicaAction,
 ): Promise<BucketRecord> {
-  const bucket = await enterBucket(parts, call, request, action);
+  const bucket = await authorizeBucket(parts, call, request, action);
   const { identity, account, values } = await callerIn(parts, call, bucket, 'write replicas');
   const isOwn = account === bucket.account;
   if (isOwn && parts.explicitReplicaPermission !== true) return bucket;
@@ -44,7 +44,7 @@ export async function requireReplicaPermission(
 }
 
 /** Whether an Allow applies through an action pattern that is too narrow to match ordinary writes. */
-function namesAction({ statements }: Policy, question: PolicyQuestion): boolean {
+function namesAction({ statements }: Policy, question: PolicyRequest): boolean {
   return statements.some((statement) => {
     if (statement.effect !== 'Allow' || statement.actions.inverted) return false;
     const entries = statement.actions.entries.filter(

@@ -1,7 +1,7 @@
 // Validates the replica headers that another site sends with a version or a change, and checks that the
 // caller may replicate.
 
-import type { OperationCall } from '../../bus/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { REPLICA_SOURCES_MAX } from '../../contracts/replica.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';

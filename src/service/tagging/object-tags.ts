@@ -29,7 +29,7 @@ export function checkedTags(tags: readonly Tag[]): Tags {
  * passed over, as AWS does. Such a field has no order of its own; the tags are kept by name.
  */
 export function taggingOf(text: string | undefined): { readonly tags?: Tags } {
-  const tags = writtenTags(text ?? '');
+  const tags = parseTagging(text ?? '');
   if (text === undefined || tags.length === 0) return {};
   if (new Set(tags.map(({ Key }) => Key)).size < tags.length) throw malformed(text);
   tags.sort((one, other) => (one.Key < other.Key ? -1 : 1));
@@ -37,7 +37,7 @@ export function taggingOf(text: string | undefined): { readonly tags?: Tags } {
 }
 
 /** What a `Tagging` field says, whether or not it may be kept. */
-export function writtenTags(text: string): Tag[] {
+export function parseTagging(text: string): Tag[] {
   const pairs = text.split('&').filter((pair) => pair !== '');
   return pairs.map((pair) => {
     const at = pair.indexOf('=');

@@ -1,6 +1,6 @@
 // Handles the operations that read, set and delete the tags of buckets and objects.
 
-import { enterBucket } from '../access/access.ts';
+import { authorizeBucket } from '../access/access.ts';
 import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
 import { untyped, type ServiceParts } from '../handler.ts';
 import { requireKey } from '../objects/object-headers.ts';
@@ -27,7 +27,7 @@ export const taggingOperations = (parts: ServiceParts) => ({
     const { Key: key, VersionId: asked } = request;
     requireKey(key);
     const version = versionOf(asked);
-    const bucket = await enterBucket(parts, call, request, 's3:GetObjectTagging');
+    const bucket = await authorizeBucket(parts, call, request, 's3:GetObjectTagging');
     const outcome = await parts.objects.head({ bucket, key, ...version, conditions: {} });
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
     const { record } = outcome;

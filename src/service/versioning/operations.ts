@@ -4,7 +4,7 @@
 import type { BucketRecord } from '../../contracts/records.ts';
 import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../../contracts/replica.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { enterCurrentBucket } from '../access/access.ts';
+import { authorizeCurrentBucket } from '../access/access.ts';
 import { changeBucket, onBucket } from '../bucket-settings.ts';
 import { untyped, type ServiceParts } from '../handler.ts';
 
@@ -15,7 +15,7 @@ const REPLICATED =
 
 export const versioningOperations = (parts: ServiceParts) => ({
   GetBucketVersioning: untyped<'GetBucketVersioning'>(async (request, call) => {
-    const { versioning, id, created } = await enterCurrentBucket(
+    const { versioning, id, created } = await authorizeCurrentBucket(
       parts,
       call,
       request,

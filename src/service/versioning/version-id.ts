@@ -3,7 +3,7 @@
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { isVersionId, looksLikeVersionId, NULL_VERSION, UNKNOWN_VERSION } from '../../core/ids.ts';
-import { versionName, type DeletedHere } from '../../objects/object-store.ts';
+import { versionName, type DeleteMarkerFound } from '../../objects/object-store.ts';
 import { noSuchKey } from '../objects/object-headers.ts';
 
 /**
@@ -45,7 +45,7 @@ export function noSuchVersion(key: string, versionId: string | undefined): S3Err
 }
 
 /** AWS: a current delete marker is no object; one that is named by its version can only be deleted. */
-export function deletedError({ marker, isNamed }: DeletedHere, key: string): S3Error {
+export function deletedError({ marker, isNamed }: DeleteMarkerFound, key: string): S3Error {
   const headers = { 'x-amz-delete-marker': 'true', 'x-amz-version-id': versionName(marker) };
   if (!isNamed) return new S3Error('NoSuchKey', undefined, { fields: noSuchKey(key).fields, headers });
   return new S3Error('MethodNotAllowed', undefined, {

@@ -12,7 +12,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import type { Bus } from '../../../src/bus/connection.ts';
-import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
+import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import { EVENT_STREAM } from '../../../src/events/event-log.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { TestCluster } from '../../support/cluster.ts';

@@ -20,7 +20,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
+import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';

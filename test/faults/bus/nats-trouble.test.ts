@@ -4,7 +4,7 @@
 import { connect as dial, type Socket } from 'node:net';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { OperationServer } from '../../../src/bus/operation-server.ts';
+import type { OperationServer } from '../../../src/bus/rpc/operation-server.ts';
 import { connectStore, type Store } from '../../../src/client/index.ts';
 import { CALL_SILENCE_TIMEOUT_MS } from '../../../src/core/limits.ts';
 import { systemClock } from '../../../src/platform/clock.ts';

@@ -3,7 +3,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { ShardViewLines } from '../../../src/host/cluster/view-lines.ts';
+import { ShardViewTransport } from '../../../src/host/cluster/view-transport.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { encodeRequest } from '../../../src/shards/wire-format.ts';
 import { PipeNetwork } from '../../../src/transport/pipe-transport.ts';
@@ -69,7 +69,7 @@ test('the key that it names opens the view and no shard, and no other key opens 
 }, 60_000);
 
 test('the key of a member that was removed is a guest like any other', () => {
-  const lines = new ShardViewLines(cluster.config, { clock: systemClock });
+  const lines = new ShardViewTransport(cluster.config, { clock: systemClock });
   const served = [];
   const handle = lines.before((_, peer) => served.push(peer));
   for (const peer of ['member', 'removed']) lines.admits(peer, true);

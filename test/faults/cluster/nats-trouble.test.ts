@@ -3,7 +3,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Bus } from '../../../src/bus/connection.ts';
-import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
+import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import { createClient, storeOver, type Store } from '../../../src/client/index.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
 import { systemClock } from '../../../src/platform/clock.ts';

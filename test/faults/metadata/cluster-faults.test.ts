@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 
-import { StreamClient } from '../../../src/bus/stream-client.ts';
+import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
 import { isPredastoreError } from '../../../src/core/errors.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
@@ -149,7 +149,7 @@ test('without a quorum nothing is absent, nothing is acknowledged, and it ends i
 test('a request that nobody will answer ends when the stream has a new leader', async () => {
   const { control } = (await planes.open(nats.urls, 9)).bus;
   control.subscribe('dropped', { onMessage: () => undefined });
-  const client = new StreamClient(control, 'KV_s3').heedingElections();
+  const client = new StreamClient(control, 'KV_s3').failOnLeaderChange();
   const outcome = client.append({ subject: 'dropped', payload: Buffer.alloc(0) }, 25_000);
   await control.ask('$JS.API.STREAM.LEADER.STEPDOWN.KV_s3', '', 20_000);
   expect(await outcome).toEqual({ kind: 'unanswered', reason: 'the stream has a new leader' });

@@ -7,7 +7,7 @@ import { connect } from 'node:tls';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { nativeCore, PANIC_SITES } from '../../../src/native/addon.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
-import { Md5Beside } from '../../../src/platform/md5-beside.ts';
+import { OffThreadMd5 } from '../../../src/platform/off-thread-md5.ts';
 import { reportNativeCore } from '../../../src/platform/native-status.ts';
 import { createMetrics } from '../../../src/platform/prometheus.ts';
 import { openTlsFront } from '../../../src/platform/tls-front.ts';
@@ -88,7 +88,7 @@ async function echoesOverQuic(connection) {
   });
 
   test('fails the MD5 that it interrupted, and no later one', async () => {
-    const [first, second, body] = [Md5Beside.begin(), Md5Beside.begin(), Buffer.alloc(100_000, 1)];
+    const [first, second, body] = [OffThreadMd5.begin(), OffThreadMd5.begin(), Buffer.alloc(100_000, 1)];
     inject('md5');
     await first.update(body);
     await expect(first.finish()).rejects.toThrow('the native core failed');

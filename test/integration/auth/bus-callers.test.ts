@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { GetObjectCommand, PutBucketPolicyCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { headers, type NatsConnection } from '@nats-io/transport-node';
-import { OriginSigner } from '../../../src/bus/origin-signature.ts';
+import { OriginSigner } from '../../../src/bus/rpc/origin-signature.ts';
 import { EXIT, runStoreCommand } from '../../../src/bin/store/store-command.ts';
 import type { Output } from '../../../src/bin/store/output.ts';
 import { stat } from '../../../src/bin/store/stat.ts';

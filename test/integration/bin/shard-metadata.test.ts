@@ -13,7 +13,7 @@ import {
 import type { BlobRecord, ObjectRecord } from '../../../src/contracts/records.ts';
 import { composeWriteId, nodeId } from '../../../src/core/ids.ts';
 import { dataDirectoryOf } from '../../../src/host/data/data-directory.ts';
-import { encodeSealedRecord, sealedBucketOf } from '../../../src/objects/write/sealed-record.ts';
+import { encodeEmbeddedRecord, embeddedBucketOf } from '../../../src/objects/write/embedded-record.ts';
 import { parseSubject } from '../../../src/metadata/subjects.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
@@ -66,8 +66,8 @@ async function fill(
     const key = { writeId: record.blobs[0]!.write, index };
     const writer = await store.append({ key, objectHash: hashOf(key), lengthBytes: 100 });
     await writer.write(Buffer.alloc(100));
-    const sealed = { bucket: BUCKET.id, key: name, in: sealedBucketOf(BUCKET), record };
-    await writer.commit(encodeSealedRecord(sealed));
+    const sealed = { bucket: BUCKET.id, key: name, in: embeddedBucketOf(BUCKET), record };
+    await writer.commit(encodeEmbeddedRecord(sealed));
     if (name === deleted) await store.delete([key]);
   }
   await store.close();

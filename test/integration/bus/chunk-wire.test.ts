@@ -2,9 +2,9 @@
 
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 
-import type { ChunkPiece } from '../../../src/bus/chunk-filter.ts';
-import { ChunkWire, connectWired } from '../../../src/bus/chunk-wire.ts';
-import { BulkLink } from '../../../src/bus/bulk-link.ts';
+import type { ChunkPiece } from '../../../src/bus/body/chunk-filter.ts';
+import { ChunkWire, connectWired } from '../../../src/bus/body/chunk-wire.ts';
+import { BulkLink } from '../../../src/bus/body/bulk-link.ts';
 import { BusFixture, eventually, patternBytes } from '../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';

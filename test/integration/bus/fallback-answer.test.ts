@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { NatsConnection } from '@nats-io/transport-node';
-import { FallbackAnswer } from '../../../src/bus/fallback-answer.ts';
+import { FallbackResponder } from '../../../src/bus/rpc/fallback-responder.ts';
 import { validateMessage } from '../../support/validate-message.ts';
 import { storageConfigOf } from '../../../src/host/start/start-storage-config.ts';
 import { parseConfig } from '../../../src/config/load-config.ts';
@@ -37,7 +37,7 @@ const config = parseConfig(TOML, {
 let nats: TestNats;
 let fixture: BusFixture;
 let plain: NatsConnection;
-const answers: FallbackAnswer[] = [];
+const answers: FallbackResponder[] = [];
 
 beforeAll(async () => {
   nats = await startNats();
@@ -54,7 +54,7 @@ async function node(id: number): Promise<void> {
   const { control: connection } = await fixture.bus(`node ${id}`);
   const document = (): object => storageConfigOf(config);
   const parts = { connection, subject: SUBJECT, queueGroup: 'predastore', document };
-  const answer = new FallbackAnswer({ ...parts, clock: systemClock, log: silentLogger });
+  const answer = new FallbackResponder({ ...parts, clock: systemClock, log: silentLogger });
   answer.start();
   answers.push(answer);
 }

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { connectBus, type Bus } from '../../../src/bus/connection.ts';
-import { keepReplicas } from '../../../src/bus/replica-keeper.ts';
-import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
+import { reconcileReplicas } from '../../../src/bus/jetstream/replica-reconciler.ts';
+import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import { leaseSettings } from '../../../src/events/publisher-lease.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { busOptions } from '../../support/bus-fixture.ts';
@@ -34,7 +34,7 @@ test('a stream with too few replicas is used, gains one, and keeps its identity 
   await admin.ensure(settings('growing', 3));
   const stopping = new AbortController();
   const options = { admin, streams: ['growing', 'absent'], plan: { replicas: 3 }, ownsPlacement: true };
-  const running = keepReplicas({ ...options, clock: fastClock(10), logger: silentLogger }, stopping.signal);
+  const running = reconcileReplicas({ ...options, clock: fastClock(10), logger: silentLogger }, stopping.signal);
   await until(async () => (await admin.state('growing'))?.replicas.following === 3);
   stopping.abort();
   await running;

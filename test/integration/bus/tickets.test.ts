@@ -4,11 +4,11 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createHash } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import { END_RECORD_BYTES_MAX, PipeReader, readAdmission, ticketFrame } from '../../../src/bus/byte-pipe.ts';
+import { END_RECORD_BYTES_MAX, PipeReader, readAdmission, ticketFrame } from '../../../src/bus/body/byte-pipe.ts';
 import type { Client } from '../../../src/client/client.ts';
-import { QuicWay } from '../../../src/client/quic-way.ts';
+import { QuicBodyClient } from '../../../src/client/quic-body-client.ts';
 import { TICKETS_PER_CLIENT_MAX } from '../../../src/core/limits.ts';
-import { startTickets, type TicketDoor } from '../../../src/host/start/start-tickets.ts';
+import { startTickets, type TicketListener } from '../../../src/host/start/start-tickets.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
@@ -26,8 +26,8 @@ const runtime = { clock: systemClock, random: systemRandom, log: silentLogger, m
 
 let nats: TestNats;
 let fixture: BusFixture;
-let door: TicketDoor;
-let way: QuicWay;
+let door: TicketListener;
+let way: QuicBodyClient;
 let client: Client;
 
 beforeAll(async () => {
@@ -38,7 +38,7 @@ beforeEach(async () => {
   fixture = new BusFixture(nats.urls);
   door = await startTickets({ host: HERE, port: await freeUdpPort() }, runtime);
   await fixture.node(1, { tickets: door.desk });
-  way = await QuicWay.open(systemClock, silentLogger);
+  way = await QuicBodyClient.open(systemClock, silentLogger);
   client = await fixture.client({ quic: way });
 });
 afterEach(async () => {

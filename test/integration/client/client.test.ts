@@ -3,8 +3,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import type { IncomingBody, OutgoingBody } from '../../../src/core/body.ts';
 import { collect, once } from '../../../src/core/body.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { directObjects, type DirectCalls } from '../../../src/bus/direct-call.ts';
-import type { OperationServer } from '../../../src/bus/operation-server.ts';
+import { directObjects, type DirectCalls } from '../../../src/bus/rpc/direct-call.ts';
+import type { OperationServer } from '../../../src/bus/rpc/operation-server.ts';
 import type { Client } from '../../../src/client/client.ts';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { systemClock } from '../../../src/platform/clock.ts';

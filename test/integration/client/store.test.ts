@@ -3,7 +3,7 @@
 
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import type { OperationCall, OperationHandler } from '../../../src/bus/operation.ts';
+import type { OperationCall, OperationHandler } from '../../../src/bus/rpc/operation.ts';
 import { connectStore, type Store } from '../../../src/client/index.ts';
 import { operationNames } from '../../../src/contracts/operations.ts';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';

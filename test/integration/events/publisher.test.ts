@@ -3,8 +3,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 
 import { connectBus, type Bus } from '../../../src/bus/connection.ts';
-import { KvBucket } from '../../../src/bus/kv-bucket.ts';
-import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
+import { KvBucket } from '../../../src/bus/jetstream/kv-bucket.ts';
+import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import { validateMessage } from '../../support/validate-message.ts';
 import type { BucketRecord } from '../../../src/contracts/records.ts';
 import { nodeId, NULL_VERSION } from '../../../src/core/ids.ts';

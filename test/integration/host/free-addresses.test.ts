@@ -10,7 +10,7 @@ import { afterEach, expect, test } from '@jest/globals';
 import { parseConfig } from '../../../src/config/load-config.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { dataDirectoryOf } from '../../../src/host/data/data-directory.ts';
-import { obstacleAt, requireFreeAddresses } from '../../../src/host/local/free-addresses.ts';
+import { explainListenError, requireFreeAddresses } from '../../../src/host/local/free-addresses.ts';
 import { LocalCluster } from '../../../src/host/local/local-cluster.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
@@ -72,7 +72,7 @@ test.each([
   // From the block that is kept for documentation.
   const place = { host: '192.0.2.1', port: 443, protocol: 'tcp', what: 'S3' };
   const error = Object.assign(new Error('no luck'), { code });
-  expect(await obstacleAt(place, error)).toEqual({ problem, mend: expect.stringContaining(mend) });
+  expect(await explainListenError(place, error)).toEqual({ problem, mend: expect.stringContaining(mend) });
 });
 
 test('a cluster beside one that runs is told where that one is, and makes nothing', async () => {
@@ -90,6 +90,6 @@ test('a cluster beside one that runs is told where that one is, and makes nothin
     random: systemRandom,
   });
   const message = `in use by process ${child.pid}, of the cluster in ${other}. Set PREDA_DIR=${other} if you mean`;
-  await expect(cluster.requireRoomAndAddresses()).rejects.toThrow(message);
+  await expect(cluster.requireSpaceAndAddresses()).rejects.toThrow(message);
   expect(existsSync(DIRECTORY)).toBe(false);
 });

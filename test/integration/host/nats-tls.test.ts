@@ -13,7 +13,7 @@ import { deriveNkey } from '../../../src/bus/nkey.ts';
 import { connectBus } from '../../../src/bus/connection.ts';
 import { natsEncrypted, natsNodes, type Config } from '../../../src/config/config.ts';
 import { parseConfig } from '../../../src/config/load-config.ts';
-import { withOneClusterKey } from '../../../src/host/data/cluster-key-check.ts';
+import { withClusterKeyCheck } from '../../../src/host/data/cluster-key-check.ts';
 import { natsAuthorityPem } from '../../../src/host/certificates/nats-certificates.ts';
 import type { NatsSupervisor } from '../../../src/host/nats/nats-supervisor.ts';
 import type { NodeSettings, Runtime } from '../../../src/host/node-settings.ts';
@@ -127,7 +127,7 @@ test('a server with another key is no member', async () => {
   const clock = fastClock(5);
   const withKey = (index, clusterKey, work) => {
     const plan = { config, self: natsNodes(config)[index].id, clusterKey, clusterKeyFile: '/a.key' };
-    return withOneClusterKey(plan, { clock, random: systemRandom, log: silentLogger }, work);
+    return withClusterKeyCheck(plan, { clock, random: systemRandom, log: silentLogger }, work);
   };
   await expect(withKey(2, STRANGER_KEY, () => new Promise(() => undefined))).rejects.toThrow(
     /^nodes 1, 2 have another cluster key: this node uses \/a\.key\. .*--cluster-key-file/,

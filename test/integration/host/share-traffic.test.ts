@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/core/ids.ts';
-import { TrafficShare } from '../../../src/host/traffic/share-traffic.ts';
+import { TrafficExchange } from '../../../src/host/traffic/traffic-exchange.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
@@ -27,8 +27,8 @@ afterAll(async () => {
   await nats?.stop();
 });
 
-async function start(id: number): Promise<TrafficShare> {
-  const share = new TrafficShare(await fixture.bus(`node ${id}`), nodeId(id), runtime);
+async function start(id: number): Promise<TrafficExchange> {
+  const share = new TrafficExchange(await fixture.bus(`node ${id}`), nodeId(id), runtime);
   await fixture.plain().then((connection) => connection.flush());
   return share;
 }

@@ -14,7 +14,7 @@ const { shardKeyText } = await import('../../../src/core/shard-key.ts');
 const { Orphans } = await import('../../../src/maintenance/orphans.ts');
 const { RepairQueue } = await import('../../../src/maintenance/repair-queue.ts');
 const { RepairSweep } = await import('../../../src/maintenance/repair-sweep.ts');
-const { ShardMender } = await import('../../../src/maintenance/shard-mender.ts');
+const { ShardRepairer } = await import('../../../src/maintenance/shard-repairer.ts');
 const { encodeObject } = await import('../../../src/metadata/records/record-codec.ts');
 const { objectSubject } = await import('../../../src/metadata/subjects.ts');
 const { RowGroups } = await import('../../../src/metadata/view/row-groups.ts');
@@ -101,7 +101,7 @@ async function contextOf(self, nodes) {
 }
 
 async function sweep(context) {
-  const repair = new RepairSweep(context, new ShardMender(context, stopping), { stopping, workers: 4 });
+  const repair = new RepairSweep(context, new ShardRepairer(context, stopping), { stopping, workers: 4 });
   await repair.pass();
   return repair.report;
 }
@@ -138,7 +138,7 @@ test('the journal entries of a large record are paid with one commit', async () 
   jest
     .spyOn(plane, 'nextRepair')
     .mockImplementation(async () => debts.shift() ?? new Promise(() => undefined));
-  await new RepairQueue(context, new ShardMender(context, stopping), ending.signal).run(4);
+  await new RepairQueue(context, new ShardRepairer(context, stopping), ending.signal).run(4);
   const result = await work();
   expect(result).toMatchObject({ commits: RECORDS, layouts: ['1,2,3 lacks '] });
   expect(result.decoded).toBeLessThan(5 * RECORDS);
@@ -172,7 +172,7 @@ async function stageMove() {
     objects: bench.context,
     store: { stat: async (key) => held.get(shardKeyText(key)) },
   };
-  const mender = new ShardMender(context, stopping);
+  const mender = new ShardRepairer(context, stopping);
   const [{ write, nodes }] = record.blobs;
   const staged = await mender.stage({ write, index: 0, move: { index: 0, from: nodes[0], to: 4 } });
   const finish = async () => ({

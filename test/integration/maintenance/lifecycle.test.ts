@@ -7,7 +7,7 @@ import { AWS_CALENDAR } from '../../../src/objects/expiry.ts';
 import { Lifecycle, type LifecycleSources } from '../../../src/maintenance/lifecycle.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { commitOnce, decideCommit } from '../../../src/objects/commit/commit-object.ts';
-import { CommitTurns } from '../../../src/objects/commit/commit-turns.ts';
+import { CommitQueue } from '../../../src/objects/commit/commit-queue.ts';
 import type { ObjectContext } from '../../../src/objects/object-context.ts';
 import { createObjectStore } from '../../../src/objects/stored-objects.ts';
 import { createMultipartStore } from '../../../src/objects/multipart/stored-uploads.ts';
@@ -36,7 +36,7 @@ afterAll(async () => {
 });
 beforeEach(async () => {
   clock = new HandClock();
-  const parts = { metadata: plane, clock, random: systemRandom, turns: new CommitTurns(), self: 1 };
+  const parts = { metadata: plane, clock, random: systemRandom, turns: new CommitQueue(), self: 1 };
   context = parts as unknown as ObjectContext;
   // Every test begins with buckets of its own and without a history of passes.
   for (const { record, revision } of await plane.buckets.list())

@@ -91,7 +91,7 @@ test('a writer that was frozen until its shards were collected replaces nothing,
   await orphans.pass();
   await looks(orphans);
   expect(orphans.report.collected).toBe(1);
-  const intact = { expected: 'any', condition: () => !watch.isCondemned() };
+  const intact = { expected: 'any', condition: () => !watch.isMarkedOrphan() };
   const late = plane.objects.put(at('frozen'), someObject({ blobs: [blob] }), intact);
   expect(await late).toEqual({ kind: 'conflict' });
   expect((await plane.objects.get(at('frozen')))?.record).toEqual(before);

@@ -7,7 +7,7 @@ import { nodeId } from '../../../src/core/ids.ts';
 import type { MaintenanceContext } from '../../../src/maintenance/maintenance-context.ts';
 import { MaintenanceState } from '../../../src/maintenance/maintenance-state.ts';
 import { Scrub } from '../../../src/maintenance/scrub.ts';
-import { ShardMender } from '../../../src/maintenance/shard-mender.ts';
+import { ShardRepairer } from '../../../src/maintenance/shard-repairer.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import type { ShardStore } from '../../../src/segments/shard-store.ts';
@@ -48,7 +48,7 @@ afterEach(async () => {
 
 function scrubUntil(stopping: AbortSignal, state = context.state): Scrub {
   const own = { ...context, state };
-  const scrub = new Scrub(own, new ShardMender(own, stopping), { limits: LIMITS, stopping });
+  const scrub = new Scrub(own, new ShardRepairer(own, stopping), { limits: LIMITS, stopping });
   scrub.hurry();
   return scrub;
 }
@@ -92,7 +92,7 @@ test('a rotten shard that cannot be repaired yet is owed as rotten: its row look
       catchUp: async () => undefined,
     },
     scrubView: async () => undefined,
-    oweRepair: async (entry: unknown) => owed.push(entry),
+    enqueueRepair: async (entry: unknown) => owed.push(entry),
   };
   const verify = store.verify.bind(store);
   const rotten = new Proxy(store, {

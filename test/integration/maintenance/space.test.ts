@@ -9,15 +9,15 @@ import { bodyOf, collect } from '../../../src/core/body.ts';
 import { nodeId, type NodeId } from '../../../src/core/ids.ts';
 import { Orphans } from '../../../src/maintenance/orphans.ts';
 import { startReclaimer, type Reclaimer } from '../../../src/maintenance/reclaimer.ts';
-import { BodyTurns } from '../../../src/objects/body-turns.ts';
-import { CommitTurns } from '../../../src/objects/commit/commit-turns.ts';
+import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
+import { CommitQueue } from '../../../src/objects/commit/commit-queue.ts';
 import type { ObjectStore } from '../../../src/objects/object-store.ts';
 import { createObjectStore } from '../../../src/objects/stored-objects.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
-import { createErasureCode } from '../../../src/shards/reed-solomon.ts';
+import { createErasureCode } from '../../../src/shards/erasure/reed-solomon.ts';
 import { createRing } from '../../../src/shards/ring.ts';
 import { maintenanceContext, oldWrite } from '../../support/maintenance-bench.ts';
 import { MetadataPlanes, someBucket, type TestPlane } from '../../support/metadata-planes.ts';
@@ -62,8 +62,8 @@ beforeAll(async () => {
     self: NODES[0]!,
     coding: { k: 2, m: 1, floor: 2 },
     ring: () => ring,
-    turns: new CommitTurns(),
-    bodyTurns: new BodyTurns(systemClock),
+    turns: new CommitQueue(),
+    bodyTurns: new BodyScheduler(systemClock),
     erasureCode: createErasureCode,
     shards: nodes.client,
     metadata: plane,

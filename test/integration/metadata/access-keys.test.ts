@@ -73,7 +73,7 @@ test('what an encryption key was before can be taken out of the stream, and its 
     return Object.values(state.subjects);
   };
   expect(await count()).toEqual([2]);
-  await plane.kmsKeys.forgetPast('k');
+  await plane.kmsKeys.purgeHistory('k');
   expect(await count()).toEqual([1]);
   expect(plane.kmsKeys.get('k')).toEqual(gone);
 });

@@ -25,7 +25,7 @@ const variantsOf = (write) => [...plane.blobs.pages()].flat().find((names) => na
 
 test('a debt is handed to the node that owes it, again when it was postponed, and not once it is done', async () => {
   const blob = someBlob({ missing: [0] });
-  await plane.oweRepair({ v: 1, ...at('owed'), blob });
+  await plane.enqueueRepair({ v: 1, ...at('owed'), blob });
   const first = await plane.nextRepair(5_000);
   expect(first?.entry.blob).toEqual(blob);
   first!.later(50);
@@ -38,7 +38,7 @@ test('a debt is handed to the node that owes it, again when it was postponed, an
 
 test('a damaged shard is journalled for its node, also when nothing is missing', async () => {
   const blob = someBlob();
-  await plane.oweRepair({ v: 1, blob, damaged: [0, 2] });
+  await plane.enqueueRepair({ v: 1, blob, damaged: [0, 2] });
   const debt = await plane.nextRepair(5_000);
   expect(debt?.entry).toEqual({ v: 1, blob, damaged: [0, 2] });
   debt!.done();
@@ -48,7 +48,7 @@ test('a debt that arrives while somebody waits is handed out at once', async () 
   const waiting = plane.nextRepair(20_000);
   await systemClock.sleep(300);
   const beganMs = Date.now();
-  await plane.oweRepair({ v: 1, blob: someBlob({ missing: [0] }) });
+  await plane.enqueueRepair({ v: 1, blob: someBlob({ missing: [0] }) });
   (await waiting)!.done();
   expect(Date.now() - beganMs).toBeLessThan(5_000);
 });

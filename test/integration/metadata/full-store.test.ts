@@ -4,10 +4,10 @@
 import { afterEach, expect, test } from '@jest/globals';
 
 import { connectBus, type BusConnection } from '../../../src/bus/connection.ts';
-import { KvBucket } from '../../../src/bus/kv-bucket.ts';
-import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
-import { StreamClient } from '../../../src/bus/stream-client.ts';
-import { reserveOf } from '../../../src/metadata/space/metadata-room.ts';
+import { KvBucket } from '../../../src/bus/jetstream/kv-bucket.ts';
+import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
+import { reserveOf } from '../../../src/metadata/space/metadata-capacity.ts';
 import { systemClock, type Clock } from '../../../src/platform/clock.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
 import { busOptions } from '../../support/bus-fixture.ts';

@@ -6,9 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 
 import { connectBus, type Bus } from '../../../src/bus/connection.ts';
-import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
-import { StreamClient } from '../../../src/bus/stream-client.ts';
-import { StreamTail, type TailBatch, type TailPosition } from '../../../src/bus/stream-tail.ts';
+import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
+import { StreamTail, type TailBatch, type TailPosition } from '../../../src/bus/jetstream/stream-tail.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';

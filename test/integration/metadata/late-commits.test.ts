@@ -37,7 +37,7 @@ const after = <T>(delayMs: number, work: () => Promise<T>) =>
 
 function whileIntact({ write }) {
   const watch = one.objects.watchWrite(write);
-  return { expected: 'any', condition: () => !watch.isCondemned() };
+  return { expected: 'any', condition: () => !watch.isMarkedOrphan() };
 }
 
 /** A commit at one node and the mark against it at the other. Each says which fate of the write its caller goes by. */

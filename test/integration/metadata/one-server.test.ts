@@ -280,7 +280,7 @@ describe('the view', () => {
 
 test('a repair debt is in the journal of each owing node', async () => {
   const { plane, bus } = await planes.open(nats.urls, 1);
-  await plane.oweRepair({ v: 1, bucketId: 'b', key: 'k', blob: someBlob({ missing: [0, 2] }) });
+  await plane.enqueueRepair({ v: 1, bucketId: 'b', key: 'k', blob: someBlob({ missing: [0, 2] }) });
   const reply = await bus.control.nats.request(
     '$JS.API.STREAM.INFO.S3_REPAIR',
     JSON.stringify({ subjects_filter: '>' }),

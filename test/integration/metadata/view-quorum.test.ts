@@ -2,11 +2,11 @@
 
 import { cp, readdir, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
+import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import { nodeId, writeIdBytes } from '../../../src/core/ids.ts';
 import { encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import { FLOOR_SUBJECT, METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
-import { RotError, viewKey } from '../../../src/metadata/view/view-rows.ts';
+import { ViewCorruptionError, viewKey } from '../../../src/metadata/view/view-rows.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -216,7 +216,7 @@ test('a node that is alone refuses writes into a corrupt range of keys, and goes
   await objects.groups.put(objects.groupKeyOf(viewKey('b', Buffer.from('precious'))), Buffer.alloc(100));
   await view.close();
   const plane = await open(1);
-  await expect(plane.objects.put(at('precious'), someObject(), 'any')).rejects.toThrow(RotError);
+  await expect(plane.objects.put(at('precious'), someObject(), 'any')).rejects.toThrow(ViewCorruptionError);
   await plane.objects.put(at('a'), someObject(), 'any');
   expect(await keysOf(plane, 'b', { prefix: 'a' })).toEqual(['a']);
 });
@@ -227,7 +227,7 @@ test('a node that is alone rebuilds corrupt derived tables from its records', as
   await stop(1);
   await tamper(1, ({ references }) => references.setCorrupt(writeIdBytes(write), Buffer.from('garbage')));
   const plane = await open(1);
-  expect(() => plane.blobs.fateOf(write)).toThrow(RotError);
+  expect(() => plane.blobs.fateOf(write)).toThrow(ViewCorruptionError);
   await until(async () => !(await plane.status()).rotten);
   expect(plane.blobs.fateOf(write)).toBe('named');
 });

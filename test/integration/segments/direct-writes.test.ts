@@ -120,9 +120,9 @@ test('the place of a shard that was given up halfway serves the next one', () =>
 (isSuited ? describe : describe.skip)('with the native core, on ext4 or XFS', () => {
   test.each([
     [{}, false],
-    [{ directBytesMin: Infinity, busyShare: () => 1 }, true],
+    [{ directBytesMin: Infinity, cpuUtilization: () => 1 }, true],
     [{ cachedBurstBytes: 5 * MIB }, true],
-    [{ cachedBurstBytes: 5 * MIB, busyShare: () => 0.9 }, false],
+    [{ cachedBurstBytes: 5 * MIB, cpuUtilization: () => 0.9 }, false],
   ])('with %j, a large shard is in memory: %s', (options, isCached) =>
     inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory, options);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { systemFiles } from '../../../src/platform/files.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
-import { isWrappedWith, rotateState } from '../../../src/segments/rotate-state.ts';
+import { isWrappedWith, rotateMasterKeyOffline } from '../../../src/segments/master-key-rotation.ts';
 import { FaultyFiles } from '../../support/faulty-files.ts';
 import {
   FAST_DISK,
@@ -81,7 +81,7 @@ test('a rotation that fails at any call leaves the store under one of the two ke
       files.fault = () => undefined;
       await shards.close();
       const options = { directory, files: systemFiles, random: systemRandom };
-      const outcome = await rotateState({ ...options, masterKey: NEW_KEY, previousMasterKey: MASTER_KEY });
+      const outcome = await rotateMasterKeyOffline({ ...options, masterKey: NEW_KEY, previousMasterKey: MASTER_KEY });
       if (!reached) expect(outcome).toBe('unchanged');
       expect(await isWrappedWith(systemFiles, directory, NEW_KEY)).toBe(true);
       const again = await openStore(directory, { masterKey: NEW_KEY });
@@ -96,9 +96,9 @@ test('a rotation that fails at any call leaves the store under one of the two ke
 test('a directory without a store, and one whose keys do not fit, are told apart', async () => {
   await inTemporaryDirectory(async (directory) => {
     const options = { directory, files: systemFiles, random: systemRandom, masterKey: NEW_KEY };
-    expect(await rotateState({ ...options, previousMasterKey: undefined })).toBe('no store');
+    expect(await rotateMasterKeyOffline({ ...options, previousMasterKey: undefined })).toBe('no store');
     await (await openStore(directory)).close();
-    await expect(rotateState({ ...options, previousMasterKey: undefined })).rejects.toMatchObject({
+    await expect(rotateMasterKeyOffline({ ...options, previousMasterKey: undefined })).rejects.toMatchObject({
       code: 'invalid-key-file',
     });
   }, FAST_DISK);

@@ -3,14 +3,14 @@
 
 import { headers, type Msg, type NatsConnection } from '@nats-io/transport-node';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import type { OperationCall, OperationHandler } from '../../../src/bus/operation.ts';
+import type { OperationCall, OperationHandler } from '../../../src/bus/rpc/operation.ts';
 import { operationNames, type OperationName } from '../../../src/contracts/operations.ts';
 import { bodyOf } from '../../../src/core/body.ts';
 import { systemClock, type Clock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
-import { AnswerBook } from '../../../src/service/idempotency/answer-book.ts';
-import { answerStream } from '../../../src/service/idempotency/answer-stream.ts';
+import { IdempotencyStore } from '../../../src/service/idempotency/idempotency-store.ts';
+import { openIdempotencyBucket } from '../../../src/service/idempotency/idempotency-bucket.ts';
 import { withIdempotency } from '../../../src/service/idempotency/idempotent.ts';
 import { fastClock } from '../../support/fast-clock.ts';
 import { BusFixture, eventually, patternBytes, serve } from '../../support/bus-fixture.ts';
@@ -49,13 +49,13 @@ afterEach(async () => fixture.close());
 /** A node over the store of the bench; nodes share nothing but it and NATS. */
 async function node(id: number): Promise<{ stop(): Promise<void> }> {
   const bus = await fixture.bus(`node ${id}`);
-  const stream = answerStream({
+  const stream = openIdempotencyBucket({
     connection: bus.control,
     replicas: 1,
     clock,
     random: systemRandom,
   });
-  const book = new AnswerBook({
+  const book = new IdempotencyStore({
     stream,
     clock,
     random: systemRandom,
@@ -193,14 +193,14 @@ describe('a request with an idempotency key', () => {
 
   test('is taken over when its node died', async () => {
     const dying = await fixture.bus('dying');
-    const stream = answerStream({
+    const stream = openIdempotencyBucket({
       connection: dying.control,
       replicas: 1,
       clock,
       random: systemRandom,
     });
     const silent = { ...clock, after: () => ({ cancel: () => undefined }) };
-    const book = new AnswerBook({ stream, clock: silent, random: systemRandom, log: silentLogger, node: 9 });
+    const book = new IdempotencyStore({ stream, clock: silent, random: systemRandom, log: silentLogger, node: 9 });
     const dead = withIdempotency(
       { PutObject: () => new Promise<never>(() => undefined) } as unknown as Record<
         OperationName,

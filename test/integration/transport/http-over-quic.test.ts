@@ -14,7 +14,7 @@ import { RemoteSite } from '../../../src/replication/remote-site.ts';
 import { nativeCore } from '../../../src/native/addon.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
-import { QuicHost, QuicVisitor } from '../../../src/transport/http-over-quic.ts';
+import { HttpQuicServer, HttpQuicClient } from '../../../src/transport/quic/http-over-quic.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { SiteLine } from '../../support/faults/site-line.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
@@ -60,13 +60,13 @@ async function host(handler = digestOfBody, { at = '127.0.0.1', port = 0, shown 
   const server = createServer({ keepAliveTimeout: 60_000 }, handler);
   server.emit('listening');
   const onSocket = (socket) => server.emit('connection', socket);
-  const made = await QuicHost.open(nativeCore, { ...common, ...shown, host: at, port, onSocket });
+  const made = await HttpQuicServer.open(nativeCore, { ...common, ...shown, host: at, port, onSocket });
   open.push(() => made.close());
   return made;
 }
 
 async function visit({ port }, { trusted = authorities, name = '127.0.0.1', clock = systemClock } = {}) {
-  const visitor = await QuicVisitor.open(nativeCore, {
+  const visitor = await HttpQuicClient.open(nativeCore, {
     host: name,
     port,
     authorities: trusted,
@@ -116,7 +116,7 @@ withCore('a reply arrives although the host stops reading the request', async ()
 
 async function rawHost(onSocket) {
   const options = { ...common, ...certificate, host: '127.0.0.1', port: 0 };
-  const made = await QuicHost.open(nativeCore, {
+  const made = await HttpQuicServer.open(nativeCore, {
     ...options,
     onSocket: (socket) => onSocket(socket.on('error', () => {})),
   });

@@ -7,7 +7,7 @@ import { nativeCore } from '../../../src/native/addon.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { generateNodeKey } from '../../../src/transport/node-key.ts';
-import { createQuicTransport } from '../../../src/transport/quic-transport.ts';
+import { createQuicTransport } from '../../../src/transport/quic/quic-transport.ts';
 import { echo, readAll, sha256 } from '../../support/transport-pair.ts';
 
 const MIB = 1024 * 1024;

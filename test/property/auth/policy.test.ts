@@ -9,7 +9,7 @@ import {
 } from '../../../src/auth/policy/document.ts';
 import { Pattern } from '../../../src/auth/policy/pattern.ts';
 import { accountCaller, ANONYMOUS } from '../../../src/auth/policy/principal.ts';
-import type { PolicyQuestion } from '../../../src/auth/policy/statement.ts';
+import type { PolicyRequest } from '../../../src/auth/policy/statement.ts';
 
 const BUCKET = 'photos';
 const ACCOUNT = '111111111111';
@@ -95,7 +95,7 @@ function bucketPolicy(statements: readonly AnyStatement[]): Policy {
   });
 }
 
-const question: fc.Arbitrary<PolicyQuestion> = fc
+const question: fc.Arbitrary<PolicyRequest> = fc
   .record({
     action: fc.constantFrom('s3:getobject', 's3:putobject', 's3:deleteobject'),
     key: fc.constantFrom('a', 'ab', 'xb', 'c/d'),

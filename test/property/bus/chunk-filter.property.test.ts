@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 
-import { ChunkFilter } from '../../../src/bus/chunk-filter.ts';
+import { ChunkFilter } from '../../../src/bus/body/chunk-filter.ts';
 
 const BASE = 's3.io.1.abc.';
 const CHUNK_BYTES_MAX = 64;

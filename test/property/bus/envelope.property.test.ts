@@ -3,7 +3,7 @@ import { headers } from '@nats-io/transport-node';
 import fc from 'fast-check';
 
 import type { DigestClaim } from '../../../src/core/body.ts';
-import { agreeShape, isReplySubject, shapeFor } from '../../../src/bus/byte-stream.ts';
+import { agreeShape, isReplySubject, shapeFor } from '../../../src/bus/body/body-stream.ts';
 import {
   errorPayload,
   headerJson,
@@ -12,7 +12,7 @@ import {
   readClaims,
   readError,
   wireClaims,
-} from '../../../src/bus/envelope.ts';
+} from '../../../src/bus/rpc/envelope.ts';
 import { S3Error, S3_ERRORS, type S3ErrorCode } from '../../../src/contracts/s3-errors.ts';
 
 const algorithm = fc.constantFrom('md5', 'sha1', 'sha256', 'crc32', 'crc32c', 'crc64nvme');

@@ -3,10 +3,10 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 
-import { BulkLink } from '../../../src/bus/bulk-link.ts';
-import { ByteReceiver } from '../../../src/bus/byte-receiver.ts';
-import { ByteSender } from '../../../src/bus/byte-sender.ts';
-import { agreeShape } from '../../../src/bus/byte-stream.ts';
+import { BulkLink } from '../../../src/bus/body/bulk-link.ts';
+import { BodyReceiver } from '../../../src/bus/body/body-receiver.ts';
+import { BodySender } from '../../../src/bus/body/body-sender.ts';
+import { agreeShape } from '../../../src/bus/body/body-stream.ts';
 import { PredastoreError } from '../../../src/core/errors.ts';
 import { BusFixture, eventually, patternBytes } from '../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
@@ -52,8 +52,8 @@ async function transfer(plan: Run): Promise<{ got: Buffer; sent: Buffer; failure
     }
   }
   const shape = agreeShape(near.shape, plan.chunk, plan.window);
-  const sender = new ByteSender(near, { lengthBytes: sent.length, bytes: source() }, 'owner');
-  const receiver = new ByteReceiver({
+  const sender = new BodySender(near, { lengthBytes: sent.length, bytes: source() }, 'owner');
+  const receiver = new BodyReceiver({
     link: far,
     ack: sender.ack,
     lengthBytes: sent.length,

@@ -9,7 +9,7 @@ import type {
   ExtentOutcome,
   LastOutcome,
   OutgoingMessage,
-} from '../../../src/bus/stream-client.ts';
+} from '../../../src/bus/jetstream/stream-client.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { METADATA_HISTORY } from '../../../src/core/limits.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
@@ -197,7 +197,7 @@ async function commitOnce(chance: SeededChance, stream: ModelStream): Promise<Co
     client: stream,
     self: nodeId(1),
     trust: {
-      refuseFenced: () => undefined,
+      throwIfFenced: () => undefined,
       applied: 0,
       check: () => Promise.resolve(),
       pictures: () => true,

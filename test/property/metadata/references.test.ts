@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 
-import type { TailMessage } from '../../../src/bus/stream-session.ts';
+import type { TailMessage } from '../../../src/bus/jetstream/stream-session.ts';
 import type { BlobRecord } from '../../../src/contracts/records.ts';
 import type { WriteId } from '../../../src/core/ids.ts';
 import { encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';

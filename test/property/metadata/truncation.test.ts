@@ -129,7 +129,7 @@ class Node {
       client: world.client,
       self: id,
       trust: {
-        refuseFenced: () => undefined,
+        throwIfFenced: () => undefined,
         applied: 0,
         check: async () => undefined,
         pictures: () => true,

@@ -1,16 +1,16 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { bodyOf, collect, LentBody, type ByteRange, type IncomingBody } from '../../../src/core/body.ts';
+import { bodyOf, collect, BorrowedBufferBody, type ByteRange, type IncomingBody } from '../../../src/core/body.ts';
 import { errorCodeOf } from '../../../src/core/errors.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { BodyTurns } from '../../../src/objects/body-turns.ts';
+import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
 import type { BlobContext } from '../../../src/objects/blob-context.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
 import { writeBlob, type WrittenBlob } from '../../../src/objects/write/write-blob.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
-import { createErasureCode } from '../../../src/shards/reed-solomon.ts';
+import { createErasureCode } from '../../../src/shards/erasure/reed-solomon.ts';
 import { createRing } from '../../../src/shards/ring.ts';
 import { fastClock } from '../../support/fast-clock.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
@@ -22,7 +22,7 @@ function contextOf(shards: MemoryShards, k: number, m: number, floor = k): BlobC
     self: nodeId(1),
     coding: { k, m, floor },
     ring: () => ring,
-    bodyTurns: new BodyTurns(fastClock(100)),
+    bodyTurns: new BodyScheduler(fastClock(100)),
     erasureCode: createErasureCode,
     shards,
     clock: fastClock(100),
@@ -39,7 +39,7 @@ function write(context: BlobContext, body: IncomingBody): Promise<WrittenBlob> {
 async function read(context: BlobContext, written: WrittenBlob, range: ByteRange): Promise<Buffer> {
   const opened = await openBlob(context, written.blob, range);
   if (opened.kind === 'gone') throw new Error('gone');
-  return collect(new LentBody(range.end - range.start, opened.bytes).bytes, 100_000_000);
+  return collect(new BorrowedBufferBody(range.end - range.start, opened.bytes).bytes, 100_000_000);
 }
 
 const codings = fc.constantFrom([1, 0], [1, 1], [2, 1], [3, 2], [4, 2], [5, 3]);

@@ -4,8 +4,8 @@ import {
   createJavascriptKernel,
   createNativeKernel,
   createWasmKernel,
-} from '../../../src/shards/erasure-kernel.ts';
-import { createErasureCodeOn } from '../../../src/shards/reed-solomon.ts';
+} from '../../../src/shards/erasure/erasure-kernel.ts';
+import { createErasureCodeOn } from '../../../src/shards/erasure/reed-solomon.ts';
 
 const javascript = createJavascriptKernel();
 const kernels = [createWasmKernel()!, createNativeKernel()].filter((kernel) => kernel !== undefined);

@@ -4,8 +4,8 @@ import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { isPredastoreError, PredastoreError } from '../../../src/core/errors.ts';
 import { TRANSPORT_ABORT_BYTES_MAX, TRANSPORT_CREDIT_BYTES } from '../../../src/core/limits.ts';
-import { FrameParser, type FrameHandler } from '../../../src/transport/frame-parser.ts';
-import * as frame from '../../../src/transport/frame.ts';
+import { FrameParser, type FrameHandler } from '../../../src/transport/framing/frame-parser.ts';
+import * as frame from '../../../src/transport/framing/frame.ts';
 
 /** Records what a parser reports, payload joined per frame. */
 class Recorder implements FrameHandler {

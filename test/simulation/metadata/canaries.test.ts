@@ -5,9 +5,9 @@ import { expect, jest, test } from '@jest/globals';
 import { World } from './simulate.ts';
 
 const { BusConnection } = await import('../../../src/bus/connection.ts');
-const { LeaderProof } = await import('../../../src/bus/leader-proof.ts');
-const { StreamAdmin } = await import('../../../src/bus/stream-admin.ts');
-const { StreamClient } = await import('../../../src/bus/stream-client.ts');
+const { LeaderProof } = await import('../../../src/bus/jetstream/leader-proof.ts');
+const { StreamAdmin } = await import('../../../src/bus/jetstream/stream-admin.ts');
+const { StreamClient } = await import('../../../src/bus/jetstream/stream-client.ts');
 const { MetadataLog } = await import('../../../src/metadata/log/metadata-log.ts');
 const { ViewFeed } = await import('../../../src/metadata/log/view-feed.ts');
 const { ViewFollower } = await import('../../../src/metadata/log/view-follower.ts');

@@ -10,7 +10,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { NOTE_HEADER } from '../../../src/bus/stream-client.ts';
+import { NOTE_HEADER } from '../../../src/bus/jetstream/stream-client.ts';
 import { composeWriteId, nodeId } from '../../../src/core/ids.ts';
 import { isPredastoreError } from '../../../src/core/errors.ts';
 import type { ObjectRecord } from '../../../src/contracts/records.ts';

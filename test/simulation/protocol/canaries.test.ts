@@ -363,7 +363,7 @@ test('a view that is behind is said to be current', async () => {
   const plant: Plant = {
     metadata: (metadata) => ({
       ...metadata,
-      objects: { ...metadata.objects, get: async (address) => metadata.objects.glimpse(address) },
+      objects: { ...metadata.objects, get: async (address) => metadata.objects.peek(address) },
     }),
   };
   const shape = { operations: 150, keys: 2, ...BEFORE_THE_END } as const;

@@ -4,7 +4,7 @@
 // shard of its blobs is whole and nothing is being written that may still refer to it.
 
 import { nodeId } from '../../../src/core/ids.ts';
-import { METADATA_PATIENCE_MS } from '../../../src/core/limits.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../../src/core/limits.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { LATE_MS, type SimMetadata } from './sim-metadata.ts';
 import { nextRing } from './sim-ring.ts';
@@ -52,7 +52,7 @@ type End = (() => void) | undefined;
 type Beginning = (node: number, other: number) => End | Promise<End>;
 
 /** A commit that was held up arrives by then, or never. */
-const LATE_COMMIT_MS = METADATA_PATIENCE_MS + LATE_MS;
+const LATE_COMMIT_MS = METADATA_RETRY_TIMEOUT_MS + LATE_MS;
 const SKEW_MAX_MS = 60_000;
 
 export class Nemesis {

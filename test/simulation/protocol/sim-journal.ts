@@ -2,7 +2,7 @@
 //
 // An entry that was handed out and is neither done nor postponed comes again after a while, as from JetStream.
 
-import { owingNodes } from '../../../src/metadata/blobs/repair-journal.ts';
+import { nodesToRepair } from '../../../src/metadata/blobs/repair-journal.ts';
 import type { QueuedRepair, RepairEntry } from '../../../src/metadata/metadata-store.ts';
 import type { Incarnation, SimTime } from './sim-time.ts';
 
@@ -31,7 +31,7 @@ export class SimJournal {
   }
 
   owe(entry: RepairEntry): void {
-    for (const node of owingNodes(entry.blob, entry.damaged ?? entry.blob.missing))
+    for (const node of nodesToRepair(entry.blob, entry.damaged ?? entry.blob.missing))
       this.#queue(node).add({ entry, redeliveries: 0, visibleAtMs: this.#time.nowMs });
     this.#wake();
     this.#posted = new Promise((resolve) => (this.#wake = resolve));

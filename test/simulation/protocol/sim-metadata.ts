@@ -8,10 +8,10 @@ import type { BlobRecord, BucketRecord, ObjectRecord, RingRecord } from '../../.
 import { assert } from '../../../src/core/assert.ts';
 import { PredastoreError } from '../../../src/core/errors.ts';
 import type { WriteId } from '../../../src/core/ids.ts';
-import { METADATA_PATIENCE_MS } from '../../../src/core/limits.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../../src/core/limits.ts';
 import type {
   BlobLedger,
-  BlobNames,
+  ReferencedBlob,
   CommitOutcome,
   Expectation,
   MetadataPlane,
@@ -77,10 +77,10 @@ export class SimMetadata {
     const simulated: Partial<MetadataPlane> = {
       objects: {
         get: (address) => this.#ask(life, () => this.truth.get(nameOf(address))),
-        glimpse: (address) => view.records.get(nameOf(address)),
+        peek: (address) => view.records.get(nameOf(address)),
         put: (address, record, expected) =>
           this.#ask(life, () => this.#commit(nameOf(address), record, expected), 'commit'),
-        watchWrite: (write) => ({ isCondemned: () => this.condemned.has(write), end: () => undefined }),
+        watchWrite: (write) => ({ isMarkedOrphan: () => this.condemned.has(write), end: () => undefined }),
         isUnchanged: (address, revision) => this.truth.get(nameOf(address))?.revision === revision,
         remove: (address, _request, expected) =>
           this.#ask(life, () => this.#commit(nameOf(address), undefined, expected), 'commit'),
@@ -101,7 +101,7 @@ export class SimMetadata {
         remove: () => Promise.reject(new PredastoreError('internal', 'not simulated')),
         list: () => Promise.resolve([bucket]),
       },
-      oweRepair: (entry) => this.#ask(life, () => this.journal.owe(entry), 'commit'),
+      enqueueRepair: (entry) => this.#ask(life, () => this.journal.owe(entry), 'commit'),
       nextRepair: async (limitMs) => {
         await this.#ask(life, () => undefined);
         return this.journal.next(life, limitMs);
@@ -234,7 +234,7 @@ export class SimMetadata {
   }
 
   async #applyLate(apply: () => unknown): Promise<void> {
-    await this.#time.sleep(this.#chance.fraction() * (METADATA_PATIENCE_MS + LATE_MS));
+    await this.#time.sleep(this.#chance.fraction() * (METADATA_RETRY_TIMEOUT_MS + LATE_MS));
     apply();
   }
 
@@ -245,7 +245,7 @@ export class SimMetadata {
   }
 
   async #giveUp(life: Incarnation, startedMs: number): Promise<never> {
-    await this.#time.sleep(startedMs + METADATA_PATIENCE_MS - this.#time.nowMs);
+    await this.#time.sleep(startedMs + METADATA_RETRY_TIMEOUT_MS - this.#time.nowMs);
     if (isDead(life)) return never();
     throw new PredastoreError('metadata-unavailable', 'no quorum');
   }
@@ -341,11 +341,11 @@ export class SimView {
   }
 
   /** Every other blob passes for one of a large record, so that its repairs are staged and recorded in batches. */
-  namesOf(write: string): BlobNames {
+  namesOf(write: string): ReferencedBlob {
     return { write, blobs: this.naming(write), isOfLargeRecord: Number.parseInt(write.at(-1), 16) % 2 === 0 };
   }
 
-  *pages(): Generator<readonly BlobNames[]> {
+  *pages(): Generator<readonly ReferencedBlob[]> {
     for (let after = ''; ;) {
       const writes = new Set<WriteId>();
       for (const { record } of this.records.values())

@@ -9,8 +9,8 @@
 //   I7  every operation ends within a bound of simulated time.
 //   and every key is a linearizable register.
 
-import { BodyTurns } from '../../../src/objects/body-turns.ts';
-import { CommitTurns } from '../../../src/objects/commit/commit-turns.ts';
+import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
+import { CommitQueue } from '../../../src/objects/commit/commit-queue.ts';
 import { createHash } from 'node:crypto';
 import { bodyOf, collect } from '../../../src/core/body.ts';
 import { nodeId } from '../../../src/core/ids.ts';
@@ -18,7 +18,7 @@ import type { BucketRecord } from '../../../src/contracts/records.ts';
 import { shardKeyText } from '../../../src/core/shard-key.ts';
 import { Maintenance, type MaintenancePlan } from '../../../src/maintenance/maintenance.ts';
 import type { MaintenanceState, Notes } from '../../../src/maintenance/maintenance-state.ts';
-import { Pace } from '../../../src/maintenance/pace.ts';
+import { Throttle } from '../../../src/maintenance/throttle.ts';
 import { startReclaimer } from '../../../src/maintenance/reclaimer.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { DamageReports } from '../../../src/objects/repair/damage-reports.ts';
@@ -28,8 +28,8 @@ import { createMultipartStore } from '../../../src/objects/multipart/stored-uplo
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
 import type { Random } from '../../../src/platform/random.ts';
-import { createShardClient } from '../../../src/shards/node-shard-client.ts';
-import { createErasureCode } from '../../../src/shards/reed-solomon.ts';
+import { createShardClient } from '../../../src/shards/client/node-shard-client.ts';
+import { createErasureCode } from '../../../src/shards/erasure/reed-solomon.ts';
 import type { ShardStore } from '../../../src/segments/shard-store.ts';
 import { createShardServer } from '../../../src/storage/shard-server.ts';
 import type { Transport } from '../../../src/transport/transport.ts';
@@ -294,7 +294,7 @@ export class World implements PlantedWorld, TroubledWorld {
         objects: plant.repair?.(context, this) ?? context,
         ring: this.#rings.get(context.self)!,
         state,
-        pace: new Pace(clock, 1e9),
+        pace: new Throttle(clock, 1e9),
         clock,
         logger,
         metrics: noMetrics,
@@ -339,8 +339,8 @@ export class World implements PlantedWorld, TroubledWorld {
       self: nodeId(id),
       coding: { k: K, m: M, floor: plant.floor ?? K },
       ring: () => ring,
-      turns: new CommitTurns(),
-      bodyTurns: new BodyTurns(base.clock),
+      turns: new CommitQueue(),
+      bodyTurns: new BodyScheduler(base.clock),
       erasureCode: createErasureCode,
       shards: plant.shards?.(client, this) ?? client,
       metadata,

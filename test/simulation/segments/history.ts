@@ -109,32 +109,32 @@ export class History {
   async #act(step: Exclude<Deed, { do: 'reopen' }>): Promise<void> {
     switch (step.do) {
       case 'store':
-        return this.#inTurn([step.key], () => this.#store(step.key, step.length, step.portion));
+        return this.#runSerialized([step.key], () => this.#store(step.key, step.length, step.portion));
       case 'race':
-        return this.#inTurn([step.key], () => this.#race(step.key, step.length));
+        return this.#runSerialized([step.key], () => this.#race(step.key, step.length));
       case 'abort':
         return this.#abort(step.key, step.length, step.part);
       case 'leave':
         this.#left.push(await this.#begin(step.key, step.length, step.part));
         return;
       case 'delete':
-        return this.#inTurn(step.keys, () => this.#delete(step.keys));
+        return this.#runSerialized(step.keys, () => this.#delete(step.keys));
       case 'replace':
-        return this.#inTurn([step.key, step.by], () => this.#replace(step.key, step.by, step.length));
+        return this.#runSerialized([step.key, step.by], () => this.#replace(step.key, step.by, step.length));
       case 'read':
         return this.#read(step.key, step.start, step.bytes);
       case 'hold':
         return this.#hold(step.key);
       case 'verify':
-        return this.#inTurn([step.key], () => this.#verify(step.key));
+        return this.#runSerialized([step.key], () => this.#verify(step.key));
       case 'repair':
-        return this.#inTurn([step.key], () => this.#repair(step.key));
+        return this.#runSerialized([step.key], () => this.#repair(step.key));
       case 'compact':
         return this.#compact();
     }
   }
 
-  async #inTurn(keys: readonly number[], work: () => Promise<void>): Promise<void> {
+  async #runSerialized(keys: readonly number[], work: () => Promise<void>): Promise<void> {
     const before = keys.map(async (key) => this.#turns.get(key));
     let finish: () => void = () => undefined;
     const turn = new Promise<void>((resolve) => (finish = resolve));

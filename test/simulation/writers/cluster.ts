@@ -8,15 +8,15 @@ import { nodeId } from '../../../src/core/ids.ts';
 import { shardKeyText } from '../../../src/core/shard-key.ts';
 import { createStores } from '../../../src/host/start/start-objects.ts';
 import { Orphans } from '../../../src/maintenance/orphans.ts';
-import { Pace } from '../../../src/maintenance/pace.ts';
+import { Throttle } from '../../../src/maintenance/throttle.ts';
 import { startReclaimer } from '../../../src/maintenance/reclaimer.ts';
-import { ShardMender } from '../../../src/maintenance/shard-mender.ts';
+import { ShardRepairer } from '../../../src/maintenance/shard-repairer.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
-import { BodyTurns } from '../../../src/objects/body-turns.ts';
-import { CommitTurns } from '../../../src/objects/commit/commit-turns.ts';
+import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
+import { CommitQueue } from '../../../src/objects/commit/commit-queue.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
-import { createErasureCode } from '../../../src/shards/reed-solomon.ts';
+import { createErasureCode } from '../../../src/shards/erasure/reed-solomon.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { closeAll, settled } from '../metadata/real-io.ts';
@@ -109,13 +109,13 @@ export class Cluster {
       ...common,
       coding: { k: 1, m: 1, floor: 2 },
       ring: () => RING,
-      turns: new CommitTurns(),
-      bodyTurns: new BodyTurns(clock),
+      turns: new CommitQueue(),
+      bodyTurns: new BodyScheduler(clock),
       erasureCode: createErasureCode,
       kmsSecrets: { secretOf: () => SECRET },
     };
     const state = { notes: { stream: metadata.blobs.stream } };
-    const pace = new Pace(clock, 1e12);
+    const pace = new Throttle(clock, 1e12);
     const maintenance = { ...common, store: this.#storeOf(self), objects: context, ring: RING, state, pace };
     const stopping = new AbortController().signal;
     startReclaimer({ ...common, graceMs: GRACE_MS, intervalMs: INTERVAL_MS });
@@ -124,7 +124,7 @@ export class Cluster {
       process,
       metadata,
       ...createStores(context),
-      mender: new ShardMender(maintenance, stopping),
+      mender: new ShardRepairer(maintenance, stopping),
     };
   }
 

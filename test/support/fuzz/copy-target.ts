@@ -2,7 +2,7 @@
 
 import { gunzipSync } from 'node:zlib';
 import { nodeId, parseWriteId } from '../../../src/core/ids.ts';
-import { readPlainCopy, writeCopy } from '../../../src/maintenance/metadata-copy.ts';
+import { readUncompressedBackup, writeBackup } from '../../../src/maintenance/backup-format.ts';
 import type { ViewSnapshot } from '../../../src/metadata/view/view.ts';
 import type { OpenFile } from '../../../src/platform/files.ts';
 import { Wrong, type FuzzTarget } from './target.ts';
@@ -37,7 +37,7 @@ async function plainCopy(): Promise<Buffer> {
     takenMs: 5,
     pace,
   };
-  await writeCopy(file as OpenFile, work);
+  await writeBackup(file as OpenFile, work);
   return gunzipSync(Buffer.concat(chunks));
 }
 
@@ -53,7 +53,7 @@ export const COPY_TARGETS: readonly FuzzTarget[] = [
     seeds: [seed],
     parse: async (input, chance) => {
       const items: string[] = [];
-      const reading = readPlainCopy(pieces(input, chance.integer(1, input.length + 1)), 'fuzzed');
+      const reading = readUncompressedBackup(pieces(input, chance.integer(1, input.length + 1)), 'fuzzed');
       for (;;) {
         const next = await reading.next();
         if (next.done === true) break;

@@ -3,9 +3,9 @@
 // An input is a sequence of frames: a byte that says which kind, a byte of length, so many bytes of payload.
 
 import { headers, type Msg } from '@nats-io/transport-node';
-import type { BulkLink } from '../../../src/bus/bulk-link.ts';
-import { ByteReceiver } from '../../../src/bus/byte-receiver.ts';
-import { HEADER } from '../../../src/bus/envelope.ts';
+import type { BulkLink } from '../../../src/bus/body/bulk-link.ts';
+import { BodyReceiver } from '../../../src/bus/body/body-receiver.ts';
+import { HEADER } from '../../../src/bus/rpc/envelope.ts';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { PredastoreError } from '../../../src/core/errors.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
@@ -25,7 +25,7 @@ const chunks = [frame('chunk', Buffer.alloc(30, 1)), frame('chunk', Buffer.alloc
 async function receive(input: Buffer): Promise<void> {
   const link = { clock: systemClock, add: () => 'data', remove() {}, publish() {} } as unknown as BulkLink;
   const options = { link, ack: 'ack', lengthBytes: LENGTH_BYTES, shape: SHAPE, ownerFinishes: false };
-  const receiver = new ByteReceiver({ ...options, onClose() {} });
+  const receiver = new BodyReceiver({ ...options, onClose() {} });
   const reading = read(receiver);
   reading.catch(() => undefined);
   let sent = 0;
@@ -42,7 +42,7 @@ async function receive(input: Buffer): Promise<void> {
   if (delivered !== LENGTH_BYTES) throw new Wrong(`a body of ${delivered} bytes was taken for whole`);
 }
 
-async function read(receiver: ByteReceiver): Promise<number> {
+async function read(receiver: BodyReceiver): Promise<number> {
   let delivered = 0;
   for await (const chunk of receiver) {
     delivered += chunk.length;

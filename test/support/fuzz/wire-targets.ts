@@ -3,13 +3,13 @@
 import type { Msg } from '@nats-io/transport-node';
 import { operationNames } from '../../../src/contracts/operations.ts';
 import { validateReply, validateRequest, withoutNulls } from '../../../src/contracts/validators.ts';
-import { NAME, readAnnounced, readClaims, readContext, readError } from '../../../src/bus/envelope.ts';
-import { decodeRequest, readAccept } from '../../../src/bus/operation-request.ts';
-import { agreeShape, shapeFor } from '../../../src/bus/byte-stream.ts';
+import { NAME, readAnnounced, readClaims, readContext, readError } from '../../../src/bus/rpc/envelope.ts';
+import { decodeRequest, readAccept } from '../../../src/bus/rpc/operation-request.ts';
+import { agreeShape, shapeFor } from '../../../src/bus/body/body-stream.ts';
 import { PredastoreError } from '../../../src/core/errors.ts';
 import { decodeRepair } from '../../../src/metadata/blobs/repair-journal.ts';
 import * as records from '../../../src/metadata/records/record-codec.ts';
-import { decodeSealedRecord } from '../../../src/objects/write/sealed-record.ts';
+import { decodeEmbeddedRecord } from '../../../src/objects/write/embedded-record.ts';
 import { decodeName, parseSubject } from '../../../src/metadata/subjects.ts';
 import * as wire from '../../../src/shards/wire-format.ts';
 import {
@@ -20,8 +20,8 @@ import {
   PREFACE,
   putHeader,
   WINDOW,
-} from '../../../src/transport/frame.ts';
-import { FrameParser } from '../../../src/transport/frame-parser.ts';
+} from '../../../src/transport/framing/frame.ts';
+import { FrameParser } from '../../../src/transport/framing/frame-parser.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { blob, bucket, member, object, part, ring, upload } from './record-samples.ts';
 import { Wrong, type FuzzTarget } from './target.ts';
@@ -84,7 +84,7 @@ const DECODERS: readonly ((bytes: Buffer) => unknown)[] = [
   records.decodeNode,
   records.decodeRing,
   records.decodeSuccession,
-  decodeSealedRecord,
+  decodeEmbeddedRecord,
   decodeRepair,
   records.decodeLifecycle,
   records.decodeTruncation,

@@ -304,7 +304,7 @@ describe('transfers', () => {
     const { current, archived } = change(record);
     held.set(name, { record: current ?? { ...record, blobs: [] }, revision: revision + 1 });
     if (archived) archive.set(`${name}\0null`, { record: archived, revision: revision + 2 });
-    const decoded = jest.spyOn(objects, 'glimpse');
+    const decoded = jest.spyOn(objects, 'peek');
     await clock.advance(15_000);
     expect(bench.shards.openDownloads).toBe(shards * readers.length);
     expect(decoded.mock.results.filter(({ value }) => value).length).toBeLessThanOrEqual(2);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { authorize, denialOf, type AccessQuestion } from '../../../src/auth/authorize.ts';
+import { authorize, denialOf, type AccessRequest } from '../../../src/auth/authorize.ts';
 import { compileBucketAccess, type BucketAccessSettings } from '../../../src/auth/bucket-access.ts';
 import { policyOfGrants } from '../../../src/auth/configured-policy.ts';
 import { parseIdentityPolicy } from '../../../src/auth/policy/document.ts';
@@ -13,11 +13,11 @@ const shared = { ...bucket, public: true };
 const ann: Caller = { accountId: OWNER, arns: [`arn:aws:iam::${OWNER}:user/ann`], actsAsAccount: false };
 const bob: Caller = { accountId: OTHER, arns: [`arn:aws:iam::${OTHER}:user/bob`], actsAsAccount: false };
 
-interface Case extends Partial<AccessQuestion> {
+interface Case extends Partial<AccessRequest> {
   readonly settings?: BucketAccessSettings;
 }
 
-function questionOf({ settings = {}, ...question }: Case): AccessQuestion {
+function questionOf({ settings = {}, ...question }: Case): AccessRequest {
   const access = compileBucketAccess('photos', settings);
   return {
     action: 's3:GetObject',
@@ -49,7 +49,7 @@ function statement(fields: object): string {
   });
 }
 
-const allowing = (action: string, resource = '*'): AccessQuestion['identity'] => [
+const allowing = (action: string, resource = '*'): AccessRequest['identity'] => [
   parseIdentityPolicy(
     JSON.stringify({
       Version: '2012-10-17',

@@ -1,7 +1,7 @@
 // A leader is proven by a quorum that is in its term, the leader among them.
 
 import { expect, test } from '@jest/globals';
-import { LeaderProof, leadershipOf } from '../../../src/bus/leader-proof.ts';
+import { LeaderProof, leadershipOf } from '../../../src/bus/jetstream/leader-proof.ts';
 import { HandClock } from '../../support/hand-clock.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 

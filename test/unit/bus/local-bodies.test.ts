@@ -3,7 +3,7 @@ import { describe, expect, test } from '@jest/globals';
 import { bodyOf, collect, type IncomingBody } from '../../../src/core/body.ts';
 import { PredastoreError } from '../../../src/core/errors.ts';
 import { LOCAL_OFFERS_MAX, LOCAL_OFFER_TIMEOUT_MS } from '../../../src/core/limits.ts';
-import { LocalBodies, LocalExchange } from '../../../src/bus/local-bodies.ts';
+import { LocalBodies, LocalExchange } from '../../../src/bus/body/local-bodies.ts';
 import { systemClock, type Clock, type Timer } from '../../../src/platform/clock.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
 

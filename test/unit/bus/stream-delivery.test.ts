@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 
-import { parseDelivery } from '../../../src/bus/stream-session.ts';
+import { parseDelivery } from '../../../src/bus/jetstream/stream-session.ts';
 
 describe('the acknowledgement subject of a delivery', () => {
   test('is read in its first form', () => {

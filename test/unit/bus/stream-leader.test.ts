@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals';
 import type { BusConnection } from '../../../src/bus/connection.ts';
-import { StreamAdmin } from '../../../src/bus/stream-admin.ts';
-import { StreamClient } from '../../../src/bus/stream-client.ts';
+import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 /** To a stream whose servers answer with `cluster`, as nats-server 2.15 writes it; they never hear the first questions. */

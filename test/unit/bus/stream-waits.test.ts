@@ -3,12 +3,12 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { headers, type Msg } from '@nats-io/transport-node';
 
-import type { BulkLink } from '../../../src/bus/bulk-link.ts';
-import { PipeReader } from '../../../src/bus/byte-pipe.ts';
-import { ByteReceiver } from '../../../src/bus/byte-receiver.ts';
-import { ByteSender } from '../../../src/bus/byte-sender.ts';
-import { HEADER } from '../../../src/bus/envelope.ts';
-import { StreamWindows } from '../../../src/bus/stream-windows.ts';
+import type { BulkLink } from '../../../src/bus/body/bulk-link.ts';
+import { PipeReader } from '../../../src/bus/body/byte-pipe.ts';
+import { BodyReceiver } from '../../../src/bus/body/body-receiver.ts';
+import { BodySender } from '../../../src/bus/body/body-sender.ts';
+import { HEADER } from '../../../src/bus/rpc/envelope.ts';
+import { StreamWindows } from '../../../src/bus/body/stream-windows.ts';
 import { once } from '../../../src/core/body.ts';
 import type { PredastoreError } from '../../../src/core/errors.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -89,7 +89,7 @@ describe('a sender', () => {
   const body = { lengthBytes: 3, bytes: once(Buffer.from('abc')) };
 
   test('whose owner begins waits in the node’s line as long as the owner does', async () => {
-    const sender = new ByteSender(link, { ...body, bytes: once(Buffer.from('abc')) }, 'owner');
+    const sender = new BodySender(link, { ...body, bytes: once(Buffer.from('abc')) }, 'owner');
     sender.onTick(20 * HALF_MINUTE_MS);
     sender.start('_INBOX.data', { chunk: 1024, window: 4 });
     const running = sender.run();
@@ -98,7 +98,7 @@ describe('a sender', () => {
   });
 
   test('whose receiver begins waits half a minute, and longer when it is reminded', async () => {
-    const sender = new ByteSender(link, body, 'receiver');
+    const sender = new BodySender(link, body, 'receiver');
     const running = sender.run();
     await clock.advance(20_000);
     sender.onMessage(message('q'), 'q');
@@ -110,8 +110,8 @@ describe('a sender', () => {
 });
 
 describe('a receiver', () => {
-  const receive = (): ByteReceiver =>
-    new ByteReceiver({ link, ack: 'ack', lengthBytes: 3, shape: SHAPE, ownerFinishes: true, onClose() {} });
+  const receive = (): BodyReceiver =>
+    new BodyReceiver({ link, ack: 'ack', lengthBytes: 3, shape: SHAPE, ownerFinishes: true, onClose() {} });
 
   test('waits for a sender that pings from its line, five minutes at most', async () => {
     const receiver = receive();
@@ -143,7 +143,7 @@ describe('a receiver', () => {
   });
 
   test.each([true, false])('that stops ends a read that waits (finished by its owner: %s)', async (owner) => {
-    const receiver = new ByteReceiver({
+    const receiver = new BodyReceiver({
       link,
       ack: 'ack',
       lengthBytes: 3,
@@ -158,7 +158,7 @@ describe('a receiver', () => {
   });
 
   test('acknowledges a quarter of the window at once, and a lone chunk a moment later', async () => {
-    const receiver = new ByteReceiver({
+    const receiver = new BodyReceiver({
       link,
       ack: 'ack',
       lengthBytes: 9,
@@ -204,8 +204,8 @@ describe('a receiver with a pipe past NATS', () => {
     return { reader, reads: () => reads };
   }
 
-  const receive = (onClose: (failure?: Error) => void): ByteReceiver =>
-    new ByteReceiver({ link, ack: 'ack', lengthBytes: 3, shape: SHAPE, ownerFinishes: true, onClose });
+  const receive = (onClose: (failure?: Error) => void): BodyReceiver =>
+    new BodyReceiver({ link, ack: 'ack', lengthBytes: 3, shape: SHAPE, ownerFinishes: true, onClose });
 
   test('does not go on reading it when its reader stopped after the last byte', async () => {
     const receiver = receive(() => undefined);

@@ -1,10 +1,10 @@
 // Tickets: good once, for a while, for whom they were granted; and no more of them than there is room for.
 
 import { beforeEach, expect, test } from '@jest/globals';
-import { ticketFrame, type BytePipe } from '../../../src/bus/byte-pipe.ts';
-import { TicketRegistry, type TicketHolder } from '../../../src/bus/ticket-registry.ts';
+import { ticketFrame, type BytePipe } from '../../../src/bus/body/byte-pipe.ts';
+import { TicketRegistry, type TicketHolder } from '../../../src/bus/body/ticket-registry.ts';
 import {
-  TICKET_LIFE_MS,
+  TICKET_TTL_MS,
   TICKET_PRESENT_MS,
   TICKETS_MAX,
   TICKETS_PER_CLIENT_MAX,
@@ -96,7 +96,7 @@ test('a node that receives says nothing more; one that sends has to know where t
 
 test('a ticket is void after its time, when it is withdrawn, and when its body has another way', async () => {
   const old = registry.grant(ALICE, holder('old'))!;
-  await clock.advance(TICKET_LIFE_MS);
+  await clock.advance(TICKET_TTL_MS);
   expect([registry.isExpected(ALICE), registry.open]).toEqual([false, 0]);
   expect((await present(old.header.ticket, ALICE)).aborted).toMatchObject({ code: 'peer-rejected' });
   const dropped = registry.grant(ALICE, holder('dropped'))!;
@@ -123,7 +123,7 @@ test('there is room for so many tickets, and for so many of one client; a used o
   )
     granted += 1;
   expect([granted, registry.open]).toEqual([TICKETS_MAX, TICKETS_MAX]);
-  await clock.advance(TICKET_LIFE_MS);
+  await clock.advance(TICKET_TTL_MS);
   expect(registry.open).toBe(0);
 });
 

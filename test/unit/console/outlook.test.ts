@@ -1,7 +1,7 @@
 // The console shows the verdict of the nodes, and is green only while a failure is tolerated.
 
 import { expect, test } from '@jest/globals';
-import { outlookOf } from '../../../src/console/outlook.ts';
+import { clusterOverviewOf } from '../../../src/console/cluster-overview.ts';
 
 test.each([
   ['healthy', 1, 'good'],
@@ -11,11 +11,11 @@ test.each([
   ['unavailable', 0, 'bad'],
 ])('%s with %s failures tolerated looks %s', (state, tolerated, tone) => {
   const health = { state, failures_tolerated: tolerated, summary: 'The summary.', reasons: ['A reason.'] };
-  expect(outlookOf(health)).toEqual({ tone, sentence: 'The summary.', reasons: ['A reason.'] });
+  expect(clusterOverviewOf(health)).toEqual({ tone, sentence: 'The summary.', reasons: ['A reason.'] });
 });
 
 test('a verdict that could not be fetched is shown as not known', () => {
-  expect(outlookOf(undefined)).toMatchObject({
+  expect(clusterOverviewOf(undefined)).toMatchObject({
     tone: 'careful',
     sentence: expect.stringMatching(/not known/),
   });

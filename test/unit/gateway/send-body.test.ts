@@ -2,7 +2,7 @@
 
 import { EventEmitter } from 'node:events';
 import { expect, test } from '@jest/globals';
-import { LentBody, once, releasing } from '../../../src/core/body.ts';
+import { BorrowedBufferBody, once, releasing } from '../../../src/core/body.ts';
 import { sendBody } from '../../../src/gateway/send-body.ts';
 import { nextTurn } from '../../../src/platform/clock.ts';
 import { SecuredSocket } from '../../../src/platform/secured-socket.ts';
@@ -30,7 +30,7 @@ async function sendTo(bytesPerTimeout, { queuedBytes = 0 } = {}) {
   if (queuedBytes === 0) Object.setPrototypeOf(socket, SecuredSocket.prototype);
   const onSent = (bytes) => (sentBytes += bytes);
   const exchange = { request: { socket }, response, clock, idleTimeoutMs: IDLE_MS, onSent };
-  const body = new LentBody(LENGTH_BYTES, once(Buffer.alloc(LENGTH_BYTES)));
+  const body = new BorrowedBufferBody(LENGTH_BYTES, once(Buffer.alloc(LENGTH_BYTES)));
   sendBody(exchange, body).catch(({ code }) => (outcome = code));
   while (outcome === undefined) {
     await nextTurn();
@@ -64,7 +64,7 @@ test('a write that fails before the response closes ends the request and release
   const exchange = { request: { socket: {} }, response, clock, idleTimeoutMs: IDLE_MS, onSent: () => 0 };
   let isReleased = false;
   const source = releasing(once(Buffer.alloc(LENGTH_BYTES)), () => (isReleased = true));
-  await expect(sendBody(exchange, new LentBody(LENGTH_BYTES, source))).rejects.toMatchObject({
+  await expect(sendBody(exchange, new BorrowedBufferBody(LENGTH_BYTES, source))).rejects.toMatchObject({
     code: 'cancelled',
   });
   expect(isReleased).toBe(true);

@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/core/ids.ts';
 import { dataDirectoryOf } from '../../../src/host/data/data-directory.ts';
-import { refuseGoData } from '../../../src/host/data/go-data.ts';
+import { rejectGoData } from '../../../src/host/data/go-data.ts';
 
 let base: string;
 beforeEach(async () => (base = await mkdtemp(join(tmpdir(), 'go-data-'))));
 afterEach(async () => rm(base, { recursive: true }));
 
-const start = (id = 1): Promise<void> => refuseGoData(base, dataDirectoryOf(base, nodeId(id)));
+const start = (id = 1): Promise<void> => rejectGoData(base, dataDirectoryOf(base, nodeId(id)));
 const files = async (directory: string, ...names: readonly string[]): Promise<void> => {
   await mkdir(join(base, directory), { recursive: true });
   for (const name of names) await writeFile(join(base, directory, name), '');
@@ -30,7 +30,7 @@ test.each([
 });
 
 test('nothing, other files and nodes of ours are no reason to refuse', async () => {
-  await expect(refuseGoData(join(base, 'absent'), dataDirectoryOf(base, nodeId(1)))).resolves.toBeUndefined();
+  await expect(rejectGoData(join(base, 'absent'), dataDirectoryOf(base, nodeId(1)))).resolves.toBeUndefined();
   await files('node-2/segments', 'state', '1.seg');
   await files('node-3', 'state.json');
   await files('', 'README');

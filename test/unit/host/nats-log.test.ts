@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { presentWorkIn } from '../../../src/host/nats/nats-log.ts';
+import { currentActivityIn } from '../../../src/host/nats/nats-log.ts';
 
 const line = (text: string): string => `[7] 2026/12/18 17:42:23.217362 [INF] ${text}\n`;
 const begun = (stream: string): string => line(`  Starting restore for stream '$G > ${stream}'`);
@@ -8,11 +8,11 @@ const done = (stream: string): string =>
 
 test('names the streams that are still being read, whatever others say after them', () => {
   const log = begun('KV_s3') + begun('S3_REPAIR') + done('S3_REPAIR') + line('  Recovering 1 consumers');
-  expect(presentWorkIn(log)).toBe('reading $G > KV_s3');
-  expect(presentWorkIn(begun('KV_s3') + done('KV_s3') + begun('KV_s3'))).toBe('reading $G > KV_s3');
+  expect(currentActivityIn(log)).toBe('reading $G > KV_s3');
+  expect(currentActivityIn(begun('KV_s3') + done('KV_s3') + begun('KV_s3'))).toBe('reading $G > KV_s3');
 });
 
 test('says what was said last where no stream is read', () => {
-  expect(presentWorkIn(begun('KV_s3') + done('KV_s3') + line('Server is ready'))).toBe('Server is ready');
-  expect(presentWorkIn('')).toBe('');
+  expect(currentActivityIn(begun('KV_s3') + done('KV_s3') + line('Server is ready'))).toBe('Server is ready');
+  expect(currentActivityIn('')).toBe('');
 });

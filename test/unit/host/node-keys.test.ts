@@ -8,7 +8,7 @@ import { clusterAccess } from '../../../src/bin/commands/cluster-access.ts';
 import { parseConfig } from '../../../src/config/load-config.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../../src/host/data/data-directory.ts';
-import { keepKeyChoice, loadNodeKeys, type KeyFiles } from '../../../src/host/data/node-keys.ts';
+import { persistKeyChoice, loadNodeKeys, type KeyFiles } from '../../../src/host/data/node-keys.ts';
 import { spinifexFile } from '../../support/spinifex-files.ts';
 
 let base: string;
@@ -33,14 +33,14 @@ const clusterKey = async (more: Partial<KeyFiles> = {}): Promise<number | undefi
 test("Spinifex's machines take the key that they share, now and after a restart", async () => {
   expect(await clusterKey()).toBe(2);
   await mkdir(directory.path);
-  await keepKeyChoice(files, directory);
+  await persistKeyChoice(files, directory);
   await mkdir(directory.segments);
   expect(await clusterKey()).toBe(2);
 });
 
 test('a directory of an earlier version keeps the encryption key; what is named comes first', async () => {
   await mkdir(directory.segments, { recursive: true });
-  await keepKeyChoice(files, directory);
+  await persistKeyChoice(files, directory);
   expect(await clusterKey()).toBe(1);
   expect(await clusterKey({ clusterKeyFile: join(base, 'master.key') })).toBe(2);
 });

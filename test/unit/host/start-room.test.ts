@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { requireStartRoom, START_ROOM_BYTES_MIN } from '../../../src/host/start-room.ts';
+import { requireStartupSpace, STARTUP_SPACE_BYTES_MIN } from '../../../src/host/startup-space.ts';
 import { systemFiles } from '../../../src/platform/files.ts';
 
 const asked = [];
@@ -15,10 +15,10 @@ function diskWith(availableBytes) {
 
 test('a disk without the room for a start is named with what to do, also for a directory that is not there yet', async () => {
   const directory = join(tmpdir(), 'not-there/node-1');
-  await expect(requireStartRoom(diskWith(START_ROOM_BYTES_MIN - 1), [directory])).rejects.toMatchObject({
+  await expect(requireStartupSpace(diskWith(STARTUP_SPACE_BYTES_MIN - 1), [directory])).rejects.toMatchObject({
     code: 'store-full',
     message: `no space for ${directory}: 511 KiB are free there, and a start needs 512. Free space on that file system, or choose a directory on another one.`,
   });
   expect(asked).toEqual([tmpdir()]);
-  await expect(requireStartRoom(diskWith(START_ROOM_BYTES_MIN), [directory])).resolves.toBeUndefined();
+  await expect(requireStartupSpace(diskWith(STARTUP_SPACE_BYTES_MIN), [directory])).resolves.toBeUndefined();
 });

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { composeWriteId, nodeId } from '../../../src/core/ids.ts';
-import { MetadataCopies, type CopyLimits } from '../../../src/maintenance/metadata-copies.ts';
+import { MetadataBackups, type BackupLimits } from '../../../src/maintenance/metadata-backups.ts';
 import { FileErasure } from '../../../src/kms/erasure/file-erasure.ts';
-import { CopyDirectory } from '../../../src/maintenance/copy-directory.ts';
-import { rewriteCopy } from '../../../src/maintenance/copy-rewrite.ts';
-import { readCopy, type CopyItem, type CopySummary } from '../../../src/maintenance/metadata-copy.ts';
+import { BackupDirectory } from '../../../src/maintenance/backup-directory.ts';
+import { rewriteBackupFile } from '../../../src/maintenance/backup-rewrite.ts';
+import { readBackup, type BackupItem, type BackupSummary } from '../../../src/maintenance/backup-format.ts';
 import { encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import { KeyErasureSteps, withoutSecrets } from '../../../src/metadata/space/key-erasure.ts';
 import { bucketSubject, kmsKeySubject, objectSubject } from '../../../src/metadata/subjects.ts';
@@ -22,7 +22,7 @@ import { someBlob, someBucket, someObject } from '../../support/metadata-planes.
 
 const SELF = nodeId(2);
 const BUCKET = someBucket('copied');
-const LIMITS: CopyLimits = {
+const LIMITS: BackupLimits = {
   intervalMs: 3_600_000,
   keep: 2,
   bytesPerSecondMax: 1e9,
@@ -64,9 +64,9 @@ function objects(from: number, count: number): (readonly [string, Buffer])[] {
   });
 }
 
-async function itemsIn(path: string): Promise<{ items: CopyItem[]; summary: CopySummary }> {
-  const items: CopyItem[] = [];
-  const reading = readCopy(path);
+async function itemsIn(path: string): Promise<{ items: BackupItem[]; summary: BackupSummary }> {
+  const items: BackupItem[] = [];
+  const reading = readBackup(path);
   for (;;) {
     const next = await reading.next();
     if (next.done === true) return { items, summary: next.value };
@@ -74,7 +74,7 @@ async function itemsIn(path: string): Promise<{ items: CopyItem[]; summary: Copy
   }
 }
 
-function duty(more: Partial<CopyLimits> = {}, files: Files = systemFiles): Promise<MetadataCopies> {
+function duty(more: Partial<BackupLimits> = {}, files: Files = systemFiles): Promise<MetadataBackups> {
   const metadata = { snapshot: () => Promise.resolve(view.snapshot()) };
   const sources = {
     self: SELF,
@@ -84,7 +84,7 @@ function duty(more: Partial<CopyLimits> = {}, files: Files = systemFiles): Promi
     logger: silentLogger,
     metrics: noMetrics,
   };
-  return MetadataCopies.open({ ...sources, clock: systemClock }, { ...LIMITS, ...more });
+  return MetadataBackups.open({ ...sources, clock: systemClock }, { ...LIMITS, ...more });
 }
 
 const going = new AbortController().signal;
@@ -101,7 +101,7 @@ test('a copy is the view at one moment, whatever is applied while it is made; wh
       Buffer.alloc(0),
     ]);
   };
-  const made = await new CopyDirectory(copies, systemFiles).add({ snapshot, node: SELF, takenMs: 5, pace });
+  const made = await new BackupDirectory(copies, systemFiles).add({ snapshot, node: SELF, takenMs: 5, pace });
   snapshot.close();
   expect(meanwhile).toBeGreaterThan(0);
   const { items, summary } = await itemsIn(made.path);
@@ -142,7 +142,7 @@ test('a copy that was cut off, or of which one bit flipped, is refused wherever 
 
 test('so many copies stay; the last large one also when the metadata was emptied; what was not finished goes', async () => {
   await apply(...objects(0, 30));
-  const shelf = new CopyDirectory(copies, systemFiles);
+  const shelf = new BackupDirectory(copies, systemFiles);
   await systemFiles.mkdir(copies);
   await (await open(join(copies, 'metadata-1.making'), 'w')).close();
   const add = async (takenMs: number): Promise<void> => {
@@ -220,9 +220,9 @@ test('a rewritten backup differs only in the deleted key; a damaged one is left 
   await apply(...objects(0, 500), keyMessage(kmsKey('old')), keyMessage(kmsKey('live')));
   const snapshot = view.snapshot();
   const work = { snapshot, node: SELF, takenMs: 1, pace: () => Promise.resolve() };
-  const { path } = await new CopyDirectory(copies, systemFiles).add(work).finally(() => snapshot.close());
+  const { path } = await new BackupDirectory(copies, systemFiles).add(work).finally(() => snapshot.close());
   const rewrite = (key) =>
-    rewriteCopy(
+    rewriteBackupFile(
       path,
       (subject, payload) => (subject === kmsKeySubject('old') ? withoutSecrets(payload, key) : payload),
       signal,
@@ -302,7 +302,7 @@ test('files from before a restore keep a key whose deletion was cancelled in the
   await apply(keyMessage(kmsKey('old', { cancellations: 1 })));
   const snapshot = view.snapshot();
   const work = { snapshot, node: SELF, takenMs: 1, pace: () => Promise.resolve() };
-  const backup = await new CopyDirectory(copies, systemFiles).add(work).finally(() => snapshot.close());
+  const backup = await new BackupDirectory(copies, systemFiles).add(work).finally(() => snapshot.close());
   const aside = join(directory, 'view', 'replaced.lmdb');
   await copyFile(view.path, aside);
   const steps = new KeyErasureSteps({ view });

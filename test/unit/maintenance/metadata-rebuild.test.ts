@@ -12,16 +12,16 @@ import type {
   UploadRecord,
 } from '../../../src/contracts/records.ts';
 import { composeVersionId, composeWriteId, nodeId, type WriteId } from '../../../src/core/ids.ts';
-import { checkCopy, type CheckedCopy } from '../../../src/maintenance/copied-metadata.ts';
+import { verifyBackup, type VerifiedBackup } from '../../../src/maintenance/backup-loader.ts';
 import { rebuildMetadata, type RebuildReport } from '../../../src/maintenance/metadata-rebuild.ts';
-import { CopyDirectory } from '../../../src/maintenance/copy-directory.ts';
-import { GatheredSeals } from '../../../src/maintenance/gathered-seals.ts';
+import { BackupDirectory } from '../../../src/maintenance/backup-directory.ts';
+import { EmbeddedRecordTable } from '../../../src/maintenance/embedded-record-table.ts';
 import { encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import {
-  encodeSealedRecord,
-  sealedBucketOf,
-  type SealedRecord,
-} from '../../../src/objects/write/sealed-record.ts';
+  encodeEmbeddedRecord,
+  embeddedBucketOf,
+  type EmbeddedRecord,
+} from '../../../src/objects/write/embedded-record.ts';
 import {
   bucketSubject,
   kmsKeySubject,
@@ -51,12 +51,12 @@ const BUCKET: BucketRecord = {
   declared: false,
 };
 let directory: string;
-let seals: GatheredSeals;
+let seals: EmbeddedRecordTable;
 let view: View;
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'rebuild-'));
-  seals = await GatheredSeals.open(join(directory, 'seals'));
+  seals = await EmbeddedRecordTable.open(join(directory, 'seals'));
   view = await View.open({ directory: join(directory, 'view'), clock: systemClock, logger: silentLogger });
 });
 afterEach(async () => {
@@ -88,16 +88,16 @@ function objectOf(blob: BlobRecord, more: Partial<ObjectRecord> = {}): ObjectRec
 
 function found(
   write: WriteId,
-  sealed: SealedRecord,
+  sealed: EmbeddedRecord,
   indices: readonly number[] = [0, 1, 2],
   nodes = NODES,
 ): void {
-  const seal = encodeSealedRecord(sealed);
+  const seal = encodeEmbeddedRecord(sealed);
   for (const index of indices) seals.add({ node: nodes[index]!, write, index, seal });
 }
 
 function put(key: string, record: ObjectRecord, indices?: readonly number[], bucket = BUCKET): void {
-  found(record.blobs[0]!.write, { bucket: bucket.id, key, in: sealedBucketOf(bucket), record }, indices);
+  found(record.blobs[0]!.write, { bucket: bucket.id, key, in: embeddedBucketOf(bucket), record }, indices);
 }
 
 function rebuild(completesUploads = false, asked = NODES): Promise<RebuildReport> {
@@ -138,7 +138,7 @@ test('with one node asked only, what it has a shard of is restored', async () =>
 test('the record says where the shards were found, not where they were written', async () => {
   const blob = { ...blobAt(1_000), missing: [1, 2] };
   const record = objectOf(blob);
-  const sealed = { bucket: 'b1', key: 'moved', in: sealedBucketOf(BUCKET), record };
+  const sealed = { bucket: 'b1', key: 'moved', in: embeddedBucketOf(BUCKET), record };
   found(blob.write, sealed, [0, 1], [NODES[2]!, NODES[1]!, NODES[0]!]);
   await rebuild();
   expect(recordOf(objectSubject('b1', 'moved')).blobs[0]).toMatchObject({ nodes: [3, 2, 3], missing: [2] });
@@ -185,7 +185,7 @@ function putPart(number: number, timeMs: number, of: UploadRecord | 'unknown' = 
   const modified = new Date(timeMs).toISOString();
   const etag = Buffer.alloc(16, number).toString('hex');
   const record = { v: 1, number, size: blob.size, etag, modified, blobs: [blob], request: 'q' } as const;
-  const part = { bucket: 'b1', key: 'big', upload: UPLOAD.id, in: sealedBucketOf(BUCKET), record };
+  const part = { bucket: 'b1', key: 'big', upload: UPLOAD.id, in: embeddedBucketOf(BUCKET), record };
   found(blob.write, of === 'unknown' ? part : { ...part, of });
 }
 
@@ -233,7 +233,7 @@ test('a bucket that was deleted and made again is the later one', async () => {
 const COPIED_MS = 100_000_000;
 
 /** What a copy has: made of a view of its own. */
-async function copyOf(records: readonly (readonly [string, Buffer])[]): Promise<CheckedCopy> {
+async function copyOf(records: readonly (readonly [string, Buffer])[]): Promise<VerifiedBackup> {
   const source = await View.open({
     directory: join(directory, 'source'),
     clock: systemClock,
@@ -257,11 +257,11 @@ async function copyOf(records: readonly (readonly [string, Buffer])[]): Promise<
   await source.apply(batch);
   const snapshot = source.snapshot();
   const pace = (): Promise<void> => Promise.resolve();
-  const shelf = new CopyDirectory(join(directory, 'copies'), systemFiles);
+  const shelf = new BackupDirectory(join(directory, 'copies'), systemFiles);
   const { path } = await shelf.add({ snapshot, node: NODES[0]!, takenMs: COPIED_MS, pace });
   snapshot.close();
   await source.close();
-  return checkCopy(path);
+  return verifyBackup(path);
 }
 
 function copied(
@@ -418,7 +418,7 @@ test('an upload that was open in the copy keeps its parts and takes newer ones; 
     bucket: 'b1',
     key: 'ended',
     upload: ended.id,
-    in: sealedBucketOf(BUCKET),
+    in: embeddedBucketOf(BUCKET),
     record,
     of: ended,
   });

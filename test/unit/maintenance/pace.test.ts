@@ -1,7 +1,7 @@
 // Shared work keeps to its rate, however many workers share it, and whoever is told to stop does not wait.
 
 import { expect, test } from '@jest/globals';
-import { Pace } from '../../../src/maintenance/pace.ts';
+import { Throttle } from '../../../src/maintenance/throttle.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 
 /** Time that passes only by sleeping; sleepers of one turn sleep side by side. */
@@ -22,7 +22,7 @@ class SleepingClock implements Clock {
 
 test('four workers together move no more than the rate', async () => {
   const clock = new SleepingClock();
-  const pace = new Pace(clock, 1_000_000);
+  const pace = new Throttle(clock, 1_000_000);
   let moved = 0;
   const worker = async (): Promise<void> => {
     for (let n = 0; n < 25; n += 1) {
@@ -39,7 +39,7 @@ test('four workers together move no more than the rate', async () => {
 
 test('time in which nothing was moved is not saved up', async () => {
   const clock = new SleepingClock();
-  const pace = new Pace(clock, 1_000);
+  const pace = new Throttle(clock, 1_000);
   clock.now = 3_600_000;
   await pace.take(1_000);
   await pace.take(1_000);
@@ -48,7 +48,7 @@ test('time in which nothing was moved is not saved up', async () => {
 
 test('a worker that is told to stop does not wait for its turn', async () => {
   const clock = new SleepingClock();
-  const pace = new Pace(clock, 1);
+  const pace = new Throttle(clock, 1);
   await pace.take(1_000_000);
   await pace.take(1, AbortSignal.abort());
   expect(clock.now).toBe(0);

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { ThreadShare } from '../../../src/maintenance/thread-share.ts';
+import { ScanThrottle } from '../../../src/maintenance/scan-throttle.ts';
 
 test.each([
   { busy: 0.5, isWanted: false, restMs: 390 },
@@ -8,7 +8,7 @@ test.each([
 ])('after 10 ms of a long walk: %j', async ({ busy, isWanted, restMs }) => {
   let [nowMs, sleptMs] = [0, 0];
   const clock = { monotonicMs: () => nowMs, sleep: async (ms) => (sleptMs = ms) };
-  const share = new ThreadShare({ clock, busyShare: () => busy }, new AbortController().signal);
+  const share = new ScanThrottle({ clock, cpuUtilization: () => busy }, new AbortController().signal);
   share.begin();
   if (isWanted) share.hurry();
   for (nowMs = 10; nowMs < 2_000; nowMs += 10) await share.rest();

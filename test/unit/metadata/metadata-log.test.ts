@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { StreamClient } from '../../../src/bus/stream-client.ts';
-import { METADATA_HISTORY, METADATA_PATIENCE_MS } from '../../../src/core/limits.ts';
+import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
+import { METADATA_HISTORY, METADATA_RETRY_TIMEOUT_MS } from '../../../src/core/limits.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
@@ -20,7 +20,7 @@ test('after a pause of the machine, which stops one clock only, a commit is not 
         return Promise.resolve({ kind: 'unanswered', reason: 'timeout' });
       },
     },
-    trust: { refuseFenced: () => undefined, applied: 0 },
+    trust: { throwIfFenced: () => undefined, applied: 0 },
     room: { refuses: () => false },
     clock: {
       nowMs: () => clock.nowMs() + pausedMs,
@@ -49,7 +49,7 @@ test.each([1, 2])('a commit of %i records is not sent after a pause beyond its d
   };
   const log = new MetadataLog({
     client: new StreamClient(connection, 'KV_s3'),
-    trust: { refuseFenced: () => undefined, applied: 0 },
+    trust: { throwIfFenced: () => undefined, applied: 0 },
     room: { refuses: () => false },
     clock: { nowMs: () => pausedMs, monotonicMs: () => 0, sleep: (ms, signal) => clock.sleep(ms, signal) },
     random: systemRandom,
@@ -70,12 +70,12 @@ test('a read that is under way when the log is closed does not try until patienc
   let asked = 0;
   const last = (): Promise<object> => {
     asked += 1;
-    if (asked > 1_000) void clock.advance(METADATA_PATIENCE_MS);
+    if (asked > 1_000) void clock.advance(METADATA_RETRY_TIMEOUT_MS);
     return Promise.resolve({ kind: 'unanswered', reason: 'no connection' });
   };
   const log = new MetadataLog({
     client: { last },
-    trust: { refuseFenced: () => undefined },
+    trust: { throwIfFenced: () => undefined },
     room: { refuses: () => false },
     clock,
     random: systemRandom,
@@ -97,7 +97,7 @@ describe('how far the stream goes', () => {
   function logOver(extents, leaderships = [LED]) {
     const clock = new ManualClock();
     const next = (answers) => (answers.length > 1 ? answers.shift() : answers[0]);
-    const trust = { applied: 5, pictures: (created) => created === 'then', refuseFenced: () => undefined };
+    const trust = { applied: 5, pictures: (created) => created === 'then', throwIfFenced: () => undefined };
     const log = new MetadataLog({
       client: {
         extent: async () => ({ kind: 'extent', created: 'then', group: 'g', leader: 'n1', ...next(extents) }),
@@ -112,7 +112,7 @@ describe('how far the stream goes', () => {
     });
     const outcome = async () => {
       const settled = log.extent().catch((error) => error.code);
-      for (let step = 0; step < 40; step += 1) await clock.advance(METADATA_PATIENCE_MS / 32);
+      for (let step = 0; step < 40; step += 1) await clock.advance(METADATA_RETRY_TIMEOUT_MS / 32);
       return settled;
     };
     return { log, outcome, trust };
@@ -182,7 +182,7 @@ test('commits that a stream acknowledges at a place which the view has passed ar
   const log = new MetadataLog({
     client: { append: async () => stored, appendBatch: async () => stored },
     trust: {
-      refuseFenced: () => undefined,
+      throwIfFenced: () => undefined,
       applied: 9,
       check: (sequence: number, applied: number) =>
         sequence > applied ? Promise.resolve() : Promise.reject(lost),
@@ -214,7 +214,7 @@ test('a try that was not answered can no longer be stored when the next one is s
       },
     },
     self: 1,
-    trust: { refuseFenced: () => undefined, applied: 0, check: async () => undefined },
+    trust: { throwIfFenced: () => undefined, applied: 0, check: async () => undefined },
     room: { refuses: () => false },
     feed: follower.feed,
     clock,
@@ -267,7 +267,7 @@ describe('a commit that was refused', () => {
         },
         believesLeader: true,
         trust: {
-          refuseFenced: () => undefined,
+          throwIfFenced: () => undefined,
           applied: 0,
           check: async () => undefined,
           pictures: () => true,
@@ -291,7 +291,7 @@ describe('a commit that was refused', () => {
 
     async outcome(work) {
       const settled = work.catch((error) => error.code);
-      for (let step = 0; step < 40; step += 1) await this.clock.advance(METADATA_PATIENCE_MS / 32);
+      for (let step = 0; step < 40; step += 1) await this.clock.advance(METADATA_RETRY_TIMEOUT_MS / 32);
       return settled;
     }
   }

@@ -2,12 +2,12 @@
 
 import { expect, test } from '@jest/globals';
 import {
-  MetadataRoom,
+  MetadataCapacity,
   readingOf,
   reserveOf,
-  type RoomReading,
-  type RoomUse,
-} from '../../../src/metadata/space/metadata-room.ts';
+  type CapacityReading,
+  type CapacityUse,
+} from '../../../src/metadata/space/metadata-capacity.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
@@ -18,18 +18,18 @@ function bench() {
   const told: string[] = [];
   const tell = (level: string) => (message: string) => told.push(`${level}: ${message}`);
   const logger = { debug: tell('debug'), info: tell('info'), warn: tell('warn'), error: tell('error') };
-  let readings: RoomReading[] = [];
+  let readings: CapacityReading[] = [];
   let looks = 0;
   const read = () => {
     looks += 1;
     return Promise.resolve(readings);
   };
-  const room = new MetadataRoom({ read, clock, logger: logger as never, metrics: noMetrics });
+  const room = new MetadataCapacity({ read, clock, logger: logger as never, metrics: noMetrics });
   const at = async (usedBytes: number): Promise<void> => {
     readings = [{ of: 'server', usedBytes, limitBytes: 100 * GIB, reserveBytes: 5 * GIB }];
     await room.look();
   };
-  const refused = (): RoomUse[] =>
+  const refused = (): CapacityUse[] =>
     (['object', 'change', 'deletion'] as const).filter((use) => room.refuses(use));
   return { clock, room, told, at, refused, looks: () => looks };
 }

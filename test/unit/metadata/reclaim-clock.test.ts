@@ -28,23 +28,23 @@ test('what was stamped a grace ago is ripe, what came later is not', () => {
   pass(GRACE_MS);
   const stampedMs = time.wallMs;
   pass(GRACE_MS - 1);
-  expect(reclaim.ripeBeforeMs(GRACE_MS)).toBeLessThan(stampedMs);
+  expect(reclaim.graceCutoffMs(GRACE_MS)).toBeLessThan(stampedMs);
   pass(1);
-  expect(reclaim.ripeBeforeMs(GRACE_MS)).toBe(stampedMs);
+  expect(reclaim.graceCutoffMs(GRACE_MS)).toBe(stampedMs);
 });
 
 test('a clock that is set forward, or that runs on while the machine sleeps, makes nothing ripe before its time', () => {
   const { time, pass, reclaim } = clocks();
   pass(2 * GRACE_MS);
-  reclaim.ripeBeforeMs(GRACE_MS);
+  reclaim.graceCutoffMs(GRACE_MS);
   const stampedMs = time.wallMs;
   pass(1_000);
   time.wallMs += 86_400_000;
-  expect(reclaim.ripeBeforeMs(GRACE_MS)).toBe(0);
+  expect(reclaim.graceCutoffMs(GRACE_MS)).toBe(0);
   pass(GRACE_MS - 1);
-  expect(reclaim.ripeBeforeMs(GRACE_MS)).toBe(0);
+  expect(reclaim.graceCutoffMs(GRACE_MS)).toBe(0);
   pass(1);
-  expect(reclaim.ripeBeforeMs(GRACE_MS)).toBeGreaterThan(stampedMs);
+  expect(reclaim.graceCutoffMs(GRACE_MS)).toBeGreaterThan(stampedMs);
 });
 
 test('a clock that is set back makes nothing ripe sooner', () => {
@@ -52,16 +52,16 @@ test('a clock that is set back makes nothing ripe sooner', () => {
   pass(2 * GRACE_MS);
   const stampedMs = time.wallMs;
   time.wallMs -= 3_600_000;
-  expect(reclaim.ripeBeforeMs(GRACE_MS)).toBe(0);
+  expect(reclaim.graceCutoffMs(GRACE_MS)).toBe(0);
   pass(GRACE_MS);
-  expect(reclaim.ripeBeforeMs(GRACE_MS)).toBeLessThan(stampedMs);
+  expect(reclaim.graceCutoffMs(GRACE_MS)).toBeLessThan(stampedMs);
 });
 
 test('nobody knows what the clock was before the process began: the first grace is waited for', () => {
   const { pass, reclaim } = clocks();
-  expect(reclaim.ripeBeforeMs(GRACE_MS)).toBe(0);
+  expect(reclaim.graceCutoffMs(GRACE_MS)).toBe(0);
   pass(GRACE_MS);
-  expect(reclaim.ripeBeforeMs(GRACE_MS)).toBeGreaterThan(0);
+  expect(reclaim.graceCutoffMs(GRACE_MS)).toBeGreaterThan(0);
 });
 
 test('slow corrections of the clock are followed', () => {
@@ -69,9 +69,9 @@ test('slow corrections of the clock are followed', () => {
   for (let look = 0; look < 100; look += 1) {
     pass(5_000);
     time.wallMs += 50;
-    reclaim.ripeBeforeMs(GRACE_MS);
+    reclaim.graceCutoffMs(GRACE_MS);
   }
-  expect(reclaim.ripeBeforeMs(GRACE_MS)).toBe(time.wallMs - GRACE_MS);
+  expect(reclaim.graceCutoffMs(GRACE_MS)).toBe(time.wallMs - GRACE_MS);
 });
 
 test('a jump is said once, with its size', () => {
@@ -79,7 +79,7 @@ test('a jump is said once, with its size', () => {
   for (const jumpMs of [0, -3_600_000, 0]) {
     pass(GRACE_MS);
     time.wallMs += jumpMs;
-    reclaim.ripeBeforeMs(GRACE_MS);
+    reclaim.graceCutoffMs(GRACE_MS);
   }
   expect(warned).toEqual([[expect.stringContaining('clock of this machine has jumped'), -3_600_000]]);
 });

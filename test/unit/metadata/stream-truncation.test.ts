@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/core/ids.ts';
-import { publishedTo as positionIn } from '../../../src/events/publisher-lease.ts';
+import { publishedSequence as positionIn } from '../../../src/events/publisher-lease.ts';
 import { StreamTruncation } from '../../../src/metadata/space/stream-truncation.ts';
 import { SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -58,7 +58,7 @@ test('which stream this one succeeds stays in it, however much is written later'
 async function leftOf({
   messages = 100,
   streams = ['ours', 'ours', 'ours'],
-  publishedTo = Infinity,
+  publishedSequence = Infinity,
   isLow = false,
   hasQuorum = true,
   third = {},
@@ -90,7 +90,7 @@ async function leftOf({
     room: { isLow },
     keep: 25,
     keepForStragglers: 125,
-    publishedTo: async () => publishedTo,
+    publishedSequence: async () => publishedSequence,
     clock,
     logger: silentLogger,
     metrics: noMetrics,
@@ -109,16 +109,16 @@ test.each([
   ['one view has not moved for an hour', { third: { applied: 9 }, messages: 250 }, 125],
   ['one node is fetching a view', { third: { applied: 9, isFetching: true }, messages: 250 }, 9],
   ['the fetch of one node hangs', { third: { applied: 9, fetchedBytes: 5 }, messages: 250 }, 125],
-  ['events are not published yet', { publishedTo: 30 }, 30],
-  ['the publisher is too far behind', { publishedTo: 30, messages: 250 }, 125],
+  ['events are not published yet', { publishedSequence: 30 }, 30],
+  ['the publisher is too far behind', { publishedSequence: 30, messages: 250 }, 125],
   ['a node was given up', { streams: ['ours', 'ours'] }, 0],
   ['it has missed too much', { streams: ['ours', 'ours'], messages: 250 }, 125],
-  ['there is no room for stragglers', { streams: ['ours', 'ours'], publishedTo: 30, isLow: true }, 75],
+  ['there is no room for stragglers', { streams: ['ours', 'ours'], publishedSequence: 30, isLow: true }, 75],
 ])('where %s (%j), records leave up to %d', async (_name, given, upTo) => {
   expect(await leftOf(given)).toBe(upTo);
 });
 
 test('records wait for a publisher that has not seen a notified bucket yet', async () => {
   const payload = Buffer.from(JSON.stringify({ v: 1, holder: '1.a', active: false, sequence: 30 }));
-  expect(await leftOf({ publishedTo: await positionIn({ read: async () => ({ payload }) }) })).toBe(30);
+  expect(await leftOf({ publishedSequence: await positionIn({ read: async () => ({ payload }) }) })).toBe(30);
 });

@@ -8,7 +8,7 @@ import { prefetchFor } from '../../../src/metadata/view/view-prefetch.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
-import { pageWaits } from '../../../src/platform/process-reading.ts';
+import { majorPageFaults } from '../../../src/platform/process-usage.ts';
 import { someBlob, someObject } from '../../support/metadata-planes.ts';
 import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 
@@ -52,12 +52,12 @@ test('after reading ahead, overwrites all over the bucket hardly wait for the di
   inTemporaryDirectory(async (directory) => {
     const view = await coldView(directory);
     const batch = batchOf(view, spread(0));
-    const before = pageWaits();
+    const before = majorPageFaults();
     await prefetchFor(view.tables, batch.messages);
-    const ahead = pageWaits() - before;
+    const ahead = majorPageFaults() - before;
     await view.apply(batch);
     // A file system in memory has no waits at all, and the process has a few of its own.
-    expect(pageWaits() - before - ahead).toBeLessThan(30 + ahead / 10);
+    expect(majorPageFaults() - before - ahead).toBeLessThan(30 + ahead / 10);
     await view.close();
   }));
 

@@ -5,12 +5,12 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect, test } from '@jest/globals';
-import { VIEW_PIECE_BYTES } from '../../../src/core/limits.ts';
+import { VIEW_CHUNK_BYTES } from '../../../src/core/limits.ts';
 import { fetchOnce } from '../../../src/metadata/recovery/view-transfer.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 
-const VIEW = randomBytes(10 * VIEW_PIECE_BYTES + 5);
+const VIEW = randomBytes(10 * VIEW_CHUNK_BYTES + 5);
 
 /** The node closes after `questions` for pieces. */
 function fetchInto(path, { pieceMs, questions, piecesByLine }) {
@@ -24,7 +24,7 @@ function fetchInto(path, { pieceMs, questions, piecesByLine }) {
     if (asked === questions) closing.abort();
     nowMs += Math.min(pieceMs, timeoutMs);
     if (timeoutMs < pieceMs) throw new Error('timeout');
-    const answer = Buffer.concat([Buffer.alloc(4), VIEW.subarray(offset, offset + VIEW_PIECE_BYTES)]);
+    const answer = Buffer.concat([Buffer.alloc(4), VIEW.subarray(offset, offset + VIEW_CHUNK_BYTES)]);
     answer.writeUInt32BE(crc32(answer.subarray(4)));
     return answer;
   };

@@ -3,13 +3,13 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';
 import { bodyOf } from '../../../src/core/body.ts';
-import { BodyTurns } from '../../../src/objects/body-turns.ts';
+import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
 import { writeBlob } from '../../../src/objects/write/write-blob.ts';
 import { nextTurn, systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
-import { createErasureCode } from '../../../src/shards/reed-solomon.ts';
+import { createErasureCode } from '../../../src/shards/erasure/reed-solomon.ts';
 import { createRing } from '../../../src/shards/ring.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
 
@@ -19,7 +19,7 @@ const PORTION = 512 * KIB;
 
 function turnsAfter(lengthBytes) {
   const clock = { ms: 0, monotonicMs: () => clock.ms };
-  const turns = new BodyTurns(clock);
+  const turns = new BodyScheduler(clock);
   turns.begin(lengthBytes);
   return { clock, turns };
 }

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { CommitTurns } from '../../../src/objects/commit/commit-turns.ts';
+import { CommitQueue } from '../../../src/objects/commit/commit-queue.ts';
 
 test('each waits for those before it of the same name, and for no other', async () => {
-  const turns = new CommitTurns();
+  const turns = new CommitQueue();
   const order: string[] = [];
   let release = (): void => {};
   const held = new Promise<void>((resolve) => (release = resolve));
@@ -19,7 +19,7 @@ test('each waits for those before it of the same name, and for no other', async 
 });
 
 test('a failure is that of its own turn, and no line is left when it is over', async () => {
-  const turns = new CommitTurns();
+  const turns = new CommitQueue();
   const failing = turns.run('a', () => Promise.reject(new Error('lost')));
   const next = turns.run('a', () => Promise.resolve('won'));
   await expect(failing).rejects.toThrow('lost');

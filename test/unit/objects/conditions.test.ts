@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { ObjectRecord } from '../../../src/contracts/records.ts';
-import { judgeRead, judgeWrite } from '../../../src/objects/read/conditions.ts';
+import { evaluateReadConditions, evaluateWriteConditions } from '../../../src/objects/read/conditions.ts';
 
 const record: ObjectRecord = {
   v: 1,
@@ -37,7 +37,7 @@ describe('conditions of a read', () => {
     [{ ifNoneMatch: '"x"', ifModifiedSince: later }, 'proceed'],
     [{ ifModifiedSince: 'no date' }, 'proceed'],
   ])('%j gives %s', (conditions, verdict) => {
-    expect(judgeRead(conditions, record)).toBe(verdict);
+    expect(evaluateReadConditions(conditions, record)).toBe(verdict);
   });
 });
 
@@ -57,6 +57,6 @@ describe('conditions of a write', () => {
     [{ ifMatchSizeBytes: 0 }, undefined, 'proceed'],
     [{ ifMatchLastModified: same }, undefined, 'proceed'],
   ])('%j gives the right verdict', (conditions, current, verdict) => {
-    expect(judgeWrite(conditions, current)).toBe(verdict);
+    expect(evaluateWriteConditions(conditions, current)).toBe(verdict);
   });
 });

@@ -7,7 +7,7 @@ import {
   AWS_CALENDAR,
   coveredPrefixes,
   currentExpiry,
-  endsVersions,
+  expiresVersions,
   loneMarkerExpiry,
   noncurrentExpiry,
   uploadExpiry,
@@ -175,6 +175,6 @@ test('only keys that a rule may be about are walked', () => {
     rule({ Filter: { Prefix: 'off/' }, Status: 'Disabled', Expiration }),
     rule({ Filter: { Prefix: 'up/' }, AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } }),
   ];
-  expect(coveredPrefixes(rules, endsVersions)).toEqual(['a', 'logs/']);
-  expect(coveredPrefixes([...rules, rule({ Expiration })], endsVersions)).toEqual(['']);
+  expect(coveredPrefixes(rules, expiresVersions)).toEqual(['a', 'logs/']);
+  expect(coveredPrefixes([...rules, rule({ Expiration })], expiresVersions)).toEqual(['']);
 });

@@ -2,16 +2,16 @@
 
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { nodeId, type NodeId } from '../../../src/core/ids.ts';
-import { PeerPace } from '../../../src/shards/peer-pace.ts';
+import { PeerLatency } from '../../../src/shards/client/peer-latency.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
 const BYTES = 400_000;
 
 describe('the pace of a node', () => {
-  let pace: PeerPace;
+  let pace: PeerLatency;
   beforeEach(() => {
-    pace = new PeerPace();
+    pace = new PeerLatency();
   });
 
   test('the hedge delay follows the 95th percentile, within its bounds', () => {

@@ -3,7 +3,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { BlobRecord } from '../../../src/contracts/records.ts';
 import { nodeId, type NodeId } from '../../../src/core/ids.ts';
-import { planRead, type ShardOutlook } from '../../../src/objects/read/read-plan.ts';
+import { planRead, type ShardAvailability } from '../../../src/objects/read/read-plan.ts';
 
 const SELF = nodeId(1);
 const SIZE = 1024 * 1024;
@@ -21,7 +21,7 @@ function askedBy(medianMs: Readonly<Record<number, number | undefined>>): Map<No
   const asked = new Map<NodeId, number>();
   for (const nodes of ORDERS) {
     const blob = { size: SIZE, k: 2, m: 1, cell: 65_536, nodes } as unknown as BlobRecord;
-    const outlook = (index: number): ShardOutlook => {
+    const outlook = (index: number): ShardAvailability => {
       const node = nodes[index]!;
       return { local: node === SELF, condition: 'up', medianMs: medianMs[node] };
     };

@@ -6,11 +6,11 @@ import type { BucketRecord, ObjectRecord, UploadRecord } from '../../../src/cont
 import { nodeId, parseWriteId } from '../../../src/core/ids.ts';
 import { SHARD_RECORD_BYTES_MAX } from '../../../src/core/limits.ts';
 import {
-  decodeSealedRecord,
-  encodeSealedRecord,
-  sealedBucketOf,
-  type SealedObject,
-} from '../../../src/objects/write/sealed-record.ts';
+  decodeEmbeddedRecord,
+  encodeEmbeddedRecord,
+  embeddedBucketOf,
+  type EmbeddedObject,
+} from '../../../src/objects/write/embedded-record.ts';
 
 const BUCKET: BucketRecord = {
   v: 1,
@@ -36,11 +36,11 @@ const OBJECT: ObjectRecord = {
   ],
   request: 'q',
 };
-const base = { bucket: 'b1', key: 'k', in: sealedBucketOf(BUCKET) };
+const base = { bucket: 'b1', key: 'k', in: embeddedBucketOf(BUCKET) };
 
 test('an object and its bucket come back, without the settings of the bucket', () => {
-  const sealed: SealedObject = { ...base, record: { ...OBJECT, tags: { a: 'b' } } };
-  expect(decodeSealedRecord(encodeSealedRecord(sealed))).toEqual(sealed);
+  const sealed: EmbeddedObject = { ...base, record: { ...OBJECT, tags: { a: 'b' } } };
+  expect(decodeEmbeddedRecord(encodeEmbeddedRecord(sealed))).toEqual(sealed);
   expect(sealed.in).not.toHaveProperty('settings');
 });
 
@@ -65,12 +65,12 @@ test('a part comes back with the upload it belongs to', () => {
     request: 'q',
   } as const;
   const sealed = { ...base, record, upload: of.id, of };
-  expect(decodeSealedRecord(encodeSealedRecord(sealed))).toEqual(sealed);
+  expect(decodeEmbeddedRecord(encodeEmbeddedRecord(sealed))).toEqual(sealed);
 });
 
 test('one that was sealed before buckets were named can be read', () => {
   const old = Buffer.from(JSON.stringify({ bucket: 'b1', key: 'k', record: OBJECT }));
-  expect(decodeSealedRecord(old)).toEqual({ bucket: 'b1', key: 'k', record: OBJECT });
+  expect(decodeEmbeddedRecord(old)).toEqual({ bucket: 'b1', key: 'k', record: OBJECT });
 });
 
 test('whatever clients say, a seal fits its row, says what it left out, and identifies the object', () => {
@@ -81,9 +81,9 @@ test('whatever clients say, a seal fits its row, says what it left out, and iden
     fc.property(map, map, map, grants, (headers, meta, tags, granted) => {
       const acl = { owner: 'o', grants: granted } as unknown as ObjectRecord['acl'];
       const record = { ...OBJECT, headers, meta, tags, ...(acl && { acl }) };
-      const bytes = encodeSealedRecord({ ...base, record });
+      const bytes = encodeEmbeddedRecord({ ...base, record });
       expect(bytes.length).toBeLessThanOrEqual(SHARD_RECORD_BYTES_MAX);
-      const back = decodeSealedRecord(bytes);
+      const back = decodeEmbeddedRecord(bytes);
       expect(back).toMatchObject({
         ...base,
         record: { ...OBJECT, headers: expect.anything(), meta: expect.anything() },
@@ -98,7 +98,7 @@ test('whatever clients say, a seal fits its row, says what it left out, and iden
 
 test('what is no sealed record is metadata-corrupt', () => {
   for (const text of ['', '[]', '{}', '{"bucket":"b","key":"k","record":{"v":2}}'])
-    expect(() => decodeSealedRecord(Buffer.from(text))).toThrow(
+    expect(() => decodeEmbeddedRecord(Buffer.from(text))).toThrow(
       expect.objectContaining({ code: 'metadata-corrupt' }),
     );
 });

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
-import { Company } from '../../../src/platform/company.ts';
+import { BatchDelay } from '../../../src/platform/batch-delay.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
-async function waitAfter(batches, busyShare, sinceMs = 0) {
+async function waitAfter(batches, cpuUtilization, sinceMs = 0) {
   const clock = new ManualClock();
-  const company = new Company(clock, () => busyShare);
+  const company = new BatchDelay(clock, () => cpuUtilization);
   for (const count of batches) company.begin(count);
   await clock.advance(sinceMs);
   return company.waitMs();

@@ -4,12 +4,12 @@ import { createHash } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { nativeCore } from '../../../src/native/addon.ts';
-import { Md5Beside } from '../../../src/platform/md5-beside.ts';
+import { OffThreadMd5 } from '../../../src/platform/off-thread-md5.ts';
 
 const bytesOf = (seed, length) => Buffer.alloc(length, createHash('sha512').update(`${seed}`).digest());
 
 async function hashOf(parts) {
-  const hash = Md5Beside.begin();
+  const hash = OffThreadMd5.begin();
   // The next part does not wait for the one before it.
   for (const part of parts) void hash.update(part);
   return (await hash.finish()).toString('hex');
@@ -31,7 +31,7 @@ const expected = (parts) => createHash('md5').update(Buffer.concat(parts)).diges
   });
 
   test('lets go of bytes once they are in their hash', async () => {
-    const hash = Md5Beside.begin();
+    const hash = OffThreadMd5.begin();
     const part = bytesOf('first', 100_000);
     const before = expected([part]);
     await hash.update(part);
@@ -40,4 +40,4 @@ const expected = (parts) => createHash('md5').update(Buffer.concat(parts)).diges
   });
 });
 
-test('there is none without the native core', () => expect(Md5Beside.begin(null)).toBeUndefined());
+test('there is none without the native core', () => expect(OffThreadMd5.begin(null)).toBeUndefined());

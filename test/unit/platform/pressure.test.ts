@@ -5,7 +5,7 @@ import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
 import { PressureWatch, type ProcessReading } from '../../../src/platform/pressure.ts';
-import { readProcess } from '../../../src/platform/process-reading.ts';
+import { readProcess } from '../../../src/platform/process-usage.ts';
 import { openRows } from '../../../src/metadata/view/view-tables.ts';
 import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 import { ManualClock } from '../../support/manual-clock.ts';

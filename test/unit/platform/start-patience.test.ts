@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { errorCodeOf, PredastoreError, type ErrorCode } from '../../../src/core/errors.ts';
-import { withStartPatience } from '../../../src/platform/start-patience.ts';
+import { withStartupRetry } from '../../../src/platform/startup-retry.ts';
 import { silentLogger, type LogFields } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -16,7 +16,7 @@ function waitFor(code: ErrorCode) {
     warn: (line: string, fields?: LogFields) => void lines.push({ line, ...fields }),
   };
   const state = { clock, lines, healthy: false, ending: 'waits' };
-  withStartPatience({ clock, random: systemRandom, log }, 'joining', async () => {
+  withStartupRetry({ clock, random: systemRandom, log }, 'joining', async () => {
     if (!state.healthy) throw new PredastoreError(code, 'no');
   }).then(
     () => (state.ending = 'done'),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { CompactionPace, type PaceParts } from '../../../src/segments/compaction/compaction-pace.ts';
+import { CompactionThrottle, type CompactionThrottleParts } from '../../../src/segments/compaction/compaction-throttle.ts';
 import { HandClock } from '../../support/hand-clock.ts';
 
 /** A clock on which resting takes no time and is written down. */
@@ -16,11 +16,11 @@ class RestingClock extends HandClock {
 const MIB = 1024 * 1024;
 
 /** Three steps of 100 ms and `bytes` each, with `operations` of others during each; the rests after them. */
-async function rests(bytes: number, operations: number, parts: Partial<PaceParts> = {}): Promise<number[]> {
+async function rests(bytes: number, operations: number, parts: Partial<CompactionThrottleParts> = {}): Promise<number[]> {
   const clock = new RestingClock();
   let begun = 0;
   const settings = { intervalMs: 0, bytesPerS: 64 * MIB };
-  const pace = new CompactionPace({
+  const pace = new CompactionThrottle({
     clock,
     settings,
     pressure: () => 'none',
@@ -58,7 +58,7 @@ describe('compaction rests', () => {
   test('no longer when it is hurried, and as usual afterwards', async () => {
     const clock = new HandClock();
     const settings = { intervalMs: 0, bytesPerS: 1 };
-    const pace = new CompactionPace({ clock, settings, pressure: () => 'none', foreground: () => 0 });
+    const pace = new CompactionThrottle({ clock, settings, pressure: () => 'none', foreground: () => 0 });
     pace.begin();
     const resting = pace.rest(1e6);
     pace.hurry();

@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import { ReadPace } from '../../../src/segments/read/read-pace.ts';
+import { SyncReadPolicy } from '../../../src/segments/read/sync-read-policy.ts';
 import { HandClock } from '../../support/hand-clock.ts';
 
 describe('small reads', () => {
   test('block while the disk answers at once, and stop doing so for a while after a slow one', () => {
     const clock = new HandClock();
-    const pace = new ReadPace(clock, 8240);
+    const pace = new SyncReadPolicy(clock, 8240);
     expect(pace.mayBlock(8240)).toBe(true);
     expect(pace.mayBlock(8241)).toBe(false);
     expect(pace.run(() => 5)).toBe(5);
@@ -20,6 +20,6 @@ describe('small reads', () => {
   });
 
   test('never block when the limit is zero', () => {
-    expect(new ReadPace(new HandClock(), 0).mayBlock(1)).toBe(false);
+    expect(new SyncReadPolicy(new HandClock(), 0).mayBlock(1)).toBe(false);
   });
 });

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { IDEMPOTENCY_RENEW_MS } from '../../../src/core/limits.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { Claim } from '../../../src/service/idempotency/claim.ts';
-import type { ValueWrite, WriteOutcome } from '../../../src/bus/kv-bucket.ts';
+import type { ValueWrite, WriteOutcome } from '../../../src/bus/jetstream/kv-bucket.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 test('a renewal that is under way when the work ends is the last one', async () => {

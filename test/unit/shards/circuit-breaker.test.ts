@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { CircuitBreaker } from '../../../src/shards/circuit-breaker.ts';
+import { CircuitBreaker } from '../../../src/shards/client/circuit-breaker.ts';
 
 function breaker(): { breaker: CircuitBreaker; changes: string[] } {
   const changes: string[] = [];

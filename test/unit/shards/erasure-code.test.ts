@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, test } from '@jest/globals';
 import { encode as oracleEncode, reconstruct as oracleReconstruct } from 'wasm-reed-solomon-erasure';
 import { kernelSource } from '../../../scripts/generate-erasure-kernel.ts';
-import { codeMatrix } from '../../../src/shards/code-matrix.ts';
-import { createErasureCode } from '../../../src/shards/reed-solomon.ts';
-import { createWasmKernel } from '../../../src/shards/erasure-kernel.ts';
+import { codeMatrix } from '../../../src/shards/erasure/code-matrix.ts';
+import { createErasureCode } from '../../../src/shards/erasure/reed-solomon.ts';
+import { createWasmKernel } from '../../../src/shards/erasure/erasure-kernel.ts';
 
 /** Parity rows of klauspost and Backblaze. A change here would make stored parity unreadable. */
 const GOLDEN_ROWS: readonly [number, number, string][] = [
@@ -46,7 +46,7 @@ describe('the kernel', () => {
 
   test('the committed bytes are what the generator makes', async () => {
     const committed = readFileSync(
-      new URL('../../../src/shards/erasure-kernel-wasm.ts', import.meta.url),
+      new URL('../../../src/shards/erasure/erasure-kernel-wasm.ts', import.meta.url),
       'utf8',
     );
     expect(await kernelSource()).toBe(committed);

@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
 import { SHARD_PROGRESS_BYTES } from '../../../src/core/limits.ts';
-import { IdleWatch } from '../../../src/shards/idle-watch.ts';
+import { IdleTimeout } from '../../../src/shards/idle-timeout.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
-function watched(): { clock: ManualClock; watch: IdleWatch; stalls: () => number } {
+function watched(): { clock: ManualClock; watch: IdleTimeout; stalls: () => number } {
   const clock = new ManualClock();
   let count = 0;
-  const watch = new IdleWatch({ clock, limitMs: 1000, onStall: () => (count += 1) });
+  const watch = new IdleTimeout({ clock, limitMs: 1000, onStall: () => (count += 1) });
   return { clock, watch, stalls: () => count };
 }
 
@@ -63,7 +63,7 @@ describe('the idle watch', () => {
   test('bytes that move are told to whoever shares the connection', async () => {
     const clock = new ManualClock();
     const pulse = { lastMs: -Infinity };
-    const watch = new IdleWatch({ clock, limitMs: 1000, onStall: () => undefined, pulse });
+    const watch = new IdleTimeout({ clock, limitMs: 1000, onStall: () => undefined, pulse });
     watch.begin();
     await clock.advance(100);
     watch.end(0);

@@ -3,8 +3,8 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import { silentLogger as logger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
-import { NodeConnection } from '../../../src/shards/node-connection.ts';
-import { NodeLink } from '../../../src/shards/node-link.ts';
+import { NodeConnection } from '../../../src/shards/client/node-connection.ts';
+import { NodeLink } from '../../../src/shards/client/node-link.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const never = new Promise(() => undefined);

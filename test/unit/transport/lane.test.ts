@@ -8,11 +8,11 @@ import {
   TRANSPORT_FRAME_BYTES_MAX,
 } from '../../../src/core/limits.ts';
 import { systemClock, type Clock } from '../../../src/platform/clock.ts';
-import * as frame from '../../../src/transport/frame.ts';
-import type { FramedStream } from '../../../src/transport/framed-stream.ts';
-import { Lane } from '../../../src/transport/lane.ts';
+import * as frame from '../../../src/transport/framing/frame.ts';
+import type { FramedStream } from '../../../src/transport/framing/framed-stream.ts';
+import { Lane } from '../../../src/transport/framing/lane.ts';
 import { readAll } from '../../support/transport-pair.ts';
-import { LaneConnection } from '../../../src/transport/lane-connection.ts';
+import { LaneConnection } from '../../../src/transport/framing/lane-connection.ts';
 import { ScriptPipe } from '../../support/script-pipe.ts';
 
 const PREFACE = Buffer.from(frame.PREFACE);

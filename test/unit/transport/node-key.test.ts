@@ -10,7 +10,7 @@ import {
   loadOrCreateNodeKey,
   peerIdOf,
 } from '../../../src/transport/node-key.ts';
-import { peerIdFromMultiaddr } from '../../../src/transport/quic-identity.ts';
+import { peerIdFromMultiaddr } from '../../../src/transport/quic/quic-identity.ts';
 
 describe('node key', () => {
   let directory: string;

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
-import { loadQuicAddon } from '../../../src/transport/quic-addon.ts';
+import { loadQuicAddon } from '../../../src/transport/quic/quic-addon.ts';
 
 const manifest = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'));
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { generateNodeKey } from '../../../src/transport/node-key.ts';
-import { certifyForQuic, peerIdFromCertificate } from '../../../src/transport/quic-identity.ts';
+import { certifyForQuic, peerIdFromCertificate } from '../../../src/transport/quic/quic-identity.ts';
 
 const rejected = expect.objectContaining({ code: 'peer-rejected' });
 

@@ -189,7 +189,7 @@ export class Copier {
 }
 
 /** Whether trying again may help. */
-export function mayPass(error: unknown): boolean {
+export function isTransientFailure(error: unknown): boolean {
   if (isS3Error(error)) return error.status >= 500;
   return isPredastoreError(error) && error.retryable;
 }

@@ -6,7 +6,7 @@ import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { systemClock } from '../../../platform/clock.ts';
 import { backoffMs, systemRandom } from '../../../platform/random.ts';
 import { inParallel } from '../parallel.ts';
-import { mayPass, type Copier, type Target } from './copier.ts';
+import { isTransientFailure, type Copier, type Target } from './copier.ts';
 import type { ImportReport } from './import-report.ts';
 import type { Journal } from './journal.ts';
 import type { ListedEntry } from './listed-entries.ts';
@@ -70,7 +70,7 @@ async function importObject(target: Target, entry: ListedEntry, parts: ImportPar
       report.count(await copier.copy(target, entry), bucket);
       return;
     } catch (error) {
-      if (!mayPass(error) || attempt === ATTEMPTS) {
+      if (!isTransientFailure(error) || attempt === ATTEMPTS) {
         await journal.keep(bucket, entry.key);
         await report.fail(bucket, entry.key, error);
         return;

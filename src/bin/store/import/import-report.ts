@@ -5,7 +5,7 @@ import { messageOf } from '../../../core/errors.ts';
 import { systemClock } from '../../../platform/clock.ts';
 import { bytesText } from '../progress.ts';
 import type { Output } from '../output.ts';
-import { mayPass, type Outcome } from './copier.ts';
+import { isTransientFailure, type Outcome } from './copier.ts';
 
 /** On a terminal the line is drawn anew, elsewhere one is written now and then. */
 const DRAWN_EVERY_MS = 200;
@@ -62,7 +62,7 @@ export class ImportReport {
 
   async fail(bucket: string, key: string | undefined, error: unknown): Promise<void> {
     this.#counts.failed += 1;
-    this.#isUnfinished ||= mayPass(error);
+    this.#isUnfinished ||= isTransientFailure(error);
     const reason = messageOf(error);
     const document = { Bucket: bucket, ...(key === undefined ? {} : { Key: key }), Reason: reason };
     await this.#failures.write(`${JSON.stringify(document)}\n`);

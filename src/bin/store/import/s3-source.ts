@@ -7,7 +7,7 @@
 import { Agent as PlainAgent, request as plainRequest, type IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
 import { NO_PAYLOAD, pathOf, signedHttpHeaders } from '../../../auth/sign-http.ts';
-import { answerText } from '../../../core/body.ts';
+import { readResponseText } from '../../../core/body.ts';
 import { PredastoreError, messageOf } from '../../../core/errors.ts';
 import { percentEncoded } from '../../../core/text.ts';
 import { operations, type ReplyOf, type RequestOf } from '../../../contracts/operations.ts';
@@ -63,7 +63,7 @@ export class S3Source {
   /** Names of the caller's buckets, or, for a key that may, of another account's. */
   async buckets(owner?: string): Promise<readonly string[]> {
     const answer = await this.#get('/', {}, owner === undefined ? {} : { [OWNER_HEADER]: owner });
-    const root = parseXml(await answerText(answer, DOCUMENT_BYTES_MAX), 'ListAllMyBucketsResult');
+    const root = parseXml(await readResponseText(answer, DOCUMENT_BYTES_MAX), 'ListAllMyBucketsResult');
     const buckets = root.child('Buckets')?.children('Bucket') ?? [];
     return buckets.map((bucket) => bucket.child('Name')?.text ?? '').filter((name) => name !== '');
   }
@@ -74,7 +74,7 @@ export class S3Source {
     const only = { ...(bucket && { bucket }), ...(token && { 'continuation-token': token }) };
     const answer = await this.#get('/', { usage: '', ...only });
     const { reply, replyDocument = '' } = operations.ListBucketUsage;
-    const root = parseXml(await answerText(answer, DOCUMENT_BYTES_MAX), replyDocument);
+    const root = parseXml(await readResponseText(answer, DOCUMENT_BYTES_MAX), replyDocument);
     // It was written by the very shape that this type is inferred from.
     return readElement(root, reply) as ReplyOf<'ListBucketUsage'>;
   }
@@ -103,7 +103,7 @@ export class S3Source {
   async tags(bucket: string, key: string): Promise<ReadonlyMap<string, string>> {
     const answer = await this.#get(pathOf(bucket, key), { tagging: '' });
     const tags =
-      parseXml(await answerText(answer, DOCUMENT_BYTES_MAX), 'Tagging')
+      parseXml(await readResponseText(answer, DOCUMENT_BYTES_MAX), 'Tagging')
         .child('TagSet')
         ?.children('Tag') ?? [];
     return new Map(tags.map((tag) => [tag.child('Key')?.text ?? '', tag.child('Value')?.text ?? '']));
@@ -145,7 +145,7 @@ export class S3Source {
 
 async function refusalOf(answer: IncomingMessage, what: string): Promise<SourceError> {
   const status = answer.statusCode ?? 0;
-  const text = await answerText(answer, DOCUMENT_BYTES_MAX);
+  const text = await readResponseText(answer, DOCUMENT_BYTES_MAX);
   const reason = /<Code>([\w.]+)<\/Code>/.exec(text)?.[1] ?? String(status);
   const words = /<Message>([^<]*)<\/Message>/.exec(text)?.[1] ?? '';
   return new SourceError(status, reason, `${what} is refused: ${reason}${words && ` (${words})`}`);

@@ -1,0 +1,113 @@
+// The fast path for chunks between a body stream and the socket of its NATS connection.
+//
+// On a bulk connection this module reads `MSG` and writes `PUB` for chunks itself
+// (docs/decisions/0010-chunk-wire.md). The client library still handles connecting, authentication, TLS,
+// reconnecting, subscriptions and all other messages.
+//
+// Invariants:
+//   W1. Chunks and the library's messages never interleave on the socket. Chunks are written in the order of
+//       the `send` calls, and before any message published later.
+//   W2. The fast path is unavailable if other code in the process has connected with its own transport.
+//       `send` then returns false and chunks arrive through the subscription, which is slower but equivalent.
+//   W3. The caller must not modify a sent chunk until it is acknowledged.
+
+import type { Socket } from 'node:net';
+import type { TLSSocket, TlsOptions } from 'node:tls';
+
+import {
+  NatsConnectionImpl,
+  setTransportFactory,
+  type NatsConnection,
+  type NodeConnectionOptions,
+} from '@nats-io/transport-node';
+import { NodeTransport, nodeResolveHost } from '@nats-io/transport-node/lib/node_transport.js';
+
+import { STREAM_CHUNK_BYTES_MAX } from '../../core/limits.ts';
+import { trustedAuthorities, trustedContext } from '../../platform/trusted-authorities.ts';
+import { ChunkFilter, type ChunkPiece } from './chunk-filter.ts';
+
+const LINE_END = Buffer.from('\r\n');
+
+/** One for each bulk connection; it outlives the sockets of that connection. */
+export class ChunkWire {
+  readonly base: string;
+  /** Hears every chunk whose subject is `base` and one more token, in pieces. It must not throw. */
+  onPiece: (piece: ChunkPiece) => void = () => undefined;
+  #socket: Socket | undefined;
+  #isCorked = false;
+
+  constructor(base: string) {
+    this.base = base;
+  }
+
+  /**
+   * Writes one chunk; false when it has to go through the library. The subjects are checked by the caller.
+   */
+  send(subject: string, reply: string, bytes: Uint8Array): boolean {
+    const socket = this.#socket;
+    if (socket === undefined || socket.destroyed) return false;
+    if (!this.#isCorked) {
+      this.#isCorked = true;
+      socket.cork();
+      process.nextTick(() => {
+        this.#isCorked = false;
+        socket.uncork();
+      });
+    }
+    socket.write(`PUB ${subject} ${reply} ${bytes.length}\r\n`, 'latin1');
+    socket.write(bytes);
+    socket.write(LINE_END);
+    return true;
+  }
+
+  /** A connection was made (again): what it gives is filtered, the rest is handed to `pass`. */
+  attach(socket: Socket, pass: (bytes: Uint8Array) => void): void {
+    const piece = (arrived: ChunkPiece): void => this.onPiece(arrived);
+    const filter = new ChunkFilter({ base: this.base, chunkBytesMax: STREAM_CHUNK_BYTES_MAX, pass, piece });
+    this.#socket = socket;
+    this.#isCorked = false;
+    socket.on('data', (frame: Buffer) => filter.take(frame));
+  }
+}
+
+/** Options of the library, which hands unknown ones through to the transport. */
+type WiredOptions = NodeConnectionOptions & { chunkWire?: ChunkWire };
+
+class WiredTransport extends NodeTransport {
+  /**
+   * The library asks for certificates only where its options speak of TLS, and refuses servers without it
+   * where they do.
+   */
+  override startTLS(): Promise<TLSSocket> {
+    this.options = { ...this.options, tls: this.options.tls ?? {} };
+    return super.startTLS();
+  }
+
+  /**
+   * Where no authority is named those of the machine count; asked at every connection, because they change.
+   */
+  override async loadClientCerts(): Promise<TlsOptions> {
+    const given = (await super.loadClientCerts()) ?? {};
+    if (given.ca !== undefined) return given;
+    if (given.cert !== undefined) return { ...given, ca: await trustedAuthorities() };
+    return { secureContext: await trustedContext() };
+  }
+
+  override setupHandlers(): void {
+    super.setupHandlers();
+    const { chunkWire } = this.options as WiredOptions;
+    if (chunkWire === undefined) return;
+    this.socket.removeAllListeners('data');
+    chunkWire.attach(this.socket, (bytes) => {
+      this.yields.push(bytes);
+      this.signal.resolve();
+    });
+  }
+}
+
+/** `connect` of the library, with a chunk wire where one is given. */
+export function connectWired(options: NodeConnectionOptions, wire?: ChunkWire): Promise<NatsConnection> {
+  setTransportFactory({ factory: () => new WiredTransport(), dnsResolveFn: nodeResolveHost });
+  const wired: WiredOptions = wire === undefined ? options : { ...options, chunkWire: wire };
+  return NatsConnectionImpl.connect(wired);
+}

@@ -1,0 +1,205 @@
+// Read-only access to NATS KV buckets that other programs write. It reads single keys from the stream leader,
+// with retries, and watches a bucket for changes.
+//
+// Invariants:
+//   1. A read returns the value, reports that the key is absent, or throws. A failure is never reported as an
+//      absent key.
+//   2. A watch retries until it is closed. After `onLive` it reports every change in order, and it calls
+//      `onInterrupted` when changes may be missed. A watch of a bucket that does not exist is also live: it polls
+//      for the bucket every ABSENT_POLL_MS.
+
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
+import { messageOf, PredastoreError } from '../../core/errors.ts';
+import { lagFree, type Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/log.ts';
+import { backoffMs, type Random } from '../../platform/random.ts';
+import { supervise } from '../../platform/supervise.ts';
+import type { BusConnection } from '../connection.ts';
+import { StreamAdmin, type StreamState } from './stream-admin.ts';
+import { StreamClient } from './stream-client.ts';
+import { StreamSession } from './stream-session.ts';
+
+/** What NATS allows in a key, so that no wildcard and no empty token reaches a subject. */
+const KEY = /^[-/_=a-zA-Z0-9]+(\.[-/_=a-zA-Z0-9]+)*$/;
+const KEY_CHARACTERS_MAX = 512;
+/** A read as a whole, tries together. An HTTP request waits for it. */
+const READ_TIMEOUT_MS = 3_000;
+const RETRY_BASE_MS = 50;
+const RETRY_MAX_MS = 1_000;
+const ABSENT_POLL_MS = 1_000;
+const WATCH_BATCH_MESSAGES = 256;
+
+export interface KvReaderOptions {
+  readonly connection: BusConnection;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+}
+
+export interface KvListener {
+  /** From now on every change is told. */
+  onLive(): void;
+  onChange(key: string): void;
+  /** Changes may be missed until the next `onLive`. */
+  onInterrupted(): void;
+}
+
+type ReadOutcome =
+  | { readonly kind: 'answered'; readonly value: Buffer | undefined }
+  | { readonly kind: 'again'; readonly reason: string };
+
+export class KvReader {
+  readonly #options: KvReaderOptions;
+  readonly #watches: KvWatch[] = [];
+
+  constructor(options: KvReaderOptions) {
+    this.#options = options;
+  }
+
+  /** The value of a key; undefined when the key or the bucket does not exist. */
+  async read(bucket: string, key: string): Promise<Buffer | undefined> {
+    if (key.length > KEY_CHARACTERS_MAX || !KEY.test(key)) return undefined;
+    const { clock, random } = this.#options;
+    const deadlineMs = lagFree(clock).monotonicMs() + READ_TIMEOUT_MS;
+    for (let attempt = 0; ; attempt += 1) {
+      const outcome = await this.#tryRead(
+        bucket,
+        key,
+        Math.max(1, deadlineMs - lagFree(clock).monotonicMs()),
+      );
+      if (outcome.kind === 'answered') return outcome.value;
+      const waitMs = backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS);
+      if (lagFree(clock).monotonicMs() + waitMs >= deadlineMs) {
+        throw new PredastoreError(
+          'metadata-unavailable',
+          `bucket ${bucket} cannot be read: ${outcome.reason}`,
+        );
+      }
+      await clock.sleep(waitMs);
+    }
+  }
+
+  /** Every key that has a value or had one; none when the bucket does not exist. */
+  async keys(bucket: string): Promise<readonly string[]> {
+    const admin = await StreamAdmin.open(this.#options.connection);
+    const prefix = `$KV.${bucket}.`;
+    const subjects = await admin.subjects(`KV_${bucket}`, `${prefix}>`);
+    return subjects.map((subject) => subject.slice(prefix.length));
+  }
+
+  /** Follows a bucket until `close`. */
+  watch(bucket: string, listener: KvListener): void {
+    const watch = new KvWatch(this.#options, bucket, listener);
+    this.#watches.push(watch);
+    supervise(watch.run(), this.#options.log, `watching bucket ${bucket}`);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#watches.map((watch) => watch.stop()));
+  }
+
+  async #tryRead(bucket: string, key: string, limitMs: number): Promise<ReadOutcome> {
+    const timeoutMs = Math.min(limitMs, METADATA_REQUEST_TIMEOUT_MS);
+    try {
+      const client = new StreamClient(this.#options.connection, `KV_${bucket}`);
+      const outcome = await client.last(`$KV.${bucket}.${key}`, timeoutMs);
+      if (outcome.kind === 'none') return { kind: 'answered', value: undefined };
+      if (outcome.kind === 'message') {
+        const { isTombstone, payload } = outcome.message;
+        return { kind: 'answered', value: isTombstone ? undefined : payload };
+      }
+      // A bucket that was never made holds nothing.
+      if (outcome.withoutStream === true) return { kind: 'answered', value: undefined };
+      return { kind: 'again', reason: outcome.reason };
+    } catch (error) {
+      return { kind: 'again', reason: messageOf(error) };
+    }
+  }
+}
+
+/**
+ * One bucket, followed for ever: a session after another, each from the end of the stream as it was before.
+ */
+class KvWatch {
+  readonly #options: KvReaderOptions;
+  readonly #bucket: string;
+  readonly #listener: KvListener;
+  readonly #stopping = new AbortController();
+  #session: StreamSession | undefined;
+
+  constructor(options: KvReaderOptions, bucket: string, listener: KvListener) {
+    this.#options = options;
+    this.#bucket = bucket;
+    this.#listener = listener;
+  }
+
+  async run(): Promise<void> {
+    const { clock, random, log } = this.#options;
+    for (let attempt = 0; !this.#isStopping(); attempt += 1) {
+      try {
+        await this.#follow(() => {
+          attempt = 0;
+        });
+      } catch (error) {
+        if (!this.#isStopping())
+          log.warn('the watch of a KV bucket was interrupted; retrying', { bucket: this.#bucket, reason: messageOf(error) });
+      }
+      this.#listener.onInterrupted();
+      await clock.sleep(backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS), this.#stopping.signal);
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#session?.close();
+  }
+
+  #isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  async #follow(isWell: () => void): Promise<void> {
+    const admin = await StreamAdmin.open(this.#options.connection);
+    const state = await this.#whenThere(admin, isWell);
+    if (state === undefined) return;
+    const prefix = `$KV.${this.#bucket}.`;
+    const session = await StreamSession.open({
+      ...this.#options,
+      admin,
+      stream: `KV_${this.#bucket}`,
+      subjects: state.subjects,
+      filter: `${prefix}>`,
+      consumer: `predastore-iam-${this.#options.random.bytes(8).toString('hex')}`,
+      startSequence: state.lastSequence + 1,
+    });
+    this.#session = session;
+    try {
+      this.#listener.onLive();
+      isWell();
+      while (!this.#isStopping()) {
+        for (const { subject } of await session.next(WATCH_BATCH_MESSAGES)) {
+          this.#listener.onChange(subject.slice(prefix.length));
+        }
+      }
+    } finally {
+      this.#session = undefined;
+      await session.close();
+    }
+  }
+
+  /** The bucket's stream, once there is one; undefined when the watch is to end. */
+  async #whenThere(admin: StreamAdmin, isWell: () => void): Promise<StreamState | undefined> {
+    for (let isFirst = true; !this.#isStopping(); isFirst = false) {
+      const state = await admin.state(`KV_${this.#bucket}`);
+      if (state !== undefined) {
+        // What the bucket holds may have been written since it was taken for absent.
+        if (!isFirst) this.#listener.onInterrupted();
+        return state;
+      }
+      if (isFirst) this.#listener.onLive();
+      isWell();
+      await this.#options.clock.sleep(ABSENT_POLL_MS, this.#stopping.signal);
+    }
+    return undefined;
+  }
+}

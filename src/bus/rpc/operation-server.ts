@@ -1,0 +1,322 @@
+// Serves a node's operations on NATS: subscriptions, concurrency limits, metrics and graceful shutdown.
+//
+// Invariants:
+//   O1. Each operation is served on its general subject (in a queue group, if it has one), on its aliases,
+//       and on a subject specific to this node.
+//   O2. The handler of a user request runs only after admission control admits it. Admin operations have
+//       separate slots, so that an overloaded node still reports its state.
+//   O3. `stop` first unsubscribes, then answers the requests already received, then waits for body streams.
+//       It aborts only what is left after the grace period.
+//   O4. A direct call (direct-call.ts) is counted, queued and drained like a request over NATS.
+//   O5. A request whose reply subject is missing or not allowed (`isReplySubject`) is dropped.
+//   O6. While `cannotServe` returns a reason, the node leaves the queue groups of user operations, so NATS
+//       routes those requests to other nodes. It still serves admin operations and its node-specific
+//       subjects.
+
+import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
+
+import type { Admission } from '../../admission/admission.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import {
+  ADMIN_OPERATIONS_RUNNING_MAX,
+  ADMIN_OPERATIONS_WAITING_MAX,
+  CALL_ALIVE_INTERVAL_MS,
+  CALLS_PENDING_MAX,
+  OPERATION_WAIT_MAX_MS,
+  OPERATIONS_RUNNING_MAX,
+} from '../../core/limits.ts';
+import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
+import { subjectAtNode, type OperationName } from '../../contracts/operations.ts';
+import { settledWithin } from '../../platform/clock.ts';
+import { Limiter } from '../../platform/limiter.ts';
+import { LATENCY_BUCKETS_S, noMetrics, type HistogramMetric, type Metrics } from '../../platform/metrics.ts';
+import { settled, supervise } from '../../platform/supervise.ts';
+import { LazyBulkLink } from '../body/bulk-link.ts';
+import {
+  type CallerCheck,
+  isAdminOperation,
+  type ServedOperation,
+  type ServerParts,
+} from './operation-parts.ts';
+import type { Bus } from '../connection.ts';
+import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
+import type { LocalBodies } from '../body/local-bodies.ts';
+import { MicroService, type EndpointStats } from './micro-service.ts';
+import { OperationExchange, replySubjectOf } from './operation-exchange.ts';
+import { Sweep } from '../sweep.ts';
+import type { TicketRegistry } from '../body/ticket-registry.ts';
+
+export type { ServedOperation } from './operation-parts.ts';
+
+export interface OperationServerOptions {
+  readonly bus: Bus;
+  readonly node: NodeId;
+  readonly operations: readonly ServedOperation[];
+  /** Share it with the client of the same process to hand bodies over. */
+  readonly localBodies?: LocalBodies;
+  /** Issues tickets for direct body transfers to callers that support them. */
+  readonly tickets?: TicketRegistry | undefined;
+  /** Authenticates callers. Without it their headers are trusted, and requests have no origin. */
+  readonly callers?: CallerCheck;
+  /** In place of the operations' own queue group. */
+  readonly queueGroup?: string;
+  /** Semantic version, for `nats micro`. */
+  readonly version: string;
+  readonly metrics?: Metrics;
+  readonly admission: Pick<Admission, 'admit'>;
+  /** Why this node cannot serve users right now; undefined if it can. It is polled. */
+  readonly cannotServe?: () => string | undefined;
+}
+
+const SERVICE_NAME = 'predastore';
+const SERVICE_DESCRIPTION = 'S3 operations of a Predastore node';
+const SWEEP_MS = CALL_ALIVE_INTERVAL_MS / 4;
+const SERVING_CHECK_MS = 250;
+
+interface Listening {
+  readonly operation: ServedOperation;
+  readonly stats: EndpointStats;
+}
+
+export class OperationServer implements DirectCalls {
+  readonly #options: OperationServerOptions;
+  readonly #parts: ServerParts;
+  readonly #exchanges = new Set<OperationExchange>();
+  readonly #subscriptions: Subscription[] = [];
+  /** The queue subscriptions of user operations; undefined while the node has left them. */
+  #shared: readonly Subscription[] | undefined;
+  readonly #servingCheck: Sweep;
+  readonly #listening = new Map<string, Listening>();
+  readonly #sweep: Sweep;
+  readonly #service: MicroService;
+  readonly #seconds: HistogramMetric;
+  #directCalls = 0;
+  #whenIdle: (() => void)[] = [];
+
+  constructor(options: OperationServerOptions) {
+    const { bus, node, localBodies } = options;
+    this.#options = options;
+    const wait = { clock: bus.clock, waitMaxMs: OPERATION_WAIT_MAX_MS };
+    this.#parts = {
+      clock: bus.clock,
+      log: bus.log,
+      admission: options.admission,
+      operators: new Limiter(ADMIN_OPERATIONS_RUNNING_MAX, ADMIN_OPERATIONS_WAITING_MAX, wait),
+      callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
+      bulk: new LazyBulkLink(bus, `s3.io.${node}`),
+      localBodies,
+      tickets: options.tickets,
+      callers: options.callers,
+      maxPayloadBytes: () => bus.control.maxPayloadBytes,
+      newRequestId: () => bus.random.bytes(8).toString('hex').toUpperCase(),
+      publish: (subject, payload, headers) => this.#publish(subject, payload, headers),
+    };
+    this.#sweep = new Sweep(bus.clock, SWEEP_MS, (nowMs) => this.#sayAlive(nowMs));
+    this.#servingCheck = new Sweep(bus.clock, SERVING_CHECK_MS, () => {
+      this.#updateQueueGroups();
+      return true;
+    });
+    this.#service = new MicroService(bus, {
+      name: SERVICE_NAME,
+      version: options.version,
+      description: SERVICE_DESCRIPTION,
+      metadata: { node: String(node) },
+    });
+    this.#seconds = (options.metrics ?? noMetrics).histogram(
+      'predastore_operation_seconds',
+      'Latency from a request to its reply, by operation and error code (ok on success)',
+      LATENCY_BUCKETS_S,
+      ['operation', 'code'],
+    );
+  }
+
+  /** Requests being handled. */
+  get inFlight(): number {
+    return this.#exchanges.size + this.#directCalls;
+  }
+
+  /**
+   * Handles an operation for the client of this process, without a message; undefined when it is not served
+   * (any more).
+   */
+  direct(name: OperationName, parameters: object, options: DirectOptions): Promise<DirectReply> | undefined {
+    const served = this.#listening.get(name);
+    return served === undefined ? undefined : this.#direct(served, parameters, options);
+  }
+
+  async #direct(
+    { operation, stats }: Listening,
+    parameters: object,
+    options: DirectOptions,
+  ): Promise<DirectReply> {
+    const { clock } = this.#parts;
+    const startedMs = clock.monotonicMs();
+    let code: string | undefined;
+    this.#directCalls += 1;
+    try {
+      return await callDirectly(this.#parts, operation, parameters, options);
+    } catch (error) {
+      code = s3ErrorOf(error).code;
+      throw error;
+    } finally {
+      this.#directCalls -= 1;
+      this.#count({ operation, stats }, startedMs, code);
+      this.#noteIdle();
+    }
+  }
+
+  #count({ operation, stats }: Listening, startedMs: number, code: string | undefined): void {
+    const tookMs = this.#parts.clock.monotonicMs() - startedMs;
+    stats.record(tookMs, code);
+    this.#seconds.observe(tookMs / 1000, { operation: operation.description.name, code: code ?? 'ok' });
+  }
+
+  /** Begins to listen; resolves when the server knows every subscription. */
+  async start(): Promise<void> {
+    for (const operation of this.#options.operations) this.#listen(operation);
+    this.#updateQueueGroups();
+    if (this.#options.cannotServe !== undefined) this.#servingCheck.start();
+    this.#service.start();
+    await this.#options.bus.control.nats.flush();
+  }
+
+  /**
+   * Stops listening, answers what was received, lets streams run out; what is left after `graceMs` is cut
+   * off.
+   */
+  async stop(graceMs: number): Promise<void> {
+    const { clock } = this.#parts;
+    const deadlineMs = clock.monotonicMs() + graceMs;
+    const rest = (): number => Math.max(0, deadlineMs - clock.monotonicMs());
+    this.#servingCheck.stop();
+    this.#listening.clear();
+    this.#service.stop();
+    // Rejects only when the connection is lost or closed: then nothing more arrives either.
+    const subscriptions = [...this.#subscriptions, ...(this.#shared ?? [])];
+    const drained = Promise.allSettled(subscriptions.map((subscription) => subscription.drain()));
+    await settledWithin(clock, rest(), drained);
+    await settledWithin(clock, rest(), this.#idle());
+    const link = this.#parts.bulk.opened;
+    if (link !== undefined) {
+      await settledWithin(clock, rest(), link.idle());
+      link.abortAll(new PredastoreError('store-closed', 'the node is shutting down'));
+    }
+    const { control } = this.#options.bus;
+    await control.outbox.turn();
+    await settledWithin(clock, rest(), control.nats.flush());
+    this.#sweep.stop();
+  }
+
+  #listen(operation: ServedOperation): void {
+    const { description } = operation;
+    const queue = this.#queueGroupOf(operation);
+    const stats = this.#service.addEndpoint({
+      name: description.name,
+      subject: description.subject,
+      queueGroup: queue ?? '',
+      metadata: { request: description.requestSchema, reply: description.replySchema },
+    });
+    const listening = { operation, stats };
+    this.#listening.set(description.name, listening);
+    if (!isShared(operation)) this.#subscriptions.push(...this.#subscribeGeneral(listening));
+    const own = subjectAtNode(description, this.#options.node);
+    this.#subscriptions.push(this.#subscribe(own, undefined, listening));
+  }
+
+  #updateQueueGroups(): void {
+    const { log } = this.#parts;
+    const reason = this.#options.cannotServe?.();
+    if (reason === undefined) {
+      this.#shared ??= [...this.#listening.values()]
+        .filter(({ operation }) => isShared(operation))
+        .flatMap((listening) => this.#subscribeGeneral(listening));
+    } else if (this.#shared !== undefined) {
+      log.warn('this node cannot serve requests; NATS routes them to other nodes until it recovers', { reason });
+      // Draining still answers the requests that the server has already sent here.
+      for (const subscription of this.#shared)
+        settled(subscription.drain(), 'a lost connection delivers nothing more either');
+      this.#shared = undefined;
+    }
+  }
+
+  #queueGroupOf({ description }: ServedOperation): string | undefined {
+    return description.queueGroup === undefined
+      ? undefined
+      : (this.#options.queueGroup ?? description.queueGroup);
+  }
+
+  #subscribeGeneral(listening: Listening): readonly Subscription[] {
+    const { subject, aliases } = listening.operation.description;
+    const queue = this.#queueGroupOf(listening.operation);
+    return [subject, ...aliases].map((name) => this.#subscribe(name, queue, listening));
+  }
+
+  #subscribe(subject: string, queue: string | undefined, { operation, stats }: Listening): Subscription {
+    return this.#options.bus.control.subscribe(subject, {
+      ...(queue === undefined ? {} : { queue }),
+      onMessage: (msg) => this.#receive(operation, stats, msg),
+      onError: (error) => this.#parts.log.error('a subscription failed', { subject, error }),
+    });
+  }
+
+  #receive(operation: ServedOperation, stats: EndpointStats, msg: Msg): void {
+    const replyTo = replySubjectOf(msg);
+    if (replyTo === undefined) {
+      this.#parts.log.debug('a request without a usable reply subject was dropped', { subject: msg.subject });
+      return;
+    }
+    const exchange = new OperationExchange(this.#parts, operation, msg, replyTo);
+    this.#exchanges.add(exchange);
+    this.#sweep.start();
+    supervise(this.#run(exchange, operation, stats), this.#parts.log, 'answering a request');
+  }
+
+  async #run(exchange: OperationExchange, operation: ServedOperation, stats: EndpointStats): Promise<void> {
+    const startedMs = this.#parts.clock.monotonicMs();
+    try {
+      this.#count({ operation, stats }, startedMs, await exchange.run());
+    } finally {
+      this.#exchanges.delete(exchange);
+      this.#noteIdle();
+    }
+  }
+
+  #publish(subject: string, payload: Uint8Array | string, headers: MsgHdrs): void {
+    const { control } = this.#options.bus;
+    if (!control.connected) return;
+    control.outbox.post(() => {
+      try {
+        control.nats.publish(subject, payload, { headers });
+      } catch (error) {
+        this.#parts.log.error('a reply could not be sent', { subject, error });
+      }
+    });
+  }
+
+  #sayAlive(nowMs: number): boolean {
+    for (const exchange of this.#exchanges) exchange.sayAlive(nowMs);
+    return this.#exchanges.size > 0;
+  }
+
+  #noteIdle(): void {
+    if (this.inFlight === 0) for (const resolve of this.#whenIdle.splice(0)) resolve();
+  }
+
+  #idle(): Promise<void> {
+    if (this.inFlight === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#whenIdle.push(resolve));
+  }
+}
+
+/** Whether any one node answers this operation for users. */
+function isShared(operation: ServedOperation): boolean {
+  return operation.description.queueGroup !== undefined && !isAdminOperation(operation);
+}
+
+/** Starts serving; `stop` ends it. */
+export async function serveOperations(options: OperationServerOptions): Promise<OperationServer> {
+  const server = new OperationServer(options);
+  await server.start();
+  return server;
+}

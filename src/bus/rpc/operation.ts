@@ -1,0 +1,45 @@
+// The decoded form of an `s3.*` call and its reply (docs/nats-api.md), shared by clients and handlers.
+
+import type { BodyAdmission } from '../../core/body-admission.ts';
+import type { IncomingBody, OutgoingBody } from '../../core/body.ts';
+import type { RequestOrigin } from '../../core/request-origin.ts';
+
+/**
+ * Who asks, as carried by X-Account-ID and X-Principal-ARN; and what ties a request to its traces and
+ * retries.
+ */
+export interface CallContext {
+  readonly requestId: string;
+  readonly accountId?: string;
+  readonly principalArn?: string;
+  readonly idempotencyKey?: string;
+  readonly traceparent?: string;
+  readonly tracestate?: string;
+  readonly origin?: RequestOrigin;
+}
+
+/** What a handler is given: parameters already validated against the operation's schema, nulls removed. */
+export interface OperationCall {
+  readonly operation: string;
+  readonly context: CallContext;
+  readonly parameters: Readonly<Record<string, unknown>>;
+  /** Present for operations that take a body. */
+  readonly body?: IncomingBody;
+  /** Reserves memory for the bodies that the handler moves. Absent for the requests of operators. */
+  readonly admission?: BodyAdmission | undefined;
+  /** Fires when the caller is known to be gone. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * What a handler returns; failures are thrown S3Errors (anything else becomes InternalError or
+ * ServiceUnavailable).
+ */
+export interface OperationReply {
+  readonly result: Readonly<Record<string, unknown>>;
+  readonly body?: OutgoingBody;
+  /** Extra reply headers, e.g. `X-Spx-Degraded-Write`. */
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+export type OperationHandler = (call: OperationCall) => Promise<OperationReply>;

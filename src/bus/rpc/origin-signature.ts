@@ -1,0 +1,72 @@
+// Signs and verifies the origin of a request: a gateway's statement of how the request arrived and that its
+// S3 signature was verified.
+//
+// Any holder of NATS credentials can set headers, but only processes with the cluster's key can sign them. A
+// signature is bound to the operation, the request id and the caller, and is valid for SIGNATURE_LIFE_MS.
+//
+// Format: base64url(JSON {v, at, origin}) "." base64url(HMAC-SHA256 over operation, request id, account,
+// principal and the encoded JSON).
+
+import { createHmac, timingSafeEqual } from 'node:crypto';
+import type { Clock } from '../../platform/clock.ts';
+import { isObject, parseObject } from './envelope.ts';
+import type { RequestOrigin } from '../../core/request-origin.ts';
+import type { CallContext } from './operation.ts';
+
+const SIGNATURE_VERSION = 1;
+/** Clocks of nodes may differ; a request is on its way for seconds at most. */
+const SIGNATURE_LIFE_MS = 300_000;
+/** What a browser or an attacker writes into these goes over the bus with every request. */
+const TEXT_CHARACTERS_MAX = 1024;
+/** Two such texts of three bytes a character, in base64. */
+const HEADER_CHARACTERS_MAX = 16 * 1024;
+const TEXTS = ['sourceIp', 'tlsVersion', 'userAgent', 'referer', 'authType', 'contentSha256'] as const;
+
+export class OriginSigner {
+  readonly #key: Buffer;
+  readonly #clock: Clock;
+
+  /** `key`: the same in every process of the cluster. */
+  constructor(key: Uint8Array, clock: Clock) {
+    this.#key = Buffer.from(key);
+    this.#clock = clock;
+  }
+
+  /** The header for a request whose context has an origin. */
+  sign(operation: string, context: CallContext, origin: RequestOrigin): string {
+    const body = JSON.stringify({ v: SIGNATURE_VERSION, at: this.#clock.nowMs(), origin: shortened(origin) });
+    const encoded = Buffer.from(body).toString('base64url');
+    return `${encoded}.${this.#mac(operation, context, encoded).toString('base64url')}`;
+  }
+
+  /**
+   * What a header says; undefined when it was not signed for this request by a process of this cluster, or
+   * long ago.
+   */
+  verify(header: string, operation: string, context: CallContext): RequestOrigin | undefined {
+    if (header.length > HEADER_CHARACTERS_MAX) return undefined;
+    const [encoded, mac, more] = header.split('.');
+    if (encoded === undefined || mac === undefined || more !== undefined) return undefined;
+    const given = Buffer.from(mac, 'base64url');
+    const expected = this.#mac(operation, context, encoded);
+    if (given.length !== expected.length || !timingSafeEqual(given, expected)) return undefined;
+    const { v, at, origin } = parseObject(Buffer.from(encoded, 'base64url').toString('utf8')) ?? {};
+    if (v !== SIGNATURE_VERSION || typeof at !== 'number' || !isObject(origin)) return undefined;
+    return Math.abs(this.#clock.nowMs() - at) <= SIGNATURE_LIFE_MS ? origin : undefined;
+  }
+
+  #mac(operation: string, { requestId, accountId, principalArn }: CallContext, encoded: string): Buffer {
+    const bound = [operation, requestId, accountId ?? '', principalArn ?? '', encoded];
+    return createHmac('sha256', this.#key).update(JSON.stringify(bound)).digest();
+  }
+}
+
+function shortened(origin: RequestOrigin): RequestOrigin {
+  const short: Record<string, unknown> = { ...origin };
+  for (const name of TEXTS) {
+    const text = origin[name];
+    if (text !== undefined && text.length > TEXT_CHARACTERS_MAX)
+      short[name] = text.slice(0, TEXT_CHARACTERS_MAX);
+  }
+  return short;
+}

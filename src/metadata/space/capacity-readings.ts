@@ -1,0 +1,59 @@
+// Reads every storage limit on metadata that this node can see, and the usage against it.
+//
+// JetStream reports the limits of the account and of the stream to clients. The limit of a server is known
+// only if the node wrote that server's configuration, or if the operator configured its monitoring port.
+
+import type { AccountStorage, StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
+import { readingOf, reserveOf, type CapacityReading } from './metadata-capacity.ts';
+import type { ServerDisks } from './server-disks.ts';
+import { METADATA_STREAM } from '../subjects.ts';
+
+export interface ReadingSources {
+  readonly admin: Pick<StreamAdmin, 'look' | 'accountStorage'>;
+  /** The number of replicas that the stream should have. */
+  readonly replicas: number;
+  /** What the operator allows on each server of ours, which takes a little more (`reserveOf`); Infinity: they are not ours. */
+  readonly fileStoreBytes: number;
+  readonly disks: ServerDisks;
+  readonly serverStorage: (() => Promise<readonly ServerStorage[]>) | undefined;
+}
+
+/** One of somebody else's servers, with everything that is on it. */
+export interface ServerStorage {
+  readonly storedBytes: number;
+  readonly limitBytes: number;
+}
+
+export async function readCapacity(sources: ReadingSources): Promise<readonly CapacityReading[]> {
+  const { admin, replicas, fileStoreBytes, disks, serverStorage } = sources;
+  const [stream, account, disk, others = []] = await Promise.all([
+    admin.look(METADATA_STREAM),
+    admin.accountStorage(replicas),
+    disks.read(),
+    serverStorage?.(),
+  ]);
+  const readings = disk === undefined ? [] : [disk];
+  // Without a leader the stream says nothing, and may be without one because it is full: the account still tells.
+  const streamBytes = typeof stream === 'string' ? 0 : stream.bytes;
+  if (typeof stream !== 'string' && Number.isFinite(stream.bytesMax))
+    readings.push(readingOf('stream', streamBytes, stream.bytesMax));
+  if (Number.isFinite(account.limitBytes))
+    readings.push(readingOf('account', account.usedBytes, account.limitBytes));
+  if (Number.isFinite(fileStoreBytes))
+    readings.push({
+      of: 'server',
+      usedBytes: Math.max(
+        streamBytes,
+        onOneServer(account, typeof stream === 'string' ? replicas : stream.replicas.configured),
+      ),
+      limitBytes: fileStoreBytes,
+      reserveBytes: reserveOf(fileStoreBytes),
+    });
+  readings.push(...others.map(({ storedBytes, limitBytes }) => readingOf('server', storedBytes, limitBytes)));
+  return readings;
+}
+
+/** All our streams have the same number of replicas. */
+function onOneServer({ storedBytes }: AccountStorage, replicas: number): number {
+  return storedBytes / replicas;
+}

@@ -1,0 +1,216 @@
+// Monitors the storage capacity for metadata, warns operators, and refuses writes before JetStream is full.
+//
+// A full JetStream refuses every append, including read barriers and the note that truncation needs in order
+// to free space (stream-truncation.ts). Clustered NATS servers with a full file store do not even elect a
+// leader, so nothing can be purged or read. A reserve above the limit prevents that state.
+//
+// Invariants:
+//   R1. New objects are accepted up to the limit. Changes to records may use part of the reserve, and
+//       deletions almost all of it.
+//   R2. Read barriers and the cluster's own bookkeeping records are never refused, because each replaces an
+//       older message.
+//   R3. Growth that the view observes triggers an early check, so that no threshold is passed unnoticed
+//       between two periodic checks.
+
+import { PredastoreError, messageOf } from '../../core/errors.ts';
+import { METADATA_LOW_FRACTION as LOW } from '../../core/limits.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/log.ts';
+import type { GaugeMetric, Metrics } from '../../platform/metrics.ts';
+import { supervise } from '../../platform/supervise.ts';
+import { Barrier } from '../log/barrier.ts';
+
+const MIB = 1024 * 1024;
+const LOOK_INTERVAL_MS = 10_000;
+/** Hysteresis: the states "low" and "full" end this far below their thresholds. */
+const SLACK = 0.01;
+/** How long the stream counts as full after it refused an append. Not every limit of external servers is visible. */
+const REFUSAL_MS = 30_000;
+/** What a message takes beside its subject and payload: headers and frame. */
+const MESSAGE_OVERHEAD_BYTES = 160;
+const LOOK_AFTER_BYTES_MIN = 256 * 1024;
+
+/** What room is asked for: a new record, another version of one, the removal of one. */
+export type CapacityUse = 'object' | 'change' | 'deletion';
+
+/** The fullness at which changes and deletions are refused. At 1 the limit is reached; at 2 the reserve is used up. */
+const FULLNESS_MAX = { change: 1.6, deletion: 1.9 } as const;
+
+/** One of the limits there are. */
+export interface CapacityReading {
+  /** Whose: of a NATS server, of our account on it, of the stream itself, or that of the disks under the servers. */
+  readonly of: 'server' | 'account' | 'stream' | 'disk';
+  readonly usedBytes: number;
+  /** Here new objects are refused … */
+  readonly limitBytes: number;
+  /** … and this much further everything. */
+  readonly reserveBytes: number;
+}
+
+export interface CapacityReport {
+  /** Used part of the limit that is nearest; at 1 new objects are refused. */
+  readonly usedFraction: number;
+  readonly of: CapacityReading['of'] | 'unknown';
+  /** Operators should look. */
+  readonly isLow: boolean;
+  /** New objects are refused. */
+  readonly isFull: boolean;
+}
+
+export interface MetadataCapacityOptions {
+  /** Every limit that can be seen; none when none is known. */
+  readonly read: () => Promise<readonly CapacityReading[]>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+/** What is kept behind a limit, of 1 GiB and more a twentieth: new objects stop at 95 % of what the servers take. */
+export function reserveOf(limitBytes: number): number {
+  return Math.ceil(Math.max(limitBytes / 20, Math.min(64 * MIB, limitBytes / 4)));
+}
+
+/** The reading of a limit at which everything is refused. */
+export function readingOf(of: CapacityReading['of'], usedBytes: number, hardBytes: number): CapacityReading {
+  const reserveBytes = reserveOf(hardBytes);
+  return { of, usedBytes, limitBytes: hardBytes - reserveBytes, reserveBytes };
+}
+
+export class MetadataCapacity {
+  readonly #options: MetadataCapacityOptions;
+  readonly #gauge: GaugeMetric;
+  readonly #looks = new Barrier<void>(() => this.#look());
+  /** The one that is nearest to its limit. */
+  #nearest: CapacityReading | undefined;
+  #fullness = 0;
+  #isLow = false;
+  #isFull = false;
+  #refusedMs = -Infinity;
+  #grownBytes = 0;
+  #lookAfterBytes = LOOK_AFTER_BYTES_MIN;
+
+  constructor(options: MetadataCapacityOptions) {
+    this.#options = options;
+    this.#gauge = options.metrics.gauge(
+      'predastore_metadata_used_fraction',
+      'Fraction of each metadata storage limit in use; at 1 new objects are refused (507)',
+      ['limit'],
+    );
+  }
+
+  /** The stream should be truncated further than usual. */
+  get isLow(): boolean {
+    return this.#isLow || this.isFull;
+  }
+
+  /** New objects are refused. */
+  get isFull(): boolean {
+    return this.#isFull || this.#wasRefused;
+  }
+
+  get report(): CapacityReport {
+    const { of = 'unknown', usedBytes = 0, limitBytes = 1 } = this.#nearest ?? {};
+    return {
+      usedFraction: usedBytes / limitBytes,
+      of,
+      isLow: this.isLow,
+      isFull: this.isFull,
+    };
+  }
+
+  /** Whether the room that is left is kept for something else. */
+  refuses(use: CapacityUse): boolean {
+    if (use === 'object') return this.isFull;
+    return this.#fullness >= FULLNESS_MAX[use] || (use === 'change' && this.#wasRefused);
+  }
+
+  /** Throws if `refuses(use)`. */
+  require(use: CapacityUse): void {
+    if (!this.refuses(use)) return;
+    if (use === 'deletion')
+      throw new PredastoreError('overloaded', 'deletions wait until the metadata stream has been truncated');
+    throw new PredastoreError('metadata-full', 'there is no room for more metadata');
+  }
+
+  /** The stream refused something for lack of room. */
+  refused(reason: string): void {
+    const { clock, logger } = this.#options;
+    if (!this.#wasRefused)
+      logger.error('JetStream has no room for metadata: new objects are refused', { reason });
+    this.#refusedMs = clock.monotonicMs();
+  }
+
+  /** The stream took a message of that many bytes, subject and payload. */
+  grown(bytes: number): void {
+    this.#grownBytes += bytes + MESSAGE_OVERHEAD_BYTES;
+    if (this.#grownBytes < this.#lookAfterBytes) return;
+    this.#grownBytes = 0;
+    supervise(this.look(), this.#options.logger, 'looking at the room for metadata');
+  }
+
+  /** Looks now. What cannot be read stays as it was seen last. */
+  look(): Promise<void> {
+    return this.#looks.pass();
+  }
+
+  /** Looks until `signal` fires. */
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.look();
+      await this.#options.clock.sleep(LOOK_INTERVAL_MS, signal);
+    }
+  }
+
+  get #wasRefused(): boolean {
+    return this.#options.clock.monotonicMs() - this.#refusedMs < REFUSAL_MS;
+  }
+
+  async #look(): Promise<void> {
+    const { read, logger } = this.#options;
+    this.#grownBytes = 0;
+    let readings: readonly CapacityReading[];
+    try {
+      readings = [...(await read())].sort((one, other) => fullnessOf(one) - fullnessOf(other));
+    } catch (error) {
+      logger.debug('the room for metadata cannot be read', { reason: messageOf(error) });
+      return;
+    }
+    // Of several servers the fullest comes last, and stays.
+    for (const { of, usedBytes, limitBytes } of readings)
+      this.#gauge.set(usedBytes / limitBytes, { limit: of });
+    this.#nearest = readings.at(-1);
+    this.#fullness = this.#nearest === undefined ? 0 : fullnessOf(this.#nearest);
+    this.#lookAfterBytes = Math.max(LOOK_AFTER_BYTES_MIN, Math.min(...readings.map(bytesToNextMark)) / 2);
+    this.#judge();
+  }
+
+  #judge(): void {
+    const { logger } = this.#options;
+    const isFull = this.#fullness >= (this.#isFull ? 1 - SLACK : 1);
+    const isLow = this.#fullness >= (this.#isLow ? LOW - SLACK : LOW);
+    const { of, usedBytes, limitBytes } = this.#nearest ?? {};
+    const fields = { limit: of, usedBytes, limitBytes };
+    if (isFull && !this.#isFull) logger.error('no room for more metadata: new objects are refused', fields);
+    else if (isLow && !this.#isLow) logger.warn('little room is left for metadata', fields);
+    else if (!isFull && this.#isFull) logger.warn('there is room for new objects again', fields);
+    else if (!isLow && this.#isLow) logger.info('there is plenty of room for metadata again', fields);
+    this.#isFull = isFull;
+    this.#isLow = isLow;
+  }
+}
+
+function fullnessOf({ usedBytes, limitBytes, reserveBytes }: CapacityReading): number {
+  return usedBytes < limitBytes ? usedBytes / limitBytes : 1 + (usedBytes - limitBytes) / reserveBytes;
+}
+
+/** How much may be added before something else is refused, or told. */
+function bytesToNextMark({ usedBytes, limitBytes, reserveBytes }: CapacityReading): number {
+  const marks = [
+    LOW * limitBytes,
+    limitBytes,
+    limitBytes + (FULLNESS_MAX.change - 1) * reserveBytes,
+    limitBytes + (FULLNESS_MAX.deletion - 1) * reserveBytes,
+  ];
+  const next = marks.find((mark) => mark > usedBytes);
+  return next === undefined ? 0 : next - usedBytes;
+}

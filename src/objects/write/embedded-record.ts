@@ -1,0 +1,117 @@
+// The embedded record: a copy of the write's metadata record that is stored, encrypted, with every shard, so
+// that metadata can be rebuilt from the shards alone.
+//
+//   object: { "bucket": <id>, "key", "record": <ObjectRecord>, "in": <EmbeddedBucket> }
+//   part:   { "bucket": <id>, "key", "upload", "record": <PartRecord>, "of": <UploadRecord>, "in" }
+//
+// Shards written by earlier versions lack `in`, `of` and `left`. The record is written once, before the
+// commit, so it does not reflect later changes (tags, ACL, copies, completion, deletion).
+//
+// Invariant: the record has at most SHARD_RECORD_BYTES_MAX bytes, whatever a client sends. Fields that do not
+// fit are omitted and listed in `left`. The fields needed to read and identify the data (key, size, ETag,
+// checksums, blobs, customer key) are never omitted.
+
+import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
+import { anyFields, checked, fields, list, text, type Fields } from '../../contracts/stored-fields.ts';
+import { SHARD_RECORD_BYTES_MAX } from '../../core/limits.ts';
+import { messageOf, PredastoreError } from '../../core/errors.ts';
+import { decodeBucket, decodeObject, decodePart, decodeUpload } from '../../metadata/records/record-codec.ts';
+
+/** A bucket without its settings, which may be too large for an embedded record. */
+export type EmbeddedBucket = Omit<BucketRecord, 'settings' | 'state'>;
+
+interface SealedBase {
+  /** Id of the bucket. */
+  readonly bucket: string;
+  readonly key: string;
+  readonly in?: EmbeddedBucket;
+  /** Fields of `record` or `of` that were too large; `of`: all of it. */
+  readonly left?: readonly string[];
+}
+
+export interface EmbeddedObject extends SealedBase {
+  readonly record: ObjectRecord;
+  readonly upload?: undefined;
+}
+
+export interface EmbeddedPart extends SealedBase {
+  readonly record: PartRecord;
+  /** Id of the upload that the part belongs to. */
+  readonly upload: string;
+  readonly of?: UploadRecord;
+}
+
+export type EmbeddedRecord = EmbeddedObject | EmbeddedPart;
+
+/** The fields to omit from an oversized record: first the largest and the easiest to set again. */
+const SHEDDING: readonly (readonly string[])[] = [
+  [],
+  ['acl'],
+  ['acl', 'tags'],
+  ['acl', 'tags', 'headers', 'meta'],
+  ['acl', 'tags', 'headers', 'meta', 'websiteRedirect', 'of'],
+];
+/** Required by the format of a record: left empty, not absent. */
+const REQUIRED: ReadonlySet<string> = new Set(['headers', 'meta']);
+
+export function embeddedBucketOf({
+  settings: _settings,
+  state: _state,
+  ...bucket
+}: BucketRecord): EmbeddedBucket {
+  return bucket;
+}
+
+export function encodeEmbeddedRecord(sealed: EmbeddedRecord): Buffer {
+  for (const left of SHEDDING) {
+    const bytes = Buffer.from(JSON.stringify(left.length === 0 ? sealed : without(sealed, left)));
+    if (bytes.length <= SHARD_RECORD_BYTES_MAX) return bytes;
+  }
+  throw new PredastoreError('internal', 'the embedded record of the object exceeds its size limit');
+}
+
+function without(sealed: EmbeddedRecord, left: readonly string[]): Fields {
+  const { of, ...rest } = sealed as EmbeddedPart;
+  return {
+    ...rest,
+    record: shed(sealed.record, left),
+    ...(of !== undefined && !left.includes('of') && { of: shed(of, left) }),
+    left,
+  };
+}
+
+function shed(record: ObjectRecord | PartRecord | UploadRecord, left: readonly string[]): Fields {
+  return Object.fromEntries(
+    Object.entries(record).flatMap(([name, value]): [string, unknown][] => {
+      if (!left.includes(name)) return [[name, value]];
+      return REQUIRED.has(name) ? [[name, {}]] : [];
+    }),
+  );
+}
+
+const seal = fields(
+  { bucket: text, key: text, record: anyFields },
+  { upload: text, of: anyFields, in: anyFields, left: list(text) },
+);
+
+/** Strictly checked. Throws `metadata-corrupt`. */
+export function decodeEmbeddedRecord(bytes: Uint8Array): EmbeddedRecord {
+  try {
+    const json = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString();
+    const { bucket, key, upload, record, of, in: home, left } = checked(seal, JSON.parse(json), 'seal');
+    const base = { bucket, key, ...(left && { left }), ...(home && { in: bucketIn(home) }) };
+    if (upload === undefined) return { ...base, record: inner(record, decodeObject) };
+    const part = { ...base, upload, record: inner(record, decodePart) };
+    return of === undefined ? part : { ...part, of: inner(of, decodeUpload) };
+  } catch (error) {
+    throw new PredastoreError('metadata-corrupt', `sealed record: ${messageOf(error)}`, error);
+  }
+}
+
+function bucketIn(bucket: Fields): EmbeddedBucket {
+  return embeddedBucketOf(inner({ ...bucket, state: 'active' }, decodeBucket));
+}
+
+function inner<T>(record: Fields, decode: (bytes: Uint8Array) => T): T {
+  return decode(Buffer.from(JSON.stringify(record)));
+}

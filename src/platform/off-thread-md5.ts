@@ -1,0 +1,90 @@
+// Computes the MD5 of large bodies on a thread of the native core, several bodies at once. On the JavaScript
+// thread, MD5 took a third of the CPU time of a write.
+
+import { present } from '../core/assert.ts';
+import { nativeCore, type Md5, type Md5Thread, type NativeCore } from '../native/addon.ts';
+import { afterTurn, systemClock } from './clock.ts';
+import { BatchDelay } from './batch-delay.ts';
+import { cpuUtilization } from './process-usage.ts';
+
+const DIGEST_BYTES = 16;
+/** Of bytes that nobody waits for: later ones of the same hash tell of them. */
+const NO_TICKET = 0;
+
+/** The thread of this process; it begins with the first large body. */
+class Thread {
+  readonly #core: NativeCore;
+  readonly #handle: Md5Thread;
+  readonly #waiting = new Map<number, () => void>();
+  #tickets = 0;
+  readonly #company = new BatchDelay(systemClock, cpuUtilization);
+  /** Handed over together: the thread would else have hashed each body alone before the next one comes. */
+  readonly #gathered: (readonly [Md5, number, Uint8Array])[] = [];
+
+  constructor(core: NativeCore) {
+    this.#core = core;
+    this.#handle = core.md5Start((ticket) => {
+      const done = present(this.#waiting.get(ticket), 'somebody who waits for a hash');
+      this.#waiting.delete(ticket);
+      done();
+    });
+  }
+
+  /** `parts`: at least one. */
+  update(hash: Md5, parts: readonly Uint8Array[]): Promise<void> {
+    this.#tickets = (this.#tickets % 2 ** 30) + 1;
+    const ticket = this.#tickets;
+    return new Promise((resolve) => {
+      this.#waiting.set(ticket, resolve);
+      if (this.#gathered.length === 0) this.#handOverSoon();
+      parts.forEach((part, at) =>
+        this.#gathered.push([hash, at === parts.length - 1 ? ticket : NO_TICKET, part]),
+      );
+    });
+  }
+
+  #handOverSoon(): void {
+    const waitMs = this.#company.waitMs();
+    if (waitMs === 0) afterTurn(() => this.#handOver());
+    else systemClock.after(waitMs, () => this.#handOver());
+  }
+
+  #handOver(): void {
+    this.#company.begin(new Set(this.#gathered.map(([hash]) => hash)).size);
+    for (const job of this.#gathered.splice(0)) this.#core.md5Update(this.#handle, ...job);
+  }
+}
+
+let thread: Thread | undefined;
+
+export class OffThreadMd5 {
+  readonly #core: NativeCore;
+  readonly #hash: Md5;
+  /** Resolves when all bytes so far are in the hash. */
+  #latest: Promise<void> = Promise.resolve();
+
+  private constructor(core: NativeCore) {
+    this.#core = core;
+    this.#hash = core.md5New();
+  }
+
+  /** Undefined where there is no core. */
+  static begin(core = nativeCore): OffThreadMd5 | undefined {
+    return core === null ? undefined : new OffThreadMd5(core);
+  }
+
+  /** Nobody changes the bytes until this resolves. */
+  update(...parts: readonly Uint8Array[]): Promise<void> {
+    thread ??= new Thread(this.#core);
+    if (parts.length > 0) this.#latest = thread.update(this.#hash, parts);
+    return this.#latest;
+  }
+
+  /** Call once. */
+  async finish(): Promise<Buffer> {
+    await this.#latest;
+    const digest = Buffer.alloc(DIGEST_BYTES);
+    this.#core.md5Finish(this.#hash, digest);
+    return digest;
+  }
+}

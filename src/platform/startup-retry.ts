@@ -1,0 +1,62 @@
+// Retries the startup steps that need the cluster, because the other nodes may be starting too.
+//
+// Invariants:
+//   1. A step that gets no answer is retried without a time limit. A NATS server reads all its streams before
+//      it answers, and a node that gave up would stop its own server, which would then have to read them
+//      again.
+//   2. Any other retryable error is retried for a minute, because a stream may be about to be restored. After
+//      that the step fails.
+
+import { isPredastoreError, messageOf, type ErrorCode } from '../core/errors.ts';
+import type { Clock } from './clock.ts';
+import type { Logger } from './log.ts';
+import { backoffMs, type Random } from './random.ts';
+
+const DOUBT_MS = 60_000;
+const RETRY_BASE_MS = 100;
+const RETRY_MAX_MS = 250;
+const NOTICE_INTERVAL_MS = 10_000;
+const UNANSWERED: readonly ErrorCode[] = ['metadata-unavailable', 'peer-unreachable', 'peer-stalled'];
+
+/** The kind of a failure: no answer, an error that may be temporary, or a permanent error. */
+export type Word = 'unanswered' | 'doubtful' | 'last';
+
+export interface Waiting {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly doubtMs?: number | undefined;
+}
+
+export function classifyStartupFailure(error: unknown): Word {
+  if (!isPredastoreError(error) || !error.retryable) return 'last';
+  return UNANSWERED.includes(error.code) ? 'unanswered' : 'doubtful';
+}
+
+/** Retries `work` while its failure may be temporary. `what` names the step in periodic log messages. */
+export async function withStartupRetry<T>(
+  { clock, random, log, doubtMs = DOUBT_MS }: Waiting,
+  what: string,
+  work: () => Promise<T>,
+  judge: (error: unknown) => Word = classifyStartupFailure,
+): Promise<T> {
+  const sinceMs = clock.monotonicMs();
+  let toldAtMs = -Infinity;
+  let answeredAtMs: number | undefined;
+  for (let attempt = 0; ; attempt += 1) {
+    try {
+      return await work();
+    } catch (error) {
+      const word = judge(error);
+      const nowMs = clock.monotonicMs();
+      answeredAtMs = word === 'unanswered' ? undefined : (answeredAtMs ?? nowMs);
+      if (word === 'last' || nowMs - (answeredAtMs ?? nowMs) > doubtMs) throw error;
+      if (nowMs - toldAtMs >= NOTICE_INTERVAL_MS) {
+        toldAtMs = nowMs;
+        const waitedS = Math.round((nowMs - sinceMs) / 1000);
+        log.warn(`${what} has to wait for the cluster`, { waitedS, reason: messageOf(error) });
+      }
+      await clock.sleep(backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS));
+    }
+  }
+}

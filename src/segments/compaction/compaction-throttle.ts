@@ -1,0 +1,91 @@
+// Throttles compaction by pausing after each step. The length of a pause follows from a duty cycle and from
+// the configured rate limit.
+//
+// Invariants:
+//   D1. Compaction never starves. Under any load, the pause is proportional to the duration or size of the
+//       step, and the next step follows it.
+//   D2. Free space has priority over foreground latency. The pauses shrink when the disk is nearly full, and
+//       there are none when it is full.
+
+import type { Clock } from '../../platform/clock.ts';
+import type { Pressure } from '../free-space.ts';
+
+export interface CompactionSettings {
+  /** The interval between passes. Disk pressure starts a pass early; with zero, only disk pressure does. */
+  readonly intervalMs: number;
+  /** Bytes of extents moved per second at most, unless the disk is full. */
+  readonly bytesPerS: number;
+}
+
+export interface CompactionThrottleParts {
+  readonly clock: Clock;
+  readonly pressure: () => Pressure;
+  /** Appends and reads that were begun so far. */
+  readonly foreground: () => number;
+  /** If absent, compaction is not throttled. */
+  readonly settings: CompactionSettings | undefined;
+}
+
+/**
+ * The share of time spent moving shards. Steps take longer under load, so the pauses grow with the load too.
+ * Compaction slows appends by about this share (docs/benchmarks.md).
+ */
+const DUTY_UNDER_LOAD = 0.08;
+/** The duty cycle under disk pressure, or when there was no append or read since the previous step. */
+const DUTY_WHEN_IDLE = 0.5;
+
+export class CompactionThrottle {
+  readonly #parts: CompactionThrottleParts;
+  #begunMs = 0;
+  #foregroundBefore = 0;
+  #isHurried = false;
+  /** Aborts the current pause. */
+  #resting: AbortController | undefined;
+
+  constructor(parts: CompactionThrottleParts) {
+    this.#parts = parts;
+  }
+
+  /** Disables throttling and ends the current pause. */
+  hurry(): void {
+    this.#isHurried = true;
+    this.#resting?.abort();
+  }
+
+  /** Enables throttling again. */
+  calm(): void {
+    this.#isHurried = false;
+  }
+
+  /** The first step begins. */
+  begin(): void {
+    this.#begunMs = this.#parts.clock.monotonicMs();
+  }
+
+  /** Pauses after a step that wrote `bytes`. The next step begins when it resolves. */
+  async rest(bytes: number): Promise<void> {
+    const { clock, foreground } = this.#parts;
+    const restMs = this.#restMs(bytes);
+    this.#foregroundBefore = foreground();
+    if (restMs > 0 && !this.#isHurried) {
+      this.#resting = new AbortController();
+      await clock.sleep(restMs, this.#resting.signal);
+      this.#resting = undefined;
+    }
+    this.begin();
+  }
+
+  #restMs(bytes: number): number {
+    const { clock, settings, pressure } = this.#parts;
+    if (settings === undefined || pressure() === 'full') return 0;
+    const tookMs = clock.monotonicMs() - this.#begunMs;
+    const atRateMs = (bytes / settings.bytesPerS) * 1000;
+    return Math.max(tookMs / this.#duty(), atRateMs) - tookMs;
+  }
+
+  #duty(): number {
+    const { pressure, foreground } = this.#parts;
+    const isAlone = foreground() === this.#foregroundBefore;
+    return isAlone || pressure() !== 'none' ? DUTY_WHEN_IDLE : DUTY_UNDER_LOAD;
+  }
+}

@@ -1,0 +1,211 @@
+// The client side of a QUIC or TLS connection: a pool of lanes (lane.ts) to one peer. Each new stream reuses
+// an idle lane or opens another.
+//
+// Invariants:
+//   C1. At most `lanesMax` lanes are open or opening. Callers that find none idle wait in a bounded FIFO
+//       queue.
+//   C2. After the first fatal error, every lane, waiting caller and later call fails with that error.
+
+import { PredastoreError, wrapError } from '../../core/errors.ts';
+import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_IDLE_LANES_MAX, TRANSPORT_LANE_WAITERS_MAX } from '../../core/limits.ts';
+import { lagFree, within, type Clock, type Timer } from '../../platform/clock.ts';
+import { settled } from '../../platform/supervise.ts';
+import { Lane, type LaneCloseReason } from './lane.ts';
+import type { RawPipe } from './raw-pipe.ts';
+import type { PeerId, TransportConnection, TransportStream } from '../transport.ts';
+
+export interface LaneConnectionOptions {
+  readonly peer: PeerId;
+  readonly clock: Clock;
+  /** Lowered to what the acceptor takes. */
+  readonly lanesMax: number;
+  /** Lanes being opened at once. */
+  readonly openingMax: number;
+  /** Opens one more pipe to the proven peer; settles within a bound of its own or when the peer is gone. */
+  readonly openPipe: () => Promise<RawPipe>;
+  /** Whether the death of one pipe means that the peer is gone: so for sockets, not for streams of one QUIC connection. */
+  readonly pipeDeathIsFatal: boolean;
+  /** Lets go of what lies below the pipes; called once. */
+  readonly release: () => void;
+}
+
+/** The lanes that an acceptor takes if it announces no number, as earlier releases do. */
+const UNANNOUNCED_LANES_MAX = 1000;
+
+interface Waiter {
+  readonly resolve: (stream: TransportStream) => void;
+  readonly reject: (error: Error) => void;
+  readonly timer: Timer;
+}
+
+export class LaneConnection implements TransportConnection {
+  readonly peer: PeerId;
+  readonly closed: Promise<Error>;
+  readonly #options: LaneConnectionOptions;
+  readonly #lanes = new Set<Lane>();
+  /** Last in, first out: the lane used last is the warmest. */
+  readonly #idle: Lane[] = [];
+  readonly #waiting = new Set<Waiter>();
+  #lanesAllowed = UNANNOUNCED_LANES_MAX;
+  #opening = 0;
+  /** How many lanes the other end has greeted us on. */
+  #welcomes = 0;
+  #failure: Error | undefined;
+  #settleClosed: (error: Error) => void = () => {};
+  #greeted = false;
+  #welcomed: () => void = () => {};
+
+  constructor(options: LaneConnectionOptions) {
+    this.peer = options.peer;
+    this.#options = options;
+    this.closed = new Promise((resolve) => (this.#settleClosed = resolve));
+  }
+
+  /** Opens the first lane on `pipe` and waits until the other end has greeted us: it took us for a member. */
+  async greet(pipe: RawPipe): Promise<void> {
+    const welcome = new Promise<void>((resolve) => (this.#welcomed = resolve));
+    this.#idle.push(this.#adopt(pipe));
+    const refused = this.closed.then((error) => Promise.reject(error));
+    const late = (): Error =>
+      new PredastoreError('peer-unreachable', 'timed out waiting for the protocol preface of the peer');
+    try {
+      await within(this.#options.clock, PEER_OPEN_TIMEOUT_MS, Promise.race([welcome, refused]), late);
+      this.#greeted = true;
+    } catch (error) {
+      this.fail(wrapError('peer-unreachable', 'the peer sent no protocol preface', error));
+      throw this.#failure ?? error;
+    }
+  }
+
+  openStream(): Promise<TransportStream> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    const stream = this.tryOpenStream();
+    return stream === undefined ? this.#wait() : Promise.resolve(stream);
+  }
+
+  tryOpenStream(): TransportStream | undefined {
+    return this.#idle.pop()?.open();
+  }
+
+  close(): Promise<void> {
+    this.fail(new PredastoreError('peer-unreachable', 'the connection was closed'));
+    return Promise.resolve();
+  }
+
+  /** Ends everything with `error`; the first one counts. */
+  fail(error: Error): void {
+    if (this.#failure !== undefined) return;
+    this.#failure = error;
+    this.#idle.length = 0;
+    for (const lane of [...this.#lanes]) lane.destroy(error);
+    for (const waiter of this.#waiting) {
+      waiter.timer.cancel();
+      waiter.reject(error);
+    }
+    this.#waiting.clear();
+    this.#options.release();
+    this.#settleClosed(error);
+  }
+
+  #wait(): Promise<TransportStream> {
+    if (this.#waiting.size >= TRANSPORT_LANE_WAITERS_MAX) {
+      return Promise.reject(
+        new PredastoreError('overloaded', 'too many requests are waiting for a stream to the peer'),
+      );
+    }
+    const welcomesBefore = this.#welcomes;
+    return new Promise((resolve, reject) => {
+      const timer = lagFree(this.#options.clock).after(PEER_OPEN_TIMEOUT_MS, () => {
+        this.#waiting.delete(waiter);
+        reject(this.#waitedTooLong(this.#welcomes > welcomesBefore));
+      });
+      const waiter: Waiter = { resolve, reject, timer };
+      this.#waiting.add(waiter);
+      this.#openMore();
+    });
+  }
+
+  get #lanesMax(): number {
+    return Math.min(this.#options.lanesMax, this.#lanesAllowed);
+  }
+
+  /** A peer that accepted lanes for earlier callers during the wait is reachable. */
+  #waitedTooLong(hasProgressed: boolean): PredastoreError {
+    return hasProgressed || this.#lanes.size >= this.#lanesMax
+      ? new PredastoreError('overloaded', 'timed out waiting for a free stream to the peer')
+      : new PredastoreError('peer-unreachable', 'timed out opening a stream to the peer');
+  }
+
+  /** Opens lanes for waiting callers. Each new lane goes to the head of the queue. */
+  #openMore(): void {
+    const wanted = Math.min(this.#waiting.size, this.#options.openingMax, this.#lanesMax - this.#lanes.size);
+    while (this.#opening < wanted && this.#failure === undefined) {
+      this.#opening += 1;
+      settled(this.#openLane(), 'a failure is told to the first in line');
+    }
+  }
+
+  async #openLane(): Promise<void> {
+    try {
+      const pipe = await this.#options.openPipe();
+      if (this.#failure === undefined) this.#onIdle(this.#adopt(pipe));
+      else pipe.destroy();
+    } catch (error) {
+      this.#firstWaiter()?.reject(wrapError('peer-unreachable', 'cannot open a stream to the peer', error));
+    } finally {
+      this.#opening -= 1;
+      this.#openMore();
+    }
+  }
+
+  #adopt(pipe: RawPipe): Lane {
+    const lane = new Lane(pipe, {
+      role: 'dialer',
+      clock: this.#options.clock,
+      events: {
+        stream: (stream) =>
+          stream.abort(new PredastoreError('peer-protocol', 'a dialler accepts no streams')),
+        welcomed: () => {
+          this.#welcomes += 1;
+          this.#welcomed();
+        },
+        lanesAllowed: (count) => {
+          this.#lanesAllowed = count;
+          this.#openMore();
+        },
+        idle: (free) => this.#onIdle(free),
+        gone: (dead, error, ending) => this.#onGone(dead, error, ending),
+      },
+    });
+    this.#lanes.add(lane);
+    lane.start();
+    return lane;
+  }
+
+  #onIdle(lane: Lane): void {
+    const waiter = this.#firstWaiter();
+    if (waiter !== undefined) waiter.resolve(lane.open());
+    else if (this.#idle.length < TRANSPORT_IDLE_LANES_MAX) this.#idle.push(lane);
+    else lane.retire();
+  }
+
+  #onGone(lane: Lane, error: Error, ending: LaneCloseReason): void {
+    this.#lanes.delete(lane);
+    const at = this.#idle.indexOf(lane);
+    if (at !== -1) this.#idle.splice(at, 1);
+    if (!this.#greeted || (ending === 'pipe' && this.#options.pipeDeathIsFatal)) {
+      this.fail(error);
+      return;
+    }
+    this.#openMore();
+  }
+
+  #firstWaiter(): Waiter | undefined {
+    for (const waiter of this.#waiting) {
+      this.#waiting.delete(waiter);
+      waiter.timer.cancel();
+      return waiter;
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,45 @@
+// The interface that quic-transport.ts requires of a QUIC library. quic-core.ts implements it with the native
+// core, and quic-addon-adapter.ts with a third-party addon.
+
+import type { RawPipe } from '../framing/raw-pipe.ts';
+import type { PeerId } from '../transport.ts';
+
+export interface QuicConnection {
+  /** Who proved itself at the other end. Throws `peer-rejected` when it has no identity of ours. */
+  peer(): PeerId;
+  /** The next stream that the other end opens; rejects when the connection is gone. */
+  inboundPipe(): Promise<RawPipe>;
+  outboundPipe(): Promise<RawPipe>;
+  abort(): void;
+  /** Settles when the connection is gone, for whatever reason. */
+  closed(): Promise<void>;
+}
+
+export interface QuicServer {
+  readonly port: number;
+  /** The next connection whose handshake succeeded. Anybody's does: who it is is the caller's business. */
+  inboundConnection(): Promise<QuicConnection>;
+  abort(): Promise<void>;
+}
+
+export interface QuicLibrary {
+  listen(ip: string, port: number): Promise<QuicServer>;
+  dial(ip: string, port: number): Promise<QuicConnection>;
+  /** Closes the sockets of what was dialled. */
+  close(): Promise<void>;
+}
+
+/** Times in milliseconds, windows in bytes. */
+export interface QuicLimits {
+  readonly handshakeTimeoutMs: number;
+  readonly idleTimeoutMs: number;
+  readonly keepAliveMs: number;
+  readonly streams: number;
+  readonly streamWindowBytes: number;
+  readonly connectionWindowBytes: number;
+  /** What a connection may have under way until as much of it was read; default: the window. */
+  readonly firstWindowBytes?: number;
+  /** For WAN links: congestion control backs off only on heavy loss, and ignores queueing delay. */
+  readonly isLossy?: boolean;
+  readonly socketBufferBytes: number;
+}
