@@ -1,7 +1,7 @@
 // Finds or fetches the nats-server that development and tests use, and prints its path.
 // Run after a build: `node dist/scripts/fetch-nats-server.js`.
 
-import { ensureNatsServer } from '../src/host/nats/nats-binary.ts';
+import { ensureNatsServer } from '../src/nats-server/nats-binary.ts';
 import { messageOf } from '../src/core/errors.ts';
 import { silentLogger } from '../src/platform/log.ts';
 

@@ -18,6 +18,6 @@ LAUNCHER
   chmod 755 "$directory/$1"
 }
 
-# NODE_PROCESS_FLAGS and NODE_POOL_THREADS of src/host/local/local-cluster.ts, with the reasons.
+# NODE_PROCESS_FLAGS and NODE_POOL_THREADS of src/cli/local/local-cluster.ts, with the reasons.
 launcher s3d --initial-old-space-size=256 'UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"'
 launcher predastore ''

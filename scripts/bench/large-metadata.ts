@@ -20,10 +20,10 @@ import { natsNodes, type Config, type NatsNode } from '../../src/config/config.t
 import { parseConfig } from '../../src/config/load-config.ts';
 import { present } from '../../src/core/assert.ts';
 import { composeWriteId, nodeId } from '../../src/core/ids.ts';
-import { ensureNatsServer } from '../../src/host/nats/nats-binary.ts';
-import { natsServerName, renderNatsConf } from '../../src/host/nats/nats-conf.ts';
-import { natsEnvironment } from '../../src/host/nats/nats-environment.ts';
-import { NatsSupervisor } from '../../src/host/nats/nats-supervisor.ts';
+import { ensureNatsServer } from '../../src/nats-server/nats-binary.ts';
+import { natsServerName, renderNatsConf } from '../../src/nats-server/nats-conf.ts';
+import { natsEnvironment } from '../../src/nats-server/nats-environment.ts';
+import { NatsSupervisor } from '../../src/nats-server/nats-supervisor.ts';
 import { startBus } from '../../src/host/start/start-bus.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata } from '../../src/metadata/open-metadata.ts';

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 
 import type { ObjectRecord } from '../../src/contracts/records.ts';
 import { composeWriteId, nodeId } from '../../src/core/ids.ts';
-import { ensureNatsServer } from '../../src/host/nats/nats-binary.ts';
+import { ensureNatsServer } from '../../src/nats-server/nats-binary.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 
 const CASE_MS = 3_000;

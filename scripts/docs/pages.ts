@@ -2,7 +2,7 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { flagsHelp } from '../../src/bin/s3d-flags.ts';
+import { flagsHelp } from '../../src/cli/s3d-flags.ts';
 import { SETTINGS, type Known } from '../../src/config/known-settings.ts';
 import { operationNames, operations } from '../../src/contracts/operations.ts';
 

@@ -3,37 +3,37 @@
 // command is imported on demand, so that the CLI starts without loading the server.
 
 import { isPredastoreError, messageOf } from '../core/errors.ts';
-import { predastoreVersion } from '../host/version.ts';
-import type { Command, CommandLoader } from './commands/command.ts';
-import { STORE_COMMANDS, STORE_HELP } from './store/commands.ts';
+import { predastoreVersion } from '../platform/version.ts';
+import type { Command, CommandLoader } from '../cli/commands/command.ts';
+import { STORE_COMMANDS, STORE_HELP } from '../cli/store/commands.ts';
 
 const OPERATOR_COMMANDS: Readonly<Record<string, CommandLoader>> = {
-  dev: async () => (await import('./commands/dev.ts')).dev,
-  up: async () => (await import('./commands/up.ts')).up,
-  down: async () => (await import('./commands/down.ts')).down,
-  clean: async () => (await import('./commands/clean.ts')).clean,
-  status: async () => (await import('./commands/status.ts')).status,
-  top: async () => (await import('./commands/top.ts')).top,
-  du: async () => (await import('./commands/usage.ts')).du,
-  quota: async () => (await import('./commands/usage.ts')).quota,
-  'rate-limit': async () => (await import('./commands/rate-limit.ts')).rateLimit,
-  repair: async () => (await import('./commands/maintenance.ts')).repair,
-  scrub: async () => (await import('./commands/maintenance.ts')).scrub,
-  orphans: async () => (await import('./commands/maintenance.ts')).orphans,
-  lifecycle: async () => (await import('./commands/maintenance.ts')).lifecycle,
-  copies: async () => (await import('./commands/maintenance.ts')).copies,
-  node: async () => (await import('./commands/node.ts')).node,
-  key: async () => (await import('./commands/key.ts')).key,
-  kms: async () => (await import('./commands/kms.ts')).kms,
-  site: async () => (await import('./commands/site.ts')).site,
-  replication: async () => (await import('./commands/replication.ts')).replication,
-  'rebuild-metadata': async () => (await import('./commands/rebuild-metadata.ts')).rebuildMetadata,
-  env: async () => (await import('./commands/env.ts')).env,
-  keygen: async () => (await import('./commands/keygen.ts')).keygen,
-  'client-key': async () => (await import('./commands/client-key.ts')).clientKey,
-  'nats-users': async () => (await import('./commands/nats-users.ts')).natsUsers,
-  ca: async () => (await import('./commands/ca.ts')).ca,
-  certs: async () => (await import('./commands/certs.ts')).certs,
+  dev: async () => (await import('../cli/commands/dev.ts')).dev,
+  up: async () => (await import('../cli/commands/up.ts')).up,
+  down: async () => (await import('../cli/commands/down.ts')).down,
+  clean: async () => (await import('../cli/commands/clean.ts')).clean,
+  status: async () => (await import('../cli/commands/status.ts')).status,
+  top: async () => (await import('../cli/commands/top.ts')).top,
+  du: async () => (await import('../cli/commands/usage.ts')).du,
+  quota: async () => (await import('../cli/commands/usage.ts')).quota,
+  'rate-limit': async () => (await import('../cli/commands/rate-limit.ts')).rateLimit,
+  repair: async () => (await import('../cli/commands/maintenance.ts')).repair,
+  scrub: async () => (await import('../cli/commands/maintenance.ts')).scrub,
+  orphans: async () => (await import('../cli/commands/maintenance.ts')).orphans,
+  lifecycle: async () => (await import('../cli/commands/maintenance.ts')).lifecycle,
+  copies: async () => (await import('../cli/commands/maintenance.ts')).copies,
+  node: async () => (await import('../cli/commands/node.ts')).node,
+  key: async () => (await import('../cli/commands/key.ts')).key,
+  kms: async () => (await import('../cli/commands/kms.ts')).kms,
+  site: async () => (await import('../cli/commands/site.ts')).site,
+  replication: async () => (await import('../cli/commands/replication.ts')).replication,
+  'rebuild-metadata': async () => (await import('../cli/commands/rebuild-metadata.ts')).rebuildMetadata,
+  env: async () => (await import('../cli/commands/env.ts')).env,
+  keygen: async () => (await import('../cli/commands/keygen.ts')).keygen,
+  'client-key': async () => (await import('../cli/commands/client-key.ts')).clientKey,
+  'nats-users': async () => (await import('../cli/commands/nats-users.ts')).natsUsers,
+  ca: async () => (await import('../cli/commands/ca.ts')).ca,
+  certs: async () => (await import('../cli/commands/certs.ts')).certs,
 };
 const COMMANDS: Readonly<Record<string, CommandLoader>> = { ...OPERATOR_COMMANDS, ...STORE_COMMANDS };
 const FAILED = 1;

@@ -8,14 +8,14 @@
 import { availableParallelism } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { messageOf, isPredastoreError } from '../core/errors.ts';
-import { natsEnvironment } from '../host/nats/nats-environment.ts';
-import { NatsSupervisor } from '../host/nats/nats-supervisor.ts';
+import { natsEnvironment } from '../nats-server/nats-environment.ts';
+import { NatsSupervisor } from '../nats-server/nats-supervisor.ts';
 import { startNodes } from '../host/node-process.ts';
 import type { RunningNode } from '../host/node.ts';
 import { v8FlagsFor, warningsAboutNode } from '../host/node-release.ts';
-import type { Runtime } from '../host/node-settings.ts';
-import { startTracing } from '../host/tracing/start-tracing.ts';
-import { predastoreVersion } from '../host/version.ts';
+import type { Runtime } from '../config/node-settings.ts';
+import { startTracing } from '../observability/tracing/start-tracing.ts';
+import { predastoreVersion } from '../platform/version.ts';
 import { systemClock } from '../platform/clock.ts';
 import { createLogger } from '../platform/json-logger.ts';
 import type { Logger } from '../platform/log.ts';
@@ -23,7 +23,7 @@ import { memoryLimitBytes } from '../platform/process-usage.ts';
 import { createMetrics } from '../platform/prometheus.ts';
 import { systemRandom } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
-import { S3D_USAGE, parseS3dCommand } from './s3d-settings.ts';
+import { S3D_USAGE, parseS3dCommand } from '../cli/s3d-settings.ts';
 
 /** A collector that does not answer must not keep the process. */
 const LAST_TRACES_MS = 2_000;
@@ -32,7 +32,7 @@ const MISUSED = 2;
 const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
 
 /** It brings most of the program, which a node loads when its NATS server runs. */
-const loadMaintenance = () => import('./maintenance/maintenance.ts');
+const loadMaintenance = () => import('../cli/maintenance/maintenance.ts');
 
 async function main(): Promise<number> {
   const [first, ...rest] = process.argv.slice(2);

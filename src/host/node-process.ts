@@ -2,11 +2,11 @@
 // Each has its own data directory.
 
 import { createMetrics } from '../platform/prometheus.ts';
-import { dataDirectoryOf } from './data/data-directory.ts';
-import { rejectGoData } from './data/go-data.ts';
-import { clusterKeyFileOf } from './data/node-keys.ts';
+import { dataDirectoryOf } from '../data-directory/data-directory.ts';
+import { rejectGoData } from '../data-directory/go-data.ts';
+import { clusterKeyFileOf } from '../data-directory/node-keys.ts';
 import { startNode, type RunningNode } from './node.ts';
-import type { NodeSettings, Runtime } from './node-settings.ts';
+import type { NodeSettings, Runtime } from '../config/node-settings.ts';
 
 /** Resolves when every node answers; stops those that were started when one cannot be, and the process should end then. */
 export async function startNodes(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {

@@ -14,16 +14,16 @@ import {
   dataDirectoryOf,
   releaseDataDirectory,
   type DataDirectory,
-} from './data/data-directory.ts';
-import { requireFreeAddresses } from './local/free-addresses.ts';
+} from '../data-directory/data-directory.ts';
+import { requireFreeAddresses } from '../cli/local/free-addresses.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
-import { zeroizeKeys, persistKeyChoice, loadNodeKeys, type NodeKeys } from './data/node-keys.ts';
-import type { NodeSettings, Runtime } from './node-settings.ts';
-import { startServedCertificate, type ServedCertificate } from './certificates/served-certificate.ts';
-import { SpaceReserve } from './data/space-reserve.ts';
+import { zeroizeKeys, persistKeyChoice, loadNodeKeys, type NodeKeys } from '../data-directory/node-keys.ts';
+import type { NodeSettings, Runtime } from '../config/node-settings.ts';
+import { startServedCertificate, type ServedCertificate } from '../pki/served-certificate.ts';
+import { SpaceReserve } from '../data-directory/space-reserve.ts';
 import { startAdmission } from './start/start-admission.ts';
-import { requireStartupSpace } from './startup-space.ts';
-import { startNatsServer } from './nats/start-nats-server.ts';
+import { requireStartupSpace } from '../data-directory/startup-space.ts';
+import { startNatsServer } from '../nats-server/start-nats-server.ts';
 
 export interface RunningNode {
   /** Drains and stops everything within DRAIN_LIMIT_MS, then the NATS server, which may have much to write. Calling it twice is harmless. */

@@ -32,7 +32,7 @@ import {
 } from '../objects/object-store.ts';
 import type { Clock } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';
-import type { Throttle } from './throttle.ts';
+import type { Throttle } from '../platform/throttle.ts';
 
 /** Rows a page: a millisecond or two of reading. */
 const PAGE_ROWS = 500;

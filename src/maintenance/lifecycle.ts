@@ -19,7 +19,7 @@ import type { CounterMetric, GaugeMetric, Metrics } from '../platform/metrics.ts
 import type { Random } from '../platform/random.ts';
 import { BucketWalk, type LifecycleActionKind, type WalkParts } from './lifecycle-bucket.ts';
 import { LifecycleLease, type PlannedPass } from './lifecycle-lease.ts';
-import { Throttle } from './throttle.ts';
+import { Throttle } from '../platform/throttle.ts';
 
 const MS_PER_SECOND = 1000;
 /** Passes in a day that is not a real one. */

@@ -12,7 +12,7 @@ import type { Logger } from '../platform/log.ts';
 import type { Metrics } from '../platform/metrics.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
-import type { Throttle } from './throttle.ts';
+import type { Throttle } from '../platform/throttle.ts';
 
 export interface MaintenanceContext {
   readonly self: NodeId;

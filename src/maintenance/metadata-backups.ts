@@ -9,12 +9,12 @@
 import { messageOf, PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
-import { BackupDirectory, type BackupFile } from './backup-directory.ts';
+import { BackupDirectory, type BackupFile } from '../recovery/backup-directory.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Files } from '../platform/files.ts';
 import type { Logger } from '../platform/log.ts';
 import type { CounterMetric, GaugeMetric, Metrics } from '../platform/metrics.ts';
-import { Throttle } from './throttle.ts';
+import { Throttle } from '../platform/throttle.ts';
 
 export interface BackupLimits {
   readonly intervalMs: number;

@@ -16,7 +16,7 @@ import type { CounterMetric, GaugeMetric } from '../platform/metrics.ts';
 import type { ShardVerdict } from '../segments/shard-store.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import type { ScrubCheckpoint } from './maintenance-state.ts';
-import { Throttle } from './throttle.ts';
+import { Throttle } from '../platform/throttle.ts';
 import type { ShardRepairer } from './shard-repairer.ts';
 
 const PAGE_KEYS = 64;

@@ -2,7 +2,7 @@
 
 import type { DailyHours, SiteConfig } from '../config/config.ts';
 import type { OutgoingBody } from '../core/body.ts';
-import { Throttle } from '../maintenance/throttle.ts';
+import { Throttle } from '../platform/throttle.ts';
 import type { Clock } from '../platform/clock.ts';
 
 /** The wall clock can jump, so a wait for the `full_speed` hours polls it. */

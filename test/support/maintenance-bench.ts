@@ -5,7 +5,7 @@ import { composeWriteId, nodeId, type WriteId } from '../../src/core/ids.ts';
 import type { ShardKey } from '../../src/core/shard-key.ts';
 import type { MaintenanceContext } from '../../src/maintenance/maintenance-context.ts';
 import { MaintenanceState } from '../../src/maintenance/maintenance-state.ts';
-import { Throttle } from '../../src/maintenance/throttle.ts';
+import { Throttle } from '../../src/platform/throttle.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { BodyScheduler } from '../../src/objects/body-scheduler.ts';
 import { systemClock, type Clock } from '../../src/platform/clock.ts';

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-import { ensureNatsServer } from '../../src/host/nats/nats-binary.ts';
+import { ensureNatsServer } from '../../src/nats-server/nats-binary.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 
 const CACHE_DIRECTORY = fileURLToPath(new URL('../../.cache', import.meta.url));

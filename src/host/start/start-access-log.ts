@@ -10,7 +10,7 @@ import type { BucketRecord } from '../../contracts/records.ts';
 import { isPredastoreError, PredastoreError } from '../../core/errors.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../platform/clock.ts';
-import type { Runtime } from '../node-settings.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 
 /** A target that does not answer must leave the other parts time to stop. */
 const FLUSH_LIMIT_MS = 8_000;

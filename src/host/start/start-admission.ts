@@ -15,7 +15,7 @@ import {
   memoryLimitBytes,
   readProcess,
 } from '../../platform/process-usage.ts';
-import type { Runtime } from '../node-settings.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 
 export interface RunningAdmission {
   readonly admission: Admission;

@@ -6,8 +6,8 @@ import { deriveNkey, type KeyRole } from '../../bus/nkey.ts';
 import { natsEncrypted, natsUrls, type Config, type NatsLogin } from '../../config/config.ts';
 import type { Logger } from '../../platform/log.ts';
 import { readSecretFile } from '../../platform/text-file.ts';
-import { INBOX_PREFIX } from '../nats/nats-permissions.ts';
-import type { Runtime } from '../node-settings.ts';
+import { INBOX_PREFIX } from '../../nats-server/nats-permissions.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 
 export interface BusPlan {
   readonly config: Config;
@@ -48,7 +48,7 @@ export async function startBus(plan: BusPlan, runtime: Omit<Runtime, 'metrics'>)
 
 /** Loads the library for certificates only where it is needed: commands without TLS start faster. */
 async function embeddedTls(masterKey: Uint8Array): Promise<BusTls> {
-  const { natsAuthorityPem } = await import('../certificates/nats-certificates.ts');
+  const { natsAuthorityPem } = await import('../../pki/nats-certificates.ts');
   return { ca: await natsAuthorityPem(masterKey) };
 }
 

@@ -9,8 +9,8 @@ import { EventLog } from '../../events/event-log.ts';
 import { EventPublisher } from '../../events/event-publisher.ts';
 import { PublisherLease, leaseSettings, LEASE_PREFIX } from '../../events/publisher-lease.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
-import type { Runtime } from '../node-settings.ts';
-import { streamReplicas } from '../nats/stream-replicas.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import { streamReplicas } from '../../nats-server/stream-replicas.ts';
 
 export interface EventsPlan {
   readonly config: Config;

@@ -24,9 +24,9 @@ import { admitAnonymousDocument } from '../../service/access/anonymous-documents
 import { isOperator } from '../../service/access/operators.ts';
 import { HttpQuicServer } from '../../transport/quic/http-over-quic.ts';
 import { createWebsite } from '../../website/website.ts';
-import type { Runtime } from '../node-settings.ts';
-import type { ServedCertificate } from '../certificates/served-certificate.ts';
-import { PROJECT_DIRECTORY } from '../version.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import type { ServedCertificate } from '../../pki/served-certificate.ts';
+import { PROJECT_DIRECTORY } from '../../platform/version.ts';
 import { principalsWith } from './start-service.ts';
 
 /** Requests under way may take this long to end; then their connections are cut. */

@@ -9,10 +9,10 @@ import type { Maintenance } from '../../maintenance/maintenance.ts';
 import { SweepCoverage } from '../../maintenance/repair-coverage.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/blob-context.ts';
-import type { ClusterRing } from '../cluster/cluster-ring.ts';
-import type { ClusterMembership } from '../cluster/membership.ts';
-import { describeMembers } from '../cluster/ring-changes.ts';
-import type { Runtime } from '../node-settings.ts';
+import type { ClusterRing } from '../../cluster/cluster-ring.ts';
+import type { ClusterMembership } from '../../cluster/membership.ts';
+import { describeMembers } from '../../cluster/ring-changes.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 
 interface HealthPlan {
   readonly config: Config;

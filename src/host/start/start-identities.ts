@@ -22,9 +22,9 @@ import type { Config, IamConfig } from '../../config/config.ts';
 import type { AccessKeyTable } from '../../metadata/metadata-store.ts';
 import { deriveSecret, loadSharedKey } from '../../platform/master-key.ts';
 import { supervise } from '../../platform/supervise.ts';
-import { ACCESS_KEY_PREFIX } from '../cluster/access-key-changes.ts';
-import { RemoteAccessKeys, recordsOfView } from '../cluster/access-key-records.ts';
-import type { Runtime } from '../node-settings.ts';
+import { ACCESS_KEY_PREFIX } from '../../cluster/access-key-changes.ts';
+import { RemoteAccessKeys, recordsOfView } from '../../cluster/access-key-records.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 import { loginOf } from './start-bus.ts';
 
 /** Beside the accounts the bucket has the version of its records. */

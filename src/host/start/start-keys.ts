@@ -5,10 +5,10 @@ import { KeyErasure } from '../../kms/erasure/key-erasure.ts';
 import { KmsKeys } from '../../kms/kms-keys.ts';
 import { VaultTransit } from '../../kms/vault-transit.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import { AccessKeyChanges } from '../cluster/access-key-changes.ts';
-import type { DataDirectory } from '../data/data-directory.ts';
-import { natsStoreOf } from '../nats/nats-conf.ts';
-import type { Runtime } from '../node-settings.ts';
+import { AccessKeyChanges } from '../../cluster/access-key-changes.ts';
+import type { DataDirectory } from '../../data-directory/data-directory.ts';
+import { natsStoreOf } from '../../nats-server/nats-conf.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 import { accessKeyCipher, kmsKeyCipher } from './start-identities.ts';
 
 export interface ClusterKeys {

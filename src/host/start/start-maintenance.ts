@@ -7,14 +7,14 @@ import type { NodeId } from '../../core/ids.ts';
 import { Maintenance, type MaintenanceReport } from '../../maintenance/maintenance.ts';
 import { MetadataBackups, type BackupReport } from '../../maintenance/metadata-backups.ts';
 import { MaintenanceState } from '../../maintenance/maintenance-state.ts';
-import { Throttle } from '../../maintenance/throttle.ts';
+import { Throttle } from '../../platform/throttle.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { cpuUtilization } from '../../platform/process-usage.ts';
 import type { BlobContext } from '../../objects/blob-context.ts';
 import type { MoveRing } from '../../objects/repair/shard-moves.ts';
 import type { ShardStore } from '../../segments/shard-store.ts';
-import type { Runtime } from '../node-settings.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 import type { Stores } from './start-objects.ts';
 
 export interface MaintenanceParts {

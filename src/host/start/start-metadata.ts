@@ -17,17 +17,17 @@ import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { holdsSegments } from '../../segments/holds-segments.ts';
-import { storageOfServers, syncsEveryWrite } from '../nats/nats-monitor.ts';
-import { natsServerName } from '../nats/nats-conf.ts';
-import { OWN_STREAMS } from '../nats/nats-permissions.ts';
-import type { Runtime } from '../node-settings.ts';
+import { storageOfServers, syncsEveryWrite } from '../../nats-server/nats-monitor.ts';
+import { natsServerName } from '../../nats-server/nats-conf.ts';
+import { OWN_STREAMS } from '../../nats-server/nats-permissions.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 import {
   mostInOneDomain,
   natsServers,
   replicaNotices,
   spreadOf,
   streamReplicas,
-} from '../nats/stream-replicas.ts';
+} from '../../nats-server/stream-replicas.ts';
 import { leaseBucket } from './start-events.ts';
 
 /** The stream keeps so many times as much for who is behind: a whole view is long on its way over a bad link, and events would be lost. */

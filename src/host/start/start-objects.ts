@@ -18,7 +18,7 @@ import { createMultipartStore } from '../../objects/multipart/stored-uploads.ts'
 import type { LocalView } from '../../service/handler.ts';
 import { createErasureCode } from '../../shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../../shards/shard-client.ts';
-import type { Runtime } from '../node-settings.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 
 export interface ObjectsPlan {
   readonly config: Config;

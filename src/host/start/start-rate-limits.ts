@@ -9,7 +9,7 @@ import { GatewayLimit } from '../../rate-limits/gateway-limit.ts';
 import { RateLimiter } from '../../rate-limits/rate-limiter.ts';
 import type { Refusals } from '../../rate-limits/refusals.ts';
 import { SharedBudgets } from '../../rate-limits/shared-budgets.ts';
-import type { Runtime } from '../node-settings.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 
 interface RateLimitPlan {
   readonly self: NodeId;

@@ -25,7 +25,7 @@ import { UnreplicatedVersions } from '../../replication/status/unreplicated-vers
 import { TransferGate } from '../../replication/transfer-gate.ts';
 import { VersionReader } from '../../replication/version-reader.ts';
 import type { AdminReplication } from '../../service/handler.ts';
-import type { Runtime } from '../node-settings.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 import { leaseBucket } from './start-events.ts';
 
 const LEASE_KEY = 'replicator';

@@ -25,13 +25,13 @@ import type { KeyService } from '../../service/handler.ts';
 import { logDelivery } from '../../service/logging/delivery.ts';
 import { withNoEffectWarnings } from '../../service/no-effect/warnings.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../service/service.ts';
-import { tracedHandler } from '../tracing/traced-parts.ts';
-import { streamReplicas } from '../nats/stream-replicas.ts';
-import type { Runtime } from '../node-settings.ts';
+import { tracedHandler } from '../../observability/tracing/traced-parts.ts';
+import { streamReplicas } from '../../nats-server/stream-replicas.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 import type { AccessLog } from './start-access-log.ts';
 import type { Identities } from './start-identities.ts';
 import type { Stores } from './start-objects.ts';
-import { predastoreVersion } from '../version.ts';
+import { predastoreVersion } from '../../platform/version.ts';
 
 interface ServerPlan extends Required<HealthSource> {
   readonly config: Config;

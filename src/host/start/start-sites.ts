@@ -5,7 +5,7 @@ import type { Config } from '../../config/config.ts';
 import type { SiteTable } from '../../contracts/sites.ts';
 import { deriveSecret } from '../../platform/master-key.ts';
 import { openSites, type Sites } from '../../replication/sites/open-sites.ts';
-import type { Runtime } from '../node-settings.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 
 export function startSites(
   config: Config,

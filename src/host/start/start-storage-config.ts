@@ -5,7 +5,7 @@ import type { Bus } from '../../bus/connection.ts';
 import { FallbackResponder } from '../../bus/rpc/fallback-responder.ts';
 import { natsNodes, type Config } from '../../config/config.ts';
 import type { StorageConfigReply } from '../../contracts/messages.ts';
-import type { Runtime } from '../node-settings.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 
 const SUBJECT = 'spinifex.storage.config';
 

@@ -12,8 +12,8 @@ import type { SegmentStoreOptions } from '../../segments/store-options.ts';
 import { createTransport } from '../../transport/create-transport.ts';
 import type { NodeKey } from '../../transport/node-key.ts';
 import type { Membership, Transport } from '../../transport/transport.ts';
-import type { NodeKeys } from '../data/node-keys.ts';
-import type { Runtime } from '../node-settings.ts';
+import type { NodeKeys } from '../../data-directory/node-keys.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 
 /** Of the memory: an image that was just imported is read from there. */
 const CACHED_BURST_SHARE = 1 / 16;

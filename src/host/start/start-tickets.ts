@@ -8,7 +8,7 @@ import { TicketRegistry } from '../../bus/body/ticket-registry.ts';
 import { TICKET_CONNECTIONS_MAX } from '../../core/limits.ts';
 import { createTransport } from '../../transport/create-transport.ts';
 import { generateNodeKey } from '../../transport/node-key.ts';
-import type { Runtime } from '../node-settings.ts';
+import type { Runtime } from '../../config/node-settings.ts';
 
 export interface TicketListener {
   readonly desk: TicketRegistry;

@@ -6,8 +6,8 @@
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorCodeOf, messageOf, PredastoreError } from '../../core/errors.ts';
-import { BackupDirectory } from '../../maintenance/backup-directory.ts';
-import { rewriteBackupFile } from '../../maintenance/backup-rewrite.ts';
+import { BackupDirectory } from '../../recovery/backup-directory.ts';
+import { rewriteBackupFile } from '../../recovery/backup-rewrite.ts';
 import { withoutSecrets, type DeletedKeys, type KeyErasureSteps } from '../../metadata/space/key-erasure.ts';
 import { kmsKeySubject } from '../../metadata/subjects.ts';
 import { systemFiles } from '../../platform/files.ts';

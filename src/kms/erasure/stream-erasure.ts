@@ -3,7 +3,7 @@
 // Any node may truncate, and several at once do no harm. metadata/space/key-erasure.ts explains the padding.
 
 import { join } from 'node:path';
-import { BackupDirectory } from '../../maintenance/backup-directory.ts';
+import { BackupDirectory } from '../../recovery/backup-directory.ts';
 import type { DeletedKeys, KeyErasureSteps } from '../../metadata/space/key-erasure.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Clock } from '../../platform/clock.ts';

@@ -28,7 +28,7 @@ import {
   NATS_ROLES,
   nscCommand,
   permissionsConf,
-} from '../../../src/host/nats/nats-permissions.ts';
+} from '../../../src/nats-server/nats-permissions.ts';
 import { busOptions, patternBytes } from '../../support/bus-fixture.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { issueNatsCertificate, natsAuthorityPem } from '../../../src/host/certificates/nats-certificates.ts';
+import { issueNatsCertificate, natsAuthorityPem } from '../../../src/pki/nats-certificates.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
 import { ENTRY } from '../../support/cluster.ts';
 import { startNats } from '../../support/nats-server.ts';

@@ -11,7 +11,7 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { loadConfig } from '../../../src/config/load-config.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { LocalCluster } from '../../../src/host/local/local-cluster.ts';
+import { LocalCluster } from '../../../src/cli/local/local-cluster.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
 import { ENTRY, PREDASTORE } from '../../support/cluster.ts';

@@ -3,7 +3,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { ShardViewTransport } from '../../../src/host/cluster/view-transport.ts';
+import { ShardViewTransport } from '../../../src/host/start/start-view-transport.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { encodeRequest } from '../../../src/shards/wire-format.ts';
 import { PipeNetwork } from '../../../src/transport/pipe-transport.ts';

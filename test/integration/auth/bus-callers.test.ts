@@ -5,9 +5,9 @@ import { GetObjectCommand, PutBucketPolicyCommand, PutObjectCommand } from '@aws
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { headers, type NatsConnection } from '@nats-io/transport-node';
 import { OriginSigner } from '../../../src/bus/rpc/origin-signature.ts';
-import { EXIT, runStoreCommand } from '../../../src/bin/store/store-command.ts';
-import type { Output } from '../../../src/bin/store/output.ts';
-import { stat } from '../../../src/bin/store/stat.ts';
+import { EXIT, runStoreCommand } from '../../../src/cli/store/store-command.ts';
+import type { Output } from '../../../src/cli/store/output.ts';
+import { stat } from '../../../src/cli/store/stat.ts';
 import { Client } from '../../../src/client/client.ts';
 import { storeOver } from '../../../src/client/store.ts';
 import { nodeId } from '../../../src/core/ids.ts';

@@ -4,15 +4,15 @@ import { createWriteStream } from 'node:fs';
 import { mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { RECORD_FILE_END, writeRecordFile } from '../../../src/bin/maintenance/record-file.ts';
+import { RECORD_FILE_END, writeRecordFile } from '../../../src/cli/maintenance/record-file.ts';
 import {
   metadataFromShards,
   shardsOf,
   type StoppedNode,
-} from '../../../src/bin/maintenance/shard-metadata.ts';
+} from '../../../src/cli/maintenance/shard-metadata.ts';
 import type { BlobRecord, ObjectRecord } from '../../../src/contracts/records.ts';
 import { composeWriteId, nodeId } from '../../../src/core/ids.ts';
-import { dataDirectoryOf } from '../../../src/host/data/data-directory.ts';
+import { dataDirectoryOf } from '../../../src/data-directory/data-directory.ts';
 import { encodeEmbeddedRecord, embeddedBucketOf } from '../../../src/objects/write/embedded-record.ts';
 import { parseSubject } from '../../../src/metadata/subjects.ts';
 import { View } from '../../../src/metadata/view/view.ts';

@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from '@jest/globals';
-import { namedCluster } from '../../../src/bin/commands/clusters.ts';
-import { awsLines, exportLine } from '../../../src/bin/commands/shell-lines.ts';
+import { namedCluster } from '../../../src/cli/commands/clusters.ts';
+import { awsLines, exportLine } from '../../../src/cli/commands/shell-lines.ts';
 import { isInstalled } from '../../support/outside-client.ts';
 
 const ENDPOINT = 'https://127.11.12.1:8443';

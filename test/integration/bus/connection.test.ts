@@ -8,7 +8,7 @@ import { createUser } from '@nats-io/nkeys';
 import type { BusAuth, BusOptions } from '../../../src/bus/connection.ts';
 import { connectBus } from '../../../src/bus/connection.ts';
 import { connectClient } from '../../../src/client/index.ts';
-import { issueNatsCertificate, natsAuthorityPem } from '../../../src/host/certificates/nats-certificates.ts';
+import { issueNatsCertificate, natsAuthorityPem } from '../../../src/pki/nats-certificates.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
 import { BusFixture, CONTEXT, busOptions, eventually } from '../../support/bus-fixture.ts';

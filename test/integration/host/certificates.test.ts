@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
-import type { CertificateFiles } from '../../../src/host/certificates/certificate-files.ts';
-import { ensureCertificates } from '../../../src/host/certificates/certificates.ts';
+import type { CertificateFiles } from '../../../src/pki/certificate-files.ts';
+import { ensureCertificates } from '../../../src/pki/certificates.ts';
 import {
   openS3Authority,
   s3AuthorityPem,
   type S3Authority,
-} from '../../../src/host/certificates/s3-authority.ts';
+} from '../../../src/pki/s3-authority.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { systemRandom } from '../../../src/platform/random.ts';

@@ -1,7 +1,7 @@
 // A gateway without storage is ready only while a storage node can serve what it forwards.
 
 import { expect, test } from '@jest/globals';
-import { gatewayReadiness } from '../../../src/host/cluster/node-status.ts';
+import { gatewayReadiness } from '../../../src/cluster/node-status.ts';
 import { BusFixture, serve } from '../../support/bus-fixture.ts';
 import { startNats } from '../../support/nats-server.ts';
 

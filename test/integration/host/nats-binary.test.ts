@@ -19,7 +19,7 @@ afterEach(() => rm(folder, { recursive: true }));
 /** What somebody reads who has no nats-server, in an environment of his own. */
 async function answerIn(environment) {
   const program = `
-    import { ensureNatsServer } from '${MODULES}src/host/nats/nats-binary.ts';
+    import { ensureNatsServer } from '${MODULES}src/nats-server/nats-binary.ts';
     import { silentLogger } from '${MODULES}src/platform/log.ts';
     await ensureNatsServer({ cacheDirectory: '${folder}', log: silentLogger })
       .catch((error) => console.log(error.code, error.message));`;

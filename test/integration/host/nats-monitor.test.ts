@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, expect, test } from '@jest/globals';
 import type { NatsConfig } from '../../../src/config/config.ts';
 import { parseConfig } from '../../../src/config/load-config.ts';
-import { syncsEveryWrite } from '../../../src/host/nats/nats-monitor.ts';
+import { syncsEveryWrite } from '../../../src/nats-server/nats-monitor.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { connect } from '@nats-io/transport-node';
 import { jetstreamManager } from '@nats-io/jetstream';
 
-import { ensureNatsServer } from '../../../src/host/nats/nats-binary.ts';
+import { ensureNatsServer } from '../../../src/nats-server/nats-binary.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 

@@ -11,11 +11,11 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { deriveNkey, type NatsRole } from '../../../src/bus/nkey.ts';
 import { parseConfig } from '../../../src/config/load-config.ts';
 import { natsNodes, type Config } from '../../../src/config/config.ts';
-import { natsServerName, renderNatsConf } from '../../../src/host/nats/nats-conf.ts';
-import { INBOX_PREFIX } from '../../../src/host/nats/nats-permissions.ts';
-import { NatsSupervisor, natsRecordFile } from '../../../src/host/nats/nats-supervisor.ts';
-import { ensureNatsServer } from '../../../src/host/nats/nats-binary.ts';
-import { recordOf, writeRecord } from '../../../src/host/data/process-record.ts';
+import { natsServerName, renderNatsConf } from '../../../src/nats-server/nats-conf.ts';
+import { INBOX_PREFIX } from '../../../src/nats-server/nats-permissions.ts';
+import { NatsSupervisor, natsRecordFile } from '../../../src/nats-server/nats-supervisor.ts';
+import { ensureNatsServer } from '../../../src/nats-server/nats-binary.ts';
+import { recordOf, writeRecord } from '../../../src/data-directory/process-record.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';

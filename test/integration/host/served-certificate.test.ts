@@ -13,13 +13,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type TLSSocket } from 'node:tls';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { ensureCertificates } from '../../../src/host/certificates/certificates.ts';
-import type { Runtime } from '../../../src/host/node-settings.ts';
-import { openS3Authority, s3AuthorityPem } from '../../../src/host/certificates/s3-authority.ts';
+import { ensureCertificates } from '../../../src/pki/certificates.ts';
+import type { Runtime } from '../../../src/config/node-settings.ts';
+import { openS3Authority, s3AuthorityPem } from '../../../src/pki/s3-authority.ts';
 import {
   ServedCertificate,
   type CertificateSource,
-} from '../../../src/host/certificates/served-certificate.ts';
+} from '../../../src/pki/served-certificate.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { createMetrics } from '../../../src/platform/prometheus.ts';

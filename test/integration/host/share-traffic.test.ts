@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/core/ids.ts';
-import { TrafficExchange } from '../../../src/host/traffic/traffic-exchange.ts';
+import { TrafficExchange } from '../../../src/observability/traffic/traffic-exchange.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
 import { systemRandom } from '../../../src/platform/random.ts';

@@ -18,7 +18,7 @@ import type { BucketRecord } from '../../../src/contracts/records.ts';
 import { shardKeyText } from '../../../src/core/shard-key.ts';
 import { Maintenance, type MaintenancePlan } from '../../../src/maintenance/maintenance.ts';
 import type { MaintenanceState, Notes } from '../../../src/maintenance/maintenance-state.ts';
-import { Throttle } from '../../../src/maintenance/throttle.ts';
+import { Throttle } from '../../../src/platform/throttle.ts';
 import { startReclaimer } from '../../../src/maintenance/reclaimer.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { DamageReports } from '../../../src/objects/repair/damage-reports.ts';

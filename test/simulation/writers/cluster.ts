@@ -8,7 +8,7 @@ import { nodeId } from '../../../src/core/ids.ts';
 import { shardKeyText } from '../../../src/core/shard-key.ts';
 import { createStores } from '../../../src/host/start/start-objects.ts';
 import { Orphans } from '../../../src/maintenance/orphans.ts';
-import { Throttle } from '../../../src/maintenance/throttle.ts';
+import { Throttle } from '../../../src/platform/throttle.ts';
 import { startReclaimer } from '../../../src/maintenance/reclaimer.ts';
 import { ShardRepairer } from '../../../src/maintenance/shard-repairer.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';

@@ -10,17 +10,17 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { ClusterAccess } from '../../../src/bin/commands/cluster-access.ts';
-import { ClusterWatcher, leaderOf } from '../../../src/bin/commands/cluster-state.ts';
+import { ClusterAccess } from '../../../src/cli/commands/cluster-access.ts';
+import { ClusterWatcher, leaderOf } from '../../../src/cli/commands/cluster-state.ts';
 import { loadConfig } from '../../../src/config/load-config.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import {
   LocalCluster,
   NODE_PROCESS_FLAGS,
   type LocalClusterOptions,
-} from '../../../src/host/local/local-cluster.ts';
-import { dataDirectoryOf } from '../../../src/host/data/data-directory.ts';
-import { ensureNatsServer } from '../../../src/host/nats/nats-binary.ts';
+} from '../../../src/cli/local/local-cluster.ts';
+import { dataDirectoryOf } from '../../../src/data-directory/data-directory.ts';
+import { ensureNatsServer } from '../../../src/nats-server/nats-binary.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';

@@ -2,7 +2,7 @@
 
 import { gunzipSync } from 'node:zlib';
 import { nodeId, parseWriteId } from '../../../src/core/ids.ts';
-import { readUncompressedBackup, writeBackup } from '../../../src/maintenance/backup-format.ts';
+import { readUncompressedBackup, writeBackup } from '../../../src/recovery/backup-format.ts';
 import type { ViewSnapshot } from '../../../src/metadata/view/view.ts';
 import type { OpenFile } from '../../../src/platform/files.ts';
 import { Wrong, type FuzzTarget } from './target.ts';

@@ -1,7 +1,7 @@
 // `/-/readyz` fails on a node that cannot serve reads.
 
 import { expect, test } from '@jest/globals';
-import { readinessOf } from '../../../src/host/cluster/node-status.ts';
+import { readinessOf } from '../../../src/cluster/node-status.ts';
 
 function readiness({ viewProblem = undefined, following = 3, reachable = true }) {
   const status = { reachable, replicas: { configured: 3, following }, room: { isLow: false } };

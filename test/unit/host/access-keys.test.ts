@@ -2,8 +2,8 @@
 
 import { beforeEach, expect, test } from '@jest/globals';
 import { AccessKeys } from '../../../src/auth/access-keys.ts';
-import { AccessKeyChanges } from '../../../src/host/cluster/access-key-changes.ts';
-import { recordsOfView } from '../../../src/host/cluster/access-key-records.ts';
+import { AccessKeyChanges } from '../../../src/cluster/access-key-changes.ts';
+import { recordsOfView } from '../../../src/cluster/access-key-records.ts';
 import { accessKeyCipher } from '../../../src/host/start/start-identities.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';

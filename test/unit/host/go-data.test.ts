@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/core/ids.ts';
-import { dataDirectoryOf } from '../../../src/host/data/data-directory.ts';
-import { rejectGoData } from '../../../src/host/data/go-data.ts';
+import { dataDirectoryOf } from '../../../src/data-directory/data-directory.ts';
+import { rejectGoData } from '../../../src/data-directory/go-data.ts';
 
 let base: string;
 beforeEach(async () => (base = await mkdtemp(join(tmpdir(), 'go-data-'))));

@@ -3,7 +3,7 @@ import { storageNodes, type Config } from '../../../src/config/config.ts';
 import { parseConfig } from '../../../src/config/load-config.ts';
 import type { NodeRecord } from '../../../src/contracts/records.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { ClusterMembership, requirePinnedKey } from '../../../src/host/cluster/membership.ts';
+import { ClusterMembership, requirePinnedKey } from '../../../src/cluster/membership.ts';
 import type { MemberTable } from '../../../src/metadata/metadata-store.ts';
 
 const keyOf = (digit: string): string => digit.repeat(64);

@@ -1,7 +1,7 @@
 // What a nats-server is started with beside its configuration.
 
 import { expect, test } from '@jest/globals';
-import { natsEnvironment } from '../../../src/host/nats/nats-environment.ts';
+import { natsEnvironment } from '../../../src/nats-server/nats-environment.ts';
 
 const GIB = 1024 ** 3;
 const large = { cores: 8, memoryBytes: 32 * GIB };

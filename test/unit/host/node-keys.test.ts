@@ -4,11 +4,11 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { clusterAccess } from '../../../src/bin/commands/cluster-access.ts';
+import { clusterAccess } from '../../../src/cli/commands/cluster-access.ts';
 import { parseConfig } from '../../../src/config/load-config.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { dataDirectoryOf, type DataDirectory } from '../../../src/host/data/data-directory.ts';
-import { persistKeyChoice, loadNodeKeys, type KeyFiles } from '../../../src/host/data/node-keys.ts';
+import { dataDirectoryOf, type DataDirectory } from '../../../src/data-directory/data-directory.ts';
+import { persistKeyChoice, loadNodeKeys, type KeyFiles } from '../../../src/data-directory/node-keys.ts';
 import { spinifexFile } from '../../support/spinifex-files.ts';
 
 let base: string;

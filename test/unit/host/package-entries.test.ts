@@ -5,7 +5,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { NODE_POOL_THREADS, NODE_PROCESS_FLAGS } from '../../../src/host/local/local-cluster.ts';
+import { NODE_POOL_THREADS, NODE_PROCESS_FLAGS } from '../../../src/cli/local/local-cluster.ts';
 
 interface Package {
   readonly files: readonly string[];

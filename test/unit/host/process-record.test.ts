@@ -8,7 +8,7 @@ import {
   runningProcess,
   stopRecorded,
   writeRecord,
-} from '../../../src/host/data/process-record.ts';
+} from '../../../src/data-directory/process-record.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 
 let directory: string;

@@ -1,7 +1,7 @@
 // With millions of objects, counting shards takes so long that operators ask again or do something else meanwhile.
 
 import { beforeEach, expect, test } from '@jest/globals';
-import { RingChanges } from '../../../src/host/cluster/ring-changes.ts';
+import { RingChanges } from '../../../src/cluster/ring-changes.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, test } from '@jest/globals';
-import { maintenanceUsage } from '../../../src/bin/maintenance/maintenance.ts';
-import { S3D_USAGE, parseS3dCommand, type S3dCommand } from '../../../src/bin/s3d-settings.ts';
-import { unusedTracingVariables } from '../../../src/host/tracing/unused-variables.ts';
+import { maintenanceUsage } from '../../../src/cli/maintenance/maintenance.ts';
+import { S3D_USAGE, parseS3dCommand, type S3dCommand } from '../../../src/cli/s3d-settings.ts';
+import { unusedTracingVariables } from '../../../src/observability/tracing/unused-variables.ts';
 
 const CONFIG = fileURLToPath(new URL('../../../config/3node.toml', import.meta.url));
 const COMPLETE = ['--config', CONFIG, '--node', '2', '--base-path', '/data', '--encryption-key-file', '/key'];

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { RESERVE_BYTES, SpaceReserve } from '../../../src/host/data/space-reserve.ts';
+import { RESERVE_BYTES, SpaceReserve } from '../../../src/data-directory/space-reserve.ts';
 import { systemFiles, type Files } from '../../../src/platform/files.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { ManualClock } from '../../support/manual-clock.ts';

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { requireStartupSpace, STARTUP_SPACE_BYTES_MIN } from '../../../src/host/startup-space.ts';
+import { requireStartupSpace, STARTUP_SPACE_BYTES_MIN } from '../../../src/data-directory/startup-space.ts';
 import { systemFiles } from '../../../src/platform/files.ts';
 
 const asked = [];

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { hourLine, ratesBetween, trafficIn } from '../../../src/bin/commands/traffic.ts';
-import { startUsageGauges } from '../../../src/host/usage-gauges.ts';
+import { hourLine, ratesBetween, trafficIn } from '../../../src/cli/commands/traffic.ts';
+import { startUsageGauges } from '../../../src/observability/usage-gauges.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { createMetrics } from '../../../src/platform/prometheus.ts';
 import { until } from '../../support/until.ts';

@@ -12,10 +12,10 @@ import type {
   UploadRecord,
 } from '../../../src/contracts/records.ts';
 import { composeVersionId, composeWriteId, nodeId, type WriteId } from '../../../src/core/ids.ts';
-import { verifyBackup, type VerifiedBackup } from '../../../src/maintenance/backup-loader.ts';
-import { rebuildMetadata, type RebuildReport } from '../../../src/maintenance/metadata-rebuild.ts';
-import { BackupDirectory } from '../../../src/maintenance/backup-directory.ts';
-import { EmbeddedRecordTable } from '../../../src/maintenance/embedded-record-table.ts';
+import { verifyBackup, type VerifiedBackup } from '../../../src/recovery/backup-loader.ts';
+import { rebuildMetadata, type RebuildReport } from '../../../src/recovery/metadata-rebuild.ts';
+import { BackupDirectory } from '../../../src/recovery/backup-directory.ts';
+import { EmbeddedRecordTable } from '../../../src/recovery/embedded-record-table.ts';
 import { encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import {
   encodeEmbeddedRecord,

@@ -1,7 +1,7 @@
 // Shared work keeps to its rate, however many workers share it, and whoever is told to stop does not wait.
 
 import { expect, test } from '@jest/globals';
-import { Throttle } from '../../../src/maintenance/throttle.ts';
+import { Throttle } from '../../../src/platform/throttle.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 
 /** Time that passes only by sleeping; sleepers of one turn sleep side by side. */

@@ -1,0 +1,196 @@
+// Finds the addresses, credentials and CA certificates that a command needs to connect to a running cluster,
+// from one of its nodes or from any other machine.
+//
+// There are three sources: the directory of `predastore up` or `dev`, which contains everything; the
+// configuration and key that `s3d` was started with; or, on machines that should hold neither, the NATS
+// addresses and an operator key (`predastore client-key --role operator`).
+
+import { constants, existsSync } from 'node:fs';
+import { access, readFile } from 'node:fs/promises';
+import { isLoopback } from '../../config/address.ts';
+import { natsEncrypted, natsUrls, type Config } from '../../config/config.ts';
+import { PredastoreError, messageOf, systemCodeOf } from '../../core/errors.ts';
+import { dataDirectoryOf, isUsed } from '../../data-directory/data-directory.ts';
+import type { LocalCluster } from '../local/local-cluster.ts';
+import { clusterKeyFileOf, loadClusterKey } from '../../data-directory/node-keys.ts';
+import { clusterNamed } from './clusters.ts';
+
+export const ACCESS_OPTIONS = {
+  'encryption-key-file': { type: 'string' },
+  'cluster-key-file': { type: 'string' },
+  nkey: { type: 'string' },
+  nats: { type: 'string' },
+  ca: { type: 'string' },
+} as const;
+
+type AccessOption = keyof typeof ACCESS_OPTIONS;
+type AccessValues = Partial<Readonly<Record<AccessOption, string>>>;
+
+export const ACCESS_HELP = `Connection options. A cluster of \`predastore up\` or \`dev\` needs none; PREDA_DIR names its directory.
+  CLUSTER                     configuration file of the nodes                 PREDASTORE_CONFIG
+  --encryption-key-file FILE  encryption key of the nodes                     PREDASTORE_ENCRYPTION_KEY_FILE
+  --cluster-key-file FILE     cluster key, if the nodes use a separate one    PREDASTORE_CLUSTER_KEY_FILE
+  --nkey FILE                 operator key, instead of the two keys above     PREDASTORE_NKEY
+  --nats URL[,URL]            NATS servers, instead of the configured ones    PREDASTORE_NATS
+  --ca FILE                   additional CA certificates to trust             PREDASTORE_CA
+\`predastore client-key --role operator FILE\` writes an operator key and prints the variables to set. With
+that key, neither the configuration nor the encryption key has to leave the nodes.
+`;
+
+export class ClusterAccess {
+  /** Absent: only addresses of servers are known, and the cluster has to say who its nodes are. */
+  readonly local: LocalCluster | undefined;
+  readonly #given: AccessValues;
+
+  constructor(local: LocalCluster | undefined, given: AccessValues = {}) {
+    this.local = local;
+    this.#given = given;
+  }
+
+  get config(): Config | undefined {
+    return this.local?.config;
+  }
+
+  /** The one that is named; else that of the folder, or of the configuration. */
+  get encryptionKeyFile(): string {
+    const { local } = this;
+    const named = this.#given['encryption-key-file'];
+    if (named !== undefined) return named;
+    if (local === undefined) {
+      const mend =
+        this.#given.nkey === undefined
+          ? 'Use --nkey or --encryption-key-file.'
+          : 'Use --encryption-key-file.';
+      throw refusal('no encryption key is named', mend);
+    }
+    const configured = local.nodes.flatMap(({ locations }) => locations.encryptionKeyFile ?? []);
+    const found = [local.encryptionKeyFile, ...configured].find((file) => existsSync(file));
+    return found ?? local.encryptionKeyFile;
+  }
+
+  /** The seed of an operator's own key, which stands for the cluster's. */
+  get nkeyFile(): string | undefined {
+    return this.#given.nkey;
+  }
+
+  /** Named with --ca. */
+  get caFile(): string | undefined {
+    return this.#given.ca;
+  }
+
+  get natsUrls(): readonly string[] {
+    const { nats } = this.#given;
+    if (nats !== undefined) return nats.split(',').map((url) => url.trim());
+    return this.config === undefined ? [] : natsUrls(this.config);
+  }
+
+  /** Whether connections to its NATS servers are, as far as can be told from here. */
+  get natsEncrypted(): boolean {
+    if (this.config !== undefined) return natsEncrypted(this.config);
+    // The default of the embedded servers.
+    return this.natsUrls.some((url) => url.startsWith('tls://') || !isLoopback(hostOf(url)));
+  }
+
+  /** The CA certificates to trust for the cluster, as PEM. */
+  async authorities(of: 'nats' | 's3'): Promise<readonly string[]> {
+    const { ca, nkey } = this.#given;
+    const named = ca === undefined ? [] : [await readAuthority(ca)];
+    // Without the cluster's key they cannot be derived.
+    if (nkey !== undefined) return named;
+    const pem = await this.withClusterKey(async (key) =>
+      of === 'nats'
+        ? (await import('../../pki/nats-certificates.ts')).natsAuthorityPem(key)
+        : (await import('../../pki/s3-authority.ts')).s3AuthorityPem(key),
+    );
+    return [pem, ...named];
+  }
+
+  /** Calls `use` with the cluster key, from which logins and CAs are derived, and then zeroes the key. */
+  async withClusterKey<T>(use: (key: Buffer) => T | Promise<T>): Promise<T> {
+    const file = this.clusterKeyFile;
+    await requireKeyFile(file);
+    const key = await loadClusterKey(this.config ?? {}, file);
+    try {
+      return await use(key);
+    } finally {
+      key.fill(0);
+    }
+  }
+
+  /** Whether anything here opens its NATS servers: a key, or the login of the configuration. */
+  get hasLogin(): boolean {
+    const hasOwnServers = (this.config?.nats.urls.length ?? 0) > 0;
+    return hasOwnServers || this.nkeyFile !== undefined || existsSync(this.clusterKeyFile);
+  }
+
+  /** From which the cluster's logins and authorities come. */
+  get clusterKeyFile(): string {
+    const named = this.#given['cluster-key-file'];
+    if (named !== undefined) return named;
+    const { local, encryptionKeyFile } = this;
+    if (local === undefined) return encryptionKeyFile;
+    const { config, directory, nodes } = local;
+    const [first, ...others] = nodes.flatMap(({ id, locations: { dataDirectory = directory } }) =>
+      [directory, dataDirectory].map((base) => dataDirectoryOf(base, id)),
+    );
+    if (first === undefined) return encryptionKeyFile;
+    return clusterKeyFileOf({ config, encryptionKeyFile }, [first, ...others].find(isUsed) ?? first);
+  }
+}
+
+/** Unlike `s3d`, does not suggest generating a key: a new key cannot authenticate to a running cluster. */
+async function requireKeyFile(file: string): Promise<void> {
+  try {
+    await access(file, constants.R_OK);
+  } catch (error) {
+    if (systemCodeOf(error) !== 'ENOENT')
+      throw refusal(`${file}: ${messageOf(error)}`, 'Run this as the user of the nodes.', error);
+    const mend =
+      'Name the one that the nodes were started with (--encryption-key-file FILE), or set PREDA_DIR to the folder of `predastore up` or `dev`.';
+    throw refusal(`there is no key at ${file}`, mend, error);
+  }
+}
+
+/** Builds a one-line usage error that ends with a pointer to the help. */
+export function refusal(problem: string, mend: string, cause?: unknown): PredastoreError {
+  return new PredastoreError('invalid-config', `${problem}. ${mend} See predastore status --help.`, cause);
+}
+
+/** What the line of a command names, or its environment does. */
+export function clusterAccess(values: AccessValues, names: readonly string[]): ClusterAccess {
+  const options = Object.keys(ACCESS_OPTIONS) as AccessOption[];
+  const given = options.map((option) => [option, values[option] ?? variable(option)] as const);
+  const known = Object.fromEntries(given.filter(([, value]) => value !== undefined)) as AccessValues;
+  const config = variable('config');
+  const chosen = names.length > 0 || config === undefined ? names : [config];
+  const isByAddress = chosen.length === 0 && known.nats !== undefined;
+  return new ClusterAccess(isByAddress ? undefined : clusterNamed(chosen), known);
+}
+
+/**
+ * `PREDASTORE_ENCRYPTION_KEY_FILE` for `encryption-key-file`, as `s3d` has them; an empty one counts as not
+ * set.
+ */
+export function variable(option: string): string | undefined {
+  const name = option.toUpperCase().replaceAll('-', '_');
+  // `s3d` reads the short names of keys as well.
+  const names = [`PREDASTORE_${name}`, ...(name.endsWith('_KEY_FILE') ? [name] : [])];
+  return names.map((known) => process.env[known]).find((value) => value !== undefined && value !== '');
+}
+
+function hostOf(url: string): string {
+  const withScheme = url.includes('://') ? url : `nats://${url}`;
+  try {
+    return new URL(withScheme).hostname.replaceAll(/[[\]]/g, '');
+  } catch (error) {
+    throw new PredastoreError('invalid-config', `--nats: ${url} is not a valid URL`, error);
+  }
+}
+
+async function readAuthority(file: string): Promise<string> {
+  try {
+    return await readFile(file, 'utf8');
+  } catch (error) {
+    throw new PredastoreError('invalid-config', `--ca: ${messageOf(error)}`, error);
+  }
+}

@@ -1,0 +1,223 @@
+// Collects the state of a cluster for `status`, `top` and `dev`. It combines the status that each node
+// reports over NATS with health checks of the S3 endpoints from this machine.
+
+import { rootCertificates } from 'node:tls';
+import { storageNodes, type NodeConfig } from '../../config/config.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { isPredastoreError } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { METADATA_LOW_FRACTION } from '../../core/limits.ts';
+import { membersOf, observeNode } from '../../health/observe.ts';
+import { isReady, type NodeObservation } from '../../health/shard-state.ts';
+import { healthOf, type Health } from '../../health/verdict.ts';
+import { endpointOf, probeEndpoint, READY_PATH, type ProbeOutcome } from '../local/endpoint-probe.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import { NodeCalls } from './node-calls.ts';
+import { sumOf, trafficIn, type Traffic } from './traffic.ts';
+
+const METRICS_PATH = '/-/metrics';
+const TRAFFIC_TIMEOUT_MS = 2_000;
+const CONNECT_TIMEOUT_MS = 1_000;
+
+export interface NodeState extends NodeObservation {
+  readonly id: NodeId;
+  readonly ready: boolean;
+  readonly condition: string;
+  readonly endpoint: string | undefined;
+  /** Why its S3 endpoint could not be looked at from here. */
+  readonly unseen?: string;
+  /** Of a process that was started on this machine. */
+  readonly pid: number | undefined;
+  /** Undefined when its metrics cannot be read from here. */
+  readonly traffic: Traffic | undefined;
+  readonly freeFraction: number | undefined;
+  /** Shards that it should have and has not. */
+  readonly pendingRepairShards: number | undefined;
+}
+
+/**
+ * Looks at a cluster again and again: `s3.admin.<id>.status` over NATS as an operator, and probes of the S3
+ * endpoints.
+ */
+export class ClusterWatcher {
+  readonly #access: ClusterAccess;
+  #authorities: Promise<readonly string[]> | undefined;
+  #calls: NodeCalls | undefined;
+  #natsProblem: string | undefined;
+
+  constructor(access: ClusterAccess) {
+    this.#access = access;
+  }
+
+  async look(): Promise<readonly NodeState[]> {
+    return (await this.assess()).nodes;
+  }
+
+  /** The state of every node of the file and of the metadata, and the health verdict computed from them. */
+  async assess(): Promise<{ readonly nodes: readonly NodeState[]; readonly health: Health }> {
+    const { config } = this.#access;
+    const calls = await this.#connected();
+    const membership = (await calls?.members())?.membership;
+    const configured = new Map(config?.nodes.map((node) => [node.id, node]));
+    const ids = membersOf([...configured.keys()], membership);
+    const nodes = await Promise.all(ids.map((id) => this.#readNode(calls, id, configured.get(id))));
+    const storing = membersOf(
+      config === undefined ? [] : storageNodes(config).map(({ id }) => id),
+      membership,
+    );
+    return { nodes, health: healthOf({ membership, nodes: nodes.filter(({ id }) => storing.includes(id)) }) };
+  }
+
+  /** What all nodes did in the last hour; undefined where no node tells. */
+  async lookBack(): Promise<ReplyOf<'AdminTraffic'> | undefined> {
+    const calls = await this.#connected();
+    // Nodes of an earlier version do not count, and a frozen one may have been asked.
+    return calls?.askAny('AdminTraffic', {}, TRAFFIC_TIMEOUT_MS).catch(() => undefined);
+  }
+
+  /** Why NATS could not be asked at the last look. */
+  get natsProblem(): string | undefined {
+    return this.#natsProblem;
+  }
+
+  async close(): Promise<void> {
+    await this.#calls?.close();
+  }
+
+  async #connected(): Promise<NodeCalls | undefined> {
+    try {
+      this.#calls ??= await NodeCalls.connect(this.#access, CONNECT_TIMEOUT_MS);
+      this.#natsProblem = undefined;
+    } catch (error) {
+      // No NATS, no details: where nodes are known, probes still tell which of them are up.
+      const isDown = isPredastoreError(error) && error.code === 'peer-unreachable';
+      if (!isDown || this.#access.config === undefined) throw error;
+      this.#natsProblem = error.message;
+    }
+    return this.#calls;
+  }
+
+  async #readNode(calls: NodeCalls | undefined, id: NodeId, node?: NodeConfig): Promise<NodeState> {
+    const { config, local } = this.#access;
+    const endpoint = config && node && endpointOf(config, node);
+    const [pid, ready, metrics, observed] = await Promise.all([
+      local?.pidOf(id),
+      this.#probe(endpoint, READY_PATH),
+      this.#probe(endpoint, METRICS_PATH),
+      calls && observeNode(id, calls.report),
+    ]);
+    const status = observed?.status;
+    const samples = samplesIn(metrics);
+    return {
+      id,
+      ...judge({ status, ready, pid }),
+      endpoint,
+      pid,
+      status,
+      repair: observed?.repair,
+      traffic: samples === undefined ? undefined : trafficIn(samples),
+      freeFraction: status?.free_fraction ?? sumOf(samples ?? '', 'predastore_segments_free_fraction'),
+      pendingRepairShards: sumOf(samples ?? '', 'predastore_repair_outstanding_shards'),
+    };
+  }
+
+  async #probe(endpoint: string | undefined, path: string): Promise<ProbeOutcome | undefined> {
+    if (endpoint === undefined) return undefined;
+    this.#authorities ??= this.#access.authorities('s3');
+    const names = this.#access.config?.s3.domains ?? [];
+    return probeEndpoint({ endpoint, path, ca: [...(await this.#authorities), ...rootCertificates], names });
+  }
+}
+
+interface Findings {
+  /** What the node says over NATS; undefined when it is silent there. */
+  readonly status: ReplyOf<'AdminStatus'> | undefined;
+  /** What its S3 endpoint says; undefined when it has none, or none is known. */
+  readonly ready: ProbeOutcome | undefined;
+  readonly pid: number | undefined;
+}
+
+type Judgement = Pick<NodeState, 'ready' | 'condition' | 'unseen'>;
+
+/**
+ * A node with an unreachable S3 endpoint is not ready, whatever it reports. A certificate that this command
+ * cannot verify does not count against the node.
+ */
+function judge({ status, ready, pid }: Findings): Judgement {
+  if (ready?.kind === 'answer') return judged(ready.status === 200, ready.body.trim());
+  const unseen = ready === undefined ? {} : { unseen: ready.reason };
+  if (status === undefined) {
+    if (ready?.kind === 'unproven') return { ready: false, condition: 'unknown', ...unseen };
+    return { ready: false, condition: pid === undefined ? 'down' : 'starting' };
+  }
+  if (ready?.kind === 'silent') return { ready: false, condition: 'without S3', ...unseen };
+  return { ...judged(isReady(status), status.not_ready ?? status.state), ...unseen };
+}
+
+function judged(ready: boolean, reason: string): Judgement {
+  return { ready, condition: ready ? 'ready' : `not ready (${reason})` };
+}
+
+function samplesIn(metrics: ProbeOutcome | undefined): string | undefined {
+  return metrics?.kind === 'answer' && metrics.status === 200 ? metrics.body : undefined;
+}
+
+export function describeNode({ id, condition, pid, status, freeFraction }: NodeState): string {
+  const expires = status?.certificate_expires;
+  return [
+    `node ${id}`,
+    condition,
+    ...(pid === undefined ? [] : [`pid ${pid}`]),
+    ...(status?.is_leader === true ? ['metadata leader'] : []),
+    ...(status?.objects === undefined ? [] : [`${status.objects} objects`]),
+    ...(freeFraction === undefined ? [] : [`${Math.round(freeFraction * 100)}% free`]),
+    ...pendingWorkOf(status),
+    ...fullnessOf(status?.metadata_used_percent),
+    ...(expires === undefined ? [] : [`certificate until ${expires.slice(0, 10)}`]),
+  ].join('  ');
+}
+
+function pendingWorkOf(status: NodeState['status']): readonly string[] {
+  const {
+    repairs_owed: owed = 0,
+    shards_missing: missing = 0,
+    metadata_replicas: all = 0,
+    metadata_replicas_following: following = 0,
+  } = status ?? {};
+  return [
+    ...(owed > 0 ? [`repairs owed: ${owed}`] : []),
+    ...(missing > 0 ? [`shards missing: ${missing}`] : []),
+    ...(following < all ? [`${following} of ${all} metadata replicas follow`] : []),
+  ];
+}
+
+/** Nothing while there is room. */
+function fullnessOf(metadataUsedPercent = 0): readonly string[] {
+  if (metadataUsedPercent < METADATA_LOW_FRACTION * 100) return [];
+  const isFull = metadataUsedPercent >= 100;
+  return [`METADATA ${metadataUsedPercent}% FULL`, ...(isFull ? ['new objects are refused'] : [])];
+}
+
+/** One line for the whole cluster; `perSecond` is the rate of S3 requests. */
+export function describeCluster(nodes: readonly NodeState[], perSecond: number): string {
+  const up = nodes.filter((node) => node.ready).length;
+  const leader = leaderOf(nodes) ?? 'none';
+  const objects = Math.max(0, ...nodes.map((node) => node.status?.objects ?? 0));
+  const free = nodes.flatMap((node) => node.freeFraction ?? []);
+  return [
+    `nodes ${up}/${nodes.length} up`,
+    `metadata leader ${leader}`,
+    `${objects} objects`,
+    `${perSecond.toFixed(1)} requests/s`,
+    ...(free.length === 0 ? [] : [`disk ${Math.round(Math.min(...free) * 100)}% free`]),
+  ].join(' | ');
+}
+
+/** The server that leads the metadata stream, as the first node that knows it has it. */
+export function leaderOf(nodes: readonly NodeState[]): string | undefined {
+  return nodes.map(({ status }) => status?.leader).find((leader) => leader !== undefined && leader !== '');
+}
+
+export function requestsOf(nodes: readonly NodeState[]): number {
+  return nodes.reduce((sum, node) => sum + (node.traffic?.requests ?? 0), 0);
+}

@@ -1,0 +1,41 @@
+// Builds shell commands for `eval "$(predastore …)"` or for pasting into sh, bash or zsh. They contain no
+// comments, because interactive zsh runs a pasted comment as a command.
+
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import type { LocalCluster } from '../local/local-cluster.ts';
+import { endpointsOf } from './clusters.ts';
+
+const PLAIN = /^[\w./:,@%+=-]+$/;
+
+/** Sets a variable for the programs that the shell starts. */
+export function exportLine(name: string, value: string): string {
+  return `export ${name}=${PLAIN.test(value) ? value : `'${value.replaceAll("'", "'\\''")}'`}`;
+}
+
+/**
+ * AWS CLI does not read AWS_ENDPOINT_URL before 1.29 and 2.13, which distributions still ship, and would talk
+ * to Amazon: a function tells it where to go. An alias of that name would not let it be defined. The line
+ * begins with an export because `eval $(…)` without quotes makes one line of all.
+ */
+const AWS_FUNCTION = `export AWS_EC2_METADATA_DISABLED=true; unset AWS_SESSION_TOKEN; unalias aws 2>/dev/null || :; eval 'aws() { command aws --endpoint-url "\${AWS_ENDPOINT_URL:?}" "$@"; }'`;
+
+/**
+ * Makes AWS tools use the cluster. The authority is named where its file is there: aws fails for a name
+ * without one.
+ */
+export function awsLines(cluster: LocalCluster, caFile = cluster.certificates.caFile): readonly string[] {
+  const [endpoint] = endpointsOf(cluster);
+  const [credential] = cluster.config.credentials;
+  const variables = {
+    AWS_ENDPOINT_URL: endpoint,
+    AWS_ACCESS_KEY_ID: credential?.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: credential?.secretAccessKey,
+    AWS_DEFAULT_REGION: cluster.config.region,
+    AWS_CA_BUNDLE: existsSync(caFile) ? resolve(caFile) : undefined,
+  };
+  const lines = Object.entries(variables).flatMap(([name, value]) =>
+    value === undefined ? [] : [exportLine(name, value)],
+  );
+  return [...lines, AWS_FUNCTION];
+}

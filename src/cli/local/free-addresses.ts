@@ -1,0 +1,154 @@
+// Checks that a node can bind all of its listen addresses, before the node writes or starts anything.
+
+import { createSocket } from 'node:dgram';
+import { createServer, isIPv6 } from 'node:net';
+import { natsNodes, plainListenerOf, type Config, type NodeConfig } from '../../config/config.ts';
+import { PredastoreError, messageOf, systemCodeOf } from '../../core/errors.ts';
+import { requireUnused, type DataDirectory } from '../../data-directory/data-directory.ts';
+import { natsRecordFile } from '../../nats-server/nats-supervisor.ts';
+import { runningProcess } from '../../data-directory/process-record.ts';
+import { ownerOf, type SocketAddress, type SocketOwner } from './socket-owner.ts';
+
+export interface ListenerAddress extends SocketAddress {
+  /** What listens there. */
+  readonly what: string;
+}
+
+/** Why a node cannot listen; `problem` ends without a full stop. */
+export interface ListenProblem {
+  readonly problem: string;
+  readonly mend: string;
+  /** Where the data of the Predastore lies that has the address already. */
+  readonly takenFor?: string;
+}
+
+export interface ListeningNode {
+  readonly config: Config;
+  readonly node: NodeConfig;
+}
+
+/** Throws `invalid-config` when somebody else uses the directory, or an address of the node. */
+export async function requireFreeAddresses(
+  listening: ListeningNode,
+  directory: DataDirectory,
+): Promise<void> {
+  await requireUnused(directory);
+  const obstacle = await findListenProblem(listening, directory);
+  if (obstacle === undefined) return;
+  throw new PredastoreError('invalid-config', `${obstacle.problem}. ${obstacle.mend}`);
+}
+
+/** The first address that the node cannot have. */
+export async function findListenProblem(
+  listening: ListeningNode,
+  directory: DataDirectory,
+): Promise<ListenProblem | undefined> {
+  // A server that a killed node left behind is ended by the next one.
+  const isNatsLeft = (await runningProcess(natsRecordFile(directory.nats))) !== undefined;
+  const places = placesOf(listening, isNatsLeft);
+  for (const [index, place] of places.entries()) {
+    const twin = places.slice(0, index).find((other) => isSame(other, place));
+    if (twin !== undefined) {
+      const problem = `${nameOf(place)} is also the address for ${twin.what}`;
+      return { problem, mend: 'Give each an address or a port of its own.' };
+    }
+    const error = await tryToListen(place);
+    if (error !== undefined) return explainListenError(place, error);
+  }
+  return undefined;
+}
+
+function placesOf({ config, node }: ListeningNode, isNatsLeft: boolean): readonly ListenerAddress[] {
+  const { gateway, storage } = node;
+  const plain = gateway === undefined ? undefined : plainListenerOf(config, node);
+  const places: ListenerAddress[] = [];
+  if (gateway !== undefined) places.push({ ...gateway, protocol: 'tcp', what: 'S3' });
+  if (plain !== undefined) places.push({ ...plain, protocol: 'tcp', what: 'plain S3' });
+  const server = isNatsLeft ? undefined : natsNodes(config).find(({ id }) => id === node.id)?.natsServer;
+  if (server !== undefined) {
+    const { host, port, clusterPort, monitorPort } = server;
+    places.push({ host, port, protocol: 'tcp', what: 'NATS' });
+    if (natsNodes(config).length > 1) {
+      places.push({ host, port: clusterPort, protocol: 'tcp', what: 'NATS routes' });
+    }
+    if (monitorPort !== undefined) {
+      places.push({ host, port: monitorPort, protocol: 'tcp', what: 'NATS monitoring' });
+    }
+  }
+  if (storage === undefined) return places;
+  const { host, port } = storage;
+  places.push({ host, port, protocol: config.transport === 'quic' ? 'udp' : 'tcp', what: 'shards' });
+  if (config.quicTickets !== undefined) {
+    places.push({ host: node.host, port: config.quicTickets.port, protocol: 'udp', what: 'QUIC tickets' });
+  }
+  return places;
+}
+
+function isSame(one: ListenerAddress, other: ListenerAddress): boolean {
+  return one.host === other.host && one.port === other.port && one.protocol === other.protocol;
+}
+
+/** Listens for a moment; resolves with what stands against it. */
+function tryToListen({ host, port, protocol }: ListenerAddress): Promise<Error | undefined> {
+  return new Promise((resolve) => {
+    if (protocol === 'tcp') {
+      const server = createServer();
+      server.once('error', resolve);
+      server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(undefined)));
+      return;
+    }
+    const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4');
+    socket.once('error', (error) => {
+      socket.close();
+      resolve(error);
+    });
+    socket.bind({ address: host, port, exclusive: true }, () => socket.close(() => resolve(undefined)));
+  });
+}
+
+/** What an error of listening means to who starts the node. */
+export async function explainListenError(place: ListenerAddress, error: Error): Promise<ListenProblem> {
+  const { host, port, what } = place;
+  switch (systemCodeOf(error)) {
+    case 'EADDRINUSE':
+      return taken(place, await ownerOf(place));
+    case 'EADDRNOTAVAIL':
+      return {
+        problem: `${host} for ${what} is not an address of this machine`,
+        mend: 'Correct it in the configuration, or check that --node names a node of this machine.',
+      };
+    case 'EACCES':
+      return {
+        problem: `port ${port} for ${what} is a privileged port`,
+        mend: 'Choose one above 1023, or allow it: AmbientCapabilities=CAP_NET_BIND_SERVICE in the systemd unit.',
+      };
+    default:
+      return {
+        problem: `${nameOf(place)} cannot be bound (${messageOf(error)})`,
+        mend: 'Correct the address.',
+      };
+  }
+}
+
+function taken(place: ListenerAddress, owner: SocketOwner | undefined): ListenProblem {
+  const mend = 'Stop it, or choose another port.';
+  if (owner === undefined) {
+    const how = `\`ss -lnp 'sport = :${place.port}'\` as root names it`;
+    return { problem: `${nameOf(place)} is in use by another process (${how})`, mend };
+  }
+  const takenFor = dataOf(owner);
+  const problem = `${nameOf(place)} is in use by process ${owner.pid}`;
+  return { problem, mend, ...(takenFor === undefined ? {} : { takenFor }) };
+}
+
+function nameOf({ host, port, protocol, what }: ListenerAddress): string {
+  const address = isIPv6(host) ? `[${host}]` : host;
+  return `${protocol === 'udp' ? 'UDP ' : ''}${address}:${port} for ${what}`;
+}
+
+/** The directory with the data of an s3d or of the nats-server that it started. */
+function dataOf({ command }: SocketOwner): string | undefined {
+  const flag = command.indexOf('--base-path');
+  if (flag >= 0) return command[flag + 1];
+  return command.map((word) => /^(.+)\/node-\d+\/nats\/nats\.conf$/.exec(word)?.[1]).find(Boolean);
+}

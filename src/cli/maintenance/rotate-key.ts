@@ -1,0 +1,71 @@
+// `s3d rotate-key` rewraps the data keys of a node with the new key in the encryption key file.
+//
+// A running node receives SIGHUP and rewraps them itself. For a stopped node, this command does it and needs
+// the previous key. No shard is re-encrypted, and the command is safe to repeat until it reports that the key
+// is in use.
+
+import {
+  claimDataDirectory,
+  dataDirectoryOf,
+  releaseDataDirectory,
+  runningNode,
+  type DataDirectory,
+} from '../../data-directory/data-directory.ts';
+import { zeroizeKeys, loadNodeKeys, type NodeKeys } from '../../data-directory/node-keys.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import { systemClock } from '../../platform/clock.ts';
+import { systemFiles } from '../../platform/files.ts';
+import { systemRandom } from '../../platform/random.ts';
+import { isWrappedWith, rotateMasterKeyOffline } from '../../segments/master-key-rotation.ts';
+import type { MaintenanceCommand } from './maintenance-command.ts';
+
+/** How long a running node may take: one small file, but its disk may be busy. */
+const ANSWER_LIMIT_MS = 30_000;
+const POLL_MS = 100;
+
+export const rotate: MaintenanceCommand = {
+  summary: 'switch to the new key in the encryption key file',
+  flags: [],
+  run: async (settings) => {
+    const directory = dataDirectoryOf(settings.basePath, settings.node.id);
+    const keys = await loadNodeKeys(settings, directory);
+    try {
+      process.stdout.write(`node ${settings.node.id}: ${await rotateNode(directory, keys)}\n`);
+      return 0;
+    } finally {
+      zeroizeKeys(keys);
+    }
+  },
+};
+
+async function rotateNode(directory: DataDirectory, keys: NodeKeys): Promise<string> {
+  if (await isWrappedWith(systemFiles, directory.segments, keys.masterKey))
+    return 'the key is in use already.';
+  const running = await runningNode(directory);
+  if (running === undefined) return rotateStopped(directory, keys);
+  process.kill(running.pid, 'SIGHUP');
+  const limitMs = systemClock.monotonicMs() + ANSWER_LIMIT_MS;
+  while (!(await isWrappedWith(systemFiles, directory.segments, keys.masterKey))) {
+    if (systemClock.monotonicMs() > limitMs) {
+      const mend = 'See its log, and check that --encryption-key-file is the file that it was started with.';
+      throw new PredastoreError('store-failed', `process ${running.pid} did not take the new key. ${mend}`);
+    }
+    await systemClock.sleep(POLL_MS);
+  }
+  return 'the running node uses the new key.';
+}
+
+async function rotateStopped(directory: DataDirectory, keys: NodeKeys): Promise<string> {
+  await claimDataDirectory(directory);
+  try {
+    const outcome = await rotateMasterKeyOffline({
+      ...keys,
+      directory: directory.segments,
+      files: systemFiles,
+      random: systemRandom,
+    });
+    return outcome === 'rotated' ? 'the new key is in use.' : 'there is nothing to do.';
+  } finally {
+    await releaseDataDirectory(directory);
+  }
+}

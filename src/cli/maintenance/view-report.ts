@@ -1,0 +1,84 @@
+// Reports what the view of a stopped node can restore of a lost metadata stream, and writes the marker file
+// that makes the node restore it at its next start.
+
+import type { NodeId } from '../../core/ids.ts';
+import {
+  claimDataDirectory,
+  releaseDataDirectory,
+  type DataDirectory,
+} from '../../data-directory/data-directory.ts';
+import { parseSubject, quotaAccount } from '../../metadata/subjects.ts';
+import { View } from '../../metadata/view/view.ts';
+import { systemClock } from '../../platform/clock.ts';
+import { createLogger } from '../../platform/json-logger.ts';
+import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
+
+export interface ViewReport {
+  /** When the stream was made that the view pictures. */
+  readonly stream: string;
+  /** Last change of that stream in the view: restore from the node that has the highest. */
+  readonly applied: number;
+  /** Why the node does not trust the stream that is there; empty: it does. */
+  readonly fence: string;
+  /** Empty for a damaged view. */
+  readonly records: Readonly<Record<string, number>>;
+  /** What is wrong with the view; absent if it is intact. */
+  readonly damage?: string;
+  /** Why nothing can be restored from the view; absent if it can be used. */
+  readonly unusable?: string;
+}
+
+/** Reads and verifies the whole view. Refuses a node that runs. */
+export async function reportView(directory: DataDirectory, node: NodeId): Promise<ViewReport> {
+  await claimDataDirectory(directory);
+  try {
+    return await look(directory.view, node);
+  } finally {
+    await releaseDataDirectory(directory);
+  }
+}
+
+/** Has the next start of the node restore the stream. */
+export function markForRestoring(directory: DataDirectory): Promise<void> {
+  return replaceFile(directory.restoreMarker, '', PRIVATE_MODE);
+}
+
+async function look(directory: string, node: NodeId): Promise<ViewReport> {
+  const view = await View.open({ directory, clock: systemClock, logger: createLogger('warn', { node }) });
+  try {
+    await view.check(new AbortController().signal);
+    const { stream, fence, damage, position } = view;
+    const isEmpty = stream === '' || position.applied === 0;
+    const unusable = isEmpty ? `${directory} contains no metadata` : view.unusable;
+    return {
+      stream,
+      applied: position.applied,
+      fence,
+      records: damage === undefined ? countRecords(view) : {},
+      ...(damage !== undefined && { damage }),
+      ...(unusable !== undefined && { unusable }),
+    };
+  } finally {
+    await view.close();
+  }
+}
+
+function countRecords(view: View): Record<string, number> {
+  const records: Record<string, number> = {};
+  for (const { subject } of view.records()) {
+    const kind = quotaAccount(subject) === undefined ? parseSubject(subject).kind : 'quota';
+    records[kind] = (records[kind] ?? 0) + 1;
+  }
+  return records;
+}
+
+export function describeView({ stream, applied, fence, records, damage, unusable }: ViewReport): string {
+  if (unusable !== undefined) return `nothing can be restored from this view: ${unusable}`;
+  const counts = Object.entries(records).map(([kind, count]) => `${count} ${kind}${count === 1 ? '' : 's'}`);
+  const why = fence === '' ? '' : ` The node is fenced: ${fence}.`;
+  const content =
+    damage === undefined
+      ? counts.join(', ')
+      : `DAMAGED (${damage}); use it only if no node has an intact view`;
+  return `change ${applied} of the stream made at ${stream}: ${content}.${why}`;
+}

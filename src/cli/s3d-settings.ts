@@ -1,0 +1,192 @@
+// Resolves the flags, environment variables and configuration file of `s3d` into the settings of one process.
+
+import { hostname, networkInterfaces } from 'node:os';
+import { isLoopback } from '../config/address.ts';
+import { nodeOf, processNodes, type Config, type NodeConfig } from '../config/config.ts';
+import { loadConfig } from '../config/load-config.ts';
+import { PredastoreError } from '../core/errors.ts';
+import type { NodeSettings } from '../config/node-settings.ts';
+import type { LogLevel } from '../platform/log.ts';
+import {
+  firstOf,
+  flagsHelp,
+  sourcesOf,
+  unknownVariables,
+  type Environment,
+  type Flag,
+  type Given,
+  type Source,
+} from './s3d-flags.ts';
+
+export const S3D_USAGE = `Usage: s3d --config FILE --node N --base-path DIR --encryption-key-file FILE [options]
+
+Runs one node of a Predastore cluster. Every node has the same configuration and the same encryption key.
+
+${flagsHelp()}
+
+Flags also work with a single dash: -config FILE. Every flag has an environment variable, such as
+PREDASTORE_BASE_PATH for --base-path. Flags override variables, and variables override the configuration.
+Fallback variables: CONFIG, NODE, PORT, TLS_CERT, TLS_KEY, ENCRYPTION_KEY_FILE, PREVIOUS_ENCRYPTION_KEY_FILE,
+CLUSTER_KEY_FILE, and the SPINIFEX_PREDASTORE_… variables of Spinifex's systemd units.
+`;
+
+const LOG_LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'silent'];
+const NUMBER = /^\d{1,5}$/;
+const NUMBER_MAX = 65_535;
+
+export type S3dCommand =
+  | { readonly kind: 'help' }
+  | { readonly kind: 'version' }
+  | {
+      readonly kind: 'run';
+      readonly settings: NodeSettings;
+      readonly logLevel: LogLevel;
+      /** For the log: flags and variables that have no effect. */
+      readonly notices: readonly string[];
+    };
+
+/**
+ * Throws `invalid-config` with one line that says what to change. `machineNames`: addresses and name of this
+ * machine, by which a process finds its node when it is not told.
+ */
+export function parseS3dCommand(
+  args: readonly string[],
+  environment: Environment,
+  machineNames: readonly string[] = namesOfThisMachine(),
+): S3dCommand {
+  const sources = sourcesOf(args, environment);
+  const textOf = (flag: Flag): string | undefined => firstOf(sources, (source) => source(flag))?.text;
+  // A variable PREDASTORE_VERSION is that of a container's image.
+  const [flags] = sources;
+  if (flags?.('help') !== undefined) return { kind: 'help' };
+  if (flags?.('version') !== undefined) return { kind: 'version' };
+  const s3Host = firstOf(sources, addressOfS3)?.text;
+  const s3Port = integerOf(firstOf(sources, (source) => source('port')));
+  const bindHost = textOf('bind-addr');
+  const config = loadConfig(required('--config', textOf('config')), {
+    ...(s3Host === undefined ? {} : { s3Host }),
+    ...(s3Port === undefined ? {} : { s3Port }),
+    ...(bindHost === undefined ? {} : { bindHost }),
+    bindSystemKey: isOn(textOf('bind-system-key')),
+  });
+  const node = chooseNode(config, integerOf(firstOf(sources, numberOfNode)), machineNames);
+  const settings = settingsOf({ config, node, environment }, textOf);
+  const binary = environment['NATS_SERVER_BIN'];
+  return {
+    kind: 'run',
+    settings: binary === undefined ? settings : { ...settings, natsServerBinary: binary },
+    logLevel: logLevelOf(firstOf(sources, levelOf)),
+    notices: [...unknownVariables(environment), ...unusedCertificate(settings)],
+  };
+}
+
+function unusedCertificate({ tls, config }: NodeSettings): readonly string[] {
+  if (tls === undefined || config.s3.tls) return [];
+  return [`the certificate ${tls.certFile} has no effect: [s3] tls is false`];
+}
+
+/**
+ * The Go version calls a process a host: there `-host 1` says which one this is. No address is a small
+ * number.
+ */
+function numberOfNode(source: Source): Given | undefined {
+  const [node, host] = [source('node'), source('host')];
+  if (host === undefined || !NUMBER.test(host.text)) return node;
+  if (node === undefined || Number(node.text) === Number(host.text)) return host;
+  throw misuse(`${node.from} ${node.text} and ${host.from} ${host.text} name two nodes. Keep one of them.`);
+}
+
+function addressOfS3(source: Source): Given | undefined {
+  const host = source('host');
+  return source('gate-bind-addr') ?? (host === undefined || NUMBER.test(host.text) ? undefined : host);
+}
+
+function levelOf(source: Source): Given | undefined {
+  const debug = source('debug');
+  const asked = debug !== undefined && isOn(debug.text) ? { ...debug, text: 'debug' } : undefined;
+  return source('log-level') ?? asked;
+}
+
+/** Of a switch: a variable can also say that it is off. */
+function isOn(text: string | undefined): boolean {
+  return text !== undefined && !['false', '0'].includes(text);
+}
+
+interface Choice {
+  readonly config: Config;
+  readonly node: NodeConfig;
+  readonly environment: Environment;
+}
+
+function settingsOf(
+  { config, node, environment }: Choice,
+  textOf: (flag: Flag) => string | undefined,
+): NodeSettings {
+  const { locations } = node;
+  const tls = tlsOf(textOf('tls-cert') ?? locations.tlsCertFile, textOf('tls-key') ?? locations.tlsKeyFile);
+  const keyFile = textOf('encryption-key-file') ?? locations.encryptionKeyFile;
+  const previousEncryptionKeyFile = textOf('previous-encryption-key-file');
+  const clusterKeyFile = textOf('cluster-key-file');
+  // Spinifex keeps a process file there; where its configuration names a directory for data, that one has
+  // them.
+  const basePath =
+    textOf('base-path') ?? locations.dataDirectory ?? environment['SPINIFEX_PREDASTORE_BASE_PATH'];
+  return {
+    config,
+    node,
+    basePath: required('--base-path', basePath),
+    encryptionKeyFile: required('--encryption-key-file', keyFile),
+    ...(previousEncryptionKeyFile === undefined ? {} : { previousEncryptionKeyFile }),
+    ...(clusterKeyFile === undefined ? {} : { clusterKeyFile }),
+    ...(tls === undefined ? {} : { tls }),
+    besideGoData: isOn(textOf('beside-go-data')),
+  };
+}
+
+function misuse(message: string): PredastoreError {
+  return new PredastoreError('invalid-config', message);
+}
+
+function required(flag: string, value: string | undefined): string {
+  if (value !== undefined && value !== '') return value;
+  throw misuse(`${flag} is missing. See s3d --help.`);
+}
+
+function integerOf(given: Given | undefined): number | undefined {
+  if (given === undefined) return undefined;
+  const { text, from } = given;
+  const number = Number(text);
+  if (NUMBER.test(text) && number >= 1 && number <= NUMBER_MAX) return number;
+  throw misuse(`${from} must be a number from 1 to ${NUMBER_MAX}, got "${text}".`);
+}
+
+function chooseNode(config: Config, id: number | undefined, machineNames: readonly string[]): NodeConfig {
+  if (id !== undefined) return nodeOf(config, id);
+  const nodes = processNodes(config);
+  const [only, another] = nodes;
+  if (only !== undefined && another === undefined) return only;
+  const [own, ambiguous] = nodes.filter(({ host }) => machineNames.includes(host));
+  if (own !== undefined && ambiguous === undefined) return own;
+  const ids = nodes.map((node) => node.id).join(', ');
+  const mend = `Use --node with one of: ${ids}; or run them all with \`predastore dev\``;
+  throw misuse(`${config.file} has several nodes. ${mend}.`);
+}
+
+/** Loopback addresses are those of every machine. */
+function namesOfThisMachine(): readonly string[] {
+  const addresses = Object.values(networkInterfaces()).flatMap((entries = []) => entries);
+  return [hostname(), ...addresses.map(({ address }) => address)].filter((name) => !isLoopback(name));
+}
+
+function tlsOf(certFile: string | undefined, keyFile: string | undefined): NodeSettings['tls'] {
+  if (certFile !== undefined && keyFile !== undefined) return { certFile, keyFile };
+  if (certFile === undefined && keyFile === undefined) return undefined;
+  throw misuse('--tls-cert and --tls-key belong together: give both or none.');
+}
+
+function logLevelOf(given: Given | undefined): LogLevel {
+  if (given === undefined) return 'info';
+  const level = LOG_LEVELS.find((known) => known === given.text.toLowerCase());
+  if (level !== undefined) return level;
+  throw misuse(`${given.from} must be one of: ${LOG_LEVELS.join(', ')}.`);
+}

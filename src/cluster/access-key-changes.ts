@@ -1,0 +1,170 @@
+// Creates, lists, restricts and revokes access keys at run time. It validates an operator's request and
+// writes the result to the metadata.
+//
+// Invariant: a secret key leaves this module only encrypted, except once in the reply to its creation.
+
+import { parseIdentityPolicy, PolicyProblem } from '../auth/policy/document.ts';
+import { policyWithScope, scopeOf } from '../auth/policy/key-scope.ts';
+import { isNestedTooDeeply } from '../contracts/document-limits.ts';
+import type { SecretCipher } from '../auth/secret-cipher.ts';
+import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
+import type { AccessKeyRecord } from '../contracts/records.ts';
+import { S3Error } from '../contracts/s3-errors.ts';
+import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX } from '../core/limits.ts';
+import type { AccessKeyTable } from '../metadata/metadata-store.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import type { Random } from '../platform/random.ts';
+import type { AdminKeys } from '../service/handler.ts';
+
+/** Keys of ours are told by it from those of other sources. */
+export const ACCESS_KEY_PREFIX = 'PDSK';
+const ID_ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
+const ID_CHARACTERS = 16;
+/** 40 characters, as programs expect of a secret. */
+const SECRET_BYTES = 30;
+/** A list omits the scope of a longer policy, so that a page of keys fits into one message. */
+const LISTED_POLICY_CHARACTERS_MAX = 1000;
+
+export interface AccessKeyChangesParts {
+  readonly keys: AccessKeyTable;
+  readonly cipher: SecretCipher;
+  /** Whether a key of the configuration has this id: it would win. */
+  readonly isConfigured: (id: string) => boolean;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+}
+
+type Description = ReplyOf<'AdminRevokeKey'>;
+type Limits = Omit<RequestOf<'AdminLimitKey'>, 'access_key_id'>;
+
+export class AccessKeyChanges implements AdminKeys {
+  readonly #parts: AccessKeyChangesParts;
+
+  constructor(parts: AccessKeyChangesParts) {
+    this.#parts = parts;
+  }
+
+  readonly create = async (request: RequestOf<'AdminCreateKey'>): Promise<ReplyOf<'AdminCreateKey'>> => {
+    const { keys, cipher, isConfigured, clock, random, log } = this.#parts;
+    if (keys.list().length >= ACCESS_KEYS_MAX) throw refusal(`there are ${ACCESS_KEYS_MAX} keys already`);
+    const { access_key_id: id = newId(random), name = '', account } = request;
+    if ((request.access_key_id === undefined) !== (request.secret_access_key === undefined))
+      throw refusal('importing an existing key needs its id and its secret');
+    if (isConfigured(id)) throw refusal(`${id} is already defined in the configuration file`);
+    const secret = request.secret_access_key ?? random.bytes(SECRET_BYTES).toString('base64url');
+    const record: AccessKeyRecord = {
+      v: 1,
+      id,
+      account,
+      name,
+      secret: cipher.encrypt(id, secret, random),
+      created: new Date(clock.nowMs()).toISOString(),
+      ...this.#limits(request, {}),
+    };
+    if (!(await keys.add(record))) throw refusal(`there is a key ${id} already`);
+    log.warn('an access key was created', { id, account, name });
+    return { ...describe(record), secret_access_key: secret };
+  };
+
+  readonly list = (request: RequestOf<'AdminListKeys'>): Promise<ReplyOf<'AdminListKeys'>> => {
+    const { access_key_id: id, after = '' } = request;
+    const all = this.#parts.keys.list();
+    if (id !== undefined) {
+      const found = all.filter((record) => record.id === id);
+      return Promise.resolve({
+        keys: found.map((record) => ({ ...describe(record), policy: record.policy ?? '' })),
+        next: '',
+      });
+    }
+    const rest = all.filter((record) => record.id > after);
+    const page = rest.slice(0, ACCESS_KEYS_PER_PAGE_MAX);
+    const next = rest.length > page.length ? (page.at(-1)?.id ?? '') : '';
+    return Promise.resolve({ keys: page.map(describeInList), next });
+  };
+
+  readonly limit = async (request: RequestOf<'AdminLimitKey'>): Promise<Description> => {
+    const { access_key_id: id } = request;
+    const changed = await this.#parts.keys.change(id, (before) => {
+      const { policy: _policy, expires: _expires, ...rest } = before;
+      return { ...rest, ...this.#limits(request, before) };
+    });
+    if (changed === undefined) throw noSuchKey(id);
+    this.#parts.log.warn('an access key was limited', { id, expires: changed.expires });
+    return describe(changed);
+  };
+
+  readonly revoke = async ({ access_key_id: id }: RequestOf<'AdminRevokeKey'>): Promise<Description> => {
+    const removed = await this.#parts.keys.change(id, () => undefined);
+    if (removed === undefined) throw noSuchKey(id);
+    this.#parts.log.warn('an access key was revoked', { id, account: removed.account });
+    return describe(removed);
+  };
+
+  /** The limits of a record after a request. An absent field keeps its limit, and an empty text lifts it. */
+  #limits(
+    asked: Limits,
+    before: Pick<AccessKeyRecord, 'policy' | 'expires'>,
+  ): Pick<AccessKeyRecord, 'policy' | 'expires'> {
+    const policy = policyAfter(asked, before.policy ?? '');
+    const expires = asked.expires === undefined ? (before.expires ?? '') : this.#expiry(asked.expires);
+    return { ...(policy !== '' && { policy }), ...(expires !== '' && { expires }) };
+  }
+
+  #expiry(text: string): string {
+    if (text === '') return '';
+    const endMs = Date.parse(text);
+    if (!(endMs > this.#parts.clock.nowMs()))
+      throw refusal(`${text} is no time to come; write it like 2027-01-31T00:00:00Z`);
+    return new Date(endMs).toISOString();
+  }
+}
+
+function policyAfter(asked: Limits, before: string): string {
+  const hasScope = (asked.buckets ?? asked.read_only ?? asked.replication) !== undefined;
+  if (hasScope && asked.policy !== undefined)
+    throw refusal('Send either a policy, or buckets, read_only and replication, but not both.');
+  const policy = hasScope ? policyWithScope(before, asked) : asked.policy;
+  if (policy === undefined) return before;
+  if (hasScope && policy.length > BUCKET_POLICY_BYTES_MAX)
+    throw refusal('The buckets do not fit into one policy. Name fewer, or use a pattern such as logs-*.');
+  if (policy !== '') requirePolicy(policy);
+  return policy;
+}
+
+function requirePolicy(text: string): void {
+  try {
+    if (isNestedTooDeeply(text)) throw new PolicyProblem('The policy is nested too deeply.');
+    parseIdentityPolicy(text);
+  } catch (error) {
+    if (error instanceof PolicyProblem) throw refusal(error.message);
+    throw error;
+  }
+}
+
+function describe(record: AccessKeyRecord): Description {
+  const scope = scopeOf(record.policy ?? '');
+  return { ...summarize(record), ...(scope !== undefined && { scope }) };
+}
+
+function describeInList(record: AccessKeyRecord): Description {
+  return (record.policy ?? '').length > LISTED_POLICY_CHARACTERS_MAX ? summarize(record) : describe(record);
+}
+
+function summarize({ id, account, name, created, expires = '', policy }: AccessKeyRecord): Description {
+  return { access_key_id: id, account, name, created, expires, limited: policy !== undefined };
+}
+
+function newId(random: Random): string {
+  const characters = [...random.bytes(ID_CHARACTERS)].map((byte) => ID_ALPHABET[byte % ID_ALPHABET.length]);
+  return ACCESS_KEY_PREFIX + characters.join('');
+}
+
+function noSuchKey(id: string): S3Error {
+  return refusal(`there is no key ${id} among the keys created at run time`);
+}
+
+function refusal(message: string): S3Error {
+  return new S3Error('InvalidRequest', message);
+}

@@ -1,0 +1,57 @@
+// Looks up the records of access keys. A node reads its metadata view. A gateway without a view asks the
+// leader of the metadata stream and caches the result briefly.
+
+import type { AccessKeyRecords } from '../auth/access-keys.ts';
+import type { KvReader } from '../bus/jetstream/kv-reader.ts';
+import type { AccessKeyRecord } from '../contracts/records.ts';
+import type { AccessKeyTable } from '../metadata/metadata-store.ts';
+import { decodeAccessKey } from '../metadata/records/record-codec.ts';
+import { encodeName } from '../metadata/subjects.ts';
+import type { Clock } from '../platform/clock.ts';
+import { ACCESS_KEY_PREFIX } from './access-key-changes.ts';
+
+export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {
+  return {
+    // A key that was made at another node a moment ago may not have come here yet. Ids of any other form are not worth a question.
+    find: (id) => keys.get(id) ?? (id.startsWith(ACCESS_KEY_PREFIX) ? keys.current(id) : undefined),
+    hasAccount: (account) => keys.hasAccount(account),
+  };
+}
+
+const METADATA_BUCKET = 's3';
+/** Whoever uses a revoked key for this long gets past the signature, and no further: nodes with a view judge every request. */
+const REMEMBERED_MS = 5_000;
+const REMEMBERED_MAX = 10_000;
+
+/** For a node that has no view: a gateway without shards. */
+export class RemoteAccessKeys implements AccessKeyRecords {
+  readonly #reader: KvReader;
+  readonly #clock: Clock;
+  readonly #found = new Map<string, { readonly record: AccessKeyRecord; readonly untilMs: number }>();
+
+  constructor(reader: KvReader, clock: Clock) {
+    this.#reader = reader;
+    this.#clock = clock;
+  }
+
+  find(id: string): AccessKeyRecord | Promise<AccessKeyRecord | undefined> {
+    const found = this.#found.get(id);
+    return found !== undefined && found.untilMs > this.#clock.monotonicMs() ? found.record : this.#read(id);
+  }
+
+  /** Accounts are asked for where requests are judged. */
+  hasAccount(): boolean {
+    return false;
+  }
+
+  async #read(id: string): Promise<AccessKeyRecord | undefined> {
+    const bytes = await this.#reader.read(METADATA_BUCKET, `k.${encodeName(id)}`);
+    this.#found.delete(id);
+    if (bytes === undefined) return undefined;
+    const record = decodeAccessKey(bytes);
+    const oldest = this.#found.keys().next();
+    if (this.#found.size >= REMEMBERED_MAX && oldest.done !== true) this.#found.delete(oldest.value);
+    this.#found.set(id, { record, untilMs: this.#clock.monotonicMs() + REMEMBERED_MS });
+    return record;
+  }
+}

@@ -1,0 +1,181 @@
+// Reports the status and readiness of this node, for `s3.admin.status` and for health checks. The field names
+// of the status are a contract with Spinifex.
+
+import type { Bus } from '../bus/connection.ts';
+import type { ReplyOf } from '../contracts/operations.ts';
+import type { Config } from '../config/config.ts';
+import { natsNodes, storageNodes } from '../config/config.ts';
+import type { NodeId } from '../core/ids.ts';
+import type { Readiness } from '../gateway/probes.ts';
+import { askOverBus, firstAnswer } from '../health/observe.ts';
+import { isReady } from '../health/shard-state.ts';
+import type { SweepCoverage } from '../maintenance/repair-coverage.ts';
+import type { SweepReport } from '../maintenance/repair-sweep.ts';
+import type { CapacityReport } from '../metadata/space/metadata-capacity.ts';
+import type { MetadataPlane, PlaneStatus } from '../metadata/metadata-store.ts';
+import { nativeCoreProblem, nativeCoreState } from '../platform/native-status.ts';
+import type { ShardStore } from '../segments/shard-store.ts';
+import type { ClusterMembership } from './membership.ts';
+import { natsServerName } from '../nats-server/nats-conf.ts';
+import type { ServedCertificate } from '../pki/served-certificate.ts';
+import { predastoreVersion } from '../platform/version.ts';
+
+export interface StatusSources {
+  readonly config: Config;
+  readonly self: NodeId;
+  readonly metadata: MetadataPlane;
+  readonly membership: ClusterMembership;
+  /** Absent: the node is fenced and has not opened it. */
+  readonly store?: ShardStore;
+  /** Absent: the node is fenced and runs no sweeps. */
+  readonly sweeps?: { readonly report: () => SweepReport; readonly coverage: Pick<SweepCoverage, 'gap'> };
+  /** Absent without `[vault]`, and on a fenced node. */
+  readonly vault?: { readonly problem: string | undefined } | undefined;
+  /** Of the S3 endpoint; absent: it has none. */
+  readonly certificate: Pick<ServedCertificate, 'expiresMs'> | undefined;
+}
+
+export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'AdminStatus'>> {
+  const { config, self, metadata, store, certificate } = sources;
+  // A store that cannot tell is reported by its gauges; the rest is told all the same.
+  const space = store?.status().catch(() => undefined);
+  const [status, owed] = await Promise.all([metadata.status(), metadata.pendingRepairCount()]);
+  const freeFraction = (await space)?.freeFraction;
+  const { ready, reason } = judge(status, sources);
+  const leader = natsNodes(config).find((node) => natsServerName(node) === status.leader);
+  const { viewProblem } = metadata;
+  const isLeader = leader?.id === self;
+  return {
+    node_id: String(self),
+    state: stateOf(status, isLeader),
+    leader: status.leader,
+    leader_addr: leader === undefined ? '' : `${leader.natsServer.host}:${leader.natsServer.port}`,
+    // JetStream does not tell clients its term.
+    term: '0',
+    commit_index: String(status.lastRevision),
+    applied_index: String(status.safeRevision),
+    is_leader: isLeader,
+    objects: status.objects,
+    buckets: status.buckets,
+    metadata_used_percent: percentOf(status.room),
+    version: predastoreVersion(),
+    ...NATIVE_CORE,
+    ready,
+    ...(ready || reason === undefined ? {} : { not_ready: reason }),
+    ...(freeFraction === undefined ? {} : { free_fraction: freeFraction }),
+    data_shards: config.erasure.dataShards,
+    parity_shards: config.erasure.parityShards,
+    ...redundancyOf(status, owed, sources),
+    ...vaultOf(sources),
+    ...(viewProblem !== undefined && { view_problem: viewProblem }),
+    ...(certificate === undefined
+      ? {}
+      : { certificate_expires: new Date(certificate.expiresMs).toISOString() }),
+  };
+}
+
+type StatusFields = Partial<ReplyOf<'AdminStatus'>>;
+
+const NATIVE_CORE: StatusFields = {
+  native_core: nativeCoreState,
+  ...(nativeCoreProblem !== undefined && { native_core_problem: nativeCoreProblem.slice(0, 1024) }),
+};
+
+function vaultOf({ vault }: StatusSources): StatusFields {
+  if (vault === undefined) return {};
+  const { problem } = vault;
+  return problem === undefined
+    ? { vault_up: true }
+    : { vault_up: false, vault_problem: problem.slice(0, 1024) };
+}
+
+function redundancyOf(status: PlaneStatus, owed: number | undefined, sources: StatusSources): StatusFields {
+  const { replicas, servers } = status;
+  const shards = shardsOf(sources);
+  const hasShards = owed === 0 && shards.shards_missing === 0 && shards.shards_unchecked === undefined;
+  const holders = natsNodes(sources.config).filter((node) => servers?.includes(natsServerName(node)));
+  return {
+    ...(replicas && {
+      metadata_replicas: replicas.configured,
+      metadata_replicas_following: replicas.following,
+    }),
+    ...(servers && { metadata_servers: [...servers].sort(), metadata_nodes: holders.map(({ id }) => id) }),
+    ...(owed !== undefined && { repairs_owed: owed }),
+    ...shards,
+    caught_up: hasShards && replicas !== undefined && replicas.following >= replicas.configured,
+  };
+}
+
+function shardsOf({ config, metadata, sweeps }: StatusSources): StatusFields {
+  if (sweeps === undefined) return { shards_missing: 0, shards_unchecked: 'it has not opened its store' };
+  const { gap } = sweeps.coverage;
+  const { missing, protection } = sweeps.report();
+  const { ring } = metadata.members;
+  return {
+    shards_missing: missing,
+    ...(gap !== undefined && { shards_unchecked: gap }),
+    ...(ring && { ring_epoch: ring.record.epoch }),
+    ...(protection && {
+      // Objects written since the sweep have the configured parity.
+      lowest_parity: Math.min(config.erasure.parityShards, protection.lowestParity ?? Infinity),
+      shards_unplaced: protection.unplaced,
+      critical_domains: [...protection.criticalDomains],
+    }),
+  };
+}
+
+function stateOf(status: PlaneStatus, isLeader: boolean): string {
+  if (status.fenced) return 'Fenced';
+  if (!status.reachable || status.leader === '') return 'Unavailable';
+  return isLeader ? 'Leader' : 'Follower';
+}
+
+/** Whether requests sent here have a chance. */
+export async function readinessOf(sources: StatusSources): Promise<Readiness> {
+  return judge(await sources.metadata.status(), sources);
+}
+
+/** A gateway without storage forwards every request, so it is ready while some storage node is. */
+export async function gatewayReadiness(config: Config, bus: Bus): Promise<Readiness> {
+  if (!bus.control.connected) return { ready: false, reason: 'not connected to NATS' };
+  const ask = askOverBus(bus);
+  const ready = await firstAnswer(
+    storageNodes(config).map(async ({ id }) => {
+      const status = await ask(id, 'AdminStatus');
+      return status !== undefined && isReady(status) ? id : undefined;
+    }),
+  );
+  return ready === undefined ? { ready: false, reason: 'no storage node is ready' } : { ready: true };
+}
+
+function judge(status: PlaneStatus, { config, membership, metadata }: StatusSources): Readiness {
+  const { room, replicas } = status;
+  if (status.fenced) return { ready: false, reason: 'metadata is fenced' };
+  const { viewProblem } = metadata;
+  if (viewProblem !== undefined) return { ready: false, reason: viewProblem };
+  if (!status.reachable)
+    return { ready: false, reason: `metadata does not answer${room.isLow ? `: ${describeRoom(room)}` : ''}` };
+  // A leader that has lost its followers still answers until it steps down.
+  if (replicas !== undefined && replicas.following <= replicas.configured / 2) {
+    const reason = `metadata has no quorum: ${replicas.following} of ${replicas.configured} replicas follow`;
+    return { ready: false, reason };
+  }
+  const { writeFloor } = config.erasure;
+  if (membership.knownNodes < writeFloor) {
+    return {
+      ready: false,
+      reason: `${membership.knownNodes} of ${writeFloor} needed storage nodes have joined`,
+    };
+  }
+  if (status.rotten) return { ready: true, reason: 'ready, but part of the metadata view is corrupt' };
+  return room.isLow ? { ready: true, reason: `ready, but ${describeRoom(room)}` } : { ready: true };
+}
+
+function percentOf({ usedFraction }: CapacityReport): number {
+  return Math.min(1000, Math.floor(usedFraction * 100));
+}
+
+function describeRoom(room: CapacityReport): string {
+  const used = room.of === 'unknown' ? 'used up' : `${percentOf(room)}% used`;
+  return `the metadata storage is ${used}${room.isFull ? ': new objects are refused' : ''}`;
+}

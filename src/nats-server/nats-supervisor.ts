@@ -1,0 +1,260 @@
+// Starts, monitors, restarts and stops the embedded NATS server of this process.
+//
+// Invariants:
+//   1. At most one server runs on a data directory. A server left over from a killed run is stopped first; it
+//      is found by its process record, never by name.
+//   2. A server that exits is restarted with exponential backoff for as long as this process runs. Only
+//      repeated exits before it was ever ready fail the start.
+//   3. `stop` ends the server in any state. The server also ends when this process exits, except by kill -9.
+//   4. Startup and shutdown have no fixed timeout, because their duration grows with the metadata. The
+//      supervisor gives up only on a server that makes no progress (progress-watchdog.ts).
+
+import { spawn, type ChildProcess } from 'node:child_process';
+import { mkdir, open, rm } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { PredastoreError, messageOf } from '../core/errors.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
+import { backoffMs, type Random } from '../platform/random.ts';
+import { supervise } from '../platform/supervise.ts';
+import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
+import { tailOf } from './log-tail.ts';
+import { currentActivityIn } from './nats-log.ts';
+import { endProcess, recordOf, stopRecorded, writeRecord, type StopOptions } from '../data-directory/process-record.ts';
+
+const READY_POLL_MS = 50;
+const READY_PROBE_TIMEOUT_MS = 1_000;
+/** A server that dies this often before it was ever ready cannot be started by trying again. */
+const EARLY_EXITS_MAX = 3;
+const RESTART_DELAY_MS = { least: 200, base: 400, max: 15_000 };
+/** A server that ran this long was healthy: the delays start over. */
+const HEALTHY_UPTIME_MS = 60_000;
+const INFO_BYTES_MAX = 64 * 1024;
+const DIRECTORY_MODE = 0o700;
+
+export interface NatsSupervisorOptions {
+  readonly binary: string;
+  /** What it is started with; absent: what this process was. */
+  readonly environment?: NodeJS.ProcessEnv | undefined;
+  /** Configuration, process record, log and JetStream store live here. */
+  readonly directory: string;
+  /** The text of nats.conf. */
+  readonly conf: string;
+  readonly serverName: string;
+  readonly host: string;
+  readonly port: number;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+}
+
+/** Where the record of the server's process lies in its directory. */
+export function natsRecordFile(directory: string): string {
+  return join(directory, 'nats.process.json');
+}
+
+/** How a nats-server is ended: in its own time, as long as it does something. `tell` hears now and then that it still does. */
+export function natsStopOptions(clock: Clock, tell: (waitedMs: number) => void): StopOptions {
+  const watch = new ProgressWatchdog(clock, tell);
+  return { clock, mayGoOn: async (_waitedMs, pid) => !(await watch.isSilent(pid)) };
+}
+
+/** Servers of this process that were not stopped yet. */
+const living = new Set<NatsSupervisor>();
+
+export class NatsSupervisor {
+  readonly #options: NatsSupervisorOptions;
+  readonly #stopping = new AbortController();
+  #child: ChildProcess | undefined;
+  #exits = 0;
+  #lastEnding = '';
+  #guarding: Promise<void> = Promise.resolve();
+  readonly #endWithUs = (): void => void this.#child?.kill('SIGTERM');
+
+  private constructor(options: NatsSupervisorOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves when the server answers, however long it has to read before. */
+  static async start(options: NatsSupervisorOptions): Promise<NatsSupervisor> {
+    const { directory } = options;
+    await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
+    const supervisor = new NatsSupervisor(options);
+    if (
+      await stopRecorded(natsRecordFile(directory), supervisor.#patience('the nats-server of an earlier run'))
+    ) {
+      options.log.warn('ended the nats-server of an earlier run', { directory });
+    }
+    await replaceFile(join(directory, 'nats.conf'), options.conf, PRIVATE_MODE);
+    living.add(supervisor);
+    process.once('exit', supervisor.#endWithUs);
+    supervisor.#guarding = supervisor.#guard();
+    supervise(supervisor.#guarding, options.log, 'watching nats-server');
+    try {
+      await supervisor.#untilReady();
+    } catch (error) {
+      await supervisor.stop();
+      throw error;
+    }
+    return supervisor;
+  }
+
+  /** The process that runs now, if any. */
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+
+  /** How often the server has ended without being asked to. */
+  get exits(): number {
+    return this.#exits;
+  }
+
+  /** Ends every server of this process, also those that are still starting and nobody holds yet. */
+  static async stopAll(): Promise<void> {
+    await Promise.all([...living].map((supervisor) => supervisor.stop()));
+  }
+
+  /** Ends the server and the watch over it, however long it has to write before. Calling it twice is harmless. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    const child = this.#child?.pid === undefined ? undefined : await recordOf(this.#child.pid);
+    if (child !== undefined) await endProcess(child, this.#patience('nats-server'));
+    await this.#guarding;
+    await rm(natsRecordFile(this.#options.directory), { force: true });
+    process.off('exit', this.#endWithUs);
+    living.delete(this);
+  }
+
+  #patience(whom: string): StopOptions {
+    const { clock, log } = this.#options;
+    return natsStopOptions(clock, (waitedMs) =>
+      log.info(`${whom} is writing its state: waiting for it to exit`, { waitedS: inSeconds(waitedMs) }),
+    );
+  }
+
+  async #guard(): Promise<void> {
+    const { clock, random, log } = this.#options;
+    let attempt = 0;
+    while (!this.#stopping.signal.aborted) {
+      const startedMs = clock.monotonicMs();
+      const ending = await this.#runOnce().catch((error: unknown) => messageOf(error));
+      if (this.#isStopping()) return;
+      this.#exits += 1;
+      this.#lastEnding = ending;
+      attempt = clock.monotonicMs() - startedMs > HEALTHY_UPTIME_MS ? 0 : attempt + 1;
+      const { least, base, max } = RESTART_DELAY_MS;
+      const delayMs = least + backoffMs(random, attempt, base, max);
+      log.error('nats-server exited; restarting it', { ending, delayMs, output: await this.#logTail() });
+      await clock.sleep(delayMs, this.#stopping.signal);
+    }
+  }
+
+  /** Runs the server until it ends; resolves with how. */
+  async #runOnce(): Promise<string> {
+    const { binary, directory, environment } = this.#options;
+    const output = await open(join(directory, 'nats.out'), 'w', PRIVATE_MODE);
+    try {
+      // A session of its own: Ctrl-C at a terminal reaches s3d only, which then stops the server in order.
+      const child = spawn(binary, ['-c', join(directory, 'nats.conf')], {
+        stdio: ['ignore', output.fd, output.fd],
+        detached: true,
+        ...(environment === undefined ? {} : { env: environment }),
+      });
+      const ended = endingOf(child);
+      this.#child = child;
+      if (child.pid !== undefined) await this.#record(child.pid);
+      if (this.#isStopping()) child.kill('SIGKILL');
+      const ending = await ended;
+      this.#child = undefined;
+      return ending;
+    } finally {
+      await output.close();
+    }
+  }
+
+  /** A server without a record runs all the same: only one that outlives a killed s3d would not be found. */
+  async #record(pid: number): Promise<void> {
+    try {
+      await writeRecord(natsRecordFile(this.#options.directory), pid);
+    } catch (error) {
+      this.#options.log.error('failed to write the process record of nats-server', { pid, error });
+    }
+  }
+
+  async #untilReady(): Promise<void> {
+    const { clock, host, port, serverName, log } = this.#options;
+    const watch = new ProgressWatchdog(clock, (waitedMs) => {
+      const waiting = async (): Promise<void> => {
+        const says = currentActivityIn(await tailOf(this.#logFile));
+        log.info('waiting for nats-server to load its streams', {
+          waitedS: inSeconds(waitedMs),
+          says,
+        });
+      };
+      supervise(waiting(), log, 'looking at the log of nats-server');
+    });
+    while (this.#exits < EARLY_EXITS_MAX) {
+      if ((await serverNameAt(host, port)) === serverName) return;
+      if (this.#isStopping())
+        throw new PredastoreError('cancelled', 'shutdown was requested while nats-server was starting');
+      if (this.pid !== undefined && (await watch.isSilent(this.pid))) {
+        const silence = `does not answer on ${host}:${port} and has made no progress for ${inSeconds(SILENCE_MAX_MS)} s`;
+        throw await this.#unsuitable(silence);
+      }
+      await clock.sleep(READY_POLL_MS);
+    }
+    throw await this.#unsuitable(`ended ${this.#exits} times (${this.#lastEnding})`);
+  }
+
+  async #unsuitable(what: string): Promise<PredastoreError> {
+    return new PredastoreError('server-unsuitable', `nats-server ${what}: ${(await this.#logTail()).trim()}`);
+  }
+
+  #isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  get #logFile(): string {
+    return join(this.#options.directory, 'nats.log');
+  }
+
+  /** The last lines that the server wrote, for the one who has to find out why. */
+  async #logTail(): Promise<string> {
+    const files = [join(this.#options.directory, 'nats.out'), this.#logFile];
+    return (await Promise.all(files.map(tailOf))).join('');
+  }
+}
+
+function inSeconds(ms: number): number {
+  return Math.round(ms / 1000);
+}
+
+function endingOf(child: ChildProcess): Promise<string> {
+  return new Promise((resolve) => {
+    child.once('error', (error) => resolve(messageOf(error)));
+    child.once('exit', (code, signal) => resolve(signal ?? `exit code ${String(code)}`));
+  });
+}
+
+/** The name a NATS server at this address greets with; undefined when nobody answers like one. */
+function serverNameAt(host: string, port: number): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port });
+    let greeting = '';
+    const finish = (name?: string): void => {
+      socket.destroy();
+      resolve(name);
+    };
+    socket.setTimeout(READY_PROBE_TIMEOUT_MS, () => finish());
+    socket.once('error', () => finish());
+    socket.once('close', () => finish());
+    socket.on('data', (chunk) => {
+      greeting += chunk.toString('latin1');
+      const end = greeting.indexOf('\r\n');
+      if (end >= 0) finish(/"server_name":"([^"]*)"/.exec(greeting.slice(0, end))?.[1]);
+      else if (greeting.length > INFO_BYTES_MAX) finish();
+    });
+  });
+}
