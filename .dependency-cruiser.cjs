@@ -1,5 +1,5 @@
-// Who may import whom. A room may import itself and the rooms listed; everything else is an error.
-// The order is the one drawn in docs/architecture.md: a request falls, it never climbs.
+// The import rules of the modules in src/. A module may import itself and the modules listed for it.
+// docs/architecture.md shows the same order: imports only point downward.
 const GROUND = ['core', 'platform', 'contracts'];
 const MAY_IMPORT = {
   core: [],
@@ -21,31 +21,52 @@ const MAY_IMPORT = {
   'rate-limits': [...GROUND, 'bus'],
   service: [...GROUND, 'objects', 'buckets', 'auth', 'bus', 'rate-limits'],
   events: [...GROUND, 'bus', 'metadata'],
-  maintenance: [...GROUND, 'objects', 'metadata', 'shards', 'segments'],
+  recovery: [...GROUND, 'objects', 'metadata'],
+  maintenance: [...GROUND, 'recovery', 'objects', 'metadata', 'shards', 'segments'],
   health: [...GROUND, 'bus', 'client', 'metadata'],
   gateway: [...GROUND, 'client', 'auth'],
   website: [...GROUND, 'gateway'],
   'access-log': [...GROUND, 'gateway', 'bus', 'objects'],
-  kms: [...GROUND, 'config', 'auth', 'metadata', 'maintenance', 'objects', 'service'],
+  kms: [...GROUND, 'config', 'auth', 'metadata', 'maintenance', 'recovery', 'objects', 'service'],
   replication: [
     ...GROUND,
     ...['config', 'auth', 'bus', 'metadata', 'objects', 'transport', 'native'],
-    ...['events', 'gateway', 'maintenance'],
+    ...['events', 'gateway'],
   ],
-  // Runs in browsers: of everything else it knows types.
+  pki: [...GROUND, 'config'],
+  'data-directory': [...GROUND, 'config', 'bus', 'pki'],
+  'nats-server': [
+    ...GROUND,
+    'config',
+    'auth',
+    'bus',
+    'client',
+    'pki',
+    'data-directory',
+    'metadata',
+    'maintenance',
+  ],
+  cluster: [
+    ...GROUND,
+    ...['config', 'auth', 'bus', 'transport', 'segments', 'shards', 'metadata', 'objects', 'service'],
+    ...['maintenance', 'health', 'gateway', 'pki', 'data-directory', 'nats-server'],
+  ],
+  observability: [...GROUND, 'config', 'bus', 'segments', 'shards', 'metadata', 'maintenance', 'gateway'],
+  // The console runs in browsers, and imports only types.
   console: ['contracts'],
 };
 MAY_IMPORT.host = Object.keys(MAY_IMPORT);
-MAY_IMPORT.bin = [...MAY_IMPORT.host, 'host'];
+MAY_IMPORT.cli = Object.keys(MAY_IMPORT);
+MAY_IMPORT.bin = Object.keys(MAY_IMPORT);
 
-// Third-party packages and the rooms that may know them (src/ only).
+// Third-party packages and the modules that may import them (src/ only).
 const ONLY_HERE = {
   '@nats-io/': ['bus'],
-  // In bin: what an import remembers.
-  lmdb: ['segments', 'metadata', 'bin'],
+  // The CLI keeps the journal of an import in LMDB.
+  lmdb: ['segments', 'metadata', 'cli'],
   '@chainsafe/': ['transport'],
-  '@peculiar/': ['transport', 'host'],
-  '@noble/': ['host'],
+  '@peculiar/': ['transport', 'pki'],
+  '@noble/': ['pki'],
   express: ['gateway'],
   ajv: ['contracts'],
   'smol-toml': ['config'],
@@ -54,11 +75,12 @@ const ONLY_HERE = {
   'hash-wasm': ['platform'],
   pino: ['platform'],
   'prom-client': ['platform'],
-  '@opentelemetry/': ['host'],
+  '@opentelemetry/': ['observability'],
 };
 
 /**
- * The declaration of an operation stands beside its handler and is read by every room: it may know shapes and errors only.
+ * The declaration of an operation is beside its handler, and every module may import it. It may import only
+ * types and errors.
  */
 const DECLARATION = '^src/service/[^/]+/contract\\.ts$';
 
@@ -70,20 +92,20 @@ module.exports = {
       from: { path: DECLARATION },
       to: { path: '^src/', pathNot: '^src/(core|contracts)/' },
     },
-    ...Object.entries(MAY_IMPORT).map(([room, below]) => ({
-      name: `${room}-imports-only-below`,
+    ...Object.entries(MAY_IMPORT).map(([folder, below]) => ({
+      name: `${folder}-imports-only-below`,
       severity: 'error',
-      from: { path: `^src/${room}/` },
-      to: { path: '^src/', pathNot: [`^src/(${[room, ...below].join('|')})/`, DECLARATION] },
+      from: { path: `^src/${folder}/` },
+      to: { path: '^src/', pathNot: [`^src/(${[folder, ...below].join('|')})/`, DECLARATION] },
     })),
-    ...Object.entries(ONLY_HERE).map(([name, rooms]) => ({
-      name: `${name.replace(/\W+/g, '-')}-only-in-${rooms.join('-and-')}`,
+    ...Object.entries(ONLY_HERE).map(([name, folders]) => ({
+      name: `${name.replace(/\W+/g, '-')}-only-in-${folders.join('-and-')}`,
       severity: 'error',
-      from: { path: '^src/', pathNot: `^src/(${rooms.join('|')})/` },
+      from: { path: '^src/', pathNot: `^src/(${folders.join('|')})/` },
       to: { path: `node_modules/${name}` },
     })),
     {
-      name: 'unknown-room',
+      name: 'unknown-module',
       severity: 'error',
       from: { path: '^src/[^/]+/', pathNot: `^src/(${Object.keys(MAY_IMPORT).join('|')})/` },
       to: {},

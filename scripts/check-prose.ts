@@ -69,6 +69,9 @@ function pageFaults(path: string): string[] {
   return lines.flatMap((line, at) => wordFaults(line).map((fault) => `${path}:${at + 1}: ${fault}`));
 }
 
-const faults = [...SOURCES.filter((path) => path.endsWith('.ts')).flatMap(sourceFaults), ...PAGES.flatMap(pageFaults)];
+const faults = [
+  ...SOURCES.filter((path) => path.endsWith('.ts')).flatMap(sourceFaults),
+  ...PAGES.flatMap(pageFaults),
+];
 for (const fault of faults) process.stderr.write(`${fault}\n`);
 process.exitCode = faults.length === 0 ? 0 : 1;

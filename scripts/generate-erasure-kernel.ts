@@ -106,5 +106,8 @@ ${lines.map((line) => `  '${line}',`).join('\n')}
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  writeFileSync(new URL('../src/shards/erasure/erasure-kernel-wasm.ts', import.meta.url), await kernelSource());
+  writeFileSync(
+    new URL('../src/shards/erasure/erasure-kernel-wasm.ts', import.meta.url),
+    await kernelSource(),
+  );
 }

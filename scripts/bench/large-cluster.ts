@@ -18,7 +18,7 @@ import { composeWriteId, nodeId, type NodeId } from '../../src/core/ids.ts';
 import { STREAM_MESSAGES_DEFAULT } from '../../src/core/limits.ts';
 import { dataDirectoryOf } from '../../src/data-directory/data-directory.ts';
 import { LocalCluster } from '../../src/cli/local/local-cluster.ts';
-import { startBus } from '../../src/host/start/start-bus.ts';
+import { startBus } from '../../src/nats-server/start-bus.ts';
 import { encodeObject } from '../../src/metadata/records/record-codec.ts';
 import { METADATA_STREAM, objectSubject } from '../../src/metadata/subjects.ts';
 import { ViewBatch } from '../../src/metadata/view/view-batch.ts';

@@ -24,7 +24,7 @@ import { ensureNatsServer } from '../../src/nats-server/nats-binary.ts';
 import { natsServerName, renderNatsConf } from '../../src/nats-server/nats-conf.ts';
 import { natsEnvironment } from '../../src/nats-server/nats-environment.ts';
 import { NatsSupervisor } from '../../src/nats-server/nats-supervisor.ts';
-import { startBus } from '../../src/host/start/start-bus.ts';
+import { startBus } from '../../src/nats-server/start-bus.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata } from '../../src/metadata/open-metadata.ts';
 import { encodeObject } from '../../src/metadata/records/record-codec.ts';

@@ -35,7 +35,16 @@ function withPart(page: string, name: string, text: string): string {
 type Settings = Readonly<Record<string, Known>>;
 
 /** Of which files have several: their headers have two brackets. */
-const REPEATED: ReadonlySet<string> = new Set(['db', 'storage', 'host', 'node', 'auth', 'policy', 'bucket', 'site']);
+const REPEATED: ReadonlySet<string> = new Set([
+  'db',
+  'storage',
+  'host',
+  'node',
+  'auth',
+  'policy',
+  'bucket',
+  'site',
+]);
 
 function settingLists(): string {
   const parts = [listOf(SETTINGS)];

@@ -1,4 +1,5 @@
-// Finds the objects that a request touched. Copies and batch deletions touch objects that their URL does not name.
+// Finds the objects that a request touched. Copies and batch deletions touch objects that their URL does not
+// name.
 
 import { OBJECT_SIZE_HEADER } from '../contracts/access-log.ts';
 import { parseCopySource, type NamedSource } from '../contracts/copy-source.ts';
@@ -83,14 +84,16 @@ function namedSourceOf(text: string): NamedSource | undefined {
 const DENIED_KEYS_MAX = 3;
 
 /**
- * The keys of DeleteObjects. They come from the request, because a quiet reply omits the deleted ones. Without a
- * reply each key has the outcome of the request: if the client disconnected, it may have been deleted.
+ * The keys of DeleteObjects. They come from the request, because a quiet reply omits the deleted ones.
+ * Without a reply each key has the outcome of the request: if the client disconnected, it may have been
+ * deleted.
  */
 export function batchDeletionsOf({ call, status, error }: AccessRecord): readonly Access[] | undefined {
   if (call?.operation !== 'DeleteObjects') return undefined;
   const { Objects: targets } = (call.parameters as RequestOf<'DeleteObjects'>).Delete;
   const { Errors: failures = [] } = (call.reply?.result ?? {}) as ReplyOf<'DeleteObjects'>;
-  // A request may name a key twice, so each failure counts once: it must not hide the deletion that succeeded.
+  // A request may name a key twice, so each failure counts once: it must not hide the deletion that
+  // succeeded.
   const codes = new Map<string, (string | undefined)[]>(failures.map((failure) => [nameOf(failure), []]));
   for (const failure of failures) codes.get(nameOf(failure))?.push(failure.Code);
   const deletions = targets.map((target) => {

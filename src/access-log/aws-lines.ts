@@ -48,7 +48,10 @@ export function requestLineOf(record: AccessRecord, access: Access, source: Sour
   });
 }
 
-/** A further object of a request. The line omits the URL and host: those of a copy may name another tenant's bucket. */
+/**
+ * A further object of a request. The line omits the URL and host: those of a copy may name another tenant's
+ * bucket.
+ */
 export function objectLineOf(record: AccessRecord, access: Access, source: Source): string {
   return lineOf(record, access, source, NO_REQUEST);
 }

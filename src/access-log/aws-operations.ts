@@ -1,5 +1,5 @@
-// The operation field of AWS's access logs, such as `REST.GET.VERSIONING`. It follows from the HTTP binding in the
-// operation's declaration, so a new operation has a name without an entry here.
+// The operation field of AWS's access logs, such as `REST.GET.VERSIONING`. It follows from the HTTP binding
+// in the operation's declaration, so a new operation has a name without an entry here.
 
 import { operationNames, operations } from '../contracts/operations.ts';
 import type { AccessRecord } from '../gateway/access-record.ts';

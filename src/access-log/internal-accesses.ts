@@ -12,7 +12,10 @@ type Facts = Pick<AccessRecord, 'via' | 'principal' | 'method' | 'operation' | '
 const EXPIRY = { via: 'lifecycle', principal: 'AmazonS3', method: 'DELETE', status: 204 } as const;
 const REPLICATION = { via: 'replication', principal: 's3-replication', method: 'GET' } as const;
 
-/** The store for lifecycle rules. It records every version that they delete and every delete marker that they add. */
+/**
+ * The store for lifecycle rules. It records every version that they delete and every delete marker that they
+ * add.
+ */
 export function withLoggedExpiry(objects: ObjectStore, sink: AccessSink): ObjectStore {
   return {
     ...objects,

@@ -1,8 +1,8 @@
 // One line of JSON for each request, into a file or to standard output.
 //
-// Lines are gathered for a second, because writing one costs ten times what making it does; as bytes, because so many strings would be
-// moved about in memory until then. A file that was moved away (logrotate) is begun anew within seconds. Who reads too slowly loses lines,
-// which is counted; no request waits for its line.
+// Lines are gathered for a second, because writing one costs ten times what making it does; as bytes, because
+// so many strings would be moved about in memory until then. A file that was moved away (logrotate) is begun
+// anew within seconds. Who reads too slowly loses lines, which is counted; no request waits for its line.
 
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { stat } from 'node:fs/promises';

@@ -1,8 +1,8 @@
 // Holds the lines of bucket logs in memory until their target bucket has stored them.
 //
-// Delivery is best effort, as at AWS: a process that dies loses its lines. A refused batch is retried for an hour.
-// When memory runs out, the account that holds the most loses its oldest lines, so one tenant cannot displace
-// the logs of others.
+// Delivery is best effort, as at AWS: a process that dies loses its lines. A refused batch is retried for an
+// hour. When memory runs out, the account that holds the most loses its oldest lines, so one tenant cannot
+// displace the logs of others.
 
 import type { LoggingSettings } from '../contracts/bucket-settings.ts';
 import type { LogBatch, LogDelivery } from '../contracts/access-log.ts';

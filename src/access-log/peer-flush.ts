@@ -1,5 +1,5 @@
-// Lets a stopping node wait until the other nodes have delivered their bucket logs. They need its shards and its NATS
-// server for that: when a whole cluster stops, the slowest node would otherwise lose its lines.
+// Lets a stopping node wait until the other nodes have delivered their bucket logs. They need its shards and
+// its NATS server for that: when a whole cluster stops, the slowest node would otherwise lose its lines.
 
 import { isReplySubject } from '../bus/body/body-stream.ts';
 import type { BusConnection } from '../bus/connection.ts';

@@ -2,7 +2,10 @@
 
 /** The endings of the names of query parameters whose values are secret. */
 const SECRET_NAMES = ['signature', 'security-token', 'customer-key'];
-/** A value ends at a literal `&`. In a URL that is encoded inside another one, that is the end of the inner URL. */
+/**
+ * A value ends at a literal `&`. In a URL that is encoded inside another one, that is the end of the inner
+ * URL.
+ */
 const SECRET = new RegExp(`((?:${SECRET_NAMES.map(anySpelling).join('|')})${anySpelling('=')})[^&]+`, 'gi');
 const USER_INFO = /(:\/\/)[^/?#@\s]*@/g;
 /** AWS writes the same in place of a signature. */
@@ -13,14 +16,16 @@ export function redacted(text: string): string {
 }
 
 /**
- * A bucket name or key. A client that encodes the `?` of a presigned URL turns the whole query into a name, and
- * its request fails. The name of an object that exists is logged unchanged.
+ * A bucket name or key. A client that encodes the `?` of a presigned URL turns the whole query into a name,
+ * and its request fails. The name of an object that exists is logged unchanged.
  */
 export function redactedName(name: string, { status }: { readonly status: number }): string {
   return status < 400 ? name : redacted(name);
 }
 
-/** A pattern for `name` in which every character has either case and is percent-encoded any number of times. */
+/**
+ * A pattern for `name` in which every character has either case and is percent-encoded any number of times.
+ */
 function anySpelling(name: string): string {
   const code = (character: string): string => character.charCodeAt(0).toString(16);
   return name.replace(/./g, (one) => `(?:${one}|%(?:25)*(?:${code(one)}|${code(one.toUpperCase())}))`);

@@ -1,5 +1,5 @@
-// Records the calls that no gateway logs in buckets: those of NATS clients, and those of gateways that have no view
-// of the metadata and therefore do not know which buckets have logging enabled.
+// Records the calls that no gateway logs in buckets: those of NATS clients, and those of gateways that have
+// no view of the metadata and therefore do not know which buckets have logging enabled.
 
 import type { OperationCall, OperationHandler, OperationReply } from '../bus/rpc/operation.ts';
 import { operationNames, operations, type OperationName } from '../contracts/operations.ts';

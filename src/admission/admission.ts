@@ -21,7 +21,10 @@ export interface AdmissionOptions {
   readonly metrics: Metrics;
   readonly budgetBytes: number;
   readonly uploadsMax: number;
-  /** Each function that it returns gives the fraction of the time since its last call in which the event loop was busy. */
+  /**
+   * Each function that it returns gives the fraction of the time since its last call in which the event loop
+   * was busy.
+   */
   readonly utilizationMeter: () => () => number;
   /** While it gives a reason, every new request is refused. Queued requests are still admitted. */
   readonly pressure: PressureGauge;

@@ -1,7 +1,8 @@
 // Paces the reads of slow downloads, each of which opens the shards for one cell.
 //
-// Every step of a running read delays every step of a small request, so only two reads start at a time. A read that
-// waits for a disk or a distant node lets the next one start. The total is limited because each holds buffers.
+// Every step of a running read delays every step of a small request, so only two reads start at a time. A
+// read that waits for a disk or a distant node lets the next one start. The total is limited because each
+// holds buffers.
 
 import type { Clock } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';

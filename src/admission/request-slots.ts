@@ -5,8 +5,9 @@
 // follows the utilization of the event loop: it falls above a target and rises below it. The rest of a flood
 // waits in the fair queue, where it costs no CPU.
 //
-// What that limit counts are turns (turns.ts). A request gets one with its slot. A long transfer takes one for
-// each portion of its body, from a pool of half the size, so that small requests never wait behind transfers.
+// What that limit counts are turns (turns.ts). A request gets one with its slot. A long transfer takes one
+// for each portion of its body, from a pool of half the size, so that small requests never wait behind
+// transfers.
 //
 // Invariant: the limit never applies to the system account, nor to a tenant that is alone on the node.
 

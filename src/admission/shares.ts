@@ -1,8 +1,8 @@
 // Divides a resource (bytes, slots, places in a queue) among accounts without preemption.
 //
 // A tenant may take more only while it holds at most TENANT_SHARE_FACTOR times what would stay free. This is
-// the dynamic threshold that switches use for shared buffers: a lone tenant gets almost everything, a newcomer
-// finds room, and tenants that keep asking converge to equal shares.
+// the dynamic threshold that switches use for shared buffers: a lone tenant gets almost everything, a
+// newcomer finds room, and tenants that keep asking converge to equal shares.
 
 /** The account of the operators, which also holds the disks of Spinifex's virtual machines. */
 export const SYSTEM_ACCOUNT = '000000000000';
@@ -24,7 +24,9 @@ export class Shares {
     return this.#used;
   }
 
-  /** Whether `account` may take `amount` more if only the fraction `ceiling` of the capacity may be filled. */
+  /**
+   * Whether `account` may take `amount` more if only the fraction `ceiling` of the capacity may be filled.
+   */
   fits(account: string, amount: number, ceiling = 1): boolean {
     const free = this.capacity * ceiling - this.#used - amount;
     if (account === SYSTEM_ACCOUNT) return free >= 0;

@@ -4,7 +4,9 @@
 // block other work.
 
 export class Turns {
-  /** How many turns that began in each of the recent ticks are still running. The current tick is the last. */
+  /**
+   * How many turns that began in each of the recent ticks are still running. The current tick is the last.
+   */
   readonly #ticks: { running: number }[];
   #current = { running: 0 };
 

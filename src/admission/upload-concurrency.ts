@@ -1,11 +1,11 @@
 // Limits how many long uploads start at full speed while the node, not the clients, is the bottleneck.
 //
-// An upload whose node cannot keep up fills all of its buffers. Beyond what the buffer pool holds, every buffer is a
-// fresh allocation, and sixty such uploads store half as many bytes per CPU second as twenty. Uploads that wait for
-// their clients hold little, so the limit rises while the event loop has time to spare.
+// An upload whose node cannot keep up fills all of its buffers. Beyond what the buffer pool holds, every
+// buffer is a fresh allocation, and sixty such uploads store half as many bytes per CPU second as twenty.
+// Uploads that wait for their clients hold little, so the limit rises while the event loop has time to spare.
 //
-// An upload stops counting when it ends, turns out slow, or has run for thirty seconds, so that very long ones do not
-// keep others out. The system account is counted separately and never waits for tenants.
+// An upload stops counting when it ends, turns out slow, or has run for thirty seconds, so that very long
+// ones do not keep others out. The system account is counted separately and never waits for tenants.
 
 import type { Clock } from '../platform/clock.ts';
 import { SYSTEM_ACCOUNT } from './shares.ts';

@@ -81,9 +81,12 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     const { id, account, policy } = record;
     const secretAccessKey = this.#options.cipher.decrypt(id, record.secret);
     if (secretAccessKey === undefined) {
-      this.#options.log.error('access key rejected: its secret is corrupt or was encrypted for another cluster', {
-        id,
-      });
+      this.#options.log.error(
+        'access key rejected: its secret is corrupt or was encrypted for another cluster',
+        {
+          id,
+        },
+      );
       return 'unreadable';
     }
     const principalArn = principalArnOf(account, id);
@@ -115,8 +118,9 @@ export class AccessKeys implements CredentialSource, IdentitySource {
 }
 
 /**
- * The last source of a chain. It refuses the principal of a key with this prefix that no other source knows. A gateway
- * whose view lags still accepts the signature of a revoked key, and a bucket policy may still name its principal.
+ * The last source of a chain. It refuses the principal of a key with this prefix that no other source knows.
+ * A gateway whose view lags still accepts the signature of a revoked key, and a bucket policy may still name
+ * its principal.
  */
 export function revokedKeys(idPrefix: string): CredentialSource & IdentitySource {
   return {

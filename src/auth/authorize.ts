@@ -146,8 +146,8 @@ function isAllowed(decision: Decision, said: Said, isRoot: boolean): boolean {
 }
 
 /**
- * Unlike at AWS, a service needs no grant in the buckets of the account that it works for. Once the policy has a
- * grant for the service, the service may do only what the policy allows.
+ * Unlike at AWS, a service needs no grant in the buckets of the account that it works for. Once the policy
+ * has a grant for the service, the service may do only what the policy allows.
  */
 function serviceMay({ access: { policy } }: Decision, said: Said, service: string): boolean {
   if (said.policy === 'allow' || typeof policy !== 'object') return true;

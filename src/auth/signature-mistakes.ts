@@ -1,5 +1,5 @@
-// Common reasons for a signature mismatch. A request that would be valid without the mistake is still refused,
-// but its error names the mistake instead of suggesting a wrong secret.
+// Common reasons for a signature mismatch. A request that would be valid without the mistake is still
+// refused, but its error names the mistake instead of suggesting a wrong secret.
 
 import { S3Error } from '../contracts/s3-errors.ts';
 

@@ -62,8 +62,9 @@ export interface BucketStore {
   /** Exact against concurrent PUTs: docs/architecture.md, "Deleting a bucket". */
   remove(name: string): Promise<RemoveBucketOutcome>;
   /**
-   * Changes what is configured of a bucket, by compare-and-set on its record: of concurrent changes to different fields none is
-   * lost. `resolve` at this node shows the change when this resolves, at other nodes after their next barrier.
+   * Changes what is configured of a bucket, by compare-and-set on its record: of concurrent changes to
+   * different fields none is lost. `resolve` at this node shows the change when this resolves, at other nodes
+   * after their next barrier.
    */
   revise(bucket: Pick<BucketRecord, 'id' | 'name'>, revision: Revision): Promise<ReviseOutcome>;
   list(request: ListBucketsRequest): Promise<BucketPage>;

@@ -39,7 +39,8 @@ export async function reviseBucket(
     if (outcome.kind === 'conflict') continue;
     if (retentionSettings(record) !== retentionSettings(current.record))
       await metadata.buckets.enforce(outcome.revision);
-    if (await metadata.reached(outcome.revision, METADATA_RETRY_TIMEOUT_MS)) return { kind: 'revised', record };
+    if (await metadata.reached(outcome.revision, METADATA_RETRY_TIMEOUT_MS))
+      return { kind: 'revised', record };
     throw new PredastoreError(
       'metadata-unavailable',
       'the bucket was changed, but this node does not see it yet',

@@ -78,7 +78,10 @@ async function createBucket(
     const outcome = await buckets.put(record, 'absent');
     if (outcome.kind === 'committed') return { kind: 'created', record };
   }
-  throw new PredastoreError('metadata-unavailable', 'the bucket was not created because of concurrent changes; retry');
+  throw new PredastoreError(
+    'metadata-unavailable',
+    'the bucket was not created because of concurrent changes; retry',
+  );
 }
 
 async function removeBucket(context: BucketContext, name: string): Promise<RemoveBucketOutcome> {
@@ -101,11 +104,13 @@ async function removeBucket(context: BucketContext, name: string): Promise<Remov
 }
 
 /**
- * Whether there is no version of any object and no delete marker. Uploads that are open then are ended, as AWS does: nobody could
- * complete them. One that is completed meanwhile takes the closing mark back, as every commit does.
+ * Whether there is no version of any object and no delete marker. Uploads that are open then are ended, as
+ * AWS does: nobody could complete them. One that is completed meanwhile takes the closing mark back, as every
+ * commit does.
  */
 async function emptied(context: BucketContext, bucketId: string): Promise<boolean> {
-  // The barrier of this list is later than the closing mark, so it holds every commit that came before the mark.
+  // The barrier of this list is later than the closing mark, so it holds every commit that came before the
+  // mark.
   if (await holdsVersions(context, bucketId)) return false;
   await endUploads(context, bucketId);
   return true;

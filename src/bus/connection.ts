@@ -171,7 +171,8 @@ export class BusConnection {
   /** Like the library's `request`, but the lag of our own event loop does not count towards the timeout. */
   request(subject: string, payload: Uint8Array | string, options: RequestOptions): Promise<Msg> {
     const { timeout } = options;
-    // The library's timer runs in real time. It only has to free the entry of a request that is never answered.
+    // The library's timer runs in real time. It only has to free the entry of a request that is never
+    // answered.
     const reply = this.nats.request(subject, payload, { ...options, timeout: timeout + LAG_ALLOWANCE_MS });
     return within(this.#clock, timeout, reply, timedOut);
   }

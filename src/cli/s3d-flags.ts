@@ -75,7 +75,10 @@ const FLAGS = {
   },
   'tls-key': {
     argument: 'FILE',
-    help: ['private key for --tls-cert (PEM); if both are omitted,', 'a certificate is generated in the data directory'],
+    help: [
+      'private key for --tls-cert (PEM); if both are omitted,',
+      'a certificate is generated in the data directory',
+    ],
     variables: ['TLS_KEY', 'SPINIFEX_PREDASTORE_TLS_KEY'],
   },
   'log-level': { argument: 'LEVEL', help: ['trace, debug, info, warn, error, silent; default info'] },
@@ -124,7 +127,9 @@ export function sourcesOf(args: readonly string[], environment: Environment): re
   ];
 }
 
-/** Variables of the native core and of the `predastore` command, and those that Kubernetes sets for a service. */
+/**
+ * Variables of the native core and of the `predastore` command, and those that Kubernetes sets for a service.
+ */
 const OTHER_VARIABLE =
   /^PREDASTORE_(NATIVE|ACCOUNT|CA|NATS|NKEY|QUIC|SIGN|(\w+_)?(SERVICE_HOST|SERVICE_PORT\w*|PORT|PORT_\d\w*))$/;
 

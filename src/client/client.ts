@@ -17,7 +17,13 @@ import type { NodeId } from '../core/ids.ts';
 import { CALL_ALIVE_INTERVAL_MS, CALL_SILENCE_TIMEOUT_MS } from '../core/limits.ts';
 import { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
-import { HEADER, PROTOCOL_VERSION, contextHeaders, headerJson, type AcceptHeader } from '../bus/rpc/envelope.ts';
+import {
+  HEADER,
+  PROTOCOL_VERSION,
+  contextHeaders,
+  headerJson,
+  type AcceptHeader,
+} from '../bus/rpc/envelope.ts';
 import type { DirectCalls } from '../bus/rpc/direct-call.ts';
 import type { LocalBodies } from '../bus/body/local-bodies.ts';
 import type { OriginSigner } from '../bus/rpc/origin-signature.ts';

@@ -28,9 +28,7 @@ export function optionsFrom(environment: Environment): FoundOptions {
   };
   const servers = given('NATS_URL');
   if (servers === undefined)
-    throw misuse(
-      'NATS_URL is not set. `predastore client-key FILE` prints the variables to set',
-    );
+    throw misuse('NATS_URL is not set. `predastore client-key FILE` prints the variables to set');
   const accountId = accountOf(given);
   const auth = authOf(given);
   const signing = given('PREDASTORE_SIGN') === '1' ? signingOf(given) : undefined;

@@ -1,6 +1,6 @@
 // The client side of direct body transfers over QUIC. It generates a key for the lifetime of the client,
-// keeps one connection to each node that granted a ticket, and presents the tickets. bus/body/body-sender.ts and
-// bus/body/body-receiver.ts transfer the body.
+// keeps one connection to each node that granted a ticket, and presents the tickets. bus/body/body-sender.ts
+// and bus/body/body-receiver.ts transfer the body.
 //
 // Invariants:
 //   W1. A failure to connect only delays the request: the body falls back to NATS. A node that does not
@@ -8,7 +8,13 @@
 //   W2. A body starts on the pipe only after the node has admitted the ticket, so it never starts on both
 //       paths.
 
-import { PipeReader, TICKET_BYTES, readAdmission, ticketFrame, type BytePipe } from '../bus/body/byte-pipe.ts';
+import {
+  PipeReader,
+  TICKET_BYTES,
+  readAdmission,
+  ticketFrame,
+  type BytePipe,
+} from '../bus/body/byte-pipe.ts';
 import { isObject, type TicketHeader } from '../bus/rpc/envelope.ts';
 import { isClientKey } from '../bus/body/ticket-registry.ts';
 import { errorOf, PredastoreError } from '../core/errors.ts';

@@ -12,14 +12,18 @@ import { ACCESS_KEY_PREFIX } from './access-key-changes.ts';
 
 export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {
   return {
-    // A key that was made at another node a moment ago may not have come here yet. Ids of any other form are not worth a question.
+    // A key that was made at another node a moment ago may not have come here yet. Ids of any other form are
+    // not worth a question.
     find: (id) => keys.get(id) ?? (id.startsWith(ACCESS_KEY_PREFIX) ? keys.current(id) : undefined),
     hasAccount: (account) => keys.hasAccount(account),
   };
 }
 
 const METADATA_BUCKET = 's3';
-/** Whoever uses a revoked key for this long gets past the signature, and no further: nodes with a view judge every request. */
+/**
+ * Whoever uses a revoked key for this long gets past the signature, and no further: nodes with a view judge
+ * every request.
+ */
 const REMEMBERED_MS = 5_000;
 const REMEMBERED_MAX = 10_000;
 

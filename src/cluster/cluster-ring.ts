@@ -77,7 +77,8 @@ function built(record: RingRecord): {
   byId: ReadonlyMap<NodeId, RingMember>;
 } {
   const active = record.nodes.filter(({ state }) => state === 'active');
-  // A ring without an active node cannot be written (host/cluster/ring-changes.ts); one that came about by hand keeps its nodes.
+  // A ring without an active node cannot be written (ring-changes.ts); one that came about by hand keeps its
+  // nodes.
   const ring = createRing({ epoch: record.epoch, nodes: active.length > 0 ? active : record.nodes });
   return { record, ring, byId: new Map(record.nodes.map((node) => [node.id, node])) };
 }

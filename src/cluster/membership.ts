@@ -39,7 +39,8 @@ export class ClusterMembership {
   /** Where a node is and who it must prove to be; undefined while it has not introduced itself. */
   readonly locate = (id: NodeId): NodeLocation | undefined => {
     const peerId = this.#keys.get(id);
-    // This node may reach the others at addresses of its own; a node that the file does not know says where it is.
+    // This node may reach the others at addresses of its own; a node that the file does not know says where
+    // it is.
     const address = this.#nodes.get(id)?.storage ?? this.#members.list().find((record) => record.id === id);
     if (address === undefined || peerId === undefined) return undefined;
     return { address: { host: address.host, port: address.port }, peerId };

@@ -45,7 +45,10 @@ export class RingChanges {
     this.#parts = parts;
   }
 
-  /** What `s3.admin.membership` is answered with. Refusals are `InvalidRequest` and change nothing, except that a removal may leave its node draining. */
+  /**
+   * What `s3.admin.membership` is answered with. Refusals are `InvalidRequest` and change nothing, except
+   * that a removal may leave its node draining.
+   */
   async answer(request: RequestOf<'AdminMembership'>): Promise<ReplyOf<'AdminMembership'>> {
     const { action, node } = request;
     if (action === undefined)
@@ -56,7 +59,9 @@ export class RingChanges {
     return describeMembers(this.#parts);
   }
 
-  /** An active node may have copied shards that it has not recorded yet, so it is drained and counted again. */
+  /**
+   * An active node may have copied shards that it has not recorded yet, so it is drained and counted again.
+   */
   async #prepareRemoval(id: NodeId, request: RequestOf<'AdminMembership'>): Promise<void> {
     const { ring, metadata } = this.#parts;
     if (!ring.members.has(id)) return;
@@ -76,7 +81,9 @@ export class RingChanges {
     if (named > 0) {
       const isActive = ring.members.get(id)?.state === 'active';
       const remedy = isActive ? 'drain it first' : 'it is draining, so wait until they have moved';
-      throw refusal(`${named} shards are on node ${id}: ${remedy}, or force the removal if the node is permanently lost`);
+      throw refusal(
+        `${named} shards are on node ${id}: ${remedy}, or force the removal if the node is permanently lost`,
+      );
     }
     if (ring.record.epoch !== epoch) throw refusal(CHANGED_MEANWHILE);
   }

@@ -268,7 +268,9 @@ export interface S3Config {
   readonly minTlsVersion: 'TLSv1.2' | 'TLSv1.3';
   /** A second, plain listener; `plainListenerOf` says where a node has it. */
   readonly http?: { readonly host?: string; readonly port: number };
-  /** UDP port where copies from other sites may come over QUIC; absent: the number of the S3 port. 0: none. */
+  /**
+   * UDP port where copies from other sites may come over QUIC; absent: the number of the S3 port. 0: none.
+   */
   readonly quicPort?: number;
   /** Domains whose first label is the bucket (virtual-hosted style). */
   readonly domains: readonly string[];

@@ -37,8 +37,7 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
     'Increment it when you change the storage nodes in this file. Not needed with `predastore node`.',
   ],
   rs: {
-    about:
-      'Reed-Solomon erasure coding. Changes apply to new objects only.',
+    about: 'Reed-Solomon erasure coding. Changes apply to new objects only.',
     settings: {
       data: ['-', 'Data shards per object.'],
       parity: [
@@ -53,7 +52,8 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
     },
   },
   db: {
-    about: 'Embedded NATS servers with JetStream, one entry each. `[nats] replicas` of them replicate the metadata.',
+    about:
+      'Embedded NATS servers with JetStream, one entry each. `[nats] replicas` of them replicate the metadata.',
     settings: {
       id: ['-', 'ID of the node that runs the server.'],
       host: ['-', 'Server address.'],
@@ -101,7 +101,10 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
       host: ["the node's address", 'Listen address.'],
       port: ['8443', 'Listen port.'],
       tls: ['true', 'Serve HTTPS. Use plain HTTP only on loopback addresses and trusted networks.'],
-      min_tls_version: ['"1.2"', 'Minimum TLS version: "1.2" or "1.3", the default in files with [[host]] entries.'],
+      min_tls_version: [
+        '"1.2"',
+        'Minimum TLS version: "1.2" or "1.3", the default in files with [[host]] entries.',
+      ],
       domains: ['[]', 'Base domains for virtual-hosted-style requests (BUCKET.DOMAIN).'],
       path_style_hosts: [
         '[]',
@@ -122,7 +125,10 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
       ],
       metrics: ['true', 'Serve Prometheus metrics at /-/metrics (docs/monitoring.md).'],
       metrics_token_file: ['', 'File with the bearer token for per-bucket and per-account metrics.'],
-      console: ['true', 'Serve the web console at /-/console and the operator API over HTTP (docs/security.md).'],
+      console: [
+        'true',
+        'Serve the web console at /-/console and the operator API over HTTP (docs/security.md).',
+      ],
       block_public_access: ['false', 'Enable Block Public Access on new buckets, as AWS does.'],
       block_customer_keys: [
         'false',
@@ -141,8 +147,14 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
         'Where Signature V2 is accepted: "none", "presigned" (URLs and forms only) or "all".',
       ],
       plain_customer_keys: ['true only if tls is false', 'Accept SSE-C keys over plain HTTP.'],
-      unlimited_list_accounts: ['[]', 'Accounts that get complete listings, for clients that cannot paginate.'],
-      transfer_memory_mib: ['derived from the memory limit', 'Memory budget per node for uploads, downloads and copies.'],
+      unlimited_list_accounts: [
+        '[]',
+        'Accounts that get complete listings, for clients that cannot paginate.',
+      ],
+      transfer_memory_mib: [
+        'derived from the memory limit',
+        'Memory budget per node for uploads, downloads and copies.',
+      ],
       direct_calls: [
         'true',
         'Pass GET, HEAD, PUT and listings to the local node in-process, bypassing NATS.',
@@ -224,7 +236,10 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
         'true',
         'Servers fsync before they acknowledge. With `urls`, set it explicitly to confirm that yours do.',
       ],
-      monitor_url: ['', 'Monitoring URL where nodes verify `sync_interval_always`, such as "http://127.0.0.1:8222".'],
+      monitor_url: [
+        '',
+        'Monitoring URL where nodes verify `sync_interval_always`, such as "http://127.0.0.1:8222".',
+      ],
       allow_unsafe_sync: ['false', 'Accept that a power failure may lose acknowledged writes.'],
       tls: [
         'true unless all addresses are loopback',
@@ -253,7 +268,10 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
     settings: {
       address: ['-', 'Vault URL, such as "https://10.0.0.9:8200". It may include a path.'],
       redirect_addresses: ['[]', 'HTTPS addresses to which a standby may redirect.'],
-      token_file: ['', 'File with a token that may encrypt and decrypt. Set this, or `role_id` and `secret_id_file`.'],
+      token_file: [
+        '',
+        'File with a token that may encrypt and decrypt. Set this, or `role_id` and `secret_id_file`.',
+      ],
       role_id: ['', 'AppRole role ID.'],
       secret_id_file: ['', 'File with the AppRole secret ID.'],
       approle_mount: ['"approle"', 'Mount path of the AppRole method.'],
@@ -269,17 +287,23 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
       name: ['-', 'Site name in destination ARNs: `arn:aws:s3:NAME::BUCKET`.'],
       endpoint: ['-', 'S3 endpoint, such as "https://10.9.0.1:8443".'],
       region: ['region', 'Region of the site.'],
-      access_key_id: ['-', 'Access key at the site. It needs write access, s3:ReplicateObject and s3:ReplicateDelete.'],
+      access_key_id: [
+        '-',
+        'Access key at the site. It needs write access, s3:ReplicateObject and s3:ReplicateDelete.',
+      ],
       secret_access_key: ['', 'Secret key. Set this or `secret_access_key_file`.'],
       secret_access_key_file: ['', 'File with the secret key, mode 0600.'],
-      accounts: ['', 'Accounts that may use the site, or ["*"]. The default is one account (docs/replication.md).'],
+      accounts: [
+        '',
+        'Accounts that may use the site, or ["*"]. The default is one account (docs/replication.md).',
+      ],
       buckets: ['["*"]', 'Source buckets that may use it; patterns with * and ? are allowed.'],
       ca_file: ['', 'CA certificate of the site. The default is the system trust store.'],
-      quic_port: ["the endpoint's port", 'UDP port of the site for replication over QUIC. 0 uses HTTPS only.'],
-      rate_mib: [
-        '',
-        'Bandwidth limit in MiB/s; unlimited by default. 0 sends only during `full_speed`.',
+      quic_port: [
+        "the endpoint's port",
+        'UDP port of the site for replication over QUIC. 0 uses HTTPS only.',
       ],
+      rate_mib: ['', 'Bandwidth limit in MiB/s; unlimited by default. 0 sends only during `full_speed`.'],
       full_speed: [
         '',
         'Daily hours without the bandwidth limit, such as "22:00-06:00", in the node\'s local time.',
@@ -310,7 +334,9 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
   },
   reclaim: {
     about: 'Garbage collection of overwritten and deleted objects.',
-    settings: { grace_seconds: ['600', 'Delay before their shards are deleted, so that running reads can finish.'] },
+    settings: {
+      grace_seconds: ['600', 'Delay before their shards are deleted, so that running reads can finish.'],
+    },
   },
   compaction: {
     about: 'Compaction rewrites segments that are less than 70 % live.',
@@ -322,17 +348,20 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
   segments: {
     about: 'Encryption and writing of shards.',
     settings: {
-      seal_workers: ['0', 'Any value above 0 moves the encryption of large shards to the thread pool. Needs the native core.'],
-      direct_writes: ['true', 'Use direct I/O for large shards under heavy load. If false, all writes use the page cache.'],
+      seal_workers: [
+        '0',
+        'Any value above 0 moves the encryption of large shards to the thread pool. Needs the native core.',
+      ],
+      direct_writes: [
+        'true',
+        'Use direct I/O for large shards under heavy load. If false, all writes use the page cache.',
+      ],
     },
   },
   repair: {
     about: 'Rebuilding of lost shards.',
     settings: {
-      enabled: [
-        'true',
-        "If false, no sweep checks the node's shards, and the health verdict stays unknown.",
-      ],
+      enabled: ['true', "If false, no sweep checks the node's shards, and the health verdict stays unknown."],
       workers: ['2', 'Blobs repaired concurrently.'],
       interval_seconds: ['600', "Time between sweeps over the node's shards."],
       max_mib_per_second: ['64', 'Write throughput limit, shared with rebalancing.'],

@@ -169,7 +169,9 @@ function noticesOfKeys({ credentials }: Omit<Config, 'notices'>): readonly strin
   const free = credentials.find(({ systemKey }) => systemKey === true);
   if (free === undefined) return [];
   const what = 'may act in every account and beyond its policy, as Spinifex expects of its own key';
-  return [`[[auth]] ${free.accessKeyId} ${what}; s3d --bind-system-key restricts it to its account and policy`];
+  return [
+    `[[auth]] ${free.accessKeyId} ${what}; s3d --bind-system-key restricts it to its account and policy`,
+  ];
 }
 
 /** Files for the Go Predastore say 1, older ones "1.0". */

@@ -181,7 +181,10 @@ export function parseSites(root: Section, sources: SiteSources): readonly SiteCo
   });
 }
 
-/** Parses the settings of a site that is added at run time. They have the names of `[[site]]`, and name no files. */
+/**
+ * Parses the settings of a site that is added at run time. They have the names of `[[site]]`, and name no
+ * files.
+ */
 export function parseSiteSettings(settings: Table, region: string): SiteConfig {
   const given = Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
   const section = new Section(`site ${String(settings['name'])}`, '', given);

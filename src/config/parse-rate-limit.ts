@@ -32,7 +32,9 @@ export function parseRateLimit(root: Section): ParsedRateLimit {
   return { rateLimit: { ...usual, actions }, notices };
 }
 
-/** The Go version would refuse such requests forever. Files that have always started here must keep serving. */
+/**
+ * The Go version would refuse such requests forever. Files that have always started here must keep serving.
+ */
 function parseRate(section: Section): RateConfig {
   const rate = section.number('rate', BOUNDS, 0);
   const burst = section.number('burst', BOUNDS, 0);

@@ -66,7 +66,8 @@ export function parseS3(
   const transferMib = section.optionalInteger('transfer_memory_mib', TRANSFER_MEMORY_BOUNDS);
   const quicPort = section.optionalInteger('quic_port', OPTIONAL_PORT_BOUNDS);
   const tls = section.boolean('tls', true);
-  // Spinifex also reads files with [[host]] entries and refuses our settings in them, so they keep its behaviour.
+  // Spinifex also reads files with [[host]] entries and refuses our settings in them, so they keep its
+  // behaviour.
   const isOfSpinifex = root.has('host');
   const minTlsVersion = section.oneOf('min_tls_version', ['1.2', '1.3'], isOfSpinifex ? '1.3' : '1.2');
   const s3: S3Config = {
@@ -118,8 +119,7 @@ function parsePlainListener(section: Section): S3Config['http'] {
   const port = section.optionalInteger('http_port', PORT_BOUNDS);
   const host = listenHost(section, 'http_host');
   if (port !== undefined) return { port, ...(host !== undefined && { host }) };
-  if (host !== undefined)
-    section.refuse('http_host', 'requires http_port', 'Add http_port, or remove it.');
+  if (host !== undefined) section.refuse('http_host', 'requires http_port', 'Add http_port, or remove it.');
   return undefined;
 }
 

@@ -94,8 +94,7 @@ function parseServersAndStores(
   const drafts = new Map<number, Draft>();
   for (const section of stores) {
     const id = section.integer('id', ID_BOUNDS);
-    if (drafts.has(id))
-      section.refuse('id', `${id} is used twice`, 'Give every [[storage]] a unique id.');
+    if (drafts.has(id)) section.refuse('id', `${id} is used twice`, 'Give every [[storage]] a unique id.');
     const storage = parseStorage(section);
     const host = endpoint.host ?? endpoint.bindHost ?? storage.host;
     const gateway = { host, port: endpoint.port ?? S3_PORT_DEFAULT };

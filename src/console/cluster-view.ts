@@ -7,7 +7,13 @@ import { attempt, note } from './dialog.ts';
 import { button, fill, h, type Child } from './dom.ts';
 import { clockText, countText, dayText, spanText } from './format.ts';
 import { hourText, repairCharts, trafficCharts } from './last-hour.ts';
-import { isUp, clusterOverviewOf, pendingRepairShards, type ClusterOverview, type ObservedNode } from './cluster-overview.ts';
+import {
+  isUp,
+  clusterOverviewOf,
+  pendingRepairShards,
+  type ClusterOverview,
+  type ObservedNode,
+} from './cluster-overview.ts';
 
 const DAY_MS = 86_400_000;
 /** Some looks in a row that failed. */
@@ -65,14 +71,26 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
 function outlookNow({ health, lookedMs }: ClusterWatch): ClusterOverview {
   if (Date.now() - lookedMs <= STALE_MS) return clusterOverviewOf(health);
   const sentence = `The node has not responded since ${clockText(lookedMs)}.`;
-  return { tone: 'bad', sentence, reasons: ['Open the console on another node. The data below may be out of date.'] };
+  return {
+    tone: 'bad',
+    sentence,
+    reasons: ['Open the console on another node. The data below may be out of date.'],
+  };
 }
 
 function chartsOf(charts: readonly HTMLElement[]): HTMLElement {
   return h('div', { class: 'charts' }, ...charts);
 }
 
-const COLUMNS = ['Node', 'State', 'Free space', 'Pending repairs', 'Last scrub', 'Certificate expires', 'Version'];
+const COLUMNS = [
+  'Node',
+  'State',
+  'Free space',
+  'Pending repairs',
+  'Last scrub',
+  'Certificate expires',
+  'Version',
+];
 
 function nodeTable(nodes: readonly ObservedNode[]): HTMLElement {
   const rows = nodes.map((node) => {

@@ -16,7 +16,9 @@ export function countText(count: number, one: string, many = `${one}s`): string 
   return `${count.toLocaleString()} ${count === 1 ? one : many}`;
 }
 
-/** What nobody sees in a name; some of it turns the reading direction, so that `gpj.exe` looks like a picture. */
+/**
+ * What nobody sees in a name; some of it turns the reading direction, so that `gpj.exe` looks like a picture.
+ */
 const UNSEEN = /[\p{Cc}\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu;
 
 /** A name as it is shown. */

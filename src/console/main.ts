@@ -61,7 +61,9 @@ async function signIn(accessKeyId: string, secretAccessKey: string): Promise<App
   return { session, uploads: new UploadTray(session), cluster: await watchOf(session) };
 }
 
-/** Of a key that operates the cluster. Nodes that are silent or fenced are a reason to look, not to hide them. */
+/**
+ * Of a key that operates the cluster. Nodes that are silent or fenced are a reason to look, not to hide them.
+ */
 async function watchOf(session: Session): Promise<ClusterWatch | undefined> {
   try {
     await session.admin('AdminStatus', {});
@@ -117,7 +119,10 @@ function titled(name: string): string {
   return name.charAt(0).toUpperCase() + name.slice(1);
 }
 
-/** As at a new page: the window bears its name, its beginning is seen, and keyboards and screen readers go on from there. */
+/**
+ * As at a new page: the window bears its name, its beginning is seen, and keyboards and screen readers go on
+ * from there.
+ */
 function arriveAt(place: HTMLElement, title: string): void {
   document.title = `${title} – Predastore`;
   scrollTo(0, 0);
@@ -137,7 +142,10 @@ function viewOf(app: App, [name = '', ...rest]: readonly string[]): HTMLElement 
   return name === 'keys' ? keysView(app) : clusterView(app, app.cluster);
 }
 
-/** A browser shows a file that is dropped beside its place, and the page is gone with the key and running uploads. */
+/**
+ * A browser shows a file that is dropped beside its place, and the page is gone with the key and running
+ * uploads.
+ */
 function keepPage(event: DragEvent): void {
   if (event.dataTransfer?.types.includes('Files') === true) event.preventDefault();
 }

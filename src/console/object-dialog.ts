@@ -116,7 +116,9 @@ async function contentOf(opened: Opened): Promise<Child> {
   ];
 }
 
-/** The reply to a HEAD has no message. For a listed object, status 400 means that it needs the client's key. */
+/**
+ * The reply to a HEAD has no message. For a listed object, status 400 means that it needs the client's key.
+ */
 function explainCustomerKey(error: unknown): never {
   if (!(error instanceof Refusal) || error.status !== 400) throw error;
   throw new Error(

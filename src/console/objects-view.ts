@@ -7,7 +7,14 @@ import { button, fill, h, type Child } from './dom.ts';
 import { chosenFiles, droppedFiles, type NamedFile } from './dropped.ts';
 import { bytesText, countText, nameText, timeText } from './format.ts';
 import { openObject } from './object-dialog.ts';
-import { deleteObjects, listObjects, listVersions, type ObjectToDelete, type Entry, type Page } from './s3.ts';
+import {
+  deleteObjects,
+  listObjects,
+  listVersions,
+  type ObjectToDelete,
+  type Entry,
+  type Page,
+} from './s3.ts';
 import { describeFailure } from './session.ts';
 
 /** Files that arrive one after another are shown together. */

@@ -284,7 +284,10 @@ async function unfinished({ session }: App, bucket: string): Promise<Child> {
 
 function remove({ session }: App, bucket: string): void {
   attempt(async () => {
-    const question = { title: 'Delete the bucket?', text: `${bucket} and its settings will be permanently deleted.` };
+    const question = {
+      title: 'Delete the bucket?',
+      text: `${bucket} and its settings will be permanently deleted.`,
+    };
     if (!(await ask({ ...question, action: 'Delete', isHarmful: true }))) return;
     await deleteBucket(session, bucket);
     location.hash = '#buckets';

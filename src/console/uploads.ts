@@ -59,7 +59,9 @@ export class Upload {
       // One part that fails ends the others.
       this.#stopping.abort();
       this.#become(
-        isRefusal(error, 'Stopped') ? { kind: 'stopped' } : { kind: 'failed', reason: describeFailure(error) },
+        isRefusal(error, 'Stopped')
+          ? { kind: 'stopped' }
+          : { kind: 'failed', reason: describeFailure(error) },
       );
     }
   }

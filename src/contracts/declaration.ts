@@ -29,7 +29,10 @@ interface Declaration {
   readonly returnsBody?: true;
   /** Headers beside the usual ones that a reply may carry. */
   readonly replyHeaders?: readonly string[];
-  /** What it may answer beside the errors of every operation (`COMMON_ERRORS` of scripts/contracts/publish.ts). */
+  /**
+   * What it may answer beside the errors of every operation (`COMMON_ERRORS` of
+   * scripts/contracts/publish.ts).
+   */
   readonly errors: readonly S3ErrorCode[];
   readonly request: Members;
   readonly reply: Members;

@@ -24,7 +24,9 @@ const NODE_BYTES = 128;
 const SPARE_MEMBERS = 4;
 /** A document that is slightly too large still reaches the checks that give S3's own error for it. */
 const SPARE: DocumentLimits = { bytes: 64 * KIB, nodes: 256, children: 64 };
-/** Nested lists multiply in a schema, but all settings of a bucket must fit into BUCKET_SETTINGS_BYTES_MAX. */
+/**
+ * Nested lists multiply in a schema, but all settings of a bucket must fit into BUCKET_SETTINGS_BYTES_MAX.
+ */
 const USUAL_MAX = { bytes: 2048 * KIB, nodes: 50_000 };
 const LARGER_MAX: Partial<Record<OperationName, typeof USUAL_MAX>> = {
   CompleteMultipartUpload: { bytes: DOCUMENT_BYTES_MAX / 2, nodes: 150_000 },

@@ -17,7 +17,10 @@ export function isNatsTarget(arn: string): boolean {
   return arn.startsWith('arn:predastore:nats:');
 }
 
-/** Whether an event type of a configuration includes an event: `s3:ObjectCreated:*` covers `ObjectCreated:Put`. */
+/**
+ * Whether an event type of a configuration includes an event: `s3:ObjectCreated:*` covers
+ * `ObjectCreated:Put`.
+ */
 export function coversEvent(wanted: string, name: string): boolean {
   const pattern = wanted.replace(/^s3:/, '');
   return pattern === name || (pattern.endsWith(':*') && name.startsWith(pattern.slice(0, -1)));

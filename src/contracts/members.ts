@@ -71,10 +71,7 @@ export const VERSION_ERRORS = [
 
 const commonPrefix = object({ Prefix: text([1, 16_384], 'Everything up to the delimiter.') });
 export const bucket = text([1, 255], 'Name of the bucket.');
-export const key = text(
-  [1, 16_384],
-  'Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.',
-);
+export const key = text([1, 16_384], 'Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.');
 export const expectedBucketOwner = text(64, 'Account that must own the bucket, else AccessDenied.')
   .header('x-amz-expected-bucket-owner')
   .optional();
@@ -142,10 +139,7 @@ export const ofObject = { ...ofBucket, Key: key, RequestPayer: requestPayer } as
 
 /** From the copying of another cluster. */
 export const replica = {
-  ReplicaVersionId: text(
-    64,
-    'Source version id, which the replica keeps. Needs s3:ReplicateObject.',
-  )
+  ReplicaVersionId: text(64, 'Source version id, which the replica keeps. Needs s3:ReplicateObject.')
     .header('x-predastore-replica-version')
     .optional(),
   ReplicaModified: text(64, 'When that version was made: ISO 8601 with milliseconds.')
@@ -210,9 +204,7 @@ export const usedKey = {
   )
     .header('x-amz-server-side-encryption')
     .optional(),
-  SSEKMSKeyId: text(2048, 'KMS key ARN.')
-    .header('x-amz-server-side-encryption-aws-kms-key-id')
-    .optional(),
+  SSEKMSKeyId: text(2048, 'KMS key ARN.').header('x-amz-server-side-encryption-aws-kms-key-id').optional(),
   BucketKeyEnabled: flag('As requested.')
     .header('x-amz-server-side-encryption-bucket-key-enabled')
     .optional(),
@@ -297,10 +289,7 @@ export const newObject = {
   )
     .header('x-amz-object-lock-mode')
     .optional(),
-  ObjectLockRetainUntilDate: text(
-    64,
-    'End of the retention period: ISO 8601, in the future.',
-  )
+  ObjectLockRetainUntilDate: text(64, 'End of the retention period: ISO 8601, in the future.')
     .header('x-amz-object-lock-retain-until-date')
     .optional(),
   ObjectLockLegalHoldStatus: text(64, '`ON` places a legal hold on the new version; `OFF` does not.')
@@ -342,7 +331,10 @@ export const copySource = {
     [3, 16_384],
     '`bucket/key` or `/bucket/key`, percent-encoded; `?versionId=null` is allowed.',
   ).header('x-amz-copy-source'),
-  CopySourceIfMatch: text([1, 8192], 'For the source: one entity tag, a list of them, or `*`; quoted or bare.')
+  CopySourceIfMatch: text(
+    [1, 8192],
+    'For the source: one entity tag, a list of them, or `*`; quoted or bare.',
+  )
     .header('x-amz-copy-source-if-match')
     .optional(),
   CopySourceIfNoneMatch: text(
@@ -360,10 +352,7 @@ export const copySource = {
   ExpectedSourceBucketOwner: text(64, 'Account that must own the bucket of the source, else AccessDenied.')
     .header('x-amz-source-expected-bucket-owner')
     .optional(),
-  CopySourceSSECustomerAlgorithm: text(
-    64,
-    '`AES256`, if the source has a customer key (SSE-C).',
-  )
+  CopySourceSSECustomerAlgorithm: text(64, '`AES256`, if the source has a customer key (SSE-C).')
     .header('x-amz-copy-source-server-side-encryption-customer-algorithm')
     .optional(),
   CopySourceSSECustomerKey: text(

@@ -64,8 +64,9 @@ export type RevisedProperty = 'tags' | 'acl' | 'retention' | 'legalHold';
 /** The state of the copy of a version at one destination. */
 export interface CopyRecord {
   /**
-   * `CHANGED`: the destination has the bytes, but not the latest tags, ACL or lock. `SKIPPED`: the version was not sent,
-   * because it could have replaced newer data. `PENDING`: an attempt was interrupted, or an operator asked for a retry.
+   * `CHANGED`: the destination has the bytes, but not the latest tags, ACL or lock. `SKIPPED`: the version
+   * was not sent, because it could have replaced newer data. `PENDING`: an attempt was interrupted, or an
+   * operator asked for a retry.
    */
   readonly state: 'COMPLETED' | 'FAILED' | 'CHANGED' | 'SKIPPED' | 'PENDING';
   /** Why it is `FAILED` (an error code) or `SKIPPED` (`Superseded`, `UnknownOrigin`). */
@@ -108,7 +109,10 @@ export interface ObjectProperties {
   readonly replication?: 'PENDING' | 'COMPLETED' | 'FAILED' | 'REPLICA';
   /** By ARN of the destination. */
   readonly copies?: Readonly<Record<string, CopyRecord>>;
-  /** When something was changed after the version was made, of versions that travel: ISO 8601 with milliseconds. */
+  /**
+   * When something was changed after the version was made, of versions that travel: ISO 8601 with
+   * milliseconds.
+   */
   readonly revised?: Readonly<Partial<Record<RevisedProperty, string>>>;
   /** `ON` forbids to delete the version, whatever its retention. Absent: there never was a legal hold. */
   readonly legalHold?: 'ON' | 'OFF';
@@ -136,7 +140,10 @@ export interface ObjectRecord extends ObjectProperties {
    * older than all.
    */
   readonly versionId?: string;
-  /** Clients know this version as `null`: it was written while versioning was suspended, or before it was enabled. */
+  /**
+   * Clients know this version as `null`: it was written while versioning was suspended, or before it was
+   * enabled.
+   */
   readonly nullVersion?: true;
   /** Of a replica: the ids of the buckets that it came through, first its origin. Absent: unknown. */
   readonly sources?: readonly string[];
@@ -218,11 +225,16 @@ export interface KmsKeyRecord {
   readonly deletes?: string;
   /** The length of the waiting period that ends at `deletes`. Earlier releases do not write it. */
   readonly waitDays?: number;
-  /** How often a deletion was cancelled. A record with more than a deleted one has is not an ancestor of it. */
+  /**
+   * How often a deletion was cancelled. A record with more than a deleted one has is not an ancestor of it.
+   */
   readonly cancellations?: number;
   /** Name of the key of an outside service that seals the secrets; absent: a key of the cluster does. */
   readonly guard?: string;
-  /** Base64: each sealed (auth/secret-cipher.ts), or what the outside service made of it. The last one encrypts what is new. */
+  /**
+   * Base64: each sealed (auth/secret-cipher.ts), or what the outside service made of it. The last one
+   * encrypts what is new.
+   */
   readonly secrets: readonly string[];
 }
 

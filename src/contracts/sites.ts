@@ -51,8 +51,8 @@ export interface SiteTable {
   /** Resolves when the view has every change that was acknowledged before the call. */
   catchUp(): Promise<void>;
   /**
-   * Creates, replaces or removes a record by compare-and-set; `changed` may be called more than once. The change is in
-   * the view when this resolves.
+   * Creates, replaces or removes a record by compare-and-set; `changed` may be called more than once. The
+   * change is in the view when this resolves.
    */
   change(name: string, changed: (before: SiteRecord | undefined) => SiteRecord | undefined): Promise<void>;
 }

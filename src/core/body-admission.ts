@@ -24,13 +24,15 @@ export interface Reservation {
 
 /** Admission for the bodies of one request. Every refusal is an `overloaded` error. */
 export interface BodyAdmission {
-  /** Refuses if there is no room now. The caller releases the reservation, also after the request has ended. */
+  /**
+   * Refuses if there is no room now. The caller releases the reservation, also after the request has ended.
+   */
   reserveDownload(bytes: number, lengthBytes: number): Promise<Reservation>;
   /** Waits for a bounded time in a fair queue. The reservation ends with the request at the latest. */
   reserveUpload(bytes: number, lengthBytes: number): Promise<Reservation>;
   /**
-   * Call it before each step of a long body. While tenants are limited it sometimes returns a promise, which resolves
-   * when the transfer has its next turn, and never rejects.
+   * Call it before each step of a long body. While tenants are limited it sometimes returns a promise, which
+   * resolves when the transfer has its next turn, and never rejects.
    */
   beforeMoving(bytes: number): Promise<unknown> | undefined;
   /** Lets the request's turn outlast its handler, for the body of the reply. */

@@ -166,7 +166,10 @@ export async function collect(source: AsyncIterable<Uint8Array>, limitBytes: num
 }
 
 /** Reads the response of another server as text. Throws `peer-protocol` if it exceeds `limitBytes`. */
-export async function readResponseText(answer: AsyncIterable<Uint8Array>, limitBytes: number): Promise<string> {
+export async function readResponseText(
+  answer: AsyncIterable<Uint8Array>,
+  limitBytes: number,
+): Promise<string> {
   try {
     return (await collect(answer, limitBytes)).toString();
   } catch (error) {

@@ -8,7 +8,10 @@
 
 import { assert } from './assert.ts';
 
-/** Sizes are powers of two, so that few of them serve all, and a sixteenth more for headers of frames and fragments. */
+/**
+ * Sizes are powers of two, so that few of them serve all, and a sixteenth more for headers of frames and
+ * fragments.
+ */
 const WITH_HEADERS = 17 / 16;
 /** Node.js cuts shorter ones out of a pool of its own. */
 const POOLED_BYTES_MIN = 4 * 1024;

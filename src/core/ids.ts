@@ -91,13 +91,17 @@ export function composeVersionId(timeMs: number, chance: Uint8Array, after: stri
   const bytes = Buffer.alloc(VERSION_ID_BYTES);
   const now = BigInt(Math.max(0, Math.floor(timeMs)) % TIME_MS_MAX) << VERSION_COUNTER_BITS;
   const least = after === undefined ? 0n : versionIdBytes(after).readBigUInt64BE() + 1n;
-  // No id follows the highest stamp, which only a forged replica can have. The key then continues by the clock.
+  // No id follows the highest stamp, which only a forged replica can have. The key then continues by the
+  // clock.
   bytes.writeBigUInt64BE(now > least || least > VERSION_STAMP_MAX ? now : least);
   bytes.set(chance.subarray(0, VERSION_ID_BYTES - VERSION_STAMP_BYTES), VERSION_STAMP_BYTES);
   return bytes.toString('base64url');
 }
 
-/** Composes the id of a version from `timeMs` that comes before the version `before`, whatever the clocks said. */
+/**
+ * Composes the id of a version from `timeMs` that comes before the version `before`, whatever the clocks
+ * said.
+ */
 export function composeEarlierVersionId(
   timeMs: number,
   unique: Uint8Array,
@@ -121,12 +125,17 @@ export function versionIdBytes(id: string | undefined): Buffer {
   return id === undefined ? Buffer.alloc(VERSION_ID_BYTES) : Buffer.from(id, 'base64url');
 }
 
-/** The order in which two sites put versions that each of them made: the same everywhere, also at the same moment. */
+/**
+ * The order in which two sites put versions that each of them made: the same everywhere, also at the same
+ * moment.
+ */
 export function compareVersionIds(one: string, other: string | undefined): number {
   return Buffer.compare(versionIdBytes(one), versionIdBytes(other));
 }
 
-/** Whether a version comes after another one in the order of its key: V2 of metadata/tables/version-table.ts. */
+/**
+ * Whether a version comes after another one in the order of its key: V2 of metadata/tables/version-table.ts.
+ */
 export function isLaterVersion(id: string, than: string | undefined): boolean {
   const stamp = (version: string | undefined): bigint => versionIdBytes(version).readBigUInt64BE();
   return stamp(id) > stamp(than);

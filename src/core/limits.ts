@@ -199,7 +199,10 @@ export const OPERATION_WAIT_MAX_MS = 10_000;
 /** Slots and queue length for admin requests. They are rare, and some scan every record. */
 export const ADMIN_OPERATIONS_RUNNING_MAX = 8;
 export const ADMIN_OPERATIONS_WAITING_MAX = 64;
-/** Requests that may wait for Vault until its timeout. Further ones fail quickly, which leaves room for other requests. */
+/**
+ * Requests that may wait for Vault until its timeout. Further ones fail quickly, which leaves room for other
+ * requests.
+ */
 export const VAULT_WAITING_MAX = 128;
 /** Calls of one client without an answer yet. */
 export const CALLS_PENDING_MAX = 16_384;
@@ -298,8 +301,8 @@ export const SHARD_DRAIN_BYTES_MAX = 2 * TRANSPORT_CREDIT_BYTES;
 /** Concurrent uploads of up to SHARD_COALESCE_BYTES on a storage node. The same number may be queued. */
 export const STORAGE_UPLOADS_MAX = 1024;
 /**
- * Small reads, stats and deletes a storage node serves at once; apart from uploads, so that slow senders cannot
- * starve them.
+ * Small reads, stats and deletes a storage node serves at once; apart from uploads, so that slow senders
+ * cannot starve them.
  */
 export const STORAGE_READS_MAX = 1024;
 
@@ -361,7 +364,10 @@ export const ORPHAN_GRACE_MIN_MS = 10_000;
  * (docs/decisions/0007-early-reads.md). Each holds streams and memory until it does.
  */
 export const EARLY_READS_MAX = 64;
-/** Encoded object records that are kept for the next read, with their decoded form, which is some ten times as much. */
+/**
+ * Encoded object records that are kept for the next read, with their decoded form, which is some ten times as
+ * much.
+ */
 export const RECENT_OBJECT_RECORDS_BYTES_MAX = 2 * 1024 * 1024;
 /**
  * A shard that makes a read wait this long is replaced by another one while there is one to take its place.
@@ -372,7 +378,9 @@ export const SHARD_READ_STALL_MS = 1_000;
  * is safe.
  */
 export const SHARD_WRITE_STALL_MS = 3_000;
-/** Runs of stripes queued for one shard of a PUT before the body is paused: 2 × 256 KiB × (K + M) per request. */
+/**
+ * Runs of stripes queued for one shard of a PUT before the body is paused: 2 × 256 KiB × (K + M) per request.
+ */
 export const SHARD_QUEUE_RUNS_MAX = 2;
 
 // --- Metadata
@@ -408,7 +416,10 @@ export const TAIL_PULL_MESSAGES = 4_096;
 export const TAIL_PULL_BYTES = 8 * MIB;
 /** Messages applied in one transaction of the view: about 10 ms of the event loop. */
 export const TAIL_BATCH_MESSAGES = 1_024;
-/** Disk space that stays allocated beyond the end of the view: enough for some 30,000 new objects on a full disk. */
+/**
+ * Disk space that stays allocated beyond the end of the view: enough for some 30,000 new objects on a full
+ * disk.
+ */
 export const VIEW_RESERVE_BYTES = 8 * MIB;
 /** So much of the room for metadata may be used before operators are warned; at 1 new objects are refused. */
 export const METADATA_LOW_FRACTION = 0.85;

@@ -20,7 +20,10 @@ import { natsAuthorityPem } from '../pki/nats-certificates.ts';
 import type { Runtime } from '../config/node-settings.ts';
 
 const LOOK_INTERVAL_MS = 1_500;
-/** Nodes that are given a new key together are restarted within moments: one refusal may be the last word of the old one. */
+/**
+ * Nodes that are given a new key together are restarted within moments: one refusal may be the last word of
+ * the old one.
+ */
 const REFUSALS_MIN = 3;
 
 export interface ClusterKeyPlan {
@@ -31,7 +34,10 @@ export interface ClusterKeyPlan {
   readonly clusterKeyFile: string;
 }
 
-/** Waits for `work`, which needs the cluster; rejects with the true reason once it is known that it cannot succeed. */
+/**
+ * Waits for `work`, which needs the cluster; rejects with the true reason once it is known that it cannot
+ * succeed.
+ */
 export async function withClusterKeyCheck<T>(
   plan: ClusterKeyPlan,
   runtime: Omit<Runtime, 'metrics'>,

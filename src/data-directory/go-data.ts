@@ -38,7 +38,10 @@ export async function findGoData(basePath: string): Promise<readonly string[]> {
   return found.sort();
 }
 
-/** A blob node has its state beside its segments and their index, a meta node the log of Raft. Ours has neither at this level. */
+/**
+ * A blob node has its state beside its segments and their index, a meta node the log of Raft. Ours has
+ * neither at this level.
+ */
 function isOfGo(names: readonly string[]): boolean {
   const hasShards = names.includes('db') || names.some((name) => name.endsWith('.seg'));
   return names.includes('raft.db') || (names.includes('state.json') && hasShards);

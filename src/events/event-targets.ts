@@ -24,8 +24,8 @@ interface Delivery {
 }
 
 /**
- * Who wants this event of this key. Earlier versions published a form upload as `Put`, so a subscriber to `Put`
- * still gets it unless some configuration asks for `Post`.
+ * Who wants this event of this key. Earlier versions published a form upload as `Put`, so a subscriber to
+ * `Put` still gets it unless some configuration asks for `Post`.
  */
 export function deliveriesOf(settings: BucketSettings | undefined, name: EventName, key: string): Delivery[] {
   const deliveries = natsTargets(settings)

@@ -103,8 +103,8 @@ export class PublisherLease {
 }
 
 /**
- * Up to where the publisher needs the metadata stream no more. An inactive position counts too: it advances at every
- * renewal, and the record of the first notified bucket may lie behind it.
+ * Up to where the publisher needs the metadata stream no more. An inactive position counts too: it advances
+ * at every renewal, and the record of the first notified bucket may lie behind it.
  */
 export async function publishedSequence(values: KvBucket): Promise<number> {
   return recordIn((await values.read(PUBLISHER))?.payload).sequence;

@@ -1,8 +1,8 @@
 // The requests of one HTTP/1.1 connection: their order, and what the end of the client's input means.
 //
 // Invariants:
-//  1. A request starts only after the reply to the previous one was sent, so pipelined writes keep their order
-//     (RFC 9112, 9.3.2).
+//  1. A request starts only after the reply to the previous one was sent, so pipelined writes keep their
+//     order (RFC 9112, 9.3.2).
 //  2. The socket is not read while READ_AHEAD_REQUESTS wait, so the queue exceeds that by one read at most.
 //  3. A client that has closed its sending half still gets its replies (RFC 9112, 9.6).
 

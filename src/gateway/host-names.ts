@@ -1,7 +1,8 @@
 // Decides whether the Host header names a bucket (virtual-hosted style) or only the store (path style).
 //
-// The configuration decides for the names that it lists. Any other DNS name is taken for path style, unless the
-// request looks virtual-hosted; then it is refused, because path style would apply it to the wrong bucket.
+// The configuration decides for the names that it lists. Any other DNS name is taken for path style, unless
+// the request looks virtual-hosted; then it is refused, because path style would apply it to the wrong
+// bucket.
 //
 // Invariant: only buckets of the caller's own account count as evidence. A tenant can therefore neither learn
 // of another tenant's buckets here, nor lock others out by naming a bucket after the host.
@@ -131,7 +132,8 @@ export class HostNames {
     const shortest = candidates.find(isBucketName);
     if (shortest === undefined) return [];
     const { client, isCertified = () => false } = this.#options;
-    // The operator gave the store this name. If the certificate has the parent too, it may be that of a bucket.
+    // The operator gave the store this name. If the certificate has the parent too, it may be that of a
+    // bucket.
     if (isCertified(name) && !isCertified(labels.slice(1).join('.'))) return [];
     // As the account, not as the key, whose policy may not allow listing buckets.
     const { requestId, accountId = '', origin } = context;

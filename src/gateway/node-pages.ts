@@ -1,7 +1,7 @@
 // What the node answers itself, without a signature: probes and the console.
 //
-// Under the host name of a bucket these paths are keys like any other. The console must not appear there either,
-// because the bucket's objects can run scripts in that origin.
+// Under the host name of a bucket these paths are keys like any other. The console must not appear there
+// either, because the bucket's objects can run scripts in that origin.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isS3Error } from '../contracts/s3-errors.ts';

@@ -50,7 +50,10 @@ export function bearerTokenOf(authorization: string | undefined): string | undef
   return BEARER.exec(authorization ?? '')?.[1];
 }
 
-/** A node without a token ignores one that is sent: a proxy may need it, or the other nodes may have it already. */
+/**
+ * A node without a token ignores one that is sent: a proxy may need it, or the other nodes may have it
+ * already.
+ */
 async function answerMetrics(
   response: ServerResponse,
   metrics: Metrics,

@@ -37,8 +37,8 @@ export async function readXmlBody(
   const parser = new XmlParser(limits);
   const slices: Buffer[] = [];
   let items = 0;
-  // The first slice shows what the document is a list of. Counting those items is far cheaper than parsing them,
-  // so the other slices wait until the list is known to be short enough.
+  // The first slice shows what the document is a list of. Counting those items is far cheaper than parsing
+  // them, so the other slices wait until the list is known to be short enough.
   const last = await sliceAtTags(body.bytes, (slice) => {
     if (slices.push(slice) === 1) parser.push(textOf(slice, 'MalformedXML'));
     items += occurrences(slice, `</${parser.lastItemName}>`);
@@ -121,7 +121,8 @@ async function verify(slices: readonly Uint8Array[], claims: readonly DigestClai
 
 /**
  * Closes the connection of a request that was refused inside a long document, instead of draining it on this
- * thread at some 3 ms for each MB. The native core discards the rest by itself, so the client still gets the reply.
+ * thread at some 3 ms for each MB. The native core discards the rest by itself, so the client still gets the
+ * reply.
  */
 export function withoutDraining(error: S3Error, request: IncomingMessage, operation: string): S3Error {
   const isLong = Number(request.headers['content-length']) > UNREAD_BODY_KEEP_ALIVE_BYTES_MAX;

@@ -100,9 +100,9 @@ function patienceMs(socket: Socket, idleTimeoutMs: number): number {
 }
 
 /**
- * While a reply is stuck, Node pauses a connection on which the next request arrives. Where it ends TLS itself,
- * its parser gets the bytes past the stream, paused or not, and fails (HPE_PAUSED). A reader of the stream makes
- * it take that way, too. It costs CPU: only connections with large replies pay for it.
+ * While a reply is stuck, Node pauses a connection on which the next request arrives. Where it ends TLS
+ * itself, its parser gets the bytes past the stream, paused or not, and fails (HPE_PAUSED). A reader of the
+ * stream makes it take that way, too. It costs CPU: only connections with large replies pay for it.
  */
 function readInOrder(socket: Socket): void {
   if (!(socket instanceof TLSSocket) || inOrder.has(socket)) return;

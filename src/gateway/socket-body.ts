@@ -231,7 +231,9 @@ export async function endAfterDraining(
   if (!request.complete) request.socket.destroySoon();
 }
 
-/** Drains the start of every body at once, so that slow senders, which cost little, do not occupy the turns. */
+/**
+ * Drains the start of every body at once, so that slow senders, which cost little, do not occupy the turns.
+ */
 async function drainInTurn(request: IncomingMessage, clock: Clock): Promise<void> {
   const deadlineMs = clock.monotonicMs() + DRAIN_WAIT_MS;
   const start = { bytesMax: UNREAD_BODY_KEEP_ALIVE_BYTES_MAX, limitMs: FAST_START_MS };

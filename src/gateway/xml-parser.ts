@@ -17,7 +17,9 @@ const ATTRIBUTE = new RegExp(`${SPACE}+(${NAME})${SPACE}*=${SPACE}*(?:"([^"<]*)"
 const TAG_END = new RegExp(`${SPACE}*/?>`, 'y');
 const NOT_SPACE = /[^ \t\n]/;
 const ATTRIBUTES_MAX = 16;
-/** Of a text or comment, and so of a slice. A key of 16,384 escaped characters, which has its own error, fits. */
+/**
+ * Of a text or comment, and so of a slice. A key of 16,384 escaped characters, which has its own error, fits.
+ */
 export const TEXT_LENGTH_MAX = 128 * 1024;
 const [SLASH, GREATER, BANG, QUESTION] = [0x2f, 0x3e, 0x21, 0x3f];
 

@@ -1,7 +1,7 @@
 // The elements of a parsed XML document (xml-parser.ts), and the functions that write one.
 //
-// The five predefined entities and character references are decoded here. Writing escapes control characters in
-// keys, too.
+// The five predefined entities and character references are decoded here. Writing escapes control characters
+// in keys, too.
 
 import { S3Error } from '../contracts/s3-errors.ts';
 

@@ -34,7 +34,7 @@ import { adminStatusOf, gatewayReadiness, readinessOf, type StatusSources } from
 import type { NodeKeys } from '../data-directory/node-keys.ts';
 import type { NodeSettings, Runtime } from '../config/node-settings.ts';
 import type { ServedCertificate } from '../pki/served-certificate.ts';
-import { startBus } from './start/start-bus.ts';
+import { startBus } from '../nats-server/start-bus.ts';
 import { startEvents } from './start/start-events.ts';
 import { startGateway, type GatewayPlan } from './start/start-gateway.ts';
 import { startHealthMonitor, startSweepCoverage } from './start/start-health.ts';
@@ -156,7 +156,10 @@ export class NodeParts {
     return planes.store;
   }
 
-  /** Nothing may be written or read, so nothing is opened; what asks is told why. It lasts until the node is started again. */
+  /**
+   * Nothing may be written or read, so nothing is opened; what asks is told why. It lasts until the node is
+   * started again.
+   */
   async #startFenced(bus: Bus, metadata: MetadataPlane, identities: Identities): Promise<void> {
     const { config, node } = this.#settings;
     const self = node.id;

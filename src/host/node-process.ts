@@ -8,7 +8,10 @@ import { clusterKeyFileOf } from '../data-directory/node-keys.ts';
 import { startNode, type RunningNode } from './node.ts';
 import type { NodeSettings, Runtime } from '../config/node-settings.ts';
 
-/** Resolves when every node answers; stops those that were started when one cannot be, and the process should end then. */
+/**
+ * Resolves when every node answers; stops those that were started when one cannot be, and the process should
+ * end then.
+ */
 export async function startNodes(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
   const { config, node, basePath } = settings;
   const directory = dataDirectoryOf(basePath, node.id);

@@ -11,7 +11,10 @@ const LAST_DAYS: Readonly<Record<number, string>> = {
   25: '2026-06-01',
   26: '2029-04-30',
 };
-/** Each major with the first and the last minor in which a cipher or an HMAC costs several times as much (docs/benchmarks.md). */
+/**
+ * Each major with the first and the last minor in which a cipher or an HMAC costs several times as much
+ * (docs/benchmarks.md).
+ */
 const SLOW: readonly (readonly [major: number, first: number, last: number])[] = [
   [24, 18, 21],
   [26, 1, 8],
@@ -35,8 +38,9 @@ export function warningsAboutNode(version: string, nowMs: number): readonly stri
 }
 
 /**
- * Every 64 KiB of an upload is a fresh buffer. The V8 of Node.js 24 to 26 collects its whole heap for each 64 MiB of them, a tenth of the CPU of
- * large writes, unless it counts them with the heap. Earlier ones collect them young, and do not know the flag.
+ * Every 64 KiB of an upload is a fresh buffer. The V8 of Node.js 24 to 26 collects its whole heap for each 64
+ * MiB of them, a tenth of the CPU of large writes, unless it counts them with the heap. Earlier ones collect
+ * them young, and do not know the flag.
  */
 export function v8FlagsFor(version: string): readonly string[] {
   return /^2[456]\./.test(version) ? ['--external-memory-accounted-in-global-limit'] : [];

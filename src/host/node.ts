@@ -15,7 +15,7 @@ import {
   releaseDataDirectory,
   type DataDirectory,
 } from '../data-directory/data-directory.ts';
-import { requireFreeAddresses } from '../cli/local/free-addresses.ts';
+import { requireFreeAddresses } from '../cluster/free-addresses.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
 import { zeroizeKeys, persistKeyChoice, loadNodeKeys, type NodeKeys } from '../data-directory/node-keys.ts';
 import type { NodeSettings, Runtime } from '../config/node-settings.ts';
@@ -26,11 +26,19 @@ import { requireStartupSpace } from '../data-directory/startup-space.ts';
 import { startNatsServer } from '../nats-server/start-nats-server.ts';
 
 export interface RunningNode {
-  /** Drains and stops everything within DRAIN_LIMIT_MS, then the NATS server, which may have much to write. Calling it twice is harmless. */
+  /**
+   * Drains and stops everything within DRAIN_LIMIT_MS, then the NATS server, which may have much to write.
+   * Calling it twice is harmless.
+   */
   stop(): Promise<void>;
-  /** Reads the encryption key file again and wraps the data keys with what is in it now; nothing else stops or restarts. */
+  /**
+   * Reads the encryption key file again and wraps the data keys with what is in it now; nothing else stops or
+   * restarts.
+   */
   rotateMasterKey(): Promise<void>;
-  /** Looks for another certificate of the S3 endpoint now; the node does so by itself, a few seconds later. */
+  /**
+   * Looks for another certificate of the S3 endpoint now; the node does so by itself, a few seconds later.
+   */
   renewCertificate(): Promise<void>;
 }
 
@@ -105,7 +113,8 @@ class NodeBuilder {
       (started) => started.stop(),
     );
     await this.#startNatsServer(keys.clusterKey);
-    // Loading the rest of the program takes a second, and the NATS servers need longer to elect their leaders.
+    // Loading the rest of the program takes a second, and the NATS servers need longer to elect their
+    // leaders.
     const { NodeParts } = await import('./node-parts.ts');
     const ground = { directory: this.#directory, load, certificate: this.#certificate };
     this.#store = await new NodeParts(this.#parts, this.#settings, this.#runtime, ground).start(keys);

@@ -1,12 +1,13 @@
-// Deletes KMS keys whose waiting period is over. Every node checks, and the first one deletes. KeyErasure then removes
-// the earlier records from the files, so a deletion must not depend on one reading of a wall clock.
+// Deletes KMS keys whose waiting period is over. Every node checks, and the first one deletes. KeyErasure
+// then removes the earlier records from the files, so a deletion must not depend on one reading of a wall
+// clock.
 //
 // Invariants:
 //   1. A node whose clock is far from that of the metadata stream neither schedules, postpones nor deletes.
-//   2. A process also measures the wait on its monotonic clock: the whole period, or, for a key that was already
-//      pending when the process started, what remained then and at least RESTART_WAIT_DAYS.
-//   3. A key that is overdue by more than OVERDUE_MS_MAX gets a new period. The cluster was down, a clock was wrong,
-//      or the record comes from a backup and the deletion may have been cancelled since.
+//   2. A process also measures the wait on its monotonic clock: the whole period, or, for a key that was
+//      already pending when the process started, what remained then and at least RESTART_WAIT_DAYS.
+//   3. A key that is overdue by more than OVERDUE_MS_MAX gets a new period. The cluster was down, a clock was
+//      wrong, or the record comes from a backup and the deletion may have been cancelled since.
 
 import type { KmsKeyRecord } from '../contracts/records.ts';
 import { S3Error } from '../contracts/s3-errors.ts';

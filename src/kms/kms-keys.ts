@@ -1,7 +1,9 @@
-// The cluster's key service (SSE-KMS): chooses keys for writes, provides their secrets, and executes operators' commands.
+// The cluster's key service (SSE-KMS): chooses keys for writes, provides their secrets, and executes
+// operators' commands.
 //
 // Invariants:
-//   1. A secret leaves this file only to encrypt and decrypt objects, or wrapped for the metadata. No operator sees it.
+//   1. A secret leaves this file only to encrypt and decrypt objects, or wrapped for the metadata. No
+//      operator sees it.
 //   2. A key that is disabled or pending deletion neither encrypts nor decrypts, on any node.
 
 import { createHash } from 'node:crypto';
@@ -209,7 +211,9 @@ export class KmsKeys implements KmsSecrets, KeyService {
     return this.#parts.keys.get(id);
   }
 
-  /** Derived from the account and the number of its deleted default keys, so that two nodes cannot create two. */
+  /**
+   * Derived from the account and the number of its deleted default keys, so that two nodes cannot create two.
+   */
   #defaultId(account: string): string {
     for (let deleted = 0; ; deleted += 1) {
       const name = `${DEFAULT_ALIAS} ${account}${deleted === 0 ? '' : ` ${deleted}`}`;
@@ -230,7 +234,10 @@ export class KmsKeys implements KmsSecrets, KeyService {
     return this.#vault.wrap(vaultKey, secret);
   }
 
-  /** Vault also wraps the old secrets under its newest key version, so that it may retire the earlier versions. */
+  /**
+   * Vault also wraps the old secrets under its newest key version, so that it may retire the earlier
+   * versions.
+   */
   async #nextSecrets(record: KmsKeyRecord): Promise<NextSecrets> {
     const { guard: vaultKey, secrets } = record;
     const rewrapped = new Map<string, string>();

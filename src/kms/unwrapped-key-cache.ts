@@ -3,7 +3,8 @@
 // Invariants:
 //   1. When Vault revokes access, the secret leaves the cache within EXPIRY_MS.
 //   2. While Vault is slow or down, only a limited number of requests wait for its timeout.
-//   3. A secret in use is refreshed before it expires, so requests do not wait for that and survive a short outage.
+//   3. A secret in use is refreshed before it expires, so requests do not wait for that and survive a short
+//      outage.
 
 import { errorCodeOf, PredastoreError } from '../core/errors.ts';
 import { VAULT_WAITING_MAX } from '../core/limits.ts';

@@ -1,7 +1,8 @@
 // Provides the Vault token of a node: from a file, which may be replaced at any time, or by an AppRole login.
 //
-// A token from a file is renewed for as long as Vault allows, so a periodic one lasts while the node runs. An AppRole
-// token is replaced before it expires, and after a 403. Every login leaves a token in Vault, so the latter is rate-limited.
+// A token from a file is renewed for as long as Vault allows, so a periodic one lasts while the node runs. An
+// AppRole token is replaced before it expires, and after a 403. Every login leaves a token in Vault, so the
+// latter is rate-limited.
 
 import type { VaultConfig, VaultLoginConfig } from '../config/config.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../core/errors.ts';
@@ -62,7 +63,10 @@ export class VaultLogin {
     return this.#session.token;
   }
 
-  /** Returns a token to retry with after Vault has answered `refused` with 403; undefined if there is no other. */
+  /**
+   * Returns a token to retry with after Vault has answered `refused` with 403; undefined if there is no
+   * other.
+   */
   async replacementFor(refused: string, { isTokenInvalid }: VaultForbidden): Promise<string | undefined> {
     const session = this.#session;
     const isCurrent = (await session?.token) === refused && session === this.#session;

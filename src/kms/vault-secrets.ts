@@ -49,7 +49,10 @@ export class VaultSecrets {
     );
   }
 
-  /** For tenants' requests: the error names the key and says whether a retry may help. Only the log has the cause. */
+  /**
+   * For tenants' requests: the error names the key and says whether a retry may help. Only the log has the
+   * cause.
+   */
   async unwrap({ vaultKey, wrapped, arn }: WrappedSecret): Promise<CustomerKey> {
     const vault = this.#vaultFor(vaultKey);
     const load = async (): Promise<CustomerKey> => {

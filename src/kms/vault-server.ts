@@ -1,6 +1,7 @@
 // Sends HTTP requests to HashiCorp Vault or OpenBao.
 //
-// Errors: `peer-rejected` if Vault refuses and a retry will not help, `peer-unreachable` if it cannot answer now.
+// Errors: `peer-rejected` if Vault refuses and a retry will not help, `peer-unreachable` if it cannot answer
+// now.
 // Invariant: requests go only to configured addresses, and a redirect is followed only over HTTPS.
 
 import { readFile } from 'node:fs/promises';
@@ -16,7 +17,10 @@ const REDIRECTS_MAX = 2;
 const FORBIDDEN = 403;
 const REFUSALS: ReadonlySet<number> = new Set([400, FORBIDDEN, 404]);
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 307, 308]);
-/** Recent versions add this to the 403 for an expired or revoked token. Older ones say only "permission denied". */
+/**
+ * Recent versions add this to the 403 for an expired or revoked token. Older ones say only "permission
+ * denied".
+ */
 const INVALID_TOKEN = /\b(invalid|bad) token\b/;
 /** https://developer.hashicorp.com/vault/api-docs/system/health */
 const HEALTH_PROBLEMS: Readonly<Record<number, string>> = {
@@ -102,7 +106,9 @@ export class VaultServer {
     }
   }
 
-  /** A standby names the active server. Only the origin of its answer is used, to choose a configured address. */
+  /**
+   * A standby names the active server. Only the origin of its answer is used, to choose a configured address.
+   */
   #redirectTarget(location: string): string {
     const { address, redirectAddresses } = this.#config;
     const origin = URL.canParse(location) ? new URL(location).origin : 'an invalid address';
@@ -124,7 +130,11 @@ export class VaultServer {
         sent.end(text);
       });
       const { statusCode: status = 0, headers } = answer;
-      return { status, location: headers.location ?? '', text: await readResponseText(answer, ANSWER_BYTES_MAX) };
+      return {
+        status,
+        location: headers.location ?? '',
+        text: await readResponseText(answer, ANSWER_BYTES_MAX),
+      };
     } catch (error) {
       if (error instanceof PredastoreError) throw error;
       const reason = options.signal.aborted

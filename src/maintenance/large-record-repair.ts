@@ -39,7 +39,10 @@ export class LargeRecordRepair {
     this.#limits = limits;
   }
 
-  /** Resolves with true if a large record names the write, and no record says any more that this node owes a shard of it. */
+  /**
+   * Resolves with true if a large record names the write, and no record says any more that this node owes a
+   * shard of it.
+   */
   settle(write: WriteId): Promise<boolean> {
     const { clock, metadata } = this.#context;
     return this.#turns.run(async () => {

@@ -1,7 +1,7 @@
 // Notices commits that leave the cluster short of a shard after the last repair sweep began.
 //
-// Every node applies every record, so it learns of such a write even if the writer could not add it to the repair
-// journal, or placed or moved it by a ring that has changed since.
+// Every node applies every record, so it learns of such a write even if the writer could not add it to the
+// repair journal, or placed or moved it by a ring that has changed since.
 
 import type { BlobRecord } from '../contracts/records.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -26,7 +26,8 @@ export function lateWriteWatcher({ self, ring, coverage }: LateWriteParts): Reco
     blob.nodes.some(
       (node, index) => !ring.members.has(node) && node !== before?.nodes[index] && hasBytes(blob, index),
     );
-  // Shards that were there before do not count, or each commit of the sweep that moves them away would request another sweep.
+  // Shards that were there before do not count, or each commit of the sweep that moves them away would
+  // request another sweep.
   const movesToRemovedNode = ({ before, after }: BlobChange): boolean => {
     const suspects = after.filter((blob) => isOnRemovedNode(blob));
     if (suspects.length === 0) return false;

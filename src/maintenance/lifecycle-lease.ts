@@ -67,7 +67,10 @@ export class LifecycleLease {
     return this.#record?.holder ?? '';
   }
 
-  /** Takes the lease when there is something to do and nobody is at it. A pass that was left unfinished is gone on with. */
+  /**
+   * Takes the lease when there is something to do and nobody is at it. A pass that was left unfinished is
+   * gone on with.
+   */
   async take(plan: (ended: LifecyclePassEnd | undefined) => PlannedPass | undefined): Promise<LeaseTaken> {
     const { table, clock, holder } = this.#parts;
     const kept = await table.get();

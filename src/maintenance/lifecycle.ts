@@ -183,7 +183,10 @@ export class Lifecycle {
     }
     await this.#lease.finish(pass);
     const fields = Object.fromEntries(
-      Object.entries(this.#counts).map(([kind, count]) => [kind, count - before[kind as LifecycleActionKind]]),
+      Object.entries(this.#counts).map(([kind, count]) => [
+        kind,
+        count - before[kind as LifecycleActionKind],
+      ]),
     );
     const isNews = Object.values(fields).some((count) => count > 0);
     this.#sources.logger[isNews ? 'info' : 'debug']('lifecycle pass finished', fields);

@@ -26,7 +26,9 @@ export interface ScrubCheckpoint {
 
 export interface Notes {
   readonly v: 1;
-  /** Identity of the metadata stream that the shards of this node were written under; empty: not known yet. */
+  /**
+   * Identity of the metadata stream that the shards of this node were written under; empty: not known yet.
+   */
   readonly stream: string;
   readonly scrub: ScrubCheckpoint;
 }

@@ -95,15 +95,9 @@ export class MetadataBackups {
         'When the newest metadata backup was made, in seconds since 1970',
       ),
       kept: metrics.gauge('predastore_metadata_copies', 'Metadata backups on this node'),
-      failing: metrics.gauge(
-        'predastore_metadata_copy_failing',
-        '1 if the last metadata backup failed',
-      ),
+      failing: metrics.gauge('predastore_metadata_copy_failing', '1 if the last metadata backup failed'),
     };
-    this.#failures = metrics.counter(
-      'predastore_metadata_copy_failures_total',
-      'Failed metadata backups',
-    );
+    this.#failures = metrics.counter('predastore_metadata_copy_failures_total', 'Failed metadata backups');
   }
 
   /** Looks what is there, so that it is known when the next one is due. */
@@ -124,7 +118,8 @@ export class MetadataBackups {
   /** Until the first copy of this process. */
   get firstAfterMs(): number {
     const { intervalMs, share } = this.#limits;
-    // All nodes may have been started together, with copies that are due: the first one is more urgent than an even spread, though.
+    // All nodes may have been started together, with copies that are due: the first one is more urgent than
+    // an even spread, though.
     const soonestMs = Math.min(FIRST_AFTER_MS, intervalMs) + share * Math.min(intervalMs, FIRST_SPREAD_MS);
     return this.#report.newestMs === 0 ? soonestMs : Math.max(soonestMs, this.restMs());
   }

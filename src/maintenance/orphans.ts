@@ -33,7 +33,10 @@ const SUSPECTS_MAX = 100_000;
 const DELETE_KEYS = 500;
 /** Shards that are looked up together, so that a large record is read once for all of them. */
 const CANDIDATES_MAX = 2_000;
-/** Crashes leave a few orphans. More than this, and more than this part of all shards, is a mistake about the metadata. */
+/**
+ * Crashes leave a few orphans. More than this, and more than this part of all shards, is a mistake about the
+ * metadata.
+ */
 const HOLD_SHARDS = 1000;
 const HOLD_FRACTION = 0.25;
 
@@ -85,10 +88,7 @@ export class Orphans {
     this.#graceMs = options.graceMs;
     this.#stopping = options.stopping;
     this.#share = new ScanThrottle(context, options.stopping);
-    this.#collected = metrics.counter(
-      'predastore_orphans_collected_total',
-      'Orphaned shards deleted',
-    );
+    this.#collected = metrics.counter('predastore_orphans_collected_total', 'Orphaned shards deleted');
     this.#suspectGauge = metrics.gauge(
       'predastore_orphans_suspects',
       'Unreferenced shards waiting for the grace period to end',
@@ -215,7 +215,10 @@ export class Orphans {
     }
   }
 
-  /** The shards of a blob that are stored here although its records place them elsewhere. `keys` is the current page of the store. */
+  /**
+   * The shards of a blob that are stored here although its records place them elsewhere. `keys` is the
+   * current page of the store.
+   */
   async #placedElsewhere(
     { write, blobs, isOfLargeRecord }: ReferencedBlob,
     keys: readonly ShardKey[],

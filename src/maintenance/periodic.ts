@@ -8,7 +8,9 @@ import { messageOf } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 
-/** No timer waits longer: a pass that is not due yet does nothing. (Timers of the platform end at 2^31 ms.) */
+/**
+ * No timer waits longer: a pass that is not due yet does nothing. (Timers of the platform end at 2^31 ms.)
+ */
 const PAUSE_MAX_MS = 24 * 60 * 60_000;
 
 export interface PeriodicOptions {

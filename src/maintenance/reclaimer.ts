@@ -62,7 +62,8 @@ export function startReclaimer(options: ReclaimerOptions): Reclaimer {
 async function reclaimBatch(options: ReclaimerOptions, count: (shards: number) => void): Promise<boolean> {
   const entries = await options.metadata.reclaimable(options.graceMs, BATCH_ENTRIES);
   if (entries.length === 0) return false;
-  // A shard that is not confirmed leaves the queue too. If it is unused after all, it is collected as an orphan.
+  // A shard that is not confirmed leaves the queue too. If it is unused after all, it is collected as an
+  // orphan.
   const keys = await options.metadata.confirmUnused(
     entries.flatMap((entry) => ownShards(entry, options.self)),
   );

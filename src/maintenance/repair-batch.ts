@@ -1,7 +1,7 @@
 // Runs many repairs with a bounded number of workers.
 //
-// A record is rewritten as a whole, so one commit for each shard of an object with many parts would be quadratic.
-// The repairs of such objects are staged, and recorded together every few seconds.
+// A record is rewritten as a whole, so one commit for each shard of an object with many parts would be
+// quadratic. The repairs of such objects are staged, and recorded together every few seconds.
 
 import type { Clock } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';

@@ -21,7 +21,9 @@ const RETRY_MIN_MS = 1_000;
 const RETRY_MAX_MS = 10 * 60_000;
 /** A retry waits this many times the duration of the last walk, which bounds its share of the thread. */
 const RETRY_REST_FACTOR = 5;
-/** How long the writer of a degraded write has to add it to the journal, and how often the journal is asked. */
+/**
+ * How long the writer of a degraded write has to add it to the journal, and how often the journal is asked.
+ */
 const JOURNAL_WAIT_MS = 3_000;
 /** More degraded writes than this are left to a sweep. */
 const OWED_MAX = 100_000;
@@ -50,7 +52,10 @@ export class SweepCoverage {
   #retries = 0;
   /** When the last sweep was first seen to have ended with work left. */
   #idleSinceMs: number | undefined;
-  /** Writes whose records say that this node lacks a shard, with the time at which each was seen. Oldest first. */
+  /**
+   * Writes whose records say that this node lacks a shard, with the time at which each was seen. Oldest
+   * first.
+   */
   readonly #owed = new Map<WriteId, number>();
   #journalAskedMs = -Infinity;
 

@@ -54,7 +54,8 @@ export class RepairQueue {
       try {
         const next = metadata.nextRepair(WAIT_MS);
         const debt = await this.#unlessStopping(next);
-        // A worker that is told to stop does not wait for the journal. What is handed out meanwhile goes back, for the next start.
+        // A worker that is told to stop does not wait for the journal. What is handed out meanwhile goes
+        // back, for the next start.
         if (debt === undefined)
           settled(
             next.then((late) => late?.later(0)),
@@ -74,7 +75,11 @@ export class RepairQueue {
     const { blob, damaged } = debt.entry;
     const indices = (damaged ?? blob.missing ?? []).filter((index) => blob.nodes[index] === self);
     const working = new AbortController();
-    supervise(this.#sayAlive(debt, working.signal), logger, 'extending the deadline of a repair journal entry');
+    supervise(
+      this.#sayAlive(debt, working.signal),
+      logger,
+      'extending the deadline of a repair journal entry',
+    );
     try {
       const isSettled = damaged === undefined && (await records.settle(blob.write));
       for (const index of indices) {

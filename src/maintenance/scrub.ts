@@ -169,7 +169,9 @@ export class Scrub {
       const blob = await metadata.blobs.find(writeId, ({ nodes }) => nodes[index] === self);
       if (blob === undefined) return;
       await metadata.enqueueRepair({ v: 1, blob, damaged: [index] }).catch((reason: unknown) => {
-        logger.error('cannot queue a damaged shard; the next scrub retries it', { reason: messageOf(reason) });
+        logger.error('cannot queue a damaged shard; the next scrub retries it', {
+          reason: messageOf(reason),
+        });
       });
     }
   }

@@ -91,14 +91,16 @@ export class ShardRepairer {
     return this.#totals;
   }
 
-  /** Throws what kept the shard from being rebuilt; most of it passes (a node is away), so ask again later. */
+  /**
+   * Throws what kept the shard from being rebuilt; most of it passes (a node is away), so ask again later.
+   */
   async mend(request: ShardRepairRequest): Promise<ShardRepairOutcome> {
     return this.#recordOne(await this.#stageRebuild(request));
   }
 
   /**
-   * Takes a shard over from another node: copied where that node has it, rebuilt where it does not, and then said in every
-   * record. The other node's own copy becomes an orphan there.
+   * Takes a shard over from another node: copied where that node has it, rebuilt where it does not, and then
+   * said in every record. The other node's own copy becomes an orphan there.
    */
   async adopt(write: WriteId, move: ShardMove): Promise<ShardRepairOutcome> {
     return this.#recordOne(await this.#stageMove(write, move));
@@ -111,7 +113,10 @@ export class ShardRepairer {
       : this.#stageMove(write, move);
   }
 
-  /** Corrects the records of these repairs, with one commit for each record. Resolves with the repairs that failed, and why. */
+  /**
+   * Corrects the records of these repairs, with one commit for each record. Resolves with the repairs that
+   * failed, and why.
+   */
   async record(staged: readonly StagedRepair[]): Promise<ReadonlyMap<StagedRepair, unknown>> {
     const failures = new Map<StagedRepair, unknown>();
     const intact = (): readonly StagedRepair[] =>
@@ -168,7 +173,10 @@ export class ShardRepairer {
     throw new PredastoreError('metadata-unavailable', obstacle() ?? 'a record of the blob keeps changing');
   }
 
-  /** Copies absent shards again: a copy from an earlier attempt may have been condemned before the watch began, and deleted since. */
+  /**
+   * Copies absent shards again: a copy from an earlier attempt may have been condemned before the watch
+   * began, and deleted since.
+   */
   async #checkAdopted(staged: readonly StagedRepair[], failures: Map<StagedRepair, unknown>): Promise<void> {
     const slice = new TimeSlice();
     for (const repair of staged) {

@@ -41,7 +41,8 @@ export class UnreferencedWrites {
       const answers = await Promise.all(others.map((node) => objects.shards.stat(node, keys)));
       for (let first = 0; first < keys.length; first += SHARDS_MAX) {
         const shards = answers.flatMap((held) => held.slice(first, first + SHARDS_MAX)).filter(Boolean);
-        // The smallest object has M shards beside ours, and fewer nodes than that were away together with this one.
+        // The smallest object has M shards beside ours, and fewer nodes than that were away together with
+        // this one.
         if (shards.length >= objects.coding.m) kept += 1;
       }
     }

@@ -43,7 +43,10 @@ export interface MetadataOptions
   readonly durability: Durability;
   readonly lines?: ViewTransport;
   readonly metrics: Metrics;
-  /** What streams may take on each NATS server before new objects are refused; the servers take `reserveOf` it more. Default: not known. */
+  /**
+   * What streams may take on each NATS server before new objects are refused; the servers take `reserveOf` it
+   * more. Default: not known.
+   */
   readonly fileStoreBytes?: number;
   /** Somebody else's servers, as far as they tell. */
   readonly serverStorage?: () => Promise<readonly ServerStorage[]>;
@@ -55,7 +58,8 @@ export interface MetadataOptions
 
 /**
  * Resolves when the plane answers. The view may still be catching up: listings wait for it by themselves.
- * Rejects with `server-unsuitable` when the server or an existing stream would break a promise; a fenced plane opens.
+ * Rejects with `server-unsuitable` when the server or an existing stream would break a promise; a fenced
+ * plane opens.
  */
 export async function openMetadata(options: MetadataOptions): Promise<StreamMetadata> {
   const { connection, logger, metrics, servers } = options;
@@ -141,7 +145,10 @@ function repairJournal(options: MetadataOptions, admin: StreamAdmin): RepairJour
   });
 }
 
-/** Who leads the stream can be asked where there are several servers and the operator gave us their system account. */
+/**
+ * Who leads the stream can be asked where there are several servers and the operator gave us their system
+ * account.
+ */
 async function proofOfLeader({
   connection,
   system,
@@ -162,7 +169,10 @@ function judgeServer({ nats }: BusConnection, logger: Logger): void {
   requireSuitableServer(version);
   const better = newerPatchOf(version);
   if (better === undefined) return;
-  logger.warn('a newer patch release of nats-server fixes known bugs: upgrade it', { running: version, better });
+  logger.warn('a newer patch release of nats-server fixes known bugs: upgrade it', {
+    running: version,
+    better,
+  });
 }
 
 function reportDurability(options: MetadataOptions): void {

@@ -42,11 +42,17 @@ import {
 import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import type { View } from './view/view.ts';
 
-/** Longer than any operation goes on trying (METADATA_RETRY_TIMEOUT_MS); the server keeps the ids of this long in memory. */
+/**
+ * Longer than any operation goes on trying (METADATA_RETRY_TIMEOUT_MS); the server keeps the ids of this long
+ * in memory.
+ */
 const DUPLICATE_WINDOW_MS = 30_000;
 /** Pause between two looks at a stream that is being restored. */
 const RESTORATION_LOOK_MS = 1_000;
-/** An empty stream in the place of the one we know may be about to be replaced by a restore; past this it is a loss. */
+/**
+ * An empty stream in the place of the one we know may be about to be replaced by a restore; past this it is a
+ * loss.
+ */
 const EMPTY_STREAM_MS = 3_000;
 const JOURNAL_OPEN_WAIT_MS = 100;
 const UNLIMITED = -1;
@@ -61,13 +67,18 @@ export interface StreamsOptions {
   readonly replicas?: number;
   /** How long metadata may seem to be lost before that is believed. */
   readonly startPatienceMs?: number;
-  /** Restores the lost stream from this node's view. An operator requests this for one start. Default false. */
+  /**
+   * Restores the lost stream from this node's view. An operator requests this for one start. Default false.
+   */
   readonly restores?: boolean;
   /** Called during a restore, before any node follows the new stream, which begins after `upTo`. */
   readonly onRestore?: (upTo: number) => Promise<void>;
   /** The other nodes. They are asked what they have stored before a stream is created. Default: none. */
   readonly peers?: readonly Peer[];
-  /** This node has shards. Then a cluster without metadata is one that lost it, and none is begun anew. Default false. */
+  /**
+   * This node has shards. Then a cluster without metadata is one that lost it, and none is begun anew.
+   * Default false.
+   */
   readonly holdsShards?: boolean;
   readonly clock: Clock;
   readonly random: Random;
@@ -108,8 +119,8 @@ function streamSettings(replicas: number): StreamSettings {
 }
 
 /**
- * Makes the streams where this cluster is new. A view that knows a stream proves that it is not: then a missing stream is
- * a loss, and making an empty one would hide it.
+ * Makes the streams where this cluster is new. A view that knows a stream proves that it is not: then a
+ * missing stream is a loss, and making an empty one would hide it.
  */
 async function prepareStreams(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
   if (view.fence !== '') return;
@@ -123,7 +134,10 @@ async function prepareStreams(options: StreamsOptions, admin: StreamAdmin, view:
   });
 }
 
-/** Its election may end seconds after the others, and no request needs it. What is wrong with it at once is still thrown. */
+/**
+ * Its election may end seconds after the others, and no request needs it. What is wrong with it at once is
+ * still thrown.
+ */
 function ensureJournalInBackground(options: StreamsOptions, admin: StreamAdmin): Promise<void> {
   const { clock, logger, connection } = options;
   const ensured = patiently(options, async () => {
@@ -133,7 +147,10 @@ function ensureJournalInBackground(options: StreamsOptions, admin: StreamAdmin):
   return Promise.race([ensured, clock.sleep(JOURNAL_OPEN_WAIT_MS)]);
 }
 
-/** If the stream that the view follows was lost: restores it, or waits for the node that does, and follows the new one. */
+/**
+ * If the stream that the view follows was lost: restores it, or waits for the node that does, and follows the
+ * new one.
+ */
 async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
   const { clock, logger, connection } = options;
   const settings = streamSettings(replicasOf(options));
@@ -192,7 +209,9 @@ async function begin(
   return 'unrelated';
 }
 
-/** An empty store must not begin next to a node that has data: it would answer 404 for acknowledged objects. */
+/**
+ * An empty store must not begin next to a node that has data: it would answer 404 for acknowledged objects.
+ */
 async function requireEmptyPeers({ connection, peers = [] }: StreamsOptions): Promise<void> {
   const answers = await askPeers(connection, peers);
   const used = answers.find(
@@ -207,7 +226,10 @@ async function requireEmptyPeers({ connection, peers = [] }: StreamsOptions): Pr
   );
 }
 
-/** Waits while another node has a better view. One that does not answer now is checked when it starts (S3 in stream-succession.ts). */
+/**
+ * Waits while another node has a better view. One that does not answer now is checked when it starts (S3 in
+ * stream-succession.ts).
+ */
 async function requireBestView({ connection, peers = [] }: StreamsOptions, view: View): Promise<void> {
   for (const answer of await askPeers(connection, peers)) {
     const objection =

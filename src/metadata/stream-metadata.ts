@@ -57,7 +57,10 @@ const ELECTION_MS = 15_000;
 const WARMING_AFTER_MS = 3_000;
 const REPLACEMENT_LOOK_MS = 200;
 
-/** How it is known that NATS syncs every write before it acknowledges (`sync_interval: always` is invisible to clients). */
+/**
+ * How it is known that NATS syncs every write before it acknowledges (`sync_interval: always` is invisible to
+ * clients).
+ */
 export type Durability =
   /** We wrote the server's configuration and started it. */
   | 'supervised'
@@ -225,8 +228,8 @@ export class StreamMetadata {
   }
 
   /**
-   * Resolves when the view has everything that was committed before the call, has been compared with the other nodes
-   * that answer, and has been replaced if it is unusable. There is no time limit.
+   * Resolves when the view has everything that was committed before the call, has been compared with the
+   * other nodes that answer, and has been replaced if it is unusable. There is no time limit.
    */
   async completed(): Promise<void> {
     const { log, feed, view, comparison, clock, logger, trust } = this.#parts;
@@ -261,8 +264,8 @@ export class StreamMetadata {
   }
 
   /**
-   * Verifies the view from disk and compares it with the other nodes. A damaged view is then replaced in the background.
-   * A routine scrub accepts a recent verification.
+   * Verifies the view from disk and compares it with the other nodes. A damaged view is then replaced in the
+   * background. A routine scrub accepts a recent verification.
    */
   async scrubView({ isRoutine = false } = {}): Promise<void> {
     const { upkeep, comparison } = this.#parts;
@@ -270,7 +273,9 @@ export class StreamMetadata {
     await comparison.compareQuietly();
   }
 
-  /** Returns those of this node's shards that a quorum of views agrees are unused. Rejects without a quorum. */
+  /**
+   * Returns those of this node's shards that a quorum of views agrees are unused. Rejects without a quorum.
+   */
   confirmUnused(keys: readonly ShardKey[]): Promise<readonly ShardKey[]> {
     return this.#parts.deletions.confirmUnused(keys);
   }
@@ -293,8 +298,8 @@ export class StreamMetadata {
   }
 
   /**
-   * Entries queued at least `graceMs` ago, oldest first, after a barrier: nothing committed before the call names them. Crash-safe:
-   * an entry stays until `reclaimed`.
+   * Entries queued at least `graceMs` ago, oldest first, after a barrier: nothing committed before the call
+   * names them. Crash-safe: an entry stays until `reclaimed`.
    */
   async reclaimable(graceMs: number, limit: number): Promise<readonly ReclaimEntry[]> {
     const { trust, view } = this.#parts;
@@ -316,7 +321,10 @@ export class StreamMetadata {
     feed.measure();
   }
 
-  /** Has old records leave the stream, where there are too many and it is this node's turn; true when there may be more to do at once. */
+  /**
+   * Has old records leave the stream, where there are too many and it is this node's turn; true when there
+   * may be more to do at once.
+   */
   truncate(): Promise<boolean> {
     return this.#parts.truncation.look();
   }
@@ -363,13 +371,17 @@ export class StreamMetadata {
     return { reachable: true, state: seen };
   }
 
-  /** Everything that was acknowledged before this call, to be copied; the caller closes it. Throws `metadata-unavailable`, `metadata-fenced`. */
+  /**
+   * Everything that was acknowledged before this call, to be copied; the caller closes it. Throws
+   * `metadata-unavailable`, `metadata-fenced`.
+   */
   async snapshot(): Promise<ViewSnapshot> {
     for (let attempt = 1; ; attempt += 1) {
       await this.#catchUpWritten();
       const snapshot = this.#parts.view.snapshot();
       const { applied, safe } = snapshot.state.position;
-      // A view that skipped superseded messages may miss what replaced them: for a moment, unless it is still catching up.
+      // A view that skipped superseded messages may miss what replaced them: for a moment, unless it is still
+      // catching up.
       if (safe >= applied) return snapshot;
       snapshot.close();
       if (attempt === SNAPSHOT_ATTEMPTS)

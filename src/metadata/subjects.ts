@@ -23,7 +23,10 @@ import { MULTIPART_PARTS_MAX, OBJECT_KEY_BYTES_MAX } from '../core/limits.ts';
 
 export const METADATA_STREAM = 'KV_s3';
 export const METADATA_SUBJECTS = '$KV.s3.>';
-/** Earlier versions purged old tombstones and noted here up to which sequence. This version only reads the note. */
+/**
+ * Earlier versions purged old tombstones and noted here up to which sequence. This version only reads the
+ * note.
+ */
 export const FLOOR_SUBJECT = '$KV.s3._m.floor';
 /** In a restored stream: which one it succeeds (stream-succession.ts). */
 export const SUCCESSION_SUBJECT = '$KV.s3._m.succession';

@@ -73,7 +73,10 @@ export const QuicOrder = {
 
 export const QuicEvent = {
   CLOSED: 0,
-  /** With the peer's certificate, whose key it has proven to hold; of a visitor, who has none, address and port. */
+  /**
+   * With the peer's certificate, whose key it has proven to hold; of a visitor, who has none, address and
+   * port.
+   */
   CONNECTED: 1,
   /** The connection is gone, or was never made; with the reason. */
   LOST: 2,
@@ -125,7 +128,9 @@ export const FrontEvent = {
   WRITTEN: 3,
   /** Node.js has to do a handshake: the descriptor of the TCP socket; the bytes already read from it. */
   HANDED_OVER: 4,
-  /** New clients wait because `accept` fails: the system's error. Reported once until they are all accepted. */
+  /**
+   * New clients wait because `accept` fails: the system's error. Reported once until they are all accepted.
+   */
   ACCEPT_FAILED: 5,
 } as const;
 
@@ -180,7 +185,9 @@ export interface NativeCore {
   injectPanic(site: number): void;
   /** Returns the free pages of malloc to the system. Blocks meanwhile; does nothing without glibc. */
   trimMemory(): void;
-  /** Limits the unsent bytes that the kernel queues for a TCP socket, or for those that a listener accepts. */
+  /**
+   * Limits the unsent bytes that the kernel queues for a TCP socket, or for those that a listener accepts.
+   */
   limitUnsent(descriptor: number): void;
   /** 32 bytes of key. */
   sealKey(key: Uint8Array): SealKey;
@@ -197,8 +204,8 @@ export interface NativeCore {
   /** Whether `multiply` is quicker than WebAssembly on this processor. */
   multipliesWell(): 0 | 1;
   /**
-   * Puts `source` times a coefficient into `result`, or adds it. `products`: of the coefficient with the 16 low and the 16 high nibbles. A short
-   * source goes on with zeros.
+   * Puts `source` times a coefficient into `result`, or adds it. `products`: of the coefficient with the 16
+   * low and the 16 high nibbles. A short source goes on with zeros.
    */
   multiply(result: Uint8Array, source: Uint8Array, products: Uint8Array, adds: 0 | 1): void;
   /**
@@ -236,8 +243,8 @@ export interface NativeCore {
   /** Takes no more connections; those that are open end with their sockets, or (1) now. CLOSED follows. */
   frontEnd(front: Front, now: 0 | 1): void;
   /**
-   * Binds a socket; throws with the system's reason. Members show a certificate (DER) with its key, hosts a chain (PEM); of a visitor
-   * `certificate` has the authorities that it trusts (PEM).
+   * Binds a socket; throws with the system's reason. Members show a certificate (DER) with its key, hosts a
+   * chain (PEM); of a visitor `certificate` has the authorities that it trusts (PEM).
    */
   quicOpen(
     listener: QuicListener,
@@ -249,7 +256,9 @@ export interface NativeCore {
     role: number,
   ): QuicEndpoint;
   quicPort(endpoint: QuicEndpoint): number;
-  /** The number of the new connection; CONNECTED or LOST follows. A visitor wants `name` in the certificate. */
+  /**
+   * The number of the new connection; CONNECTED or LOST follows. A visitor wants `name` in the certificate.
+   */
   quicConnect(endpoint: QuicEndpoint, ip: string, port: number, name: string): number;
   /** Sets the certificates and key that a host presents to new clients. Empty: their handshakes fail. */
   quicSecure(endpoint: QuicEndpoint, certificates: Uint8Array, key: Uint8Array): void;
@@ -261,11 +270,16 @@ export interface NativeCore {
     stream: number,
     ...bytes: readonly Uint8Array[]
   ): void;
-  /** Carries out the orders: on this thread, unless the endpoint has `heavy` work, or had some a moment ago. */
+  /**
+   * Carries out the orders: on this thread, unless the endpoint has `heavy` work, or had some a moment ago.
+   */
   quicFlush(endpoint: QuicEndpoint, heavy: 0 | 1): void;
   /** Fills `into` with the next bytes of the current DATA event. */
   quicTake(endpoint: QuicEndpoint, into: Uint8Array): void;
-  /** Reads from position `high` × 2³² + `low` as far as the file is in memory. -1: its file system does not say. */
+  /**
+   * Reads from position `high` × 2³² + `low` as far as the file is in memory. -1: its file system does not
+   * say.
+   */
   readCached(descriptor: number, into: Uint8Array, high: number, low: number): number;
   /** 1: the file is written past the page cache from now on. 0: its file system is not suited to that. */
   beginDirect(descriptor: number): 0 | 1;

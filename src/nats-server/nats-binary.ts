@@ -43,7 +43,9 @@ const PACKAGE_SHA256: Readonly<Record<string, string>> = {
 /** Suites of Debian that carry a new enough server, the calmer one first. */
 const SUITES = ['forky', 'sid'] as const;
 const DEBIAN_KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
-/** What apt says of a package or a version that an archive does not have; anything else is trouble on the way. */
+/**
+ * What apt says of a package or a version that an archive does not have; anything else is trouble on the way.
+ */
 const NOT_OFFERED =
   /E: (Unable to locate package|Version '[^']*' for '[^']*' was not found|No packages found)/;
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;

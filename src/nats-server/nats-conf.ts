@@ -27,8 +27,9 @@ const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 const LOG_FILE_BYTES_MAX = 32 * 1024 * 1024;
 const LOG_FILES_MAX = 4;
 /**
- * Whoever connects has this long for each of TLS and login. NATS's own 2 s are missed on a busy machine, where connections of nodes are
- * made by the dozen; a node that was refused so would take its credentials for wrong.
+ * Whoever connects has this long for each of TLS and login. NATS's own 2 s are missed on a busy machine,
+ * where connections of nodes are made by the dozen; a node that was refused so would take its credentials for
+ * wrong.
  */
 const HANDSHAKE_TIMEOUT_S = 30;
 const ROUTE_USER = 'predastore';

@@ -24,8 +24,9 @@ interface ServerVariables {
 }
 
 /**
- * Asks the monitoring ports that the configuration names. True when every one of them vouches for its server; rejects with
- * `server-unsuitable` when one says otherwise. Where none answers, the configuration is believed.
+ * Asks the monitoring ports that the configuration names. True when every one of them vouches for its server;
+ * rejects with `server-unsuitable` when one says otherwise. Where none answers, the configuration is
+ * believed.
  */
 export async function syncsEveryWrite({ monitorUrls, tls }: NatsConfig, log: Logger): Promise<boolean> {
   const ca = tls?.caFile === undefined ? undefined : await readFile(tls.caFile);
@@ -34,8 +35,7 @@ export async function syncsEveryWrite({ monitorUrls, tls }: NatsConfig, log: Log
       try {
         return { url, ...(await variablesAt(url, ca)) };
       } catch (error) {
-        const message =
-          'cannot query the NATS monitoring port: trusting sync_interval_always as configured';
+        const message = 'cannot query the NATS monitoring port: trusting sync_interval_always as configured';
         log.warn(message, { url, reason: messageOf(error) });
         return undefined;
       }
@@ -52,7 +52,10 @@ export async function syncsEveryWrite({ monitorUrls, tls }: NatsConfig, log: Log
   return answers.length > 0 && !answers.includes(undefined);
 }
 
-/** What the servers behind the monitoring ports have in files, and may have. One that does not answer is left out. */
+/**
+ * What the servers behind the monitoring ports have in files, and may have. One that does not answer is left
+ * out.
+ */
 export async function storageOfServers({ monitorUrls, tls }: NatsConfig): Promise<readonly ServerStorage[]> {
   const ca = tls?.caFile === undefined ? undefined : await readFile(tls.caFile);
   const answers = await Promise.allSettled(monitorUrls.map((url) => variablesAt(url, ca)));

@@ -22,7 +22,13 @@ import { supervise } from '../platform/supervise.ts';
 import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
 import { tailOf } from './log-tail.ts';
 import { currentActivityIn } from './nats-log.ts';
-import { endProcess, recordOf, stopRecorded, writeRecord, type StopOptions } from '../data-directory/process-record.ts';
+import {
+  endProcess,
+  recordOf,
+  stopRecorded,
+  writeRecord,
+  type StopOptions,
+} from '../data-directory/process-record.ts';
 
 const READY_POLL_MS = 50;
 const READY_PROBE_TIMEOUT_MS = 1_000;
@@ -55,7 +61,10 @@ export function natsRecordFile(directory: string): string {
   return join(directory, 'nats.process.json');
 }
 
-/** How a nats-server is ended: in its own time, as long as it does something. `tell` hears now and then that it still does. */
+/**
+ * How a nats-server is ended: in its own time, as long as it does something. `tell` hears now and then that
+ * it still does.
+ */
 export function natsStopOptions(clock: Clock, tell: (waitedMs: number) => void): StopOptions {
   const watch = new ProgressWatchdog(clock, tell);
   return { clock, mayGoOn: async (_waitedMs, pid) => !(await watch.isSilent(pid)) };
@@ -116,7 +125,9 @@ export class NatsSupervisor {
     await Promise.all([...living].map((supervisor) => supervisor.stop()));
   }
 
-  /** Ends the server and the watch over it, however long it has to write before. Calling it twice is harmless. */
+  /**
+   * Ends the server and the watch over it, however long it has to write before. Calling it twice is harmless.
+   */
   async stop(): Promise<void> {
     this.#stopping.abort();
     const child = this.#child?.pid === undefined ? undefined : await recordOf(this.#child.pid);

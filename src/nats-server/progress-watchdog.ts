@@ -18,7 +18,9 @@ import type { Clock } from '../platform/clock.ts';
 export const SILENCE_MAX_MS = 60_000;
 const LOOK_INTERVAL_MS = 1_000;
 const NOTICE_INTERVAL_MS = 10_000;
-/** Work, when it is done within SILENCE_MAX_MS. An idle nats-server of a cluster of three has 0.2 s and 90 KB. */
+/**
+ * Work, when it is done within SILENCE_MAX_MS. An idle nats-server of a cluster of three has 0.2 s and 90 KB.
+ */
 const WORK = { cpuMs: 1_000, movedBytes: 4 * 1024 * 1024 };
 /** What the kernel counts processor time in, whatever its own tick is (USER_HZ). */
 const CLOCK_TICK_MS = 10;
@@ -65,7 +67,10 @@ async function readOr<T, F>(reading: Promise<T>, fallback: F): Promise<T | F> {
   }
 }
 
-/** Waits for a process together with its caller: says when it has been silent for too long, and tells now and then that it has not. */
+/**
+ * Waits for a process together with its caller: says when it has been silent for too long, and tells now and
+ * then that it has not.
+ */
 export class ProgressWatchdog {
   readonly #clock: Clock;
   readonly #tell: (waitedMs: number) => void;

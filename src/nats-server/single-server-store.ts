@@ -57,7 +57,7 @@ async function completeView(plan: CarryOverPlan, directory: string, runtime: Run
   const nats = { ...settings.config.nats, embeddedTls: natsEncrypted(settings.config) };
   const config = { ...settings.config, nats, nodes: [node] };
   // An ordinary start loads these modules later, while the NATS servers elect their leaders.
-  const { startBus } = await import('../host/start/start-bus.ts');
+  const { startBus } = await import('./start-bus.ts');
   const { openMetadata } = await import('../metadata/open-metadata.ts');
   const cleanups: (() => Promise<void>)[] = [];
   try {

@@ -11,7 +11,9 @@ const REPLICAS_MAX = 5;
 type Layout = Pick<Config, 'nodes' | 'nats' | 'erasure'>;
 
 export interface Spread {
-  /** The server tag of the holders. It changes with the set, so a stream moves only once all of them have it. */
+  /**
+   * The server tag of the holders. It changes with the set, so a stream moves only once all of them have it.
+   */
   readonly tag: string;
   readonly holders: readonly NatsNode[];
 }
@@ -64,7 +66,10 @@ function failuresTolerated(replicas: number): number {
   return Math.floor((replicas - 1) / 2);
 }
 
-/** Warnings for a layout whose metadata tolerates less than its shards, or has other replicas than it asks for. */
+/**
+ * Warnings for a layout whose metadata tolerates less than its shards, or has other replicas than it asks
+ * for.
+ */
 export function replicaNotices(config: Layout): readonly string[] {
   const replicas = streamReplicas(config);
   const asked = config.nats.replicas ?? replicas;

@@ -1,7 +1,8 @@
-// The replication state of a version: what each destination is owed, and how the record changes after an attempt.
+// The replication state of a version: what each destination is owed, and how the record changes after an
+// attempt.
 //
-// `copies` has one entry for each destination that was attempted, and `replication` summarizes them for clients. Earlier
-// releases left `copies` out if there was only one destination.
+// `copies` has one entry for each destination that was attempted, and `replication` summarizes them for
+// clients. Earlier releases left `copies` out if there was only one destination.
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { CopyRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
@@ -13,7 +14,10 @@ export type Owed = 'bytes' | 'changes';
 
 const OWED_IN_STATE: Partial<Record<CopyRecord['state'], Owed>> = { PENDING: 'bytes', CHANGED: 'changes' };
 
-/** What a destination is owed of a version, if anything. `rules`: those that replicate it, one for each destination. */
+/**
+ * What a destination is owed of a version, if anything. `rules`: those that replicate it, one for each
+ * destination.
+ */
 export function owedTo(
   { replication, copies }: States,
   rule: ReplicationRule,
@@ -42,7 +46,9 @@ export function withCopy(
   return { ...next, replication: isMissing ? 'FAILED' : 'COMPLETED' };
 }
 
-/** The properties after a retry at the destinations of `rules`; undefined if none of these copies has failed. */
+/**
+ * The properties after a retry at the destinations of `rules`; undefined if none of these copies has failed.
+ */
 export function withRetry(
   properties: ObjectProperties,
   rules: readonly ReplicationRule[],
@@ -61,8 +67,9 @@ export function withRetry(
 export const NO_COPIES: ReadonlySet<string> = new Set();
 
 /**
- * Adds the ARNs of the destinations that gave `version` an id of their own, and so order versions by arrival. Called for
- * each version of a key, newest first, it yields the destinations to which the next older version must not be sent.
+ * Adds the ARNs of the destinations that gave `version` an id of their own, and so order versions by arrival.
+ * Called for each version of a key, newest first, it yields the destinations to which the next older version
+ * must not be sent.
  */
 export function withDeliveredCopies(arns: ReadonlySet<string>, { copies = {} }: States): ReadonlySet<string> {
   const added = Object.keys(copies).filter((arn) => copies[arn]?.version !== undefined && !arns.has(arn));

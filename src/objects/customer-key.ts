@@ -84,7 +84,10 @@ export class ObjectCipher {
     return stream;
   }
 
-  /** The ETag of a body: as long as an MD5 and as much its own, but it tells nobody without the key what the body is. */
+  /**
+   * The ETag of a body: as long as an MD5 and as much its own, but it tells nobody without the key what the
+   * body is.
+   */
   etagOf(md5: string): string {
     const mac = createHmac('sha256', this.#derive('etag', KEY_BYTES)).update(md5, 'hex').digest();
     return mac.subarray(0, ETAG_BYTES).toString('hex');
@@ -94,7 +97,9 @@ export class ObjectCipher {
     return this.#derive('check', CHECK_BYTES);
   }
 
-  /** HKDF-SHA256 (RFC 5869) of 32 bytes at most. Node's own takes three times as long, which small reads feel. */
+  /**
+   * HKDF-SHA256 (RFC 5869) of 32 bytes at most. Node's own takes three times as long, which small reads feel.
+   */
   #derive(purpose: string, bytes: number): Buffer {
     const block = createHmac('sha256', this.#extracted).update(`${CONTEXT} ${purpose}\u0001`).digest();
     return block.subarray(0, bytes);
@@ -168,8 +173,8 @@ export async function unlockObject(
 }
 
 /**
- * Ciphers of objects that were opened lately, by the secret of the cluster that opened them. They go with it: when the key service forgets
- * it, or the key is out of use. What clients bring is never kept.
+ * Ciphers of objects that were opened lately, by the secret of the cluster that opened them. They go with it:
+ * when the key service forgets it, or the key is out of use. What clients bring is never kept.
  */
 const opened = new WeakMap<CustomerKey, Map<string, ObjectCipher>>();
 const OPENED_MAX = 1_000;

@@ -97,7 +97,10 @@ export function uploadExpiry(
   });
 }
 
-/** The fewest prefixes that cover every key an action of these rules may be about, none within another, in byte order. */
+/**
+ * The fewest prefixes that cover every key an action of these rules may be about, none within another, in
+ * byte order.
+ */
 export function coveredPrefixes(
   rules: readonly LifecycleRule[],
   acts: (rule: LifecycleRule) => boolean,

@@ -1,7 +1,9 @@
 // Tags, lists and locks that are changed after a version was made, where it lies at several sites.
 //
-//   1. Each of them has the time of its last change; at every site the latest one wins, and of two at the same time the same one.
-//   2. A client's change is owed to every destination that has the version. One that came from another site is not: it would never rest.
+//   1. Each of them has the time of its last change; at every site the latest one wins, and of two at the
+//      same time the same one.
+//   2. A client's change is owed to every destination that has the version. One that came from another site
+//      is not: it would never rest.
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type {
@@ -11,7 +13,7 @@ import type {
   ObjectRecord,
   RevisedProperty,
 } from '../contracts/records.ts';
-import { isAbout } from './expiry.ts';
+import { ruleMatches } from './expiry.ts';
 import { propertiesOf } from './object-properties.ts';
 import { replicationRules } from './replication-rules.ts';
 
@@ -75,7 +77,7 @@ function statesOfOriginal({
 function destinationsOfReplica({ bucket, key, next }: LaterChange): readonly string[] {
   const { size, tags } = next;
   const disabled = (bucket.settings?.replication?.Rules ?? []).filter(
-    (rule) => rule.Status !== 'Enabled' && isAbout(rule, { key, size, ...(tags && { tags }) }),
+    (rule) => rule.Status !== 'Enabled' && ruleMatches(rule, { key, size, ...(tags && { tags }) }),
   );
   const rules = [...replicationRules(bucket, key, next), ...disabled];
   return rules.filter(takesReplicas).map(({ Destination }) => Destination.Bucket);

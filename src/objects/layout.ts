@@ -46,7 +46,10 @@ export function stripeAt(shape: BlobShape, number: number): Stripe {
   return { number, start, dataBytes, cellBytes, shardStart: number * shape.cellBytes };
 }
 
-/** Bytes really stored of cell `index` of a stripe: data cells are filled in order, parity is as long as cell 0. */
+/**
+ * Bytes really stored of cell `index` of a stripe: data cells are filled in order, parity is as long as cell
+ * 0.
+ */
 export function storedCellBytes(shape: BlobShape, stripe: Stripe, index: number): number {
   const slot = index < shape.k ? index : 0;
   return Math.max(0, Math.min(stripe.cellBytes, stripe.dataBytes - slot * stripe.cellBytes));
@@ -59,7 +62,10 @@ export function shardBytes(shape: BlobShape, index: number): number {
   return last.shardStart + storedCellBytes(shape, last, index);
 }
 
-/** The columns (byte positions inside a cell) of one data cell that a range of the object touches; empty when none. */
+/**
+ * The columns (byte positions inside a cell) of one data cell that a range of the object touches; empty when
+ * none.
+ */
 export function cellColumns(stripe: Stripe, index: number, range: ByteRange): ByteRange {
   const cellStart = stripe.start + index * stripe.cellBytes;
   const cellEnd = Math.min(cellStart + stripe.cellBytes, stripe.start + stripe.dataBytes);
@@ -83,7 +89,8 @@ export function dataShardRange(shape: BlobShape, index: number, range: ByteRange
   const { first, last } = stripesOf(shape, range);
   let start: number | undefined;
   let end = 0;
-  // Only the first two and the last two stripes of a range can leave a cell out; the ones between are covered whole.
+  // Only the first two and the last two stripes of a range can leave a cell out; the ones between are covered
+  // whole.
   for (const number of new Set([first, first + 1, last - 1, last])) {
     if (number < first || number > last) continue;
     const stripe = stripeAt(shape, number);
@@ -96,8 +103,8 @@ export function dataShardRange(shape: BlobShape, index: number, range: ByteRange
 }
 
 /**
- * The part of every shard that rebuilding a range needs: the same columns of all cells. Inside one cell it is just that
- * range's columns; otherwise whole cells of all stripes touched. Clamp to `shardBytes` per shard.
+ * The part of every shard that rebuilding a range needs: the same columns of all cells. Inside one cell it is
+ * just that range's columns; otherwise whole cells of all stripes touched. Clamp to `shardBytes` per shard.
  */
 export function rebuildShardRange(shape: BlobShape, range: ByteRange): ByteRange {
   const { first, last } = stripesOf(shape, range);

@@ -42,7 +42,8 @@ export interface VersionLocator extends ObjectLocator {
   readonly versionId?: string;
 }
 
-export type NotFound = { readonly kind: 'no-such-key' | 'no-such-bucket' | 'no-such-version' } | DeleteMarkerFound;
+export type NotFound =
+  { readonly kind: 'no-such-key' | 'no-such-bucket' | 'no-such-version' } | DeleteMarkerFound;
 
 /** A delete marker is where an object is asked for. */
 export interface DeleteMarkerFound {
@@ -79,8 +80,8 @@ export interface PutRequest extends ObjectLocator {
   /** A checksum to compute and keep even when the sender does not announce it. */
   readonly checksum?: DigestAlgorithm;
   /**
-   * Called before each try of the commit. If it throws, nothing is committed. With `mayDefer` it may return a stream
-   * sequence: the request is then confirmed only if the stream still ends there.
+   * Called before each try of the commit. If it throws, nothing is committed. With `mayDefer` it may return a
+   * stream sequence: the request is then confirmed only if the stream still ends there.
    */
   readonly confirm?: ((mayDefer: boolean) => Promise<number | undefined>) | undefined;
   readonly requestId: string;
@@ -150,7 +151,10 @@ export interface RemoveRequest extends VersionLocator {
   readonly requestId: string;
 }
 
-/** What a lifecycle rule was found to end: when it is another one by now, the removal is a `conflict` and nothing happens. */
+/**
+ * What a lifecycle rule was found to end: when it is another one by now, the removal is a `conflict` and
+ * nothing happens.
+ */
 export interface Expiry {
   readonly revision: number;
   /** A delete marker that goes only while there is nothing behind it. */
@@ -162,18 +166,23 @@ export interface Expiry {
 export type RemoveOutcome =
   | {
       readonly kind: 'removed' | 'absent';
-      /** The version that was named, or the delete marker that was made; absent in a bucket without versions. */
+      /**
+       * The version that was named, or the delete marker that was made; absent in a bucket without versions.
+       */
       readonly versionId?: string;
       /** A delete marker was made, or what was named is one. */
       readonly deleteMarker?: true;
     }
-  /** `no-such-key`: what a condition is about is not there. `locked`: the version that was named is under retention or a legal hold. */
+  /**
+   * `no-such-key`: what a condition is about is not there. `locked`: the version that was named is under
+   * retention or a legal hold.
+   */
   | { readonly kind: 'precondition-failed' | 'no-such-key' | 'no-such-bucket' | 'conflict' | 'locked' };
 
 export interface ReviseRequest extends VersionLocator {
   /**
-   * Makes the next properties from the present ones; undefined: they do not allow it. Called anew after a lost race, so it must
-   * depend on nothing else but the time.
+   * Makes the next properties from the present ones; undefined: they do not allow it. Called anew after a
+   * lost race, so it must depend on nothing else but the time.
    */
   readonly change: (properties: ObjectProperties) => ObjectProperties | undefined;
   /** When it was made at another site: ISO 8601 with milliseconds. */
@@ -214,7 +223,9 @@ export type ListVersionsOutcome =
 export interface ObjectStore {
   /** Stores a body under a key; durable and visible everywhere once it resolves with `stored`. */
   put(request: PutRequest, body: IncomingBody, signal: AbortSignal): Promise<PutOutcome>;
-  /** Resolves once the shards are open; the caller must read the body to its end or `return()` its iterator. */
+  /**
+   * Resolves once the shards are open; the caller must read the body to its end or `return()` its iterator.
+   */
   get(request: GetRequest): Promise<GetOutcome>;
   head(request: GetRequest): Promise<HeadOutcome>;
   remove(request: RemoveRequest): Promise<RemoveOutcome>;

@@ -1,7 +1,7 @@
 // Selects the replication rules that apply to a version.
 //
-// If several rules name the same destination, the one with the highest priority applies. A replica is never marked
-// `PENDING`: only a rule with ExistingObjectReplication forwards it (copy-state.ts).
+// If several rules name the same destination, the one with the highest priority applies. A replica is never
+// marked `PENDING`: only a rule with ExistingObjectReplication forwards it (copy-state.ts).
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';

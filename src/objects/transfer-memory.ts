@@ -27,7 +27,9 @@ export function uploadBytes(lengthBytes: number): number {
   return Math.min(FULL_SPEED_BYTES, REQUEST_BYTES + COPIES * lengthBytes);
 }
 
-/** A slow upload holds the stripe that it is filling, and its socket's buffers fill if the client speeds up. */
+/**
+ * A slow upload holds the stripe that it is filling, and its socket's buffers fill if the client speeds up.
+ */
 export function slowUploadBytes(lengthBytes: number, dataShards: number): number {
   return REQUEST_BYTES + Math.min(lengthBytes, dataShards * CELL_BYTES + SOCKET_BUFFER_BYTES);
 }

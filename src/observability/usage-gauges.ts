@@ -1,4 +1,5 @@
-// The usage of buckets and quotas, as gauges. Every node reports the same values: dashboards take the largest.
+// The usage of buckets and quotas, as gauges. Every node reports the same values: dashboards take the
+// largest.
 
 import type { Quota } from '../contracts/bucket-settings.ts';
 import type { UsageTable } from '../contracts/usage.ts';
@@ -53,10 +54,11 @@ function gaugesOf(metrics: Metrics): Gauges {
       'bucket',
       'unit',
     ]),
-    accountQuota: metrics.gauge('predastore_account_quota_used_fraction', "Used fraction of an account's quota", [
-      'account',
-      'unit',
-    ]),
+    accountQuota: metrics.gauge(
+      'predastore_account_quota_used_fraction',
+      "Used fraction of an account's quota",
+      ['account', 'unit'],
+    ),
   };
 }
 

@@ -61,7 +61,9 @@ interface Issuer extends S3Authority {
   readonly bridge?: x509.X509Certificate;
 }
 
-/** Makes what is missing or out of date in `directory`; `renewed` tells whether the server certificate is new. */
+/**
+ * Makes what is missing or out of date in `directory`; `renewed` tells whether the server certificate is new.
+ */
 export async function ensureCertificates(
   request: CertificateRequest,
 ): Promise<CertificateFiles & { readonly renewed: boolean }> {
@@ -179,7 +181,10 @@ async function issueServer(
   await replaceFile(files.certFile, chain.map(pemOf).join(''), PUBLIC_MODE);
 }
 
-/** Whether the server certificate can stay: ours, for every name, with its key, in its time and not about to end. */
+/**
+ * Whether the server certificate can stay: ours, for every name, with its key, in its time and not about to
+ * end.
+ */
 async function serverIsCurrent(
   { authority, clock }: CertificateRequest,
   { issuer, names, files }: ServerPlan,

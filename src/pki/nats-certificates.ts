@@ -20,7 +20,10 @@ const ALGORITHM = { name: 'Ed25519' };
 /** Ends come from the cluster's key, not from a date: RFC 5280, 4.1.2.5 has this one for "no expiry". */
 const NOT_BEFORE = new Date('2000-01-01T00:00:00Z');
 const NOT_AFTER = new Date('9999-12-31T23:59:59Z');
-/** PKCS#8 around the seed of an ed25519 key: SEQUENCE { 0, SEQUENCE { OID 1.3.101.112 }, OCTET STRING { seed } } */
+/**
+ * PKCS#8 around the seed of an ed25519 key: SEQUENCE { 0, SEQUENCE { OID 1.3.101.112 }, OCTET STRING { seed }
+ * }
+ */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
 const SERIAL_BYTES = 16;
 const NAME = 'CN=Predastore NATS authority';

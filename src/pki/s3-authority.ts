@@ -16,15 +16,24 @@ export const S3_ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256
 /** Ends come from the cluster's key, not from a date: RFC 5280, 4.1.2.5 has this one for "no expiry". */
 const NOT_BEFORE = new Date('2000-01-01T00:00:00Z');
 const NOT_AFTER = new Date('9999-12-31T23:59:59Z');
-/** Every authority of this kind is called so, with a mark of its key behind it: a trust store may hold those of several clusters. */
+/**
+ * Every authority of this kind is called so, with a mark of its key behind it: a trust store may hold those
+ * of several clusters.
+ */
 const NAME = 'Predastore cluster authority';
 const MARK_LETTERS = 8;
-/** PKCS#8 around a P-256 key: SEQUENCE { 0, { ecPublicKey, prime256v1 }, OCTET STRING { SEQUENCE { 1, OCTET STRING { key } } } } */
+/**
+ * PKCS#8 around a P-256 key: SEQUENCE { 0, { ecPublicKey, prime256v1 }, OCTET STRING { SEQUENCE { 1, OCTET
+ * STRING { key } } } }
+ */
 const PKCS8_PREFIX = Buffer.from(
   '3041020100301306072a8648ce3d020106082a8648ce3d030107042730250201010420',
   'hex',
 );
-/** It vouches for the authorities that nodes made for themselves before there was a common one (certificates.ts). */
+/**
+ * It vouches for the authorities that nodes made for themselves before there was a common one
+ * (certificates.ts).
+ */
 const PATH_LENGTH = 1;
 
 export interface S3Authority {
@@ -61,7 +70,10 @@ export function pemOf(certificate: x509.X509Certificate): string {
   return `${certificate.toString('pem')}\n`;
 }
 
-/** WebCrypto's ECDSA signatures are random, so that no two certificates would be the same; those of `sign` are not (RFC 6979). */
+/**
+ * WebCrypto's ECDSA signatures are random, so that no two certificates would be the same; those of `sign` are
+ * not (RFC 6979).
+ */
 async function selfSigned(
   publicKey: KeyObject,
   sign: (bytes: Uint8Array) => Uint8Array,

@@ -114,7 +114,9 @@ export class ServedCertificate {
       const problem = messageOf(error);
       if (problem === this.#problem) return;
       this.#problem = problem;
-      this.#runtime.log.warn('failed to reload the TLS certificate; the S3 endpoint keeps the current one', { problem });
+      this.#runtime.log.warn('failed to reload the TLS certificate; the S3 endpoint keeps the current one', {
+        problem,
+      });
     }
   }
 
@@ -158,7 +160,8 @@ async function load(source: CertificateSource): Promise<TlsMaterial> {
     return { cert, key };
   } catch (error) {
     const { certFile, keyFile } = files;
-    const mend = 'Pass a certificate and its key with --tls-cert and --tls-key, or omit both to have them generated';
+    const mend =
+      'Pass a certificate and its key with --tls-cert and --tls-key, or omit both to have them generated';
     const problem = `TLS: ${certFile} and ${keyFile} cannot be used: ${messageOf(error)}. ${mend}.`;
     throw new PredastoreError('invalid-config', problem, error);
   }

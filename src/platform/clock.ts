@@ -34,7 +34,10 @@ export function lagFree(clock: TimeoutClock & Pick<Clock, 'withoutLag'>): Timeou
 }
 
 const LAG_TICK_MS = 25;
-/** The most that the time between two ticks counts for. A timeout of T ms therefore ends after T / 50 late turns. */
+/**
+ * The most that the time between two ticks counts for. A timeout of T ms therefore ends after T / 50 late
+ * turns.
+ */
 const LAG_FREE_STEP_MS_MAX = 2 * LAG_TICK_MS;
 
 /** Finds the lag of the event loop with a repeating timer, which runs only while the clock is in use. */

@@ -34,9 +34,15 @@ export interface OpenFile {
   pread(into: Uint8Array, position: number): Promise<number>;
   /** Like `pread`, on this thread: for small reads that are expected in the page cache. */
   preadSync(into: Uint8Array, position: number): number;
-  /** Fills `into` if all of it is in the page cache, and never waits for a disk. Undefined: the system does not say. */
+  /**
+   * Fills `into` if all of it is in the page cache, and never waits for a disk. Undefined: the system does
+   * not say.
+   */
   preadCached?(into: Uint8Array, position: number): boolean | undefined;
-  /** Has all later writes go past the page cache; nothing is read here any more. Undefined: the system is not suited to that. */
+  /**
+   * Has all later writes go past the page cache; nothing is read here any more. Undefined: the system is not
+   * suited to that.
+   */
   beginDirect?(): DirectWrites | undefined;
   /** Makes written data, and what is needed to find it again, survive power loss. */
   datasync(): Promise<void>;

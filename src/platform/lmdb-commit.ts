@@ -5,8 +5,9 @@
 import { settled } from './supervise.ts';
 
 /**
- * Options of lmdb-js that its types lack: how many free pages a writer keeps at hand. It sorts each into a list, at a cost that grows with the
- * list. With its own 50 000, a commit took 170 ms in place of 10 once a long reader had left that many behind.
+ * Options of lmdb-js that its types lack: how many free pages a writer keeps at hand. It sorts each into a
+ * list, at a cost that grows with the list. With its own 50 000, a commit took 170 ms in place of 10 once a
+ * long reader had left that many behind.
  */
 export const FREE_PAGE_CACHE_OPTIONS = { maxFreeSpaceToLoad: 8_000, maxFreeSpaceToRetain: 16_000 };
 

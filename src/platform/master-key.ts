@@ -62,7 +62,11 @@ async function checkKeyFile(file: FileHandle, path: string, othersMask: number):
     throw unusable(path, 'the encryption key is not a regular file', 'Give the path of the key file.');
   if ((stat.mode & othersMask) !== 0) {
     const mode = (stat.mode & 0o777).toString(8).padStart(4, '0');
-    throw unusable(path, `the encryption key is accessible to other users (mode ${mode})`, `Run \`chmod 600 ${path}\`.`);
+    throw unusable(
+      path,
+      `the encryption key is accessible to other users (mode ${mode})`,
+      `Run \`chmod 600 ${path}\`.`,
+    );
   }
   if (stat.size !== MASTER_KEY_BYTES) throw wrongSize(path, stat.size);
 }

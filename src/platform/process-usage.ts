@@ -31,7 +31,10 @@ export function readProcess(): ProcessReading {
   };
 }
 
-/** Without mapped files. Pages of view and index fill whatever memory there is, and the kernel takes them back when it needs them. */
+/**
+ * Without mapped files. Pages of view and index fill whatever memory there is, and the kernel takes them back
+ * when it needs them.
+ */
 function ownMemoryBytes(): number {
   try {
     return 1024 * Number(ANONYMOUS_KIB.exec(readFileSync('/proc/self/status', 'latin1'))?.[1] ?? 0);
@@ -69,7 +72,10 @@ export function descriptorsLimit(): number {
   return lastLimit;
 }
 
-/** Returns a function that gives the fraction of the time since its last call in which the event loop was busy. */
+/**
+ * Returns a function that gives the fraction of the time since its last call in which the event loop was
+ * busy.
+ */
 export function loopUtilizationMeter(): () => number {
   let before = performance.eventLoopUtilization();
   return () => {
@@ -100,7 +106,10 @@ export function majorPageFaults(): number {
 const BUSY_SAMPLE_MS = 250;
 let busy = { atMs: -Infinity, ticks: 0, idleTicks: 0, share: 0 };
 
-/** How much of their time the processors of the machine have worked lately, from 0 to 1; zero where it is not known. */
+/**
+ * How much of their time the processors of the machine have worked lately, from 0 to 1; zero where it is not
+ * known.
+ */
 export function cpuUtilization(): number {
   const atMs = performance.now();
   if (atMs - busy.atMs < BUSY_SAMPLE_MS) return busy.share;

@@ -20,8 +20,9 @@ export const systemRandom: Random = {
 let urandom: number | undefined;
 
 /**
- * Reads the kernel's generator on every call, for values that must differ between two copies of one process. OpenSSL's generator is
- * in process memory, so a virtual machine snapshot copies it; Linux reseeds its own when the hypervisor reports a restored snapshot.
+ * Reads the kernel's generator on every call, for values that must differ between two copies of one process.
+ * OpenSSL's generator is in process memory, so a virtual machine snapshot copies it; Linux reseeds its own
+ * when the hypervisor reports a restored snapshot.
  */
 export const kernelRandom: Random = {
   bytes: (count) => {

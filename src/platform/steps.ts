@@ -2,7 +2,9 @@
 
 import { nextTurn, systemClock } from './clock.ts';
 
-/** A slice ends at the first step boundary after this time, which leaves room below 50 ms for one long step. */
+/**
+ * A slice ends at the first step boundary after this time, which leaves room below 50 ms for one long step.
+ */
 const SLICE_MS = 5;
 
 /** A computation that yields wherever it may be interrupted. */

@@ -33,7 +33,11 @@ export function openTextFile(path: string, { what, limitBytes }: TextFileKind): 
     try {
       const { mode, size } = fstatSync(descriptor);
       if (size > limitBytes) {
-        throw unusable(path, `the ${what} is larger than ${limitBytes} bytes`, 'Check that the path names the right file.');
+        throw unusable(
+          path,
+          `the ${what} is larger than ${limitBytes} bytes`,
+          'Check that the path names the right file.',
+        );
       }
       const bytes = readFileSync(descriptor);
       return { bytes, decoded: decodeText(bytes), mode };

@@ -1,5 +1,5 @@
-// `[ratelimit]`, as the Go version has it: each gateway keeps a token bucket for every account and IAM action.
-// Anonymous requests pass, and the system account is not exempt.
+// `[ratelimit]`, as the Go version has it: each gateway keeps a token bucket for every account and IAM
+// action. Anonymous requests pass, and the system account is not exempt.
 
 import type { CallContext } from '../bus/rpc/operation.ts';
 import { isOperationName, operations } from '../contracts/operations.ts';

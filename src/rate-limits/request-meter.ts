@@ -1,15 +1,16 @@
 // Charges one request and its bytes to the limits that apply to it.
 //
 // An account pays for its own requests, in any bucket. A bucket pays for the requests that it has authorized.
-// Only the owner uses up the owner's allowance. A bucket has two more of the same size: one for all other accounts
-// together, and one for anonymous requests. Those also have a separate allowance under the limit of the owner's account.
+// Only the owner uses up the owner's allowance. A bucket has two more of the same size: one for all other
+// accounts together, and one for anonymous requests. Those also have a separate allowance under the limit of
+// the owner's account.
 //
 // Excess requests are refused. Excess bytes are delayed, in a way that no timeout takes for a stall:
-//   M1. A transfer is refused at its start if the budget is more than a second in debt. Each running transfer owes
-//       one slice, so this also limits their number.
-//   M2. A transfer that has started is never refused, and moves a slice at least every SLICE_WAIT_MAX_MS. It also
-//       ends before its client gives up (SILENT_END). What it moves beyond the limit stays as debt, and keeps later
-//       transfers out.
+//   M1. A transfer is refused at its start if the budget is more than a second in debt. Each running transfer
+//       owes one slice, so this also limits their number.
+//   M2. A transfer that has started is never refused, and moves a slice at least every SLICE_WAIT_MAX_MS. It
+//       also ends before its client gives up (SILENT_END). What it moves beyond the limit stays as debt, and
+//       keeps later transfers out.
 
 import type { RateLimit } from '../contracts/bucket-settings.ts';
 import type { RateLimitTable } from '../contracts/rate-limits.ts';
@@ -25,8 +26,8 @@ const SLICE_WAIT_MAX_MS = 2_000;
 /** Timers cannot wait less. The debt stays, and a later slice waits for it. */
 const SLICE_WAIT_MIN_MS = 1;
 /**
- * The end of a transfer during which its client sees no progress, and how long that may take: clients give up after
- * 60 s of silence. An upload's last bytes wait in socket buffers, and a copy is silent from the start.
+ * The end of a transfer during which its client sees no progress, and how long that may take: clients give up
+ * after 60 s of silence. An upload's last bytes wait in socket buffers, and a copy is silent from the start.
  */
 const SILENT_END = {
   upload: { bytes: 5 * 1024 * 1024, limitMs: 50_000 },
@@ -75,7 +76,10 @@ export class RequestMeter {
     if (account !== undefined) this.#admit(`account ${account}`, this.#accountPayer(account));
   }
 
-  /** Charges the request to a bucket that has authorized it, once however often this is called. Throws SlowDown. */
+  /**
+   * Charges the request to a bucket that has authorized it, once however often this is called. Throws
+   * SlowDown.
+   */
   admitTo({ id, name, account: owner }: BucketRecord, actsAsOwner: boolean): void {
     const limit = (): RateLimit | undefined => {
       const current = this.#parts.table.bucket(name);
@@ -111,7 +115,9 @@ export class RequestMeter {
     });
   }
 
-  /** A download. It cannot be refused once its headers are sent, so it starts now, or this throws SlowDown. */
+  /**
+   * A download. It cannot be refused once its headers are sent, so it starts now, or this throws SlowDown.
+   */
   paceNow(body: OutgoingBody): OutgoingBody {
     const { lengthBytes } = body;
     if (lengthBytes === 0) return body;

@@ -1,13 +1,14 @@
 // Budgets that all nodes spend together, without a round trip for each request.
 //
-// Every node keeps a token bucket with the whole rate and a burst of one second. It deducts what it spends itself
-// and what the other nodes report on `s3.rates.<node id>`, where only nodes may publish. A node that spends
-// nothing sends nothing.
+// Every node keeps a token bucket with the whole rate and a burst of one second. It deducts what it spends
+// itself and what the other nodes report on `s3.rates.<node id>`, where only nodes may publish. A node that
+// spends nothing sends nothing.
 //
-//   B1. Before they hear of each other, N nodes can each spend one burst. The excess becomes debt on all of them,
-//       so the average still is the rate.
+//   B1. Before they hear of each other, N nodes can each spend one burst. The excess becomes debt on all of
+//       them, so the average still is the rate.
 //   B2. A lost report is not repeated. Nodes that cannot hear each other each allow the whole rate.
-//   B3. Reports that queued up, as for a paused node, are not deducted at once from a bucket that holds one second.
+//   B3. Reports that queued up, as for a paused node, are not deducted at once from a bucket that holds one
+//       second.
 
 import type { BusConnection } from '../bus/connection.ts';
 import { checked, count, fields, is, list, text, type Check } from '../contracts/stored-fields.ts';
@@ -17,7 +18,9 @@ import { TokenBuckets, type TokenBucket } from './token-bucket.ts';
 
 const SUBJECT = 's3.rates.';
 const REPORT_INTERVAL_MS = 50;
-/** A node that has spent this part of a burst reports early, but not more often than the next constant says. */
+/**
+ * A node that has spent this part of a burst reports early, but not more often than the next constant says.
+ */
 const EARLY_REPORT_FRACTION = 0.25;
 const REPORT_GAP_MIN_MS = 5;
 /** Keeps a report far below the largest NATS message. */
@@ -29,7 +32,9 @@ const positive: Check<number> = is((value) => Number.isSafeInteger(value) && Num
 const report = fields({ atMs: count, spent: list(fields({ key: text, rate: positive, amount }, {})) }, {});
 
 export interface Budget {
-  /** The same on every node. It includes the rate, so a changed limit starts without the debt of the old one. */
+  /**
+   * The same on every node. It includes the rate, so a changed limit starts without the debt of the old one.
+   */
   readonly key: string;
   /** Per second. */
   readonly rate: number;

@@ -48,7 +48,9 @@ export class TokenBucket {
   }
 }
 
-/** Token buckets by key. A full bucket equals a new one, so full ones are evicted. Do not keep a reference. */
+/**
+ * Token buckets by key. A full bucket equals a new one, so full ones are evicted. Do not keep a reference.
+ */
 export class TokenBuckets {
   readonly #clock: Clock;
   readonly #buckets = new Map<string, TokenBucket>();

@@ -45,7 +45,10 @@ export class BackupDirectory {
       .sort((a, b) => b.takenMs - a.takenMs || b.applied - a.applied);
   }
 
-  /** Writes a copy, durably, under the name of one; whatever fails leaves none. Resolves with it and its bytes. */
+  /**
+   * Writes a copy, durably, under the name of one; whatever fails leaves none. Resolves with it and its
+   * bytes.
+   */
   async add(work: BackupJob): Promise<BackupFile & { readonly bytes: number }> {
     await this.#files.mkdir(this.#directory);
     await this.#removeUnfinished();

@@ -63,7 +63,10 @@ export interface BackupJob {
   readonly node: NodeId;
   /** Milliseconds since 1970. */
   readonly takenMs: number;
-  /** Resolves when it is the turn of these bytes, not compressed yet: they cost processor time. Rejects to end the copy. */
+  /**
+   * Resolves when it is the turn of these bytes, not compressed yet: they cost processor time. Rejects to end
+   * the copy.
+   */
   readonly pace: (bytes: number) => Promise<void>;
 }
 
@@ -80,7 +83,9 @@ export async function writeBackup(
 /** Returns the payload to store for a record: the same buffer if it stays. */
 export type RecordReplacer = (subject: string, payload: Buffer) => Buffer;
 
-/** Fills an empty file with the copy at `path` and some records replaced. The caller has verified that copy. */
+/**
+ * Fills an empty file with the copy at `path` and some records replaced. The caller has verified that copy.
+ */
 export async function writeChangedBackup(
   file: OpenFile,
   path: string,
@@ -130,7 +135,10 @@ async function writeCompressed(file: OpenFile, chunks: AsyncIterable<Buffer>): P
   return bytes;
 }
 
-/** Frames in chunks: LMDB is read for a millisecond at a time, and between two of these the event loop has its turn. */
+/**
+ * Frames in chunks: LMDB is read for a millisecond at a time, and between two of these the event loop has its
+ * turn.
+ */
 async function* chunksOf(
   { snapshot, node, takenMs, pace }: BackupJob,
   counts: { records: number; replaced: number },
@@ -187,7 +195,10 @@ function frame(kind: number, subject: string, payload: Uint8Array): Buffer {
   return bytes;
 }
 
-/** What is in the copy, in an order in which it can be applied. Only when it has ended is it known to be whole: else it throws. */
+/**
+ * What is in the copy, in an order in which it can be applied. Only when it has ended is it known to be
+ * whole: else it throws.
+ */
 export async function* readBackup(path: string): AsyncGenerator<BackupItem, BackupSummary> {
   const source = createReadStream(path);
   const plain = createGunzip();

@@ -75,7 +75,10 @@ export class BackupLoader {
   readonly #bucketNames = new Map<string, string>();
   /** Names of the copy that have too few shards left, and stay. */
   readonly unreadable = new NameList();
-  /** Names whose bytes have other names too, or that have none: shards cannot say that one of these was deleted. */
+  /**
+   * Names whose bytes have other names too, or that have none: shards cannot say that one of these was
+   * deleted.
+   */
   readonly unproven = new NameList();
   /** Ids of the KMS keys that were pending deletion in the copy. */
   readonly keptKeys = new NameList();
@@ -99,7 +102,9 @@ export class BackupLoader {
     await this.#promote();
   }
 
-  /** Keys of the copy whose bytes are gone; those that have something under their name by now were replaced. */
+  /**
+   * Keys of the copy whose bytes are gone; those that have something under their name by now were replaced.
+   */
   fates(): { readonly deleted: NameList; readonly replaced: number } {
     const deleted = new NameList();
     let replaced = 0;

@@ -1,6 +1,7 @@
 // Replaces single records in a finished metadata backup (backup-format.ts).
 //
-// Invariant: the backup is replaced by one rename, after the new file has been synced and read back completely.
+// Invariant: the backup is replaced by one rename, after the new file has been synced and read back
+// completely.
 
 import { rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -9,7 +10,11 @@ import { systemFiles } from '../platform/files.ts';
 import { readBackup, writeChangedBackup, type RecordReplacer } from './backup-format.ts';
 
 /** Leaves the file untouched if `replace` returns every payload as it is. Rejects for a damaged backup. */
-export async function rewriteBackupFile(path: string, replace: RecordReplacer, signal: AbortSignal): Promise<void> {
+export async function rewriteBackupFile(
+  path: string,
+  replace: RecordReplacer,
+  signal: AbortSignal,
+): Promise<void> {
   // There is one at a time, so a file that a crash has left is removed by the next attempt.
   const temporary = `${dirname(path)}/metadata.rewriting`;
   await rm(temporary, { force: true });

@@ -96,7 +96,10 @@ export class EmbeddedRecordTable {
     });
   }
 
-  /** The writes of one key, or the parts of one upload, oldest write first; group after group in no order that means anything. */
+  /**
+   * The writes of one key, or the parts of one upload, oldest write first; group after group in no order that
+   * means anything.
+   */
   *groups(): Generator<readonly FoundEmbeddedRecord[]> {
     let group: FoundEmbeddedRecord[] = [];
     let current: Buffer | undefined;

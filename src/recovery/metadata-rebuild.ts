@@ -1,8 +1,8 @@
 // Rebuilds the metadata from the records that are embedded in shards, after JetStream and every view are
 // lost.
 //
-// The caller scans the shards (embedded-record-table.ts). This module decides the state of each key and writes it to
-// a view, from which metadata/recovery/stream-succession.ts creates the new stream.
+// The caller scans the shards (embedded-record-table.ts). This module decides the state of each key and
+// writes it to a view, from which metadata/recovery/stream-succession.ts creates the new stream.
 //
 // A shard records its write, but not what happened to the object later. The rebuild therefore uses these
 // rules:
@@ -184,7 +184,8 @@ class MetadataRebuild {
     if (this.#copied === undefined || copy === undefined) return this.#counts;
     const { path, summary } = copy;
     const { node, takenMs, stream, applied, records } = summary;
-    // Beyond every view that the copy includes: their revisions differ, so their nodes have to fetch this one.
+    // Beyond every view that the copy includes: their revisions differ, so their nodes have to fetch this
+    // one.
     await this.#filler.reach(applied + 1);
     const { deleted, replaced: replacedSince } = this.#copied.fates();
     const { droppedParts, droppedVersions, unreadable, unproven, keptKeys } = this.#copied;
@@ -203,7 +204,10 @@ class MetadataRebuild {
     return { ...this.#counts, copied: { ...copied, ...told } };
   }
 
-  /** What was replaced on the way stays on the disks until an operator has looked at it (orphans are held back after a restoration). */
+  /**
+   * What was replaced on the way stays on the disks until an operator has looked at it (orphans are held back
+   * after a restoration).
+   */
   async #keepReplaced(): Promise<void> {
     const { reclaim } = this.#plan.view;
     for (;;) {
@@ -372,8 +376,15 @@ class MetadataRebuild {
     return parts.map(({ record }) => record);
   }
 
-  /** Of parts that were sealed without their upload: everything but the bytes is as if nothing had been said. */
-  #plainUpload(bucketId: string, key: string, id: string, seals: readonly FoundEmbeddedRecord[]): UploadRecord {
+  /**
+   * Of parts that were sealed without their upload: everything but the bytes is as if nothing had been said.
+   */
+  #plainUpload(
+    bucketId: string,
+    key: string,
+    id: string,
+    seals: readonly FoundEmbeddedRecord[],
+  ): UploadRecord {
     this.#counts.partial += 1;
     const [first] = seals;
     const account = this.#buckets.get(bucketId)?.account ?? '';
@@ -381,7 +392,9 @@ class MetadataRebuild {
     return { v: 1, id, key, initiated, headers: {}, meta: {}, account, request: '' };
   }
 
-  /** As CompleteMultipartUpload made it, except for its time and version, which are those of its last part. */
+  /**
+   * As CompleteMultipartUpload made it, except for its time and version, which are those of its last part.
+   */
   async #completed(
     bucketId: string,
     upload: UploadRecord,
@@ -426,7 +439,10 @@ function isNewer(
   return one.writtenMs >= other.writtenMs;
 }
 
-/** Versions in their order, after everything that was written before there were any; of that, what was written first. */
+/**
+ * Versions in their order, after everything that was written before there were any; of that, what was written
+ * first.
+ */
 function byAge(a: ObjectRecord, b: ObjectRecord): number {
   const order = versionIdBytes(a.versionId).compare(versionIdBytes(b.versionId));
   if (order !== 0 || a.modified === b.modified) return order;

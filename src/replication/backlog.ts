@@ -1,10 +1,10 @@
-// The keys that wait for a worker of one site. The backlog is only a work queue: the records say what is pending, and a
-// scan finds again whatever did not fit.
+// The keys that wait for a worker of one site. The backlog is only a work queue: the records say what is
+// pending, and a scan finds again whatever did not fit.
 //
 // Invariants:
 //   1. A key is given to one worker at a time, so its versions are sent in order.
-//   2. Every bucket has one queue for new writes and one for keys that a scan found. Workers serve the queues in turn,
-//      and each queue has its own limit, so one bucket cannot crowd out another one.
+//   2. Every bucket has one queue for new writes and one for keys that a scan found. Workers serve the queues
+//      in turn, and each queue has its own limit, so one bucket cannot crowd out another one.
 //   3. Keys with large versions wait in a lane of their own: they take hours where small ones take moments.
 
 export type Lane = 'small' | 'large';
@@ -23,7 +23,10 @@ const QUEUE_KEYS_MAX = 10_000;
 const KEYS_MAX = 100_000;
 /** A queue takes this many keys even when the backlog is full. A scan stays this far ahead of the workers. */
 const QUEUE_KEYS_RESERVED = 200;
-/** The new writes of one bucket, and all scans together, get no more workers than this. The rest stays free for others. */
+/**
+ * The new writes of one bucket, and all scans together, get no more workers than this. The rest stays free
+ * for others.
+ */
 export const WORKERS_PER_SHARE = 8;
 
 type Queue = Map<string, QueuedKey>;

@@ -24,8 +24,8 @@ export interface ChangeFeed {
   /** Settles when the feed has stopped, or when the stream was replaced. */
   readonly ended: Promise<void>;
   /**
-   * Waits briefly until the listener has every commit that was acknowledged before the call. Returns the sequence of the
-   * last one, or undefined if the feed is still behind it.
+   * Waits briefly until the listener has every commit that was acknowledged before the call. Returns the
+   * sequence of the last one, or undefined if the feed is still behind it.
    */
   catchUp(): Promise<number | undefined>;
 }

@@ -102,7 +102,9 @@ export class Controls {
     throw contended();
   }
 
-  /** All nodes receive a request at the same time. The first one writes it, and the others accept that write. */
+  /**
+   * All nodes receive a request at the same time. The first one writes it, and the others accept that write.
+   */
   async #write(key: string, value: Uint8Array | undefined): Promise<void> {
     let first: number | undefined;
     for (let tries = 0; tries < WRITE_TRIES_MAX; tries += 1) {

@@ -37,8 +37,8 @@ export function isConnectionFailure(error: unknown): boolean {
 }
 
 /**
- * Watches the local object store during one copy. When a source body fails midway, the request that sends it breaks
- * too, and its error alone looks like a failure of the connection.
+ * Watches the local object store during one copy. When a source body fails midway, the request that sends it
+ * breaks too, and its error alone looks like a failure of the connection.
  */
 export class SourceMonitor {
   readonly objects: Source;

@@ -1,7 +1,8 @@
 // Replicates one version to one destination, and records the result in the version's record.
 //
 // Invariants:
-//   1. Every version is sent with its id, a null version with its internal one. Predastore orders versions by id.
+//   1. Every version is sent with its id, a null version with its internal one. Predastore orders versions by
+//      id.
 //   2. A store that orders versions by arrival gets no version after a newer one of the same key.
 //   3. A replica is not sent to a bucket that it came from, unless an operator asks for a refill.
 //   4. Nothing is sent to a Predastore bucket without versioning, where it would replace a client's object.
@@ -138,7 +139,10 @@ function outdatedProperties(version: AddressedVersion, mayBeOrigin: boolean): re
   return copy?.state === 'FAILED' || copy?.state === 'PENDING' ? revisedProperties(record) : [];
 }
 
-/** A destination that was restored from a backup may lack later changes. Only Predastore ignores outdated ones. */
+/**
+ * A destination that was restored from a backup may lack later changes. Only Predastore ignores outdated
+ * ones.
+ */
 function verifiedProperties({
   record,
   destination,
@@ -177,7 +181,10 @@ function sendProperties(
   });
 }
 
-/** S3 refuses a retention date in the past. Predastore accepts one for a replica; other stores get the version without it. */
+/**
+ * S3 refuses a retention date in the past. Predastore accepts one for a replica; other stores get the version
+ * without it.
+ */
 async function withoutRefusedRetention<Answer extends SiteAnswer | undefined>(
   parts: CopyParts,
   version: AddressedVersion,

@@ -1,11 +1,11 @@
-// Requests a verification when a site or a rule begins to point elsewhere, because the records would otherwise say that an
-// empty destination has everything.
+// Requests a verification when a site or a rule begins to point elsewhere, because the records would
+// otherwise say that an empty destination has everything.
 //
-// The addresses of sites are stored in the cluster. The destinations of rules are remembered only by the leader: a record
-// names its destination, unless an earlier release wrote it.
+// The addresses of sites are stored in the cluster. The destinations of rules are remembered only by the
+// leader: a record names its destination, unless an earlier release wrote it.
 
 import { createHash } from 'node:crypto';
-import type { KvBucket } from '../bus/kv-bucket.ts';
+import type { KvBucket } from '../bus/jetstream/kv-bucket.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import { destinationOf } from '../contracts/replica.ts';
 import type { Controls } from './controls.ts';

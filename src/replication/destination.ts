@@ -1,4 +1,5 @@
-// What a destination bucket says about itself: which store it is in, whether it has versioning, and which bucket it is.
+// What a destination bucket says about itself: which store it is in, whether it has versioning, and which
+// bucket it is.
 
 import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../contracts/replica.ts';
 import type { ObjectRecord } from '../contracts/records.ts';
@@ -6,14 +7,20 @@ import type { Clock } from '../platform/clock.ts';
 import type { RemoteBucket, SiteAnswer, SiteRefusal } from './remote-site.ts';
 
 const CACHE_MS = 60_000;
-/** For decisions that an outdated answer would make wrong: the bucket may have been created again, or suspended. */
+/**
+ * For decisions that an outdated answer would make wrong: the bucket may have been created again, or
+ * suspended.
+ */
 const SHORT_CACHE_MS = 1_000;
 const CACHED_BUCKETS_MAX = 10_000;
 
 export const NOT_VERSIONED: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationNotVersioned' };
 
 export interface Destination {
-  /** `earlier-predastore`: a release that does not identify its buckets. `other`: a store that orders versions by arrival. */
+  /**
+   * `earlier-predastore`: a release that does not identify its buckets. `other`: a store that orders versions
+   * by arrival.
+   */
   readonly store: 'predastore' | 'earlier-predastore' | 'other';
   /** Absent unless the store is `predastore` and has answered. */
   readonly identity?: { readonly id: string; readonly createdMs: number };
@@ -80,7 +87,10 @@ function destinationIn(answer: SiteAnswer): Destination {
     : { store: 'earlier-predastore', ...refusal };
 }
 
-/** Whether a replica came from, or through, the destination bucket. A bucket that was created again is a different bucket. */
+/**
+ * Whether a replica came from, or through, the destination bucket. A bucket that was created again is a
+ * different bucket.
+ */
 export function cameFrom(
   { sources, modified }: Pick<ObjectRecord, 'sources' | 'modified'>,
   { store, identity }: Destination,

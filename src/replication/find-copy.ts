@@ -32,7 +32,10 @@ async function hasVersion({ remote, key, record }: AddressedVersion, versionId: 
   return answer.headers[VERSION_HEADER] === versionId;
 }
 
-/** Whether a store that orders by arrival serves the current version, or something that a client wrote there later. */
+/**
+ * Whether a store that orders by arrival serves the current version, or something that a client wrote there
+ * later.
+ */
 async function isUpToDate(
   { metadata }: Pick<CopyParts, 'metadata'>,
   version: AddressedVersion,
@@ -57,7 +60,9 @@ function isCopyOf(
   return served.kind === 'done' && served.headers.etag === `"${etag}"`;
 }
 
-/** An earlier release puts every replica above an object from before versioning, even if that object is newer. */
+/**
+ * An earlier release puts every replica above an object from before versioning, even if that object is newer.
+ */
 export async function wouldHideNullVersion({
   destination,
   remote,

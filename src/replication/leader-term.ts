@@ -1,7 +1,7 @@
 // The work of the node that holds the replication lease, from taking the lease to losing it.
 //
-// The change feed starts before any scan, so every version is found by one of the two. A pause stops only the site
-// replicators: the feed and the inventory keep counting.
+// The change feed starts before any scan, so every version is found by one of the two. A pause stops only the
+// site replicators: the feed and the inventory keep counting.
 
 import { setMaxListeners } from 'node:events';
 import type { TailMessage } from '../bus/jetstream/stream-session.ts';
@@ -25,7 +25,10 @@ import type { VersionReader } from './version-reader.ts';
 
 /** A full scan repairs whatever the change feed may have missed. */
 const FULL_SCAN_INTERVAL_MS = 3_600_000;
-/** Finds the records with pending work without decoding the others. Inside a JSON string these quotes would be escaped. */
+/**
+ * Finds the records with pending work without decoding the others. Inside a JSON string these quotes would be
+ * escaped.
+ */
 const PENDING_MARKS = ['":"PENDING"', '"state":"CHANGED"', '"replication":"REPLICA"'];
 
 export type TermAccess = Pick<SiteReplicatorParts, 'site' | 'bucketOf' | 'pendingOnly' | 'isRefill'>;
@@ -57,7 +60,10 @@ export class LeaderTerm {
   readonly #tasks = new Set<Promise<void>>();
   /** By site name. A stopped replicator stays here until its last copy has ended. */
   readonly #running = new Map<string, RunningSite>();
-  /** The buckets with replication rules, by id. `fingerprint` changes with the record and with the access to its sites. */
+  /**
+   * The buckets with replication rules, by id. `fingerprint` changes with the record and with the access to
+   * its sites.
+   */
   #buckets: ReadonlyMap<string, { readonly record: BucketRecord; readonly fingerprint: string }> = new Map();
   /** By site name: why some rule may not use the site. */
   readonly #refusals = new Map<string, string>();
@@ -119,7 +125,10 @@ export class LeaderTerm {
     return this.#refreshes.run(() => this.#refresh());
   }
 
-  /** Returns true if the inventory includes every commit that was acknowledged before the call. It waits only briefly. */
+  /**
+   * Returns true if the inventory includes every commit that was acknowledged before the call. It waits only
+   * briefly.
+   */
   async catchUp(): Promise<boolean> {
     await this.refresh();
     if (this.signal.aborted) return false;
@@ -128,7 +137,10 @@ export class LeaderTerm {
     return sequence !== undefined && this.inventory.catchUp(sequence);
   }
 
-  /** Returns true if the inventory knows which ranges were changed by the commits acknowledged before the call. */
+  /**
+   * Returns true if the inventory knows which ranges were changed by the commits acknowledged before the
+   * call.
+   */
   async hasAllChanges(): Promise<boolean> {
     await this.refresh();
     return (await this.#feed?.catchUp()) !== undefined;

@@ -1,7 +1,10 @@
-// Records the multipart uploads that are open at another site, so that the node that takes over after a crash resumes them.
+// Records the multipart uploads that are open at another site, so that the node that takes over after a crash
+// resumes them.
 //
-//   1. An upload is recorded before its first part is sent. Only the destination knows which parts have arrived.
-//   2. There is one slot for each concurrent transfer. An upload that nobody resumes is aborted when its slot is needed.
+//   1. An upload is recorded before its first part is sent. Only the destination knows which parts have
+//      arrived.
+//   2. There is one slot for each concurrent transfer. An upload that nobody resumes is aborted when its slot
+//      is needed.
 
 import type { KvBucket } from '../bus/jetstream/kv-bucket.ts';
 

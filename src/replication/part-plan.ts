@@ -1,5 +1,5 @@
-// Chooses the parts in which a version is sent. The original parts give the same ETag at every store. Without them, or if
-// they are too large for a slow link, the version is split into parts of equal size.
+// Chooses the parts in which a version is sent. The original parts give the same ETag at every store. Without
+// them, or if they are too large for a slow link, the version is split into parts of equal size.
 
 import type { ObjectRecord } from '../contracts/records.ts';
 import type { DigestAlgorithm } from '../core/body.ts';

@@ -1,4 +1,5 @@
-// Another S3 store as the copying of versions needs it: signed requests, with bodies that flow and short answers.
+// Another S3 store as the copying of versions needs it: signed requests, with bodies that flow and short
+// answers.
 
 import type { IncomingMessage } from 'node:http';
 import { Readable } from 'node:stream';
@@ -36,7 +37,10 @@ const PASSING_REASONS: ReadonlySet<string> = new Set([
   'XAmzContentSHA256Mismatch',
 ]);
 
-/** During a rolling upgrade of the destination, its earlier nodes refuse the replica fields that they do not know. */
+/**
+ * During a rolling upgrade of the destination, its earlier nodes refuse the replica fields that they do not
+ * know.
+ */
 function isTemporary(reason: string, text: string): boolean {
   return PASSING_REASONS.has(reason) || text.includes('<Message>unknown field Replica');
 }

@@ -1,9 +1,11 @@
 // Elects the one node of the cluster that replicates, through a lease.
 //
-//   1. The records say what is pending. Nothing else has to survive a failover, so a new leader begins with a scan.
-//   2. A version counts as replicated only when the destination has confirmed it. After any interruption it is sent
-//      again under the same version id.
-//   3. The lease holds the last completed request for a verification, so the next leader repeats an unfinished one.
+//   1. The records say what is pending. Nothing else has to survive a failover, so a new leader begins with a
+//      scan.
+//   2. A version counts as replicated only when the destination has confirmed it. After any interruption it
+//      is sent again under the same version id.
+//   3. The lease holds the last completed request for a verification, so the next leader repeats an
+//      unfinished one.
 
 import { messageOf } from '../core/errors.ts';
 import { LEASE_RENEW_MS, type PublisherLease } from '../events/publisher-lease.ts';

@@ -1,8 +1,8 @@
-// Versions whose copy failed for a reason that may pass. They stay PENDING in their records and wait here, outside the
-// backlog, so they occupy no worker.
+// Versions whose copy failed for a reason that may pass. They stay PENDING in their records and wait here,
+// outside the backlog, so they occupy no worker.
 //
-// A failure that a group of versions shares (a disabled KMS key, bad credentials) opens a circuit breaker for that
-// group. One version at a time is tried as a probe, and the first success releases all others.
+// A failure that a group of versions shares (a disabled KMS key, bad credentials) opens a circuit breaker for
+// that group. One version at a time is tried as a probe, and the first success releases all others.
 
 import { versionName } from '../metadata/subjects.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
@@ -20,7 +20,10 @@ const VERSIONS_MAX = 10_000;
 const KEYS_PER_GROUP_MAX = 100;
 /** Some of the keys may have nothing left to send. */
 const PROBES_PER_TICK = 4;
-/** An entry that has been due for this long without a new failure is about a version that no longer needs a copy. */
+/**
+ * An entry that has been due for this long without a new failure is about a version that no longer needs a
+ * copy.
+ */
 const FORGET_AFTER_MS = 120_000;
 
 export type ScheduledVersion = Pick<VersionToCopy, 'bucket' | 'key' | 'record' | 'rule'>;
@@ -80,7 +83,9 @@ export class RetrySchedule {
     return entry !== undefined;
   }
 
-  /** Call before each attempt. If the group of the version has failed, this attempt is its only probe for now. */
+  /**
+   * Call before each attempt. If the group of the version has failed, this attempt is its only probe for now.
+   */
   begin(version: ScheduledVersion): void {
     const group = this.#groups.get(groupName(version));
     if (group === undefined) return;
@@ -88,7 +93,10 @@ export class RetrySchedule {
     group.dueMs = this.#parts.clock.monotonicMs() + GROUP_RETRY_MAX_MS;
   }
 
-  /** `wasSent` is false if nothing had to be sent. Such a probe closes the breaker too, or a verification would never end. */
+  /**
+   * `wasSent` is false if nothing had to be sent. Such a probe closes the breaker too, or a verification
+   * would never end.
+   */
   succeeded(version: ScheduledVersion, wasSent: boolean): void {
     this.#versions.delete(versionEntryName(version));
     const group = this.#groups.get(groupName(version));

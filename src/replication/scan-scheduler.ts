@@ -1,4 +1,5 @@
-// Runs the scans that fill the backlog of one site: at most one for each bucket, and independently of each other.
+// Runs the scans that fill the backlog of one site: at most one for each bucket, and independently of each
+// other.
 
 import { messageOf } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';

@@ -1,4 +1,5 @@
-// Sends changes of a version's tags, ACL, retention and legal hold to a destination that already has its bytes.
+// Sends changes of a version's tags, ACL, retention and legal hold to a destination that already has its
+// bytes.
 
 import { createHash } from 'node:crypto';
 import { cannedAcl, GROUP_URIS, OBJECT_CANNED_ACLS } from '../auth/acl.ts';
@@ -91,7 +92,10 @@ const HEADERS = {
   WRITE_ACP: 'x-amz-grant-write-acp',
 } as const;
 
-/** Prefers a canned ACL, because owners differ between sites. Other grants name accounts that both sites must know. */
+/**
+ * Prefers a canned ACL, because owners differ between sites. Other grants name accounts that both sites must
+ * know.
+ */
 function aclHeadersOf(acl: AclRecord | undefined, bucketOwner: string): Record<string, string> {
   if (acl === undefined) return { 'x-amz-acl': 'private' };
   const { owner, grants } = acl;

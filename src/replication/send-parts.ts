@@ -1,5 +1,5 @@
-// Sends a large version as a multipart upload. After an interruption any node resumes the upload, and sends again only the
-// parts that were in progress.
+// Sends a large version as a multipart upload. After an interruption any node resumes the upload, and sends
+// again only the parts that were in progress.
 
 import { createHash } from 'node:crypto';
 import type { ObjectRecord } from '../contracts/records.ts';
@@ -44,7 +44,10 @@ interface ArrivedPart {
 /** By part number. */
 type Arrived = Map<number, ArrivedPart>;
 
-/** Resolves with undefined if the version no longer exists here. Throws if the site cannot be reached; the upload then stays open. */
+/**
+ * Resolves with undefined if the version no longer exists here. Throws if the site cannot be reached; the
+ * upload then stays open.
+ */
 export async function sendParts(
   sender: PartSender,
   version: PartedVersion,
@@ -174,7 +177,8 @@ async function sendMissing(
   );
   await Promise.all(workers);
   if (failure !== undefined) throw failure;
-  // The upload was aborted at the destination, for example by a lifecycle rule. The next attempt creates a new one.
+  // The upload was aborted at the destination, for example by a lifecycle rule. The next attempt creates a
+  // new one.
   if (ending?.kind === 'refused' && ending.reason === 'NoSuchUpload') {
     await sender.uploads.forget(version.transfer);
     throw new PredastoreError('peer-unreachable', `${version.to.siteName} aborted a multipart upload`);
@@ -226,8 +230,8 @@ async function readPart(
 }
 
 /**
- * Every part is sent with a digest, because ETags are not MD5s at every store. A part without a stored digest is read
- * twice.
+ * Every part is sent with a digest, because ETags are not MD5s at every store. A part without a stored digest
+ * is read twice.
  */
 async function digestOf(
   part: PlannedPart,
@@ -274,7 +278,10 @@ async function complete(
   });
 }
 
-/** Another Predastore stores the checksum that it cannot compute from the parts. It has checked the MD5 of each part. */
+/**
+ * Another Predastore stores the checksum that it cannot compute from the parts. It has checked the MD5 of
+ * each part.
+ */
 function checksumHeaderOf({ checksums = {} }: ObjectRecord): Readonly<Record<string, string>> {
   const [first] = Object.entries(checksums);
   return first === undefined ? {} : { 'x-predastore-replica-checksum': first.join(':') };

@@ -22,7 +22,8 @@ export async function sendVersion(
   if (record.customerKey !== undefined && record.kms === undefined) return CUSTOMER_KEY_NEEDED;
   const headers = headersOf(record, rule);
   const replica = replicaHeadersOf(record, bucket);
-  // A later write can replace the version named `null`. The condition keeps its bytes from being sent under this id.
+  // A later write can replace the version named `null`. The condition keeps its bytes from being sent under
+  // this id.
   const source = { bucket, key, versionId: versionName(record), conditions: { ifMatch: `"${record.etag}"` } };
   if (travelsInParts(record)) {
     const found = await parts.objects.head({ ...source, recordOnly: true });

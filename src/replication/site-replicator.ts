@@ -1,7 +1,8 @@
 // Sends pending versions to one site.
 //
-// Only a failure of the connection makes workers back off, for up to a minute, and the first answer of the site wakes
-// them all. After any other failure the version goes to the retry schedule and the worker takes the next key.
+// Only a failure of the connection makes workers back off, for up to a minute, and the first answer of the
+// site wakes them all. After any other failure the version goes to the retry schedule and the worker takes
+// the next key.
 
 import type { BucketRecord } from '../contracts/records.ts';
 import { messageOf } from '../core/errors.ts';
@@ -274,8 +275,8 @@ export class SiteReplicator {
   }
 
   /**
-   * A server or proxy may reject a request by closing the connection. From the second failure in a row, a HEAD request
-   * tells that apart from an outage.
+   * A server or proxy may reject a request by closing the connection. From the second failure in a row, a
+   * HEAD request tells that apart from an outage.
    */
   async #answersAfterAll({ to, key }: VersionToCopy): Promise<boolean> {
     if (this.#outage === undefined) return false;

@@ -1,8 +1,9 @@
 // The ways to another site: QUIC where it answers, HTTPS everywhere else. Both carry the same requests.
 //
-//   1. A Predastore listens for QUIC at the UDP port with the number of its S3 port. Nobody has to say so: it is tried.
-//   2. Where nothing answers, HTTPS goes on, and QUIC is tried again after a while; at once when HTTPS breaks as well, because then it was
-//      the line.
+//   1. A Predastore listens for QUIC at the UDP port with the number of its S3 port. Nobody has to say so: it
+//      is tried.
+//   2. Where nothing answers, HTTPS goes on, and QUIC is tried again after a while; at once when HTTPS breaks
+//      as well, because then it was the line.
 
 import { readFile } from 'node:fs/promises';
 import { Agent as PlainAgent, request as plainRequest } from 'node:http';

@@ -1,6 +1,6 @@
-// Limits how many large bodies are sent to a site at once. The limit grows while transfers finish quickly, and is halved
-// when one is slow or its connection fails. On a slow link that drops now and then, eight parallel transfers would each
-// take eight times as long and none would finish.
+// Limits how many large bodies are sent to a site at once. The limit grows while transfers finish quickly,
+// and is halved when one is slow or its connection fails. On a slow link that drops now and then, eight
+// parallel transfers would each take eight times as long and none would finish.
 
 import type { Clock } from '../platform/clock.ts';
 import { isConnectionFailure } from './copy-failure.ts';

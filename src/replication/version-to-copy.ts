@@ -31,7 +31,9 @@ export interface VersionToCopy {
   readonly key: string;
   readonly record: Omit<ObjectRecord, 'blobs' | 'parts'>;
   readonly isCurrent: boolean;
-  /** See `withDeliveredCopies`: the destinations that order by arrival and have a newer version of the key. */
+  /**
+   * See `withDeliveredCopies`: the destinations that order by arrival and have a newer version of the key.
+   */
   readonly newerCopies: ReadonlySet<string>;
   /** Undefined: nothing is owed, and the copy is to be verified. */
   readonly owed: Owed | undefined;

@@ -95,7 +95,10 @@ function lives(owner: Owner, mine: Owner): boolean {
   return startOf(owner.pid) === owner.started;
 }
 
-/** When a process started, from field 22 of its stat line (the name before may hold spaces); `undefined` when it is gone. */
+/**
+ * When a process started, from field 22 of its stat line (the name before may hold spaces); `undefined` when
+ * it is gone.
+ */
 function startOf(processId: number): string | undefined {
   const line = readIfPresent(`/proc/${processId}/stat`);
   return line?.slice(line.lastIndexOf(')') + 2).split(' ')[19];

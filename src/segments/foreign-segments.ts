@@ -1,4 +1,5 @@
-// Detects a state file and segments that belong to different stores, for example after a restore from the wrong node's backup.
+// Detects a state file and segments that belong to different stores, for example after a restore from the
+// wrong node's backup.
 //
 // Nothing in such a segment can be decrypted, so without this check it would look empty and be removed.
 

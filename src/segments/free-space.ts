@@ -76,7 +76,9 @@ export class FreeSpace {
     } catch (error) {
       this.#last = undefined;
       if (!this.#complained) {
-        logger.warn('free space is unknown: the disk watermarks are not enforced', { reason: messageOf(error) });
+        logger.warn('free space is unknown: the disk watermarks are not enforced', {
+          reason: messageOf(error),
+        });
       }
       this.#complained = true;
     }

@@ -77,7 +77,10 @@ interface StoreParts {
   readonly cache: FileCache;
 }
 
-/** A direct write fills a window of 1 MiB, four times the usual one, which many slow clients would hold for minutes. */
+/**
+ * A direct write fills a window of 1 MiB, four times the usual one, which many slow clients would hold for
+ * minutes.
+ */
 const DIRECT_WRITERS_MAX = 64;
 
 /** Opens (or makes) the store in `options.directory`; this process owns the directory until `close`. */
@@ -168,7 +171,10 @@ async function assemble(
   return { options, lock, state, keys, index, segments, cache };
 }
 
-/** Wraps the data keys under `masterKey`; the state is replaced whole, so a crash leaves them under one key or the other. */
+/**
+ * Wraps the data keys under `masterKey`; the state is replaced whole, so a crash leaves them under one key or
+ * the other.
+ */
 async function rewrapDataKeys(
   masterKey: Uint8Array,
   { random, logger }: CheckedOptions,

@@ -18,7 +18,10 @@ export interface AppendRequest {
   readonly objectHash: Uint8Array;
   /** Exact length of the shard; the extent is reserved for it. */
   readonly lengthBytes: number;
-  /** The commit takes the place of a shard of this key, if there is one: repair puts a rebuilt shard where a damaged one lies. */
+  /**
+   * The commit takes the place of a shard of this key, if there is one: repair puts a rebuilt shard where a
+   * damaged one lies.
+   */
   readonly replaces?: true;
 }
 
@@ -28,7 +31,10 @@ export interface CommitReceipt {
 }
 
 export interface ShardWriter {
-  /** Takes the next bytes; resolves when they are accepted (back-pressure). The caller may reuse `chunk` afterwards. */
+  /**
+   * Takes the next bytes; resolves when they are accepted (back-pressure). The caller may reuse `chunk`
+   * afterwards.
+   */
   write(chunk: Uint8Array): Promise<void>;
   /** Makes the shard durable, with a copy of its object record for rebuilding metadata, and then visible. */
   commit(record: Uint8Array): Promise<CommitReceipt>;
@@ -45,8 +51,8 @@ export interface ShardStat {
 export interface ShardReader {
   readonly stat: ShardStat;
   /**
-   * The authenticated bytes of the range asked for. A portion is the caller's until it asks for the next one: its memory is used again.
-   * Ending the iteration early releases the extent. Call once.
+   * The authenticated bytes of the range asked for. A portion is the caller's until it asks for the next one:
+   * its memory is used again. Ending the iteration early releases the extent. Call once.
    */
   bytes(): AsyncIterable<Uint8Array>;
   /** Releases the extent without reading. Harmless after `bytes` was drained. */
@@ -57,7 +63,10 @@ export interface ShardReader {
 export type ShardVerdict =
   | { readonly kind: 'absent' }
   | { readonly kind: 'whole'; readonly stat: ShardStat }
-  /** Some fragment, the object record or the index row is not what was committed, or the disk does not give it back. */
+  /**
+   * Some fragment, the object record or the index row is not what was committed, or the disk does not give it
+   * back.
+   */
   | { readonly kind: 'damaged'; readonly reason: string };
 
 export interface StoreStatus {
@@ -88,27 +97,40 @@ export interface ShardStore {
   append(request: AppendRequest): Promise<ShardWriter>;
   /** `undefined` when no such shard is committed. A range is clamped to the shard. */
   read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined>;
-  /** Rejects with `shard-corrupt` when the index row is damaged, or a file of the shard was missing or too short at the start. */
+  /**
+   * Rejects with `shard-corrupt` when the index row is damaged, or a file of the shard was missing or too
+   * short at the start.
+   */
   stat(key: ShardKey): Promise<ShardStat | undefined>;
   /** The object record that was committed with the shard. */
   record(key: ShardKey): Promise<Uint8Array | undefined>;
   /** Makes shards invisible and their space reclaimable. Resolves when durable, with how many existed. */
   delete(keys: readonly ShardKey[]): Promise<number>;
   /**
-   * Reads and authenticates every fragment of a shard and its object record, and hands nothing out. Meant for scrubbing: memory is
-   * one window, the thread is never blocked on the disk. Rejects only where nothing can be said of the shard (`store-closed`).
+   * Reads and authenticates every fragment of a shard and its object record, and hands nothing out. Meant for
+   * scrubbing: memory is one window, the thread is never blocked on the disk. Rejects only where nothing can
+   * be said of the shard (`store-closed`).
    */
   verify(key: ShardKey): Promise<ShardVerdict>;
-  /** Keys of committed shards in key order after `after`, at most `limit` and LIST_SHARDS_MAX; about 1 µs each. */
+  /**
+   * Keys of committed shards in key order after `after`, at most `limit` and LIST_SHARDS_MAX; about 1 µs
+   * each.
+   */
   keys(after: ShardKey | undefined, limit: number): Promise<readonly ShardKey[]>;
-  /** As `keys`, with what is known of each. A row that is damaged is left out: `keys` names it, `verify` says why. */
+  /**
+   * As `keys`, with what is known of each. A row that is damaged is left out: `keys` names it, `verify` says
+   * why.
+   */
   list(after: ShardKey | undefined, limit: number): Promise<readonly ShardStat[]>;
   status(): Promise<StoreStatus>;
-  /** One pass of compaction now, at full speed; it shares a pass that is running. The store also does it by itself. */
+  /**
+   * One pass of compaction now, at full speed; it shares a pass that is running. The store also does it by
+   * itself.
+   */
   compact(): Promise<CompactionReport>;
   /**
-   * Wraps the data keys with another master key (32 bytes), durably; no data is written anew. `unchanged`: it is the one in use.
-   * The next start needs the new key.
+   * Wraps the data keys with another master key (32 bytes), durably; no data is written anew. `unchanged`: it
+   * is the one in use. The next start needs the new key.
    */
   rotateMasterKey(masterKey: Uint8Array): Promise<'rotated' | 'unchanged'>;
   /** Waits for running commits, then closes every file. */

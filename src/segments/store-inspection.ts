@@ -39,7 +39,10 @@ export class StoreInspection {
     this.index = ShardIndex.open(join(options.directory, INDEX_DIRECTORY), options.openIndexTables);
   }
 
-  /** Throws `store-damaged` where there is no state file, `invalid-key-file` where no key opens it. The caller closes it. */
+  /**
+   * Throws `store-damaged` where there is no state file, `invalid-key-file` where no key opens it. The caller
+   * closes it.
+   */
   static async open(options: InspectionOptions): Promise<StoreInspection> {
     const { directory, files } = options;
     const state = await StateFile.load(files, directory);

@@ -26,7 +26,10 @@ export function storeMetrics(metrics: Metrics): StoreMetrics {
   metrics.counter('predastore_segments_lost_seal_workers_total', 'Always 0; kept for existing dashboards');
   return {
     writtenBytes: metrics.counter('predastore_segments_written_bytes_total', 'Bytes of committed shards'),
-    corruptReads: metrics.counter('predastore_segments_corrupt_reads_total', 'Shard reads that detected corruption'),
+    corruptReads: metrics.counter(
+      'predastore_segments_corrupt_reads_total',
+      'Shard reads that detected corruption',
+    ),
     movedShards: metrics.counter('predastore_compaction_moved_shards_total', 'Shards moved by compaction'),
     movedBytes: metrics.counter('predastore_compaction_moved_bytes_total', 'Bytes moved by compaction'),
     reclaimedBytes: metrics.counter(

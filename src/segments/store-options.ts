@@ -38,7 +38,10 @@ export interface SegmentStoreOptions {
   readonly watermarks?: Watermarks;
   /** Segment and sidecar files kept open for reading. */
   readonly openFilesMax?: number;
-  /** Disk reads up to this size may block the thread while the page cache answers (sync-read-policy.ts); zero: never. */
+  /**
+   * Disk reads up to this size may block the thread while the page cache answers (sync-read-policy.ts); zero:
+   * never.
+   */
   readonly blockingReadBytesMax?: number;
   /**
    * Above zero, large shards are encrypted and decrypted on Node's thread pool; the number itself is not used
@@ -50,8 +53,8 @@ export interface SegmentStoreOptions {
   /** How many bytes of such shards use the page cache anyway, per five minutes. Default: none. */
   readonly cachedBurstBytes?: number;
   /**
-   * CPU utilization from 0 to 1. When it is high, group commit waits for more commits (platform/batch-delay.ts)
-   * and no burst is cached. Default: 0.
+   * CPU utilization from 0 to 1. When it is high, group commit waits for more commits
+   * (platform/batch-delay.ts) and no burst is cached. Default: 0.
    */
   readonly cpuUtilization?: () => number;
   readonly lateness?: IndexFlushLimits;

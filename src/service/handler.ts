@@ -40,8 +40,8 @@ export interface ChosenKey {
 export interface KeyService {
   /**
    * By id, ARN or alias; without a name the key that the account has for S3, which is made when it is first
-   * needed. Throws the S3Error that AWS answers where it cannot be used. `permit` is asked first, with the ARN:
-   * whoever may not use a key learns nothing of its state.
+   * needed. Throws the S3Error that AWS answers where it cannot be used. `permit` is asked first, with the
+   * ARN: whoever may not use a key learns nothing of its state.
    */
   choose(
     account: string,
@@ -57,7 +57,10 @@ export interface KeyService {
 /** The sites that buckets replicate to (src/replication/sites/). */
 export interface SiteService {
   readonly access: {
-    /** Throws unless the bucket and the installer's account may use every destination. Returns the rules to store. */
+    /**
+     * Throws unless the bucket and the installer's account may use every destination. Returns the rules to
+     * store.
+     */
     admit(
       bucket: BucketRecord,
       installer: string,

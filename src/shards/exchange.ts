@@ -26,7 +26,10 @@ export class Exchange {
   #receivingEnded = false;
   #broken = false;
 
-  /** `watchReads: false` is for a reader that listens all the time while it sends; it counts its waits by `waitFor`. */
+  /**
+   * `watchReads: false` is for a reader that listens all the time while it sends; it counts its waits by
+   * `waitFor`.
+   */
   constructor(stream: TransportStream, watch: IdleTimeout, watchReads = true) {
     this.#stream = stream;
     this.#watch = watch;
@@ -69,7 +72,10 @@ export class Exchange {
     return whole;
   }
 
-  /** The next bytes, at least one and at most `limitBytes`. They are the caller's until it takes more, or calls `giveBack`. */
+  /**
+   * The next bytes, at least one and at most `limitBytes`. They are the caller's until it takes more, or
+   * calls `giveBack`.
+   */
   async portion(limitBytes: number): Promise<Uint8Array> {
     while (this.#rest.length === 0) await this.#receive();
     return this.#cut(limitBytes);
@@ -99,10 +105,14 @@ export class Exchange {
       if (chunk === null) this.#receivingEnded = true;
       else this.#rest = chunk;
     }
-    if (this.#rest.length > 0) throw new PredastoreError('peer-protocol', 'unexpected bytes after the end of the message');
+    if (this.#rest.length > 0)
+      throw new PredastoreError('peer-protocol', 'unexpected bytes after the end of the message');
   }
 
-  /** Reads and forgets until the other end stops: at most `limitBytes`, and no longer than the watch allows in one go. */
+  /**
+   * Reads and forgets until the other end stops: at most `limitBytes`, and no longer than the watch allows in
+   * one go.
+   */
   async drain(limitBytes: number): Promise<void> {
     let drained = this.#rest.length;
     this.#rest = NOTHING;

@@ -128,7 +128,10 @@ function numberDomains(nodes: readonly RingNode[]): number[] {
   });
 }
 
-/** Builds the ring of a cluster. Deterministic: the same nodes give the same orders on every machine, for ever. */
+/**
+ * Builds the ring of a cluster. Deterministic: the same nodes give the same orders on every machine, for
+ * ever.
+ */
 export function createRing(settings: RingSettings): Ring {
   const seen = new Set<NodeId>();
   for (const node of settings.nodes) {

@@ -13,23 +13,35 @@ export interface ShardPut {
   readonly key: ShardKey;
   readonly objectHash: Uint8Array;
   readonly lengthBytes: number;
-  /** A rebuilt shard takes the place of a damaged one. Only at a node's own storage: the wire does not carry it. */
+  /**
+   * A rebuilt shard takes the place of a damaged one. Only at a node's own storage: the wire does not carry
+   * it.
+   */
   readonly replaces?: true;
 }
 
 export interface ShardUpload {
-  /** Hands over the next bytes, which the caller may use again once this resolves: there is room for more. Rejects when the peer fails. */
+  /**
+   * Hands over the next bytes, which the caller may use again once this resolves: there is room for more.
+   * Rejects when the peer fails.
+   */
   write(chunk: Uint8Array): Promise<void>;
   /** Sends the object record and the end; resolves when the shard is durable over there. */
   commit(record: Uint8Array): Promise<{ readonly nearFull: boolean }>;
-  /** Gives the shard up; nothing of it becomes visible. Harmless at any time, but does not take a finished commit back. */
+  /**
+   * Gives the shard up; nothing of it becomes visible. Harmless at any time, but does not take a finished
+   * commit back.
+   */
   abort(reason: Error): void;
 }
 
 export interface ShardDownload {
   /** Length of the whole shard. */
   readonly lengthBytes: number;
-  /** Exactly the bytes of the range asked for, or a throw. A portion is the reader's until it asks for the next one. */
+  /**
+   * Exactly the bytes of the range asked for, or a throw. A portion is the reader's until it asks for the
+   * next one.
+   */
   readonly bytes: AsyncIterable<Uint8Array>;
   /** Stops the transfer; harmless at any time. */
   cancel(): void;
@@ -67,7 +79,9 @@ export interface ShardClient {
   isRedialled(node: NodeId): boolean;
   /** The read latency of a node. Readers record their samples in it. */
   pace(node: NodeId): PeerLatency;
-  /** A write made no progress at a node within the bound of the caller: one step towards giving the node up. */
+  /**
+   * A write made no progress at a node within the bound of the caller: one step towards giving the node up.
+   */
   stalled(node: NodeId): void;
   /** True for the node of this very process: its shards cost no network. */
   isLocal(node: NodeId): boolean;

@@ -69,7 +69,10 @@ export const PUT_REPLY_BYTES = 2;
 /** Status (u8) and count (u32). */
 export const REMOVE_REPLY_BYTES = 5;
 export const RECORD_LENGTH_BYTES = 4;
-/** Of the reply to a describe, after its status: length of the shard (u64), object hash, length of the record (u32). */
+/**
+ * Of the reply to a describe, after its status: length of the shard (u64), object hash, length of the record
+ * (u32).
+ */
 export const DESCRIPTION_HEAD_BYTES = U64_BYTES + HASH_BYTES + RECORD_LENGTH_BYTES;
 
 const FLAG_NEAR_FULL = 1;
@@ -78,7 +81,8 @@ function violation(message: string): PredastoreError {
   return new PredastoreError('peer-protocol', message);
 }
 
-// --- Requests ------------------------------------------------------------------------------------------------
+// --- Requests
+// ------------------------------------------------------------------------------------------------
 
 /** Preamble and header; what a put carries beyond (data, record) follows on the stream. */
 export function encodeRequest(request: ShardRequest): Buffer {
@@ -156,7 +160,8 @@ export function decodeHeader(operation: ShardOperation, bytes: Uint8Array): Shar
 function decodePut(header: Buffer): ShardPut {
   expectLength(header, PUT_HEADER_BYTES);
   const key = readKey(header, 0);
-  // Copied: the header is a view of a network buffer, and the engine may keep the hash as long as the upload runs.
+  // Copied: the header is a view of a network buffer, and the engine may keep the hash as long as the upload
+  // runs.
   const objectHash = Buffer.from(header.subarray(KEY_BYTES, KEY_BYTES + HASH_BYTES));
   const lengthBytes = readU64(header, KEY_BYTES + HASH_BYTES);
   if (lengthBytes > PUT_BYTES_MAX) throw violation('a shard is larger than any object');
@@ -193,7 +198,8 @@ export function decodeRecordLength(bytes: Uint8Array): number {
   return length;
 }
 
-// --- Replies -------------------------------------------------------------------------------------------------
+// --- Replies
+// -------------------------------------------------------------------------------------------------
 
 export const OK_REPLY: Uint8Array = Uint8Array.of(STATUS_OK);
 export const ABSENT_REPLY: Uint8Array = Uint8Array.of(STATUS_ABSENT);
@@ -298,7 +304,8 @@ export function decodeMessageLength(bytes: Uint8Array): number {
   return length;
 }
 
-// --- Pieces --------------------------------------------------------------------------------------------------
+// --- Pieces
+// --------------------------------------------------------------------------------------------------
 
 function startRequest(operation: ShardOperation, headerBytes: number): Buffer {
   const bytes = Buffer.allocUnsafe(PREAMBLE_BYTES + headerBytes);

@@ -78,7 +78,10 @@ const CLOSING = new PredastoreError('store-closed', 'the node is shutting down')
 /** A stream that ended in both directions is not aborted; the reason is never seen. */
 const FINISHED = new PredastoreError('cancelled', 'finished');
 
-/** A large transfer holds a window of 256 KiB while it waits, so each direction may take a third of the memory. */
+/**
+ * A large transfer holds a window of 256 KiB while it waits, so each direction may take a third of the
+ * memory.
+ */
 const MEMORY_BYTES_PER_TRANSFER = 768 * 1024;
 const LARGE_TRANSFERS_MIN = 1024;
 

@@ -9,10 +9,11 @@ export interface StorageMetrics {
 }
 
 export function createStorageMetrics(metrics: Metrics): StorageMetrics {
-  const requests = metrics.counter('predastore_storage_requests_total', 'Shard requests from peers that this node answered', [
-    'operation',
-    'outcome',
-  ]);
+  const requests = metrics.counter(
+    'predastore_storage_requests_total',
+    'Shard requests from peers that this node answered',
+    ['operation', 'outcome'],
+  );
   const seconds = metrics.histogram(
     'predastore_storage_request_seconds',
     'Duration of shard requests from peers, from the first byte to the end of the reply',

@@ -12,7 +12,10 @@ export interface TransportOptions extends AdapterOptions {
   readonly network?: PipeNetwork;
 }
 
-/** Throws `invalid-config` when `kind` does not run on this platform. Nothing is opened before `listen` or `connect`. */
+/**
+ * Throws `invalid-config` when `kind` does not run on this platform. Nothing is opened before `listen` or
+ * `connect`.
+ */
 export function createTransport(options: TransportOptions): Transport {
   switch (options.kind) {
     case 'quic':

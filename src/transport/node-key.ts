@@ -16,7 +16,9 @@ export interface NodeKey {
 
 /** SEQUENCE { SEQUENCE { OID 1.3.101.112 } BIT STRING (32 bytes follow) } */
 export const ED25519_SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex');
-/** Certificates say nothing of time: a key is valid as long as it is a member. (RFC 5280, 4.1.2.5: no expiry.) */
+/**
+ * Certificates say nothing of time: a key is valid as long as it is a member. (RFC 5280, 4.1.2.5: no expiry.)
+ */
 export const NOT_BEFORE = new Date('2000-01-01T00:00:00Z');
 export const NOT_AFTER = new Date('9999-12-31T23:59:59Z');
 

@@ -30,8 +30,8 @@ export interface TransportStream {
   /** Sends `last` (if given) and the end of this direction, in one frame where possible. */
   end(last?: Uint8Array): Promise<void>;
   /**
-   * The next bytes in whatever portions they arrived, or null at the end. One outstanding call at a time. A portion is the caller's, who may
-   * give it to `bodyBuffers`.
+   * The next bytes in whatever portions they arrived, or null at the end. One outstanding call at a time. A
+   * portion is the caller's, who may give it to `bodyBuffers`.
    */
   read(): Promise<Uint8Array | null>;
   /** Gives up both directions; pending and later calls reject with `reason`. */

@@ -46,7 +46,9 @@ export function redirectByRule(
   return redirectTo(`${protocol}://${host}/${path}${search}`, Number(code ?? MOVED_PERMANENTLY));
 }
 
-/** A replacement is part of a URL, and may hold a query or a fragment (`#!/`). The rest of the key is encoded. */
+/**
+ * A replacement is part of a URL, and may hold a query or a fragment (`#!/`). The rest of the key is encoded.
+ */
 function pathAfter({ Condition: condition, Redirect: redirect }: WebsiteRoutingRule, key: string): string {
   const { ReplaceKeyWith: whole, ReplaceKeyPrefixWith: prefix } = redirect;
   if (whole !== undefined) return whole;

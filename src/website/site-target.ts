@@ -1,5 +1,5 @@
-// Finds the bucket and the key of a request to a website. As at AWS, the host is either `<bucket>.<domain>` or the
-// name of the bucket itself, and the query selects nothing.
+// Finds the bucket and the key of a request to a website. As at AWS, the host is either `<bucket>.<domain>`
+// or the name of the bucket itself, and the query selects nothing.
 
 import { S3Error } from '../contracts/s3-errors.ts';
 import { isBucketName } from '../core/bucket-name.ts';

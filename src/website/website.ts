@@ -1,7 +1,8 @@
 // Serves buckets as static websites, as AWS's website endpoints do.
 //
-// It runs behind a listener of its own, so its pages never share an origin with the S3 API or the console. It reads
-// through the `s3.*` operations, always anonymously: the bucket's policy, ACLs and public access block decide.
+// It runs behind a listener of its own, so its pages never share an origin with the S3 API or the console. It
+// reads through the `s3.*` operations, always anonymously: the bucket's policy, ACLs and public access block
+// decide.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/WebsiteHosting.html
 

@@ -22,7 +22,7 @@ import { nodeId, type NodeId } from '../../src/core/ids.ts';
 import { LocalCluster } from '../../src/cli/local/local-cluster.ts';
 import { ensureNatsServer } from '../../src/nats-server/nats-binary.ts';
 import { systemClock } from '../../src/platform/clock.ts';
-import { startBus } from '../../src/host/start/start-bus.ts';
+import { startBus } from '../../src/nats-server/start-bus.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { loadMasterKey } from '../../src/platform/master-key.ts';
 import { systemRandom } from '../../src/platform/random.ts';

@@ -46,7 +46,9 @@ export class GrantReader {
       return parseIdentityPolicy(text);
     } catch (error) {
       if (!(error instanceof PolicyProblem)) throw error;
-      this.#log.warn('a policy cannot be read: its principal is denied all access', { reason: error.message });
+      this.#log.warn('a policy cannot be read: its principal is denied all access', {
+        reason: error.message,
+      });
       return DENIES_EVERYTHING;
     }
   }

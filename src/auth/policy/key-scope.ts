@@ -56,7 +56,8 @@ export function scopeOf(policy: string): KeyScope | undefined {
   ].find((scope) => [policyOf(scope), policyOf(scope, []), earlierPolicyOf(scope)].includes(policy));
 }
 
-// Stored policies are recognized by their exact text. If this text changes, scopeOf must still accept the old one.
+// Stored policies are recognized by their exact text. If this text changes, scopeOf must still accept the old
+// one.
 function policyOf(scope: KeyScope, listing = scope.buckets.includes('*') ? [LIST_BUCKETS] : []): string {
   const kms = { Effect: 'Allow', Action: scope.read_only ? 'kms:Decrypt' : KMS_ACTIONS, Resource: '*' };
   const access = bucketStatement(scope);

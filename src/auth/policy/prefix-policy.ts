@@ -1,7 +1,8 @@
-// Reduces a policy to what it says about all resources that start with a prefix, including those that do not exist yet.
+// Reduces a policy to what it says about all resources that start with a prefix, including those that do not
+// exist yet.
 //
-// Invariant: the result never allows more than the policy allows for any one of those resources. An Allow counts only
-// if it covers all of them, and a Deny counts if it may cover one.
+// Invariant: the result never allows more than the policy allows for any one of those resources. An Allow
+// counts only if it covers all of them, and a Deny counts if it may cover one.
 
 import type { Condition } from './condition.ts';
 import type { Policy } from './document.ts';

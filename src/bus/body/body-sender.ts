@@ -100,7 +100,8 @@ export class BodySender implements LinkedStream {
 
   /** Begins at once, towards a receiver that granted the stream. */
   start(to: string, shape: { chunk: unknown; window: unknown }): void {
-    if (!isReplySubject(to)) throw new PredastoreError('peer-protocol', 'the data subject of the body stream is not allowed');
+    if (!isReplySubject(to))
+      throw new PredastoreError('peer-protocol', 'the data subject of the body stream is not allowed');
     this.#shape = agreeShape(this.#shape, shape.chunk, shape.window);
     this.#to = to;
     this.#noteLife();
@@ -322,7 +323,8 @@ export class BodySender implements LinkedStream {
       this.#isPipeEnded = true;
     }
     await this.#until(() => this.#finalReply !== undefined);
-    if (this.#finalReply === undefined) throw new PredastoreError('internal', 'the body stream ended without a final reply');
+    if (this.#finalReply === undefined)
+      throw new PredastoreError('internal', 'the body stream ended without a final reply');
     return this.#finalReply;
   }
 

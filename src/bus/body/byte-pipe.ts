@@ -74,7 +74,8 @@ export class PipeReader {
       const portion = await this.portion(bytesMax + 1);
       if (portion === null) return Buffer.concat(portions);
       bytes += portion.length;
-      if (bytes > bytesMax) throw new PredastoreError('peer-protocol', 'a pipe has excess bytes after its body');
+      if (bytes > bytesMax)
+        throw new PredastoreError('peer-protocol', 'a pipe has excess bytes after its body');
       portions.push(portion);
     }
   }
@@ -122,5 +123,6 @@ export function admission(): Uint8Array {
 /** Resolves when the node admits the ticket. */
 export async function readAdmission(reader: PipeReader): Promise<void> {
   const [answer] = await reader.exactly(1);
-  if (answer !== ADMITTED) throw new PredastoreError('peer-protocol', 'the node sent an invalid response to the ticket');
+  if (answer !== ADMITTED)
+    throw new PredastoreError('peer-protocol', 'the node sent an invalid response to the ticket');
 }

@@ -8,7 +8,11 @@
 import { Shares, SYSTEM_ACCOUNT } from '../../admission/shares.ts';
 import { assert } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
-import { STREAM_CHUNK_BYTES_MAX, STREAM_WINDOW_CHUNKS, STREAMS_PER_CONNECTION_MAX } from '../../core/limits.ts';
+import {
+  STREAM_CHUNK_BYTES_MAX,
+  STREAM_WINDOW_CHUNKS,
+  STREAMS_PER_CONNECTION_MAX,
+} from '../../core/limits.ts';
 import type { WindowShape } from './body-stream.ts';
 
 interface WindowSize extends WindowShape {

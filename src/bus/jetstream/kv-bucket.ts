@@ -105,7 +105,8 @@ export class KvBucket {
       const state = await admin.look(settings.name);
       if (typeof state !== 'string') this.#usedFraction = state.usedFraction;
     }
-    if (this.#usedFraction >= NEW_KEYS_MAX) throw this.#full('the remaining space is reserved for existing keys');
+    if (this.#usedFraction >= NEW_KEYS_MAX)
+      throw this.#full('the remaining space is reserved for existing keys');
   }
 
   #full(reason: string): PredastoreError {

@@ -5,8 +5,8 @@
 //   1. A read returns the value, reports that the key is absent, or throws. A failure is never reported as an
 //      absent key.
 //   2. A watch retries until it is closed. After `onLive` it reports every change in order, and it calls
-//      `onInterrupted` when changes may be missed. A watch of a bucket that does not exist is also live: it polls
-//      for the bucket every ABSENT_POLL_MS.
+//      `onInterrupted` when changes may be missed. A watch of a bucket that does not exist is also live: it
+//      polls for the bucket every ABSENT_POLL_MS.
 
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
@@ -142,7 +142,10 @@ class KvWatch {
         });
       } catch (error) {
         if (!this.#isStopping())
-          log.warn('the watch of a KV bucket was interrupted; retrying', { bucket: this.#bucket, reason: messageOf(error) });
+          log.warn('the watch of a KV bucket was interrupted; retrying', {
+            bucket: this.#bucket,
+            reason: messageOf(error),
+          });
       }
       this.#listener.onInterrupted();
       await clock.sleep(backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS), this.#stopping.signal);

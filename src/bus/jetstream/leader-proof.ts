@@ -36,7 +36,10 @@ export interface Leadership {
   /** Name of the server. */
   readonly leader: string;
   readonly term: number;
-  /** Index of the last entry in its log, which only grows in a term: all that it acknowledged before is up to there. */
+  /**
+   * Index of the last entry in its log, which only grows in a term: all that it acknowledged before is up to
+   * there.
+   */
   readonly logEnd: number;
   /** Whether it had carried out all of that. */
   readonly isApplied: boolean;
@@ -143,7 +146,10 @@ export async function accountOf(connection: BusConnection): Promise<string> {
   const answer = await connection.ask('$SYS.REQ.USER.INFO', '', ACCOUNT_QUERY_TIMEOUT_MS);
   const { data } = JSON.parse(answer.toString('utf8')) as { readonly data?: { readonly account?: string } };
   if (data?.account !== undefined) return data.account;
-  throw new PredastoreError('server-unsuitable', 'the NATS server did not report the account of this connection');
+  throw new PredastoreError(
+    'server-unsuitable',
+    'the NATS server did not report the account of this connection',
+  );
 }
 
 /** The leader whose term a quorum is in, as far as the servers have answered. */

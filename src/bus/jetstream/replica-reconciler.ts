@@ -37,7 +37,10 @@ export interface ReplicaReconcilerOptions {
 }
 
 /** Runs until `signal` fires. */
-export async function reconcileReplicas(options: ReplicaReconcilerOptions, signal: AbortSignal): Promise<void> {
+export async function reconcileReplicas(
+  options: ReplicaReconcilerOptions,
+  signal: AbortSignal,
+): Promise<void> {
   const { streams, clock, logger } = options;
   const lastFailures = new Map<string, string>();
   const isSettled = async (stream: string): Promise<boolean> => {

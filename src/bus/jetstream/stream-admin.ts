@@ -164,7 +164,8 @@ export class StreamAdmin {
 
   /**
    * JetStream reserves all that a stream of limited size may have. Where that is not to be had, it makes do
-   * with a part. Where servers are missing it begins with fewer replicas, and replica-reconciler.ts adds the rest.
+   * with a part. Where servers are missing it begins with fewer replicas, and replica-reconciler.ts adds the
+   * rest.
    */
   async #add(settings: StreamSettings): Promise<void> {
     try {
@@ -245,7 +246,10 @@ export class StreamAdmin {
     return Object.keys(state.subjects ?? {});
   }
 
-  /** Throws while JetStream has no leader of its own. It drops requests for consumers then, and their senders wait in vain. */
+  /**
+   * Throws while JetStream has no leader of its own. It drops requests for consumers then, and their senders
+   * wait in vain.
+   */
   async requireLeader(): Promise<void> {
     try {
       await this.#askAgain(() => this.#manager.getAccountInfo());
@@ -262,7 +266,10 @@ export class StreamAdmin {
     const outcome = await this.#askAgain(() => this.#ask(stream));
     if (outcome.kind === 'info') return outcome.info;
     if (outcome.withoutStream === true) return undefined;
-    throw new PredastoreError('metadata-unavailable', `cannot get the state of stream ${stream}: ${outcome.reason}`);
+    throw new PredastoreError(
+      'metadata-unavailable',
+      `cannot get the state of stream ${stream}: ${outcome.reason}`,
+    );
   }
 
   /**
@@ -374,7 +381,8 @@ function requireCompatibleConfig(settings: StreamSettings, config: StreamConfig)
   expect(config.storage === StorageType.File, 'storage must be file');
   expect(config.retention === retention, `retention must be ${retention}`);
   expect(
-    // A replicated stream serves while replica-reconciler.ts adds replicas. A single copy has no quorum to prove reads.
+    // A replicated stream serves while replica-reconciler.ts adds replicas. A single copy has no quorum to
+    // prove reads.
     config.num_replicas >= Math.min(2, settings.replicas),
     `num_replicas is ${config.num_replicas}, the cluster needs ${settings.replicas}: nats stream update ${settings.name} --replicas ${settings.replicas}`,
   );

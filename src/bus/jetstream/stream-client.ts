@@ -265,8 +265,8 @@ export class StreamClient {
   }
 
   /**
-   * Removes all but the last `keep` messages of a subject. It takes a quorum, like an append, and no room. `thinned`
-   * also where there was nothing to remove.
+   * Removes all but the last `keep` messages of a subject. It takes a quorum, like an append, and no room.
+   * `thinned` also where there was nothing to remove.
    */
   async thin(
     subject: string,
@@ -311,7 +311,9 @@ export class StreamClient {
     return { kind: 'extent', created, lastSequence: state.last_seq, leader, group };
   }
 
-  /** Settings and state of the stream, from the leader; with the messages of the subject that is `counted`. */
+  /**
+   * Settings and state of the stream, from the leader; with the messages of the subject that is `counted`.
+   */
   async info(timeoutMs: number, counted?: string): Promise<InfoOutcome> {
     const query =
       counted === undefined ? NO_QUERY : Buffer.from(JSON.stringify({ subjects_filter: counted }));

@@ -21,7 +21,10 @@ import type { StreamAdmin, StreamState } from './stream-admin.ts';
 import type { BusConnection } from '../connection.ts';
 import { StreamSession, type TailMessage } from './stream-session.ts';
 
-/** A server tells its consumers that it stops before it tells the other servers, which would place the next one on it. */
+/**
+ * A server tells its consumers that it stops before it tells the other servers, which would place the next
+ * one on it.
+ */
 const SHUTDOWN_MS = 200;
 const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 1_000;
@@ -95,7 +98,10 @@ export class StreamTail {
     await this.#runPendingWork();
   }
 
-  /** Ends the session, and does `work` before the next one: the follower is left alone meanwhile. One at a time. */
+  /**
+   * Ends the session, and does `work` before the next one: the follower is left alone meanwhile. One at a
+   * time.
+   */
   async between(work: () => Promise<void>): Promise<void> {
     if (this.#hasEnded) return work();
     const done = new Promise<void>((resolve, reject) => {

@@ -328,7 +328,10 @@ export class OperationExchange {
     try {
       await sender.run();
     } catch (error) {
-      this.#parts.log.debug('sending a reply body was interrupted', { requestId: this.#context.requestId, error });
+      this.#parts.log.debug('sending a reply body was interrupted', {
+        requestId: this.#context.requestId,
+        error,
+      });
       this.#abort(errorOf(error));
     } finally {
       window.release();

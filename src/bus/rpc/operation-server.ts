@@ -232,7 +232,9 @@ export class OperationServer implements DirectCalls {
         .filter(({ operation }) => isShared(operation))
         .flatMap((listening) => this.#subscribeGeneral(listening));
     } else if (this.#shared !== undefined) {
-      log.warn('this node cannot serve requests; NATS routes them to other nodes until it recovers', { reason });
+      log.warn('this node cannot serve requests; NATS routes them to other nodes until it recovers', {
+        reason,
+      });
       // Draining still answers the requests that the server has already sent here.
       for (const subscription of this.#shared)
         settled(subscription.drain(), 'a lost connection delivers nothing more either');

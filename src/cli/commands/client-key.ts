@@ -82,5 +82,8 @@ async function writeAuthorities(access: ClusterAccess, caFile: string): Promise<
 function roleOf(name: string): NatsRole {
   const role = NATS_ROLES.find((known) => known === name);
   if (role !== undefined) return role;
-  throw new PredastoreError('invalid-config', `--role must be one of ${NATS_ROLES.join(', ')}, got "${name}"`);
+  throw new PredastoreError(
+    'invalid-config',
+    `--role must be one of ${NATS_ROLES.join(', ')}, got "${name}"`,
+  );
 }

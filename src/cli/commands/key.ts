@@ -151,7 +151,9 @@ async function show(calls: NodeCalls, { values, id }: Asked): Promise<void> {
 async function limit(calls: NodeCalls, { values, id }: Asked): Promise<void> {
   const limits = limitsIn(values);
   if (Object.keys(limits).length === 0)
-    throw slip('key limit needs at least one of --bucket, --read-only, --read-write, --replication, --policy, --expires');
+    throw slip(
+      'key limit needs at least one of --bucket, --read-only, --read-write, --replication, --policy, --expires',
+    );
   const changed = await sendLimits(
     limits,
     (sent) => calls.askAny('AdminLimitKey', { access_key_id: id, ...sent }),
@@ -160,7 +162,9 @@ async function limit(calls: NodeCalls, { values, id }: Asked): Promise<void> {
   say(`${id}  ${describe(changed)}`);
 }
 
-/** A node of an earlier version refuses a scope as an unknown field. It gets the equivalent policy instead. */
+/**
+ * A node of an earlier version refuses a scope as an unknown field. It gets the equivalent policy instead.
+ */
 async function sendLimits<Reply>(
   limits: Limits,
   send: (limits: Limits) => Promise<Reply>,

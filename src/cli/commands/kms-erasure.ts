@@ -1,4 +1,5 @@
-// Asks every storage node whether it has erased deleted KMS keys from its files, for `predastore kms list` and `describe`.
+// Asks every storage node whether it has erased deleted KMS keys from its files, for `predastore kms list`
+// and `describe`.
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { NodeId } from '../../core/ids.ts';

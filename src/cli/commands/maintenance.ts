@@ -13,20 +13,11 @@ const MIB = 1024 * 1024;
 
 export const repair = taskCommand('repair', 'show or start the repair of lost shards');
 export const scrub = taskCommand('scrub', 'show or start scrubbing, which checks every shard for corruption');
-export const orphans = taskCommand(
-  'orphans',
-  'show or start garbage collection of unreferenced shards',
-);
+export const orphans = taskCommand('orphans', 'show or start garbage collection of unreferenced shards');
 
-export const lifecycle = taskCommand(
-  'lifecycle',
-  'show or start the processing of bucket lifecycle rules',
-);
+export const lifecycle = taskCommand('lifecycle', 'show or start the processing of bucket lifecycle rules');
 
-export const copies = taskCommand(
-  'copies',
-  'show or start metadata backups',
-);
+export const copies = taskCommand('copies', 'show or start metadata backups');
 
 function taskCommand(task: Task, summary: string): Command {
   const accepts = task === 'orphans' ? ' [--accept]' : '';
@@ -87,7 +78,8 @@ const DESCRIBE: Readonly<Record<Task, (reply: ReplyOf<'AdminMaintenance'>) => st
     ].join('  |  '),
   lifecycle: ({ lifecycle: now }) =>
     now === undefined ? 'this version does not support lifecycle rules' : lifecycleText(now),
-  copies: ({ copies: now }) => (now === undefined ? 'this version does not support metadata backups' : copiesText(now)),
+  copies: ({ copies: now }) =>
+    now === undefined ? 'this version does not support metadata backups' : copiesText(now),
 };
 
 function copiesText(now: NonNullable<ReplyOf<'AdminMaintenance'>['copies']>): string {

@@ -41,7 +41,9 @@ export class NodeCalls {
     return (await this.members()).ids;
   }
 
-  /** The same, with the cluster's list. That is undefined if there is a file and none of its nodes answers. */
+  /**
+   * The same, with the cluster's list. That is undefined if there is a file and none of its nodes answers.
+   */
   async members(): Promise<{ readonly ids: readonly NodeId[]; readonly membership: Membership | undefined }> {
     const { config } = this.#access;
     const configured = config === undefined ? [] : storageNodes(config).map(({ id }) => id);

@@ -47,7 +47,10 @@ ${ACCESS_HELP}`,
         ids.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', {})),
       );
       for (const line of describeRing(ring, states)) say(line);
-      if (!count) say('Shard counts are omitted because counting this many objects is slow. Use --count to include them.');
+      if (!count)
+        say(
+          'Shard counts are omitted because counting this many objects is slow. Use --count to include them.',
+        );
       return 0;
     } finally {
       await calls.close();
@@ -55,7 +58,10 @@ ${ACCESS_HELP}`,
   },
 };
 
-/** A node joins with the weight and failure domain of the file. One that is only draining keeps those of the ring. */
+/**
+ * A node joins with the weight and failure domain of the file. One that is only draining keeps those of the
+ * ring.
+ */
 function withPlacement(
   request: RequestOf<'AdminMembership'>,
   config: Config | undefined,
@@ -91,7 +97,10 @@ function parse(args: readonly string[], force: boolean): Parsed {
   if (word === 'list') return { word, request: {}, names: args[0] === 'list' ? args.slice(1) : args };
   const [id, ...names] = args.slice(1);
   if (id === undefined || !/^[1-9]\d{0,4}$/.test(id))
-    throw new PredastoreError('invalid-config', `missing or invalid node ID. Usage: predastore node ${word} ID [CLUSTER]`);
+    throw new PredastoreError(
+      'invalid-config',
+      `missing or invalid node ID. Usage: predastore node ${word} ID [CLUSTER]`,
+    );
   return { word, request: { action: word, node: Number(id), ...(force ? { force } : {}) }, names };
 }
 

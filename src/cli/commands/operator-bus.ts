@@ -4,7 +4,7 @@ import { connectBus, type Bus, type BusOptions } from '../../bus/connection.ts';
 import { deriveNkey } from '../../bus/nkey.ts';
 import { isPredastoreError } from '../../core/errors.ts';
 import { INBOX_PREFIX } from '../../nats-server/nats-permissions.ts';
-import { loginOf } from '../../host/start/start-bus.ts';
+import { loginOf } from '../../nats-server/start-bus.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { silentLogger } from '../../platform/log.ts';
 import { systemRandom } from '../../platform/random.ts';

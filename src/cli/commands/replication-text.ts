@@ -3,7 +3,10 @@
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { bytesText } from '../store/progress.ts';
 
-/** Without a leader, the counts are those of the last report and `exact` is false. Earlier releases omit `exact`. */
+/**
+ * Without a leader, the counts are those of the last report and `exact` is false. Earlier releases omit
+ * `exact`.
+ */
 export type Status = ReplyOf<'AdminReplication'>;
 type Counts = Pick<
   Status,
@@ -52,7 +55,10 @@ function headOf(status: Status): readonly string[] {
   ];
 }
 
-/** These versions are sent after a retry, or once access is granted. Scripts take "nothing waits" to mean complete. */
+/**
+ * These versions are sent after a retry, or once access is granted. Scripts take "nothing waits" to mean
+ * complete.
+ */
 function needsOperator({ failed_versions: failed = 0, excluded }: Status): boolean {
   return failed > 0 || excluded?.['no-access'] !== undefined;
 }

@@ -24,10 +24,15 @@ import { certificateFilesIn, type CertificateFiles } from '../../pki/certificate
 import { dataDirectoryOf, ensurePrivateDirectory, runningNode } from '../../data-directory/data-directory.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeAnswer } from './endpoint-probe.ts';
 import { DRAIN_LIMIT_MS } from '../../host/lifecycle.ts';
-import { findListenProblem } from './free-addresses.ts';
+import { findListenProblem } from '../../cluster/free-addresses.ts';
 import { tailOf } from '../../nats-server/log-tail.ts';
 import { natsRecordFile, natsStopOptions } from '../../nats-server/nats-supervisor.ts';
-import { runningProcess, signalProcess, stopRecorded, writeRecord } from '../../data-directory/process-record.ts';
+import {
+  runningProcess,
+  signalProcess,
+  stopRecorded,
+  writeRecord,
+} from '../../data-directory/process-record.ts';
 import { requireStartupSpace } from '../../data-directory/startup-space.ts';
 
 /** For a look whether somebody listens. */
@@ -37,10 +42,16 @@ const POLL_MS = 100;
 const STOP_GRACE_MS = DRAIN_LIMIT_MS + 5_000;
 /** What is left for it to do once its NATS server has ended. */
 const LAST_STEPS_MS = 5_000;
-/** A node that starts says now and then what it does; one that has not for so long will not be ready by itself. */
+/**
+ * A node that starts says now and then what it does; one that has not for so long will not be ready by
+ * itself.
+ */
 const SILENCE_MAX_MS = 10 * 60_000;
 const NOTICE_INTERVAL_MS = 10_000;
-/** Settings of s3d that must come from the file and not from whoever started us: one endpoint cannot be that of every node. */
+/**
+ * Settings of s3d that must come from the file and not from whoever started us: one endpoint cannot be that
+ * of every node.
+ */
 const OWN_VARIABLES = [
   'PORT',
   ...['HOST', 'PORT', 'BIND_ADDR', 'GATE_BIND_ADDR'].map((name) => `PREDASTORE_${name}`),
@@ -52,7 +63,10 @@ export interface LocalClusterOptions {
   readonly directory: string;
   /** The built `s3d.js`. */
   readonly entry: string;
-  /** A file of its own for a node that sees the others at other addresses (behind proxies); else `config.file`. */
+  /**
+   * A file of its own for a node that sees the others at other addresses (behind proxies); else
+   * `config.file`.
+   */
   readonly configFileOf?: (id: NodeId) => string;
   /** How `node` is started for an s3d. Default NODE_PROCESS_FLAGS. */
   readonly processFlags?: readonly string[];
@@ -65,12 +79,16 @@ export interface LocalClusterOptions {
 }
 
 /**
- * How `node` is started for an s3d, here and in `bin/s3d`. Bodies pass through memory outside the JavaScript heap, and V8 counts it towards
- * the size at which it collects everything: with its own first limit, a node that takes 25 MiB/s does so twice a second, for a sixth
- * of its CPU and pauses of 50 ms. A larger young generation does not help. MiB; nothing is reserved.
+ * How `node` is started for an s3d, here and in `bin/s3d`. Bodies pass through memory outside the JavaScript
+ * heap, and V8 counts it towards the size at which it collects everything: with its own first limit, a node
+ * that takes 25 MiB/s does so twice a second, for a sixth of its CPU and pauses of 50 ms. A larger young
+ * generation does not help. MiB; nothing is reserved.
  */
 export const NODE_PROCESS_FLAGS = ['--initial-old-space-size=256'] as const;
-/** Threads for files, unless the operator names a number. Node's four are all taken by syncs and a few writes, and reads from the disk then wait. */
+/**
+ * Threads for files, unless the operator names a number. Node's four are all taken by syncs and a few writes,
+ * and reads from the disk then wait.
+ */
 export const NODE_POOL_THREADS = '16';
 
 export class LocalCluster {
@@ -88,7 +106,10 @@ export class LocalCluster {
     this.#options = options;
   }
 
-  /** Throws when a node that does not run yet has no room or cannot listen: asked before anything is made for it. */
+  /**
+   * Throws when a node that does not run yet has no room or cannot listen: asked before anything is made for
+   * it.
+   */
   async requireSpaceAndAddresses(): Promise<void> {
     const { config, directory } = this;
     for (const node of this.nodes) {
@@ -179,7 +200,10 @@ export class LocalCluster {
     for (const id of ids) await this.#whileNotReady(id, isOver, `is not ready after ${limitMs / 1000} s`);
   }
 
-  /** The same for an operator: it takes as long as the nodes have something to do, and `tell` hears what that is. */
+  /**
+   * The same for an operator: it takes as long as the nodes have something to do, and `tell` hears what that
+   * is.
+   */
   async untilReadyWhileProgressing(ids: readonly NodeId[]): Promise<void> {
     const { clock, tell } = this.#options;
     for (const id of ids) {
@@ -219,7 +243,10 @@ export class LocalCluster {
     return pid !== undefined && signalProcess(pid, signal);
   }
 
-  /** Sends a signal to a node and to its NATS server, as when a machine loses power (SIGKILL) or freezes (SIGSTOP). */
+  /**
+   * Sends a signal to a node and to its NATS server, as when a machine loses power (SIGKILL) or freezes
+   * (SIGSTOP).
+   */
   async signalMachine(id: NodeId, signal: NodeJS.Signals): Promise<void> {
     const nats = await runningProcess(this.#natsRecord(id));
     await this.signal(id, signal);
@@ -239,7 +266,8 @@ export class LocalCluster {
       tell?.(`node ${id}: waiting for its nats-server to write its state and exit`),
     );
     let serverEndedMs = Infinity;
-    // A node that is still there after its grace waits for its NATS server, or hangs; either way the server ends in its own time.
+    // A node that is still there after its grace waits for its NATS server, or hangs; either way the server
+    // ends in its own time.
     const mayGoOn = async (waitedMs: number): Promise<boolean> => {
       if (waitedMs < STOP_GRACE_MS) return true;
       if (serverEndedMs === Infinity) {
@@ -260,8 +288,8 @@ export class LocalCluster {
   }
 
   /**
-   * Processes that look like nodes of this cluster and that nobody started here, or whose records were removed under them: one line
-   * each, which says how to end it. They are never signalled (invariant 1).
+   * Processes that look like nodes of this cluster and that nobody started here, or whose records were
+   * removed under them: one line each, which says how to end it. They are never signalled (invariant 1).
    */
   async strangers(): Promise<readonly string[]> {
     const found = await Promise.all(
@@ -278,7 +306,9 @@ export class LocalCluster {
     return found.filter((line) => line !== undefined);
   }
 
-  /** Stops everything and removes what is the cluster's; the directory itself only when nothing else is in it. */
+  /**
+   * Stops everything and removes what is the cluster's; the directory itself only when nothing else is in it.
+   */
   async remove(): Promise<void> {
     await this.stopAll();
     const data = this.nodes.map(({ id }) => dataDirectoryOf(this.directory, id).path);
@@ -323,7 +353,10 @@ export class LocalCluster {
   }
 }
 
-/** What a node said last: a line for people when it ended, else an entry of its log without the fields around it. */
+/**
+ * What a node said last: a line for people when it ended, else an entry of its log without the fields around
+ * it.
+ */
 function lastMessageOf(log: string): string {
   const line = log.trimEnd().split('\n').at(-1) ?? '';
   if (line === '') return 'its log is empty';

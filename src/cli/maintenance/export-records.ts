@@ -1,7 +1,11 @@
 // `s3d export-records` writes the records embedded in a stopped node's shards to standard output, so that
 // another machine can rebuild the metadata from them.
 
-import { claimDataDirectory, dataDirectoryOf, releaseDataDirectory } from '../../data-directory/data-directory.ts';
+import {
+  claimDataDirectory,
+  dataDirectoryOf,
+  releaseDataDirectory,
+} from '../../data-directory/data-directory.ts';
 import { withStoreKeys } from '../../data-directory/node-keys.ts';
 import type { MaintenanceCommand } from './maintenance-command.ts';
 import { writeRecordFile } from './record-file.ts';

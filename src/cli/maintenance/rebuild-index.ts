@@ -1,6 +1,10 @@
 // `s3d rebuild-index` rebuilds the shard index of a stopped node from its sidecars.
 
-import { claimDataDirectory, dataDirectoryOf, releaseDataDirectory } from '../../data-directory/data-directory.ts';
+import {
+  claimDataDirectory,
+  dataDirectoryOf,
+  releaseDataDirectory,
+} from '../../data-directory/data-directory.ts';
 import { withStoreKeys } from '../../data-directory/node-keys.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { createLogger } from '../../platform/json-logger.ts';

@@ -17,7 +17,8 @@ import { describeView, markForRestoring, reportView } from './view-report.ts';
 
 const APPLIED =
   'The next start of this node restores the stream; it refuses if the stream is there and holds records.';
-const LOOKED = 'Nothing was changed. Run this on every node, then use --apply on the one with the highest change number.';
+const LOOKED =
+  'Nothing was changed. Run this on every node, then use --apply on the one with the highest change number.';
 
 const LOOKED_AT_SHARDS =
   'Nothing was changed. Copy the files of the other nodes (s3d export-records) into rebuild/ in the data directory, then use --apply.';

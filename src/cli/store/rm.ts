@@ -10,13 +10,14 @@ import type { Session, StoreCommandSpec } from './store-command.ts';
 
 type Bypass = Pick<RequestOf<'DeleteObjects'>, 'BypassGovernanceRetention'>;
 
-/** What HeadObject answers for a delete marker, and for an SSE-C object without its key. Both can be removed. */
+/**
+ * What HeadObject answers for a delete marker, and for an SSE-C object without its key. Both can be removed.
+ */
 const EXISTS_UNREADABLE: ReadonlySet<string> = new Set(['MethodNotAllowed', 'InvalidRequest']);
 
 export const rm: StoreCommandSpec = {
   parameters: '[-r [--versions]] [--version-id ID] [--bypass-governance] BUCKET/KEY',
-  summary:
-    'delete an object, or a version permanently; -r deletes a prefix, --versions all its versions',
+  summary: 'delete an object, or a version permanently; -r deletes a prefix, --versions all its versions',
   flags: ['recursive', 'versions', 'bypass-governance'],
   takesVersion: true,
   argsMax: 1,

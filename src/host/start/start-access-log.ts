@@ -1,4 +1,5 @@
-// Starts the access logs of a process: the file of `[access_log]`, and the logs of buckets (PutBucketLogging).
+// Starts the access logs of a process: the file of `[access_log]`, and the logs of buckets
+// (PutBucketLogging).
 
 import { bucketLogWriter } from '../../access-log/bucket-logs.ts';
 import { JsonLines } from '../../access-log/json-lines.ts';
@@ -75,7 +76,8 @@ function bucketIn(metadata: Pick<MetadataPlane, 'viewedBucket'>, name: string): 
   try {
     return metadata.viewedBucket(name)?.record;
   } catch (error) {
-    // The view is unusable or corrupt, which it reports itself. The node refuses the bucket's requests meanwhile.
+    // The view is unusable or corrupt, which it reports itself. The node refuses the bucket's requests
+    // meanwhile.
     if (isPredastoreError(error)) return undefined;
     throw error;
   }

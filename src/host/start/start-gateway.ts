@@ -166,7 +166,10 @@ async function openQuicHost(
     const options = { host: at.host, port, ...certificate.current, clock, logger: log, onSocket };
     return await HttpQuicServer.open(nativeCore, options);
   } catch (error) {
-    log.warn('cannot open the QUIC listener: replication from other sites uses HTTPS only', { udpPort: port, reason: messageOf(error) });
+    log.warn('cannot open the QUIC listener: replication from other sites uses HTTPS only', {
+      udpPort: port,
+      reason: messageOf(error),
+    });
     return undefined;
   }
 }

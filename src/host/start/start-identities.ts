@@ -25,7 +25,7 @@ import { supervise } from '../../platform/supervise.ts';
 import { ACCESS_KEY_PREFIX } from '../../cluster/access-key-changes.ts';
 import { RemoteAccessKeys, recordsOfView } from '../../cluster/access-key-records.ts';
 import type { Runtime } from '../../config/node-settings.ts';
-import { loginOf } from './start-bus.ts';
+import { loginOf } from '../../nats-server/start-bus.ts';
 
 /** Beside the accounts the bucket has the version of its records. */
 const ACCOUNT_ID = /^\d{12}$/;

@@ -30,7 +30,10 @@ import {
 } from '../../nats-server/stream-replicas.ts';
 import { leaseBucket } from './start-events.ts';
 
-/** The stream keeps so many times as much for who is behind: a whole view is long on its way over a bad link, and events would be lost. */
+/**
+ * The stream keeps so many times as much for who is behind: a whole view is long on its way over a bad link,
+ * and events would be lost.
+ */
 const FOR_STRAGGLERS = 5;
 
 export interface MetadataPlan {
@@ -72,7 +75,10 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     keepForStragglers: FOR_STRAGGLERS * config.nats.streamMessages,
     publishedSequence: () =>
       publishedSequence(leases).catch((error: unknown) => {
-        runtime.log.warn('cannot read the position of the event publisher: truncation of the metadata stream waits', { error });
+        runtime.log.warn(
+          'cannot read the position of the event publisher: truncation of the metadata stream waits',
+          { error },
+        );
         return 0;
       }),
     durability: await durabilityOf(config, runtime.log),
@@ -102,7 +108,10 @@ async function runReplicaKeeper({ config, bus }: MetadataPlan, { clock, log }: R
     clock,
     logger: log.child({ part: 'replicas' }),
   };
-  await Promise.all([reconcileReplicas(options, closed.signal), bus.control.closed.finally(() => closed.abort())]);
+  await Promise.all([
+    reconcileReplicas(options, closed.signal),
+    bus.control.closed.finally(() => closed.abort()),
+  ]);
 }
 
 function replicaPlanOf(config: Config): ReplicaPlan {
@@ -116,7 +125,10 @@ function replicaPlanOf(config: Config): ReplicaPlan {
   return { replicas, spread: { tag: spread.tag, improvesOn } };
 }
 
-/** A cluster that grows keeps the `[[db]]` entries it had, so any metadata from before is on one of those nodes. */
+/**
+ * A cluster that grows keeps the `[[db]]` entries it had, so any metadata from before is on one of those
+ * nodes.
+ */
 function peersOf(config: Config, self: NodeId): readonly Peer[] {
   const servers = new Set(natsNodes(config).map(({ id }) => id));
   const others = storageNodes(config).filter(({ id }) => id !== self);

@@ -105,8 +105,8 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
 }
 
 /**
- * The service of a node whose metadata is fenced. It reports its status, so that an operator can see what happened even after a
- * restart, and refuses every other request that is addressed to it with the reason.
+ * The service of a node whose metadata is fenced. It reports its status, so that an operator can see what
+ * happened even after a restart, and refuses every other request that is addressed to it with the reason.
  */
 export function startFencedService(plan: ServerPlan, runtime: Runtime): Promise<OperationServer> {
   const refuse: OperationHandler = async () => {

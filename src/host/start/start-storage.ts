@@ -25,8 +25,8 @@ export interface StorePlan {
 }
 
 /**
- * Opens the store. If its index is missing, or its files were restored from different times, the index is first rebuilt from the
- * sidecars, because no operator may be near to do it.
+ * Opens the store. If its index is missing, or its files were restored from different times, the index is
+ * first rebuilt from the sidecars, because no operator may be near to do it.
  */
 export async function startStore(plan: StorePlan, runtime: Runtime): Promise<ShardStore> {
   const options = storeOptionsOf(plan, runtime);

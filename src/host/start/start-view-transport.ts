@@ -125,13 +125,17 @@ export class ShardViewTransport implements ViewTransport {
 
   /** All of a stream, in one of `bodyBuffers`. */
   async #receive(stream: TransportStream, limitBytes: number): Promise<Buffer> {
-    const silent = (): Error => new PredastoreError('peer-stalled', 'the transfer of a metadata view timed out');
+    const silent = (): Error =>
+      new PredastoreError('peer-stalled', 'the transfer of a metadata view timed out');
     const whole = bodyBuffers.take(limitBytes);
     for (let filled = 0; ;) {
       const portion = await within(this.#runtime.clock, SILENCE_MS, stream.read(), silent);
       if (portion === null) return whole.subarray(0, filled);
       if (filled + portion.length > limitBytes)
-        throw new PredastoreError('peer-protocol', `more than ${limitBytes} bytes in a view transfer message`);
+        throw new PredastoreError(
+          'peer-protocol',
+          `more than ${limitBytes} bytes in a view transfer message`,
+        );
       whole.set(portion, filled);
       filled += portion.length;
       bodyBuffers.give(portion);

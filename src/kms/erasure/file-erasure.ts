@@ -1,7 +1,7 @@
 // Erases deleted KMS keys from metadata backups and from whatever was set aside in the data directory.
 //
-// Such a file may be the only copy of other records. Backups and intact views are therefore rewritten with only the
-// deleted keys changed. Every other file is searched, left as it is, and reported.
+// Such a file may be the only copy of other records. Backups and intact views are therefore rewritten with
+// only the deleted keys changed. Every other file is searched, left as it is, and reported.
 
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';

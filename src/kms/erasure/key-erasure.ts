@@ -1,10 +1,11 @@
 // Removes the secrets of deleted KMS keys from the files of this node, and reports where they may still be.
 //
-// Nothing is remembered between starts: every pass looks at the files again, so a node that crashed, was down, or
-// ran an earlier release does whatever is left.
+// Nothing is remembered between starts: every pass looks at the files again, so a node that crashed, was
+// down, or ran an earlier release does whatever is left.
 //
 // Invariants:
-//   1. No file that may be the only copy of other records is removed or damaged. What cannot be rewritten is reported.
+//   1. No file that may be the only copy of other records is removed or damaged. What cannot be rewritten is
+//      reported.
 //   2. A key is reported as erased only by a pass that began after its deletion.
 
 import { createHash } from 'node:crypto';

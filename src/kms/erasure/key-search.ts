@@ -1,4 +1,5 @@
-// Searches files for records of deleted KMS keys. It looks for their ids, because their secrets are no longer known.
+// Searches files for records of deleted KMS keys. It looks for their ids, because their secrets are no longer
+// known.
 
 import { createReadStream } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';

@@ -1,4 +1,5 @@
-// Truncates the metadata stream behind deleted KMS keys, and searches the files of this node's NATS server for them.
+// Truncates the metadata stream behind deleted KMS keys, and searches the files of this node's NATS server
+// for them.
 //
 // Any node may truncate, and several at once do no harm. metadata/space/key-erasure.ts explains the padding.
 
@@ -12,7 +13,10 @@ import { filesBelow, KeySearch } from './key-search.ts';
 
 /** Events and replication follow the stream too. They get this long to read what precedes the padding. */
 const FOLLOWER_GRACE_MS = 4_000;
-/** A server compacts its files within about two minutes. If they hold a key for longer, the stream is padded again. */
+/**
+ * A server compacts its files within about two minutes. If they hold a key for longer, the stream is padded
+ * again.
+ */
 const PAD_AGAIN_MS = 10 * 60_000;
 const PAD_AGAIN_MS_MAX = 24 * 60 * 60_000;
 

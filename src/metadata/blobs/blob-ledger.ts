@@ -53,8 +53,9 @@ export class BlobLedger extends ViewBlobs {
   }
 
   /**
-   * Applies `change` to these blobs in every record that names one, with one commit for each record. `change` returns what it was
-   * given where nothing is to do. Resolves with how many records say so now, and how many others kept changing.
+   * Applies `change` to these blobs in every record that names one, with one commit for each record. `change`
+   * returns what it was given where nothing is to do. Resolves with how many records say so now, and how many
+   * others kept changing.
    */
   async revise(
     writes: ReadonlySet<WriteId>,
@@ -75,7 +76,10 @@ export class BlobLedger extends ViewBlobs {
     return { revised, contended };
   }
 
-  /** Refuses the pending commits of writes whose shards are about to be deleted, however long they are delayed. */
+  /**
+   * Refuses the pending commits of writes whose shards are about to be deleted, however long they are
+   * delayed.
+   */
   async condemn(writes: readonly WriteId[]): Promise<void> {
     const { log } = this.#parts;
     let lastMark = 0;

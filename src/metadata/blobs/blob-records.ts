@@ -50,7 +50,9 @@ export class BlobRecords {
     );
   }
 
-  /** Subjects of the records that name a blob. A long list is read piece by piece, so it is not a snapshot. */
+  /**
+   * Subjects of the records that name a blob. A long list is read piece by piece, so it is not a snapshot.
+   */
   *holders(write: WriteId): Generator<string, void> {
     if (write === UNREADABLE) return;
     const { count, holder } = this.#view.read(({ references }) => readReference(references, write));

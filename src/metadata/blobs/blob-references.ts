@@ -118,7 +118,8 @@ export class ReferenceChanges {
   *replace(subject: string, was: Naming, is: Naming, revision: number): Steps<BlobChange> {
     const [before, after] = [blobsOf(was), blobsOf(is)];
     if (nameTheSame(before, after)) return { before, after, keepsWrites: true, added: [], released: [] };
-    // Adding first would count a blob twice under one subject. What both name leaves the queue before anybody sees it there.
+    // Adding first would count a blob twice under one subject. What both name leaves the queue before anybody
+    // sees it there.
     const dropped = yield* this.#drop(subject, was, revision);
     const counted = yield* this.#add(subject, is);
     return {

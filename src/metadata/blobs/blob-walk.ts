@@ -58,7 +58,10 @@ export class BlobWalk {
     return this.#paged(this.#visitAll());
   }
 
-  /** These blobs and all others of their large records, except for what was reported before. Pages may be empty. */
+  /**
+   * These blobs and all others of their large records, except for what was reported before. Pages may be
+   * empty.
+   */
   around(writes: Iterable<WriteId>): Generator<readonly ReferencedBlob[], void> {
     return this.#paged(this.#visitEach(writes));
   }

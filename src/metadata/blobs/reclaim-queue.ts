@@ -25,7 +25,9 @@ import {
 
 const ID_PATTERN = /^[0-9a-f]{40}$/;
 
-/** A blob that no record names any more, as this node's view has it; its shards may go once the grace is over. */
+/**
+ * A blob that no record names any more, as this node's view has it; its shards may go once the grace is over.
+ */
 export interface ReclaimEntry {
   readonly id: string;
   readonly blob: BlobRecord;

@@ -25,7 +25,10 @@ import { blob } from '../records/blob-pack.ts';
 import { decode } from '../records/record-codec.ts';
 import { REPAIR_STREAM, REPAIR_SUBJECTS, repairSubject } from '../subjects.ts';
 
-/** Entries are written just after a node failed. Its NATS server may have led the journal, so allow for an election. */
+/**
+ * Entries are written just after a node failed. Its NATS server may have led the journal, so allow for an
+ * election.
+ */
 const PATIENCE_MS = 60_000;
 /** The limit on concurrent writes. Further repairs are left to the sweep. */
 const WAITING_MAX = 1_000;
@@ -35,14 +38,20 @@ const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 2_000;
 const DUPLICATE_WINDOW_MS = 120_000;
 
-/** A pending repair: shards that were not written, to be rebuilt when their node is back; or shards that a reader could not use. */
+/**
+ * A pending repair: shards that were not written, to be rebuilt when their node is back; or shards that a
+ * reader could not use.
+ */
 export interface RepairEntry {
   readonly v: 1;
   /** Where the blob was written, for a person who reads the journal. */
   readonly bucketId?: string;
   readonly key?: string;
   readonly blob: BlobRecord;
-  /** Indices of shards that a reader found absent or corrupt. Absent: the journal is about `missing` of the blob. */
+  /**
+   * Indices of shards that a reader found absent or corrupt. Absent: the journal is about `missing` of the
+   * blob.
+   */
   readonly damaged?: readonly number[];
 }
 

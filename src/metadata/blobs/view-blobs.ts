@@ -70,7 +70,9 @@ export class ViewBlobs {
     return queued === undefined ? 'unknown' : 'queued';
   }
 
-  /** For each shard, whether a record places it on `node`. A record that cannot be read counts as doing so. */
+  /**
+   * For each shard, whether a record places it on `node`. A record that cannot be read counts as doing so.
+   */
   async usesOf(keys: readonly ShardKey[], node: NodeId): Promise<readonly ShardUse[]> {
     const writes = new Set(keys.map(({ writeId }) => writeId));
     for (let lookups = 1; ; lookups += 1) {
@@ -85,7 +87,10 @@ export class ViewBlobs {
     }
   }
 
-  /** The blob as some record names it for which `matches` holds. Throws `metadata-unavailable` if its records keep changing. */
+  /**
+   * The blob as some record names it for which `matches` holds. Throws `metadata-unavailable` if its records
+   * keep changing.
+   */
   async find(write: WriteId, matches: (blob: BlobRecord) => boolean): Promise<BlobRecord | undefined> {
     for (let lookups = 0; lookups < LOOKUPS_MAX; lookups += 1) {
       const { result, changed } = await this.#watching(new Set([write]), this.#search(write, matches));
@@ -99,7 +104,10 @@ export class ViewBlobs {
     return new BlobWalk(this.#records);
   }
 
-  /** Every blob that a record names, in pages, some of which may be empty. What is written behind the walk is not seen by it. */
+  /**
+   * Every blob that a record names, in pages, some of which may be empty. What is written behind the walk is
+   * not seen by it.
+   */
   *pages(): Generator<readonly ReferencedBlob[], void> {
     const walk = this.walk();
     try {
@@ -172,8 +180,8 @@ export class ViewBlobs {
       if (writes.has(write)) changed.add(write);
     };
     let endWatch: (() => void) | undefined;
-    // LMDB may commit on another thread before the first pause. Changes are announced and settled on this thread,
-    // though, so a watch that begins at the pause still hears of that transaction.
+    // LMDB may commit on another thread before the first pause. Changes are announced and settled on this
+    // thread, though, so a watch that begins at the pause still hears of that transaction.
     const onPause = (): void => {
       endWatch ??= this.changes.watch({
         onChange: (_subject, { before, after }) => [before, after].forEach((blobs) => blobs.forEach(note)),

@@ -40,11 +40,15 @@ export class Attempt {
   timeoutMs(): number {
     const { clock } = this.#options;
     const leftMs = this.#deadlineMs - clock.monotonicMs();
-    // Both clocks count: after a suspend the stream has forgotten the message id, and would store a retry twice.
+    // Both clocks count: after a suspend the stream has forgotten the message id, and would store a retry
+    // twice.
     return Math.min(METADATA_REQUEST_TIMEOUT_MS, leftMs, this.#wallDeadlineMs - clock.nowMs());
   }
 
-  /** Backs off after a failed commit. If the stream is full, only deletions and possibly stored commits are retried. */
+  /**
+   * Backs off after a failed commit. If the stream is full, only deletions and possibly stored commits are
+   * retried.
+   */
   async commitAgain(
     { kind, reason }: Exclude<AppendOutcome, { readonly kind: 'stored' | 'conflict' }>,
     commits: readonly { readonly record: Uint8Array | undefined }[],

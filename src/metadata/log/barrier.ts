@@ -15,8 +15,9 @@ export class Barrier<Answer = number> {
   #next: Promise<Answer> | undefined;
 
   /**
-   * `mark` asks the stream leader, or appends to the stream. `gather` may let more callers come before the next question: it hears how many
-   * wait already. After `headStart` the next question does not wait for the answer to the last.
+   * `mark` asks the stream leader, or appends to the stream. `gather` may let more callers come before the
+   * next question: it hears how many wait already. After `headStart` the next question does not wait for the
+   * answer to the last.
    */
   constructor(
     mark: () => Promise<Answer>,

@@ -8,12 +8,15 @@ export interface Versioned<T> {
   readonly revision: number;
 }
 
-/** What must be there for a commit: a revision, nothing (`absent`), or whatever there is (`any`: last writer wins). */
+/**
+ * What must be there for a commit: a revision, nothing (`absent`), or whatever there is (`any`: last writer
+ * wins).
+ */
 export type Expectation = { readonly revision: number } | 'absent' | 'any';
 
 /**
- * Whether the local view still shows what a commit was decided on. It is evaluated before each try, and the try is sent
- * with a guard (guards.ts). If it is false, the outcome is `conflict`.
+ * Whether the local view still shows what a commit was decided on. It is evaluated before each try, and the
+ * try is sent with a guard (guards.ts). If it is false, the outcome is `conflict`.
  */
 export type ViewCondition = () => boolean;
 
@@ -29,8 +32,9 @@ export interface RequestBarrier {
   /** Resolves when the view contains every commit that was acknowledged before the barrier was created. */
   pass(): Promise<void>;
   /**
-   * For a request that ends with one commit and reveals nothing before it. While this node is the only writer, returns the
-   * sequence at which the view and the stream probably both end. A commit `asOf` that sequence replaces `pass`.
+   * For a request that ends with one commit and reveals nothing before it. While this node is the only
+   * writer, returns the sequence at which the view and the stream probably both end. A commit `asOf` that
+   * sequence replaces `pass`.
    */
   probableEnd(): number | undefined;
 }
@@ -47,7 +51,10 @@ export interface Commit {
   readonly expected: Expectation;
   readonly note?: EventNote | undefined;
   readonly condition?: ViewCondition | undefined;
-  /** The commit is stored only if the stream still ends at this sequence. It must be a single one that expects `any`. */
+  /**
+   * The commit is stored only if the stream still ends at this sequence. It must be a single one that expects
+   * `any`.
+   */
   readonly asOf?: number | undefined;
 }
 

@@ -9,7 +9,10 @@ const REMOVED = 'removed ';
 const EXPIRED = 'expired';
 
 export type EventNote =
-  /** The record was written again: tags, grants, places of shards. Nothing happened that a client would call an event. */
+  /**
+   * The record was written again: tags, grants, places of shards. Nothing happened that a client would call
+   * an event.
+   */
   | { readonly kind: 'revised' }
   /** Made from another object. */
   | { readonly kind: 'copied' }
@@ -17,7 +20,10 @@ export type EventNote =
   | { readonly kind: 'posted' }
   /** This version (an id or `null`) went for good. */
   | { readonly kind: 'removed'; readonly version: string }
-  /** A lifecycle rule did it: took this version away, or (without one) wrote a delete marker or left nothing of the key. */
+  /**
+   * A lifecycle rule did it: took this version away, or (without one) wrote a delete marker or left nothing
+   * of the key.
+   */
   | { readonly kind: 'expired'; readonly version?: string };
 
 export const REVISED: EventNote = { kind: 'revised' };

@@ -1,15 +1,17 @@
-// Guards let the stream refuse a commit that was decided on an outdated view, however long the commit is delayed.
+// Guards let the stream refuse a commit that was decided on an outdated view, however long the commit is
+// delayed.
 //
-// A guard is a message on a subject of this node (`_g.<node>.<number>`). A writer waits until its view contains the
-// guard, checks its conditions against that view, and sends the commit with the expectation that the guard is still
-// the last message of its subject. A guard stops being that in two ways:
-//   - Truncation removes it. The oldest messages go first, so the guard is gone before any message that the view lacked.
-//   - Some node revokes it by writing over it. A node revokes all guards between publishing a fact (a write is
-//     condemned, a blob is unused, a bucket is versioned) and acting on it. From then on every commit is either in the
-//     stream already, or refused, or was checked against a view that contains the fact.
+// A guard is a message on a subject of this node (`_g.<node>.<number>`). A writer waits until its view
+// contains the guard, checks its conditions against that view, and sends the commit with the expectation that
+// the guard is still the last message of its subject. A guard stops being that in two ways:
+//   - Truncation removes it. The oldest messages go first, so the guard is gone before any message that the
+//     view lacked.
+//   - Some node revokes it by writing over it. A node revokes all guards between publishing a fact (a write
+//     is condemned, a blob is unused, a bucket is versioned) and acting on it. From then on every commit is
+//     either in the stream already, or refused, or was checked against a view that contains the fact.
 //
-// A guard serves one commit at a time, because the stream refuses concurrent appends that name the same subject in
-// their expectation.
+// A guard serves one commit at a time, because the stream refuses concurrent appends that name the same
+// subject in their expectation.
 
 import type { AppendOutcome, StreamClient } from '../../bus/jetstream/stream-client.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -26,8 +28,9 @@ const REVOCATION = 'revocation';
 const NO_PAYLOAD = new Uint8Array(0);
 const REVOCATIONS_AT_ONCE = 32;
 /**
- * A guard that was idle for longer is written again. Nodes of earlier releases delete shards without revoking guards;
- * after a pause of this process the new guard makes the writer wait until its view shows what they did.
+ * A guard that was idle for longer is written again. Nodes of earlier releases delete shards without revoking
+ * guards; after a pause of this process the new guard makes the writer wait until its view shows what they
+ * did.
  */
 const IDLE_MAX_MS = ORPHAN_GRACE_MIN_MS / 2;
 
@@ -57,8 +60,8 @@ export class Guards {
   /** Every guard up to this revision is known to be revoked. */
   #revokedTo = 0;
   /**
-   * The subjects that this process has revoked, and what was written to them since. A subject that got no new guard is
-   * not revoked again, so truncation can remove the guards that a burst of commits left behind.
+   * The subjects that this process has revoked, and what was written to them since. A subject that got no new
+   * guard is not revoked again, so truncation can remove the guards that a burst of commits left behind.
    */
   readonly #revoked = new Map<string, CommitWatch>();
   #revoking: Promise<void> | undefined;
@@ -104,7 +107,9 @@ export class Guards {
     guard.revision = await this.#overwrite(guard.subject, attempt);
   }
 
-  /** Revokes the guards of all nodes that are older than `revision`. Sends nothing if that was done before. */
+  /**
+   * Revokes the guards of all nodes that are older than `revision`. Sends nothing if that was done before.
+   */
   async revoke(revision: number): Promise<void> {
     while (this.#revokedTo < revision) {
       this.#revoking ??= this.#revokeAll(Math.max(revision, this.#options.trust.applied)).finally(() => {
@@ -157,7 +162,10 @@ export class Guards {
     }
   }
 
-  /** Returns the revision of the new message, or undefined if the stream was full and the subject was purged instead. */
+  /**
+   * Returns the revision of the new message, or undefined if the stream was full and the subject was purged
+   * instead.
+   */
   async #overwrite(subject: string, attempt: Attempt, label?: string): Promise<number | undefined> {
     for (;;) {
       const outcome = await this.#append(subject, attempt, label);

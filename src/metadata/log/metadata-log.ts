@@ -12,8 +12,8 @@
 //      receiving the commit: then it is not stored and never can be. A commit with a guard (guards.ts) has at
 //      most one try that can still be stored, because the guard is renewed before the next try.
 //   4. While the node is fenced, reads and commits are refused.
-//   5. A commit checks the capacity first (space/metadata-capacity.ts). A barrier needs no space: if the stream
-//      is full, a purge proves the leader's quorum as well as an append does.
+//   5. A commit checks the capacity first (space/metadata-capacity.ts). A barrier needs no space: if the
+//      stream is full, a purge proves the leader's quorum as well as an append does.
 
 import { setMaxListeners } from 'node:events';
 import type {
@@ -88,7 +88,10 @@ export class MetadataLog {
     );
   }
 
-  /** How far the stream goes: no commit acknowledged anywhere before the call has a higher sequence. One question serves all who wait. */
+  /**
+   * How far the stream goes: no commit acknowledged anywhere before the call has a higher sequence. One
+   * question serves all who wait.
+   */
   extent(): Promise<number> {
     return this.#answers.offerExtent(this.#extent.ask());
   }
@@ -111,8 +114,9 @@ export class MetadataLog {
   }
 
   /**
-   * Once this resolves, every commit that has a condition or expects `any` is either in the stream already, or will be
-   * checked against a view that contains `revision`. Sends nothing if this process has already ensured that.
+   * Once this resolves, every commit that has a condition or expects `any` is either in the stream already,
+   * or will be checked against a view that contains `revision`. Sends nothing if this process has already
+   * ensured that.
    */
   revokeGuards(revision: number): Promise<void> {
     return this.#guards.revoke(revision);
@@ -131,7 +135,10 @@ export class MetadataLog {
     return this.commitAll([commit]);
   }
 
-  /** Commits several records in one step: all or none, in this order, one revision after the other; `committed` has that of the first. */
+  /**
+   * Commits several records in one step: all or none, in this order, one revision after the other;
+   * `committed` has that of the first.
+   */
   async commitAll(commits: readonly Commit[]): Promise<CommitOutcome> {
     const { room, feed } = this.#options;
     requireRoom(room, commits);
@@ -202,7 +209,8 @@ export class MetadataLog {
     if (!this.#areAsExpected(places)) return CONFLICT;
     const messages = places.map(messageFor);
     const [first] = messages;
-    // A message has one expectation for a subject. If the record needs its own, the guard is another message of an atomic batch.
+    // A message has one expectation for a subject. If the record needs its own, the guard is another message
+    // of an atomic batch.
     if (messages.length === 1 && first !== undefined && first.expectedSequence === undefined)
       return this.#send(pending, [{ expectedSubject: subject, expectedSequence: revision, ...first }]);
     const outcome = await this.#send(pending, [
@@ -226,7 +234,8 @@ export class MetadataLog {
     );
     pending.tries += 1;
     const appliedBefore = trust.applied;
-    // Nodes of earlier releases delete shards without revoking guards, so a commit is not sent after a long pause.
+    // Nodes of earlier releases delete shards without revoking guards, so a commit is not sent after a long
+    // pause.
     const isExpired = (): boolean => attempt.timeoutMs() <= 0;
     const sending =
       messages.length === 1
@@ -243,7 +252,9 @@ export class MetadataLog {
     return { kind: 'committed', revision: outcome.sequence };
   }
 
-  /** Interprets a refusal. Returns the outcome, or the expectations for the next try if there is no conflict. */
+  /**
+   * Interprets a refusal. Returns the outcome, or the expectations for the next try if there is no conflict.
+   */
   async #judge({ places, watch, attempt, guard }: Pending): Promise<CommitOutcome | readonly Place[]> {
     if (watch === undefined) return CONFLICT;
     const gapsBefore = watch.gaps;
@@ -251,18 +262,23 @@ export class MetadataLog {
       guard?.revision ?? this.extent(),
       ...places.map((place) => this.#nextPlace(place)),
     ]);
-    // Whatever the next try takes into account has to be in the view: one of our tries may have come before it.
+    // Whatever the next try takes into account has to be in the view: one of our tries may have come before
+    // it.
     const upTo = Math.max(extent, ...next.map(({ over = 0 }) => over));
     const found = await this.#find(places, watch, upTo);
     if (typeof found === 'number') return { kind: 'committed', revision: found };
     if (found === 'nowhere') return isWhole(watch, gapsBefore, attempt) ? CONFLICT : places;
-    // An unanswered try may have been stored and overwritten unseen. Without an expectation it would be stored twice.
+    // An unanswered try may have been stored and overwritten unseen. Without an expectation it would be
+    // stored twice.
     const mayBeMissed = attempt.isUnsure && watch.gaps > 0 && watch.others >= METADATA_HISTORY;
     if (mayBeMissed && places.every(({ expected }) => expected === 'any')) throw unknownOutcome();
     return next;
   }
 
-  /** The revision at which the feed delivered the commits. `open`: they can still be stored. `nowhere`: they cannot. */
+  /**
+   * The revision at which the feed delivered the commits. `open`: they can still be stored. `nowhere`: they
+   * cannot.
+   */
   async #find(
     commits: readonly Commit[],
     { own }: CommitWatch,
@@ -272,7 +288,8 @@ export class MetadataLog {
     await feed?.reach(upTo);
     const [first] = own;
     if (first === undefined) return this.#areAsExpected(commits) ? 'open' : 'nowhere';
-    // The others follow at once. A server of one replica that lost power may have kept the first ones only: the reader repairs that.
+    // The others follow at once. A server of one replica that lost power may have kept the first ones only:
+    // the reader repairs that.
     await feed?.reach(first + commits.length - 1);
     return own.length === commits.length ? first : 'nowhere';
   }
@@ -312,7 +329,10 @@ export class MetadataLog {
     return this.#last(subject);
   }
 
-  /** Appends a message that says nothing: its sequence is above that of every commit acknowledged before the call. */
+  /**
+   * Appends a message that says nothing: its sequence is above that of every commit acknowledged before the
+   * call.
+   */
   async mark(subject = barrierSubject(this.#options.self)): Promise<number> {
     const { client, trust } = this.#options;
     const attempt = this.#begin('barrier');
@@ -331,8 +351,8 @@ export class MetadataLog {
   }
 
   /**
-   * Where nothing can be appended: the stream's last sequence, from a leader that has just carried out a purge, for which it needs
-   * a quorum as well. What it removes are older barriers of ours.
+   * Where nothing can be appended: the stream's last sequence, from a leader that has just carried out a
+   * purge, for which it needs a quorum as well. What it removes are older barriers of ours.
    */
   async #passWithoutRoom(subject: string, attempt: Attempt): Promise<number | undefined> {
     const { client, trust } = this.#options;
@@ -376,7 +396,10 @@ export class MetadataLog {
 
 /** A record on its way into the stream. */
 interface Place extends Commit {
-  /** The message that it takes the place of, the last one of its subject; 0: there is none. Absent: whatever there is. */
+  /**
+   * The message that it takes the place of, the last one of its subject; 0: there is none. Absent: whatever
+   * there is.
+   */
   readonly over?: number;
 }
 
@@ -397,8 +420,9 @@ function newSequenceOf(outcome: AppendOutcome): number | undefined {
 }
 
 /**
- * Whether it is certain that a commit which the feed did not deliver was not stored. False if only a later try
- * can tell: the feed skips only overwritten messages, and delivers the ones that overwrote them afterwards.
+ * Whether it is certain that a commit which the feed did not deliver was not stored. False if only a later
+ * try can tell: the feed skips only overwritten messages, and delivers the ones that overwrote them
+ * afterwards.
  */
 function isWhole({ own, gaps, others }: CommitWatch, gapsBefore: number, attempt: Attempt): boolean {
   if (gaps === 0) return true;
@@ -412,8 +436,9 @@ function unknownOutcome(): PredastoreError {
 }
 
 /**
- * A commit needs no guard if its own expectations make the stream refuse it whenever it is outdated. That takes a
- * record that the stream still has: of a subject without messages, a newer record may have been truncated.
+ * A commit needs no guard if its own expectations make the stream refuse it whenever it is outdated. That
+ * takes a record that the stream still has: of a subject without messages, a newer record may have been
+ * truncated.
  */
 function needGuard(places: readonly Place[]): boolean {
   if (places.some(({ expected, condition }) => expected === 'any' || condition !== undefined)) return true;
@@ -434,7 +459,10 @@ function messageFor({ subject, record, note, over, asOf }: Place): OutgoingMessa
   };
 }
 
-/** Deletions free space, and the cluster's bookkeeping records replace older ones (R1, R2 in metadata-capacity.ts). */
+/**
+ * Deletions free space, and the cluster's bookkeeping records replace older ones (R1, R2 in
+ * metadata-capacity.ts).
+ */
 function requireRoom(room: LogOptions['room'], commits: readonly Omit<Commit, 'expected'>[]): void {
   const use = commits.some(({ record }) => record === undefined) ? 'deletion' : 'change';
   if (room.refuses(use) && !commits.every(({ subject }) => isOwnNote(subject))) room.require(use);

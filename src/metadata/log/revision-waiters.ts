@@ -29,7 +29,9 @@ export class RevisionWaiters {
   reached(revision: number, limitMs: number): Promise<boolean> {
     if (this.#safe >= revision) return Promise.resolve(true);
     if (this.#waiters.size >= VIEW_WAITERS_MAX) {
-      return Promise.reject(new PredastoreError('overloaded', 'too many requests are waiting for the metadata view'));
+      return Promise.reject(
+        new PredastoreError('overloaded', 'too many requests are waiting for the metadata view'),
+      );
     }
     return new Promise((resolve) => {
       const finish = (reached: boolean): void => {

@@ -1,8 +1,9 @@
 // Lets a request use the answer to another operation as its barrier.
 //
-// A request needs a stream sequence that covers every commit acknowledged before the request began. Any commit or
-// extent query that this node sends after that moment returns one, so a busy node rarely has to send another query.
-// A node that is the only writer needs no query either: it knows where the stream ends, and its commit can expect that.
+// A request needs a stream sequence that covers every commit acknowledged before the request began. Any
+// commit or extent query that this node sends after that moment returns one, so a busy node rarely has to
+// send another query. A node that is the only writer needs no query either: it knows where the stream ends,
+// and its commit can expect that.
 
 /** After so many consecutive commits of this node, another writer is unlikely to come before the next one. */
 const SOLE_WRITER_COMMITS = 16;
@@ -38,7 +39,10 @@ export class SharedBarriers {
     this.#open = undefined;
   }
 
-  /** The same for an extent query. Its answer also serves earlier tickets, so that a read never waits for a commit. */
+  /**
+   * The same for an extent query. Its answer also serves earlier tickets, so that a read never waits for a
+   * commit.
+   */
   async offerExtent(query: Promise<number>): Promise<number> {
     const ticket = this.#issued;
     this.offer(query, (sequence) => sequence);

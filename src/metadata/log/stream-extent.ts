@@ -2,9 +2,9 @@
 // local view has reached the extent.
 //
 // Invariants:
-//   1. An answer counts only if a quorum follows the answering leader at that moment (bus/jetstream/leader-proof.ts),
-//      and if it is not behind the local view. Without that proof the node appends a barrier message instead,
-//      unless `believesLeader` is set.
+//   1. An answer counts only if a quorum follows the answering leader at that moment
+//      (bus/jetstream/leader-proof.ts), and if it is not behind the local view. Without that proof the node
+//      appends a barrier message instead, unless `believesLeader` is set.
 //   2. An answer that was given while the leader's Raft log did not grow stays valid until that log grows.
 //      Until then, only the quorum is queried.
 
@@ -16,10 +16,16 @@ import type { Attempt } from './attempt.ts';
 import { Barrier } from './barrier.ts';
 import type { StreamTrust } from './stream-trust.ts';
 
-/** From this many waiters on, a query is delayed so that more can share it. It costs as much CPU as a small read. */
+/**
+ * From this many waiters on, a query is delayed so that more can share it. It costs as much CPU as a small
+ * read.
+ */
 const CROWD = 4;
 const GATHER_MS = 1;
-/** If even the fastest answer takes this long, the cause is network latency and not load, so queries may overlap. */
+/**
+ * If even the fastest answer takes this long, the cause is network latency and not load, so queries may
+ * overlap.
+ */
 const FAR_MS = 4;
 const QUESTIONS_AT_ONCE = 4;
 /** The minimum latency is multiplied by this with each answer, so that it adapts when routes change. */
@@ -30,7 +36,10 @@ export interface ExtentOptions {
   readonly trust: Pick<StreamTrust, 'applied' | 'pictures'>;
   /** Who leads the stream; absent: nobody can be asked. */
   readonly leadership?: Pick<LeaderProof, 'ask'> | undefined;
-  /** Without `leadership`, accepts the leader's answer unproven: there is one server, or the operator chose this. */
+  /**
+   * Without `leadership`, accepts the leader's answer unproven: there is one server, or the operator chose
+   * this.
+   */
   readonly believesLeader?: boolean;
   readonly clock: Clock;
   readonly metrics: Metrics;
@@ -73,7 +82,9 @@ export class StreamExtent {
     );
   }
 
-  /** No commit acknowledged anywhere before the call has a higher sequence. One question serves all who wait. */
+  /**
+   * No commit acknowledged anywhere before the call has a higher sequence. One question serves all who wait.
+   */
   ask(): Promise<number> {
     return this.#barrier.pass();
   }

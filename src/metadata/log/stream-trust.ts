@@ -44,7 +44,9 @@ export class StreamTrust {
   /** After an append: a new message cannot have a sequence that the view had passed before it was sent. */
   async check(sequence: number, appliedBefore: number): Promise<void> {
     if (sequence > appliedBefore) return;
-    await this.fence(`the stream went backwards: it assigned sequence ${sequence}, but the view is at ${appliedBefore}`);
+    await this.fence(
+      `the stream went backwards: it assigned sequence ${sequence}, but the view is at ${appliedBefore}`,
+    );
     this.throwIfFenced();
   }
 
@@ -53,7 +55,9 @@ export class StreamTrust {
     if (this.fenced) return false;
     if (this.#view.stream === '') await this.#view.adopt(state.created);
     if (this.#view.stream === state.created) return true;
-    await this.fence(`the stream was recreated at ${state.created}, but the view follows the one created at ${this.#view.stream}`);
+    await this.fence(
+      `the stream was recreated at ${state.created}, but the view follows the one created at ${this.#view.stream}`,
+    );
     return false;
   }
 

@@ -28,7 +28,10 @@ export interface CommitWatch {
   readonly own: number[];
   /** Messages of others. */
   others: number;
-  /** How often messages were left out: the stream drops a message when METADATA_HISTORY newer ones of its subject are there. */
+  /**
+   * How often messages were left out: the stream drops a message when METADATA_HISTORY newer ones of its
+   * subject are there.
+   */
   gaps: number;
   readonly end: () => void;
 }
@@ -52,7 +55,9 @@ export class ViewFeed {
   #untrackedTo = 0;
   readonly #writer: ViewWriter;
   readonly #watches = new Map<string, Set<CommitWatch>>();
-  /** Caches recently read object records until they change, for clients that read an object range by range. */
+  /**
+   * Caches recently read object records until they change, for clients that read an object range by range.
+   */
   readonly #recent = new Map<string, Versioned<Buffer>>();
   #recentBytes = 0;
   readonly #appliedGauge: GaugeMetric;
@@ -162,7 +167,10 @@ export class ViewFeed {
     this.#recentBytes = 0;
   }
 
-  /** Resolves when everything up to a revision was delivered. Like `reachWritten`, it rejects if the view is unusable. */
+  /**
+   * Resolves when everything up to a revision was delivered. Like `reachWritten`, it rejects if the view is
+   * unusable.
+   */
   async reach(revision: number): Promise<void> {
     if (!(await this.delivered.reached(revision, METADATA_RETRY_TIMEOUT_MS))) throw behind(revision);
     this.#view.throwIfUnusable();
@@ -216,7 +224,10 @@ export class ViewFeed {
     this.#writer.release();
   }
 
-  /** Looks out for a commit, from before it is sent until `end`. Throws if the view could not apply the commit. */
+  /**
+   * Looks out for a commit, from before it is sent until `end`. Throws if the view could not apply the
+   * commit.
+   */
   watch(subjects: readonly string[], messageId: string): CommitWatch {
     for (const subject of subjects) this.#view.requireWritable(subject);
     const watch: CommitWatch = {

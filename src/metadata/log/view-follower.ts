@@ -55,7 +55,10 @@ export interface FollowerParts {
 
 export class ViewFollower implements TailFollower {
   readonly #parts: FollowerParts;
-  /** Set while the view is being fetched. `retrying`: an attempt has failed on this node's side or found no donor. */
+  /**
+   * Set while the view is being fetched. `retrying`: an attempt has failed on this node's side or found no
+   * donor.
+   */
   fetch: 'running' | 'retrying' | undefined;
 
   constructor(parts: FollowerParts) {
@@ -66,10 +69,12 @@ export class ViewFollower implements TailFollower {
     const { trust, log, view, feed, logger } = this.#parts;
     // Not that of the tail: the view may be another one by now.
     const position = feed.start;
-    // A stream that cannot be found may be one that is not loaded yet; only one that is there can be a wrong one.
+    // A stream that cannot be found may be one that is not loaded yet; only one that is there can be a wrong
+    // one.
     if (state === undefined) return trust.fenced ? undefined : position;
     if (!(await trust.isSame(state))) return undefined;
-    // A new leader may report less than it knows. An append is decided by a quorum, and fences if it went backwards.
+    // A new leader may report less than it knows. An append is decided by a quorum, and fences if it went
+    // backwards.
     if (state.lastSequence < position.applied) await log.mark();
     await this.#checkHistory();
     if (trust.fenced) return undefined;
@@ -90,8 +95,9 @@ export class ViewFollower implements TailFollower {
   }
 
   /**
-   * A stream that was restored from a backup keeps its creation time, and soon grows past the view again. Its message at
-   * the view's position then has another timestamp. If that message is gone, the comparison of digests finds the difference.
+   * A stream that was restored from a backup keeps its creation time, and soon grows past the view again. Its
+   * message at the view's position then has another timestamp. If that message is gone, the comparison of
+   * digests finds the difference.
    */
   async #checkHistory(): Promise<void> {
     const { connection, feed, trust } = this.#parts;
@@ -124,9 +130,12 @@ export class ViewFollower implements TailFollower {
   /** Replaces the view by that of another node. Tries until that succeeds or the node closes. */
   async #fetchView(stream: string, upTo: number): Promise<TailPosition> {
     const { self, clock, logger, signal } = this.#parts;
-    logger.warn('the metadata view lacks records that were truncated from the stream: copying a view from a peer', {
-      upTo,
-    });
+    logger.warn(
+      'the metadata view lacks records that were truncated from the stream: copying a view from a peer',
+      {
+        upTo,
+      },
+    );
     const not = [self];
     try {
       for (this.fetch ??= 'running'; !signal.aborted; this.fetch = 'retrying') {
@@ -134,7 +143,9 @@ export class ViewFollower implements TailFollower {
         try {
           return await this.#fetchOnce(stream, upTo, not);
         } catch (error) {
-          logger.warn('cannot fetch the metadata view from another node yet: retrying', { reason: messageOf(error) });
+          logger.warn('cannot fetch the metadata view from another node yet: retrying', {
+            reason: messageOf(error),
+          });
           // No other node offered a view. Those that sent a damaged one may have been repaired since.
           if (not.length === asked) not.length = 1;
           await clock.sleep(FETCH_RETRY_MS, signal);
@@ -179,7 +190,8 @@ export class ViewFollower implements TailFollower {
     if (applied < purgedTo) return `deletions up to ${purgedTo}`;
     if (!view.knowsNotes) await view.learnNotes(await this.#notes());
     if (view.knowsAccessKeys) return undefined;
-    // It was filled by a version that passed over them. Keys are newer than that version, so that most clusters have none.
+    // It was filled by a version that passed over them. Keys are newer than that version, so that most
+    // clusters have none.
     if ((await log.last(ANY_ACCESS_KEY)) !== undefined) return 'access keys';
     await view.learnAccessKeys();
     return undefined;

@@ -1,8 +1,10 @@
 // Asks the other members to confirm that no record uses a shard before this node deletes it.
 //
-// Deleting a shard cannot be undone, so it must not depend on one view. Each member looks the shard up in its own view.
+// Deleting a shard cannot be undone, so it must not depend on one view. Each member looks the shard up in its
+// own view.
 //
-// Invariant: a shard is confirmed only if a majority of the members answered, and no view that answered uses it.
+// Invariant: a shard is confirmed only if a majority of the members answered, and no view that answered uses
+// it.
 
 import { count, fields, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -43,7 +45,10 @@ export class DeletionQuorum {
     });
   }
 
-  /** Returns those of this node's shards that may be deleted. Rejects with `metadata-unavailable` without a quorum. */
+  /**
+   * Returns those of this node's shards that may be deleted. Rejects with `metadata-unavailable` without a
+   * quorum.
+   */
   async confirmUnused(keys: readonly ShardKey[]): Promise<readonly ShardKey[]> {
     const confirmed: ShardKey[] = [];
     for (let at = 0; at < keys.length; at += SHARDS_PER_QUESTION)
@@ -79,7 +84,10 @@ export class DeletionQuorum {
     return shards.filter((_shard, at) => !objections.has(at) && !own.includes(at));
   }
 
-  /** The majority uses these shards. Either a record named them while the nodes answered, or this view is wrong. */
+  /**
+   * The majority uses these shards. Either a record named them while the nodes answered, or this view is
+   * wrong.
+   */
   async #judgeOwnView(disputed: readonly ShardKey[]): Promise<void> {
     const { self, log, feed, view } = this.#parts;
     if (disputed.length === 0 || !(await feed.isWrittenWithin(await log.extent(), METADATA_RETRY_TIMEOUT_MS)))

@@ -1,11 +1,13 @@
 // Compares the digest of this node's view with those of the other members at the same stream position.
 //
-// Checksums show that a view holds what its node wrote. Only a comparison shows that the node wrote the right thing: it
-// may have missed messages, or followed another history of the stream.
+// Checksums show that a view holds what its node wrote. Only a comparison shows that the node wrote the right
+// thing: it may have missed messages, or followed another history of the stream.
 //
 // Invariants:
-//   1. A view that differs from a majority is marked as diverged. It stops serving, and the healer replaces it.
-//   2. A view is handed to another node only if it was compared since it was opened, and no other digest had as many votes.
+//   1. A view that differs from a majority is marked as diverged. It stops serving, and the healer replaces
+//      it.
+//   2. A view is handed to another node only if it was compared since it was opened, and no other digest had
+//      as many votes.
 
 import { count, fields } from '../../contracts/stored-fields.ts';
 import { messageOf } from '../../core/errors.ts';
@@ -51,7 +53,10 @@ export class ViewComparison {
     );
   }
 
-  /** Compares now. Returns a position at which a majority has equal views on disk, or undefined if there is no majority. */
+  /**
+   * Compares now. Returns a position at which a majority has equal views on disk, or undefined if there is no
+   * majority.
+   */
   compare(): Promise<number | undefined> {
     return this.#rounds.pass();
   }

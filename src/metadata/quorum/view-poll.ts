@@ -1,7 +1,8 @@
 // Sends one kind of question to the views of all members, and answers it for this node's view.
 //
-// Every question names a stream and a position in it. A view answers only if it is intact, follows that stream and has
-// that position on disk; otherwise it abstains. Nodes of earlier versions do not listen, which counts as abstaining.
+// Every question names a stream and a position in it. A view answers only if it is intact, follows that
+// stream and has that position on disk; otherwise it abstains. Nodes of earlier versions do not listen, which
+// counts as abstaining.
 
 import type { BusConnection } from '../../bus/connection.ts';
 import { checked, count, fields, text, type Check } from '../../contracts/stored-fields.ts';
@@ -75,7 +76,10 @@ export class ViewPoll<Question extends object, Answer> {
     });
   }
 
-  /** Resolves when every member has answered or timed out, or shortly after `suffice` says that the answers are enough. */
+  /**
+   * Resolves when every member has answered or timed out, or shortly after `suffice` says that the answers
+   * are enough.
+   */
   async ask(
     position: number,
     question: Question,

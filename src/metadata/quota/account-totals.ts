@@ -1,4 +1,5 @@
-// Sums the usage rows of each account's buckets, so that checking an account's quota reads only the rows that changed.
+// Sums the usage rows of each account's buckets, so that checking an account's quota reads only the rows that
+// changed.
 //
 // The sums are kept in memory, and only for accounts that were asked for.
 

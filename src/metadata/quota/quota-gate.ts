@@ -1,15 +1,18 @@
 // Admits the writes of one node to the quotas of their buckets and accounts.
 //
-// The usage rows of the view lag behind the stream, and writing them for every request would cost a sync each. So a
-// write is first compared with an upper bound: the rows, plus the records that the view has yet to write, plus this
-// node's commits in progress. Only a write that does not fit under that bound waits for an exact count.
+// The usage rows of the view lag behind the stream, and writing them for every request would cost a sync
+// each. So a write is first compared with an upper bound: the rows, plus the records that the view has yet to
+// write, plus this node's commits in progress. Only a write that does not fit under that bound waits for an
+// exact count.
 //
 // Invariants:
-//   1. A commit counts in full from its admission until the view has been delivered its record. So the commits of one
-//      node never exceed a quota together. Other nodes' commits count once they have been delivered.
+//   1. A commit counts in full from its admission until the view has been delivered its record. So the
+//      commits of one node never exceed a quota together. Other nodes' commits count once they have been
+//      delivered.
 //   2. A write is refused only on an exact count that began after it arrived.
 //   3. A write that adds nothing is admitted, also above the quota.
-//   4. A reservation keeps later writes from taking the room of a body that is being received. It admits no commit.
+//   4. A reservation keeps later writes from taking the room of a body that is being received. It admits no
+//      commit.
 
 import type { Quota } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
@@ -24,7 +27,10 @@ export const MARKERS_AND_UPLOADS_ALLOWANCE = 10_000;
 
 export interface QuotaWrite {
   readonly bucket: BucketRecord;
-  /** Names the object or part within its bucket. A retry does not compete with the reservation of the try before it. */
+  /**
+   * Names the object or part within its bucket. A retry does not compete with the reservation of the try
+   * before it.
+   */
   readonly target: string;
   readonly added: Charge;
   /** What the write removes, as far as the view has been delivered at the time of the call. */
@@ -57,7 +63,9 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
-/** The writes that compete for the same room: those of an account with a quota, or else those of one bucket. */
+/**
+ * The writes that compete for the same room: those of an account with a quota, or else those of one bucket.
+ */
 interface Scope {
   readonly name: string;
   readonly held: Map<Claim, Charge>;
@@ -92,8 +100,8 @@ export class QuotaGate {
   }
 
   /**
-   * Runs `commit` if the write fits, and rejects with `quota-exceeded` otherwise. `commit` must not resolve before the
-   * view has been delivered what it added.
+   * Runs `commit` if the write fits, and rejects with `quota-exceeded` otherwise. `commit` must not resolve
+   * before the view has been delivered what it added.
    */
   async commit<T>(write: QuotaWrite, commit: () => Promise<T>, reservation?: Reservation): Promise<T> {
     let end: (() => void) | undefined;
@@ -202,7 +210,10 @@ export class QuotaGate {
   }
 }
 
-/** What other requests hold in the scope, or in one bucket of it. A body that had room reserved yields to commits only. */
+/**
+ * What other requests hold in the scope, or in one bucket of it. A body that had room reserved yields to
+ * commits only.
+ */
 function heldAgainst({ held }: Scope, { write, reservation }: Claim, bucketId?: string): Charge {
   let total = NO_CHARGE;
   for (const [{ write: other, commitEnded }, charge] of held) {

@@ -78,7 +78,10 @@ export interface PackedFields {
   readonly parts?: readonly PartSummary[];
 }
 
-/** The last packs that were decoded, newest first. A change of tags, a copy and an archived version all keep the pack as it is. */
+/**
+ * The last packs that were decoded, newest first. A change of tags, a copy and an archived version all keep
+ * the pack as it is.
+ */
 let recent: readonly { readonly packed: string; readonly unpacked: PackedFields }[] = [];
 
 export function* packBlobs({ blobs, parts }: PackedFields): Steps<string> {

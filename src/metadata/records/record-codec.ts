@@ -287,17 +287,26 @@ export function decoded<T>(
 
 const MARKER_TEXT = '"deleteMarker":true';
 
-/** Whether an object record is a delete marker, without decoding it: in no text of a JSON document are these quotes bare. */
+/**
+ * Whether an object record is a delete marker, without decoding it: in no text of a JSON document are these
+ * quotes bare.
+ */
 export function isDeleteMarker(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).includes(MARKER_TEXT);
 }
 
-// Records that name blobs: objects, versions and parts. Extend this when a new kind names some; who counts, repairs and moves blobs asks nobody else.
+// Records that name blobs: objects, versions and parts. Extend this when a new kind names some; who counts,
+// repairs and moves blobs asks nobody else.
 
-/** What is under a subject: a record that names blobs, one that cannot be read and may name any, or nothing. */
+/**
+ * What is under a subject: a record that names blobs, one that cannot be read and may name any, or nothing.
+ */
 export type Naming = ObjectRecord | PartRecord | 'unreadable' | undefined;
 
-/** The record at `subject`. Throws `metadata-corrupt` for one that cannot be read or that names none by its kind. */
+/**
+ * The record at `subject`. Throws `metadata-corrupt` for one that cannot be read or that names none by its
+ * kind.
+ */
 export function namingRecord(subject: string, payload: Uint8Array): ObjectRecord | PartRecord {
   const { kind } = parseSubject(subject);
   if (kind === 'object' || kind === 'version') return decodeObject(payload);
@@ -310,7 +319,10 @@ export function blobsOf(naming: Naming): readonly BlobRecord[] {
   return typeof naming === 'object' ? naming.blobs : [];
 }
 
-/** The record at `subject` with every blob replaced by what `change` makes of it; `undefined` when that changes nothing. */
+/**
+ * The record at `subject` with every blob replaced by what `change` makes of it; `undefined` when that
+ * changes nothing.
+ */
 export function* withBlobs(
   subject: string,
   payload: Uint8Array,

@@ -90,7 +90,10 @@ export async function follow(parts: SuccessionParts, state: StreamState | undefi
   return 'followed';
 }
 
-/** A restored stream that someone has created again with the same settings begins within the view, not after it. */
+/**
+ * A restored stream that someone has created again with the same settings begins within the view, not after
+ * it.
+ */
 function mayBecomeSuccessor(state: StreamState, view: View): boolean {
   return isUnfinishedSuccessor(state) && view.position.applied < (state.startSequence ?? 0);
 }
@@ -109,7 +112,9 @@ export async function isBeingRestored(parts: SuccessionParts, state: StreamState
   return found === undefined ? isUnfinishedSuccessor(state) : found.v === 1 && !found.done;
 }
 
-/** For a stream without a succession record: it was created by a restore and has at most the truncation note. */
+/**
+ * For a stream without a succession record: it was created by a restore and has at most the truncation note.
+ */
 function isUnfinishedSuccessor({ startSequence, lastSequence }: StreamState): boolean {
   return startSequence !== undefined && lastSequence <= startSequence;
 }
@@ -151,7 +156,9 @@ export async function restore(parts: RestoreParts, existing: StreamState | undef
   logger.warn('the metadata stream is restored', { upTo });
 }
 
-/** The first sequence of a stream cannot be changed, so a stream that begins elsewhere has to be removed (S1). */
+/**
+ * The first sequence of a stream cannot be changed, so a stream that begins elsewhere has to be removed (S1).
+ */
 async function clearWay(parts: RestoreParts, state: StreamState, startSequence: number): Promise<void> {
   const found = await successionIn(parts);
   const isUnfinished = found === undefined && isUnfinishedSuccessor(state);

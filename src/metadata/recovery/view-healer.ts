@@ -5,7 +5,8 @@
 //
 // Invariants:
 //   1. The replacement is verified completely before the old view goes.
-//   2. The view of a node never goes back: the replacement follows the stream until it has all that the old one had.
+//   2. The view of a node never goes back: the replacement follows the stream until it has all that the old
+//      one had.
 
 import { StreamTail, type TailOptions } from '../../bus/jetstream/stream-tail.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';

@@ -68,9 +68,9 @@ export interface ViewTransportClient {
 }
 
 /**
- * `position` asks how far the view is. `holding` is answered only by nodes whose view of `stream` reaches `upTo`
- * and has a format listed in `reads` (which earlier versions omit). `write` opens a snapshot for the transfer.
- * `read` returns a chunk of that snapshot, preceded by four bytes of CRC-32.
+ * `position` asks how far the view is. `holding` is answered only by nodes whose view of `stream` reaches
+ * `upTo` and has a format listed in `reads` (which earlier versions omit). `write` opens a snapshot for the
+ * transfer. `read` returns a chunk of that snapshot, preceded by four bytes of CRC-32.
  */
 export type ViewTransferRequest =
   | { readonly ask: 'position' }
@@ -130,7 +130,10 @@ export class ViewSender {
   /** When a transfer that is not near its end read its latest piece. */
   #readMs = -Infinity;
   #copying: Timer | undefined;
-  /** What comes after this has to stay in the stream, however far our view is: the one that replaces it needs that. */
+  /**
+   * What comes after this has to stay in the stream, however far our view is: the one that replaces it needs
+   * that.
+   */
   neededFrom = Infinity;
 
   constructor(options: ViewSenderOptions) {
@@ -140,10 +143,15 @@ export class ViewSender {
       data: Uint8Array;
       respond(payload: Uint8Array | string): boolean;
     }): void => {
-      const answer = this.#answer(JSON.parse(Buffer.from(message.data).toString('utf8')) as ViewTransferRequest);
+      const answer = this.#answer(
+        JSON.parse(Buffer.from(message.data).toString('utf8')) as ViewTransferRequest,
+      );
       answer.then(
         (payload) => payload !== undefined && message.respond(payload),
-        (error: unknown) => options.logger.warn('failed to answer a request for the metadata view', { reason: messageOf(error) }),
+        (error: unknown) =>
+          options.logger.warn('failed to answer a request for the metadata view', {
+            reason: messageOf(error),
+          }),
       );
     };
     this.#subscriptions = [ANY_VIEW, viewSubject(options.self)].map((subject) =>
@@ -254,9 +262,12 @@ export class ViewSender {
     try {
       await image.copyAway(this.#copyPath);
     } catch (error) {
-      this.#options.logger.warn('failed to copy the view for a slow transfer: the receiver must start again', {
-        reason: messageOf(error),
-      });
+      this.#options.logger.warn(
+        'failed to copy the view for a slow transfer: the receiver must start again',
+        {
+          reason: messageOf(error),
+        },
+      );
       await this.#forget();
     }
   }

@@ -12,7 +12,10 @@ export interface ReadingSources {
   readonly admin: Pick<StreamAdmin, 'look' | 'accountStorage'>;
   /** The number of replicas that the stream should have. */
   readonly replicas: number;
-  /** What the operator allows on each server of ours, which takes a little more (`reserveOf`); Infinity: they are not ours. */
+  /**
+   * What the operator allows on each server of ours, which takes a little more (`reserveOf`); Infinity: they
+   * are not ours.
+   */
   readonly fileStoreBytes: number;
   readonly disks: ServerDisks;
   readonly serverStorage: (() => Promise<readonly ServerStorage[]>) | undefined;
@@ -33,7 +36,8 @@ export async function readCapacity(sources: ReadingSources): Promise<readonly Ca
     serverStorage?.(),
   ]);
   const readings = disk === undefined ? [] : [disk];
-  // Without a leader the stream says nothing, and may be without one because it is full: the account still tells.
+  // Without a leader the stream says nothing, and may be without one because it is full: the account still
+  // tells.
   const streamBytes = typeof stream === 'string' ? 0 : stream.bytes;
   if (typeof stream !== 'string' && Number.isFinite(stream.bytesMax))
     readings.push(readingOf('stream', streamBytes, stream.bytesMax));

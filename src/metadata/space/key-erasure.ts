@@ -1,8 +1,10 @@
-// The steps that remove the secrets of deleted KMS keys from the stream and from views. kms/erasure/ decides when.
+// The steps that remove the secrets of deleted KMS keys from the stream and from views. kms/erasure/ decides
+// when.
 //
-// JetStream keeps removed messages in its block files, and can erase only those that the stream still has. So the
-// stream is padded until a new block begins, and then truncated behind the padding, which deletes the older blocks.
-// The padding also makes the servers compact their Raft logs. Nodes that lag are handled as in every truncation.
+// JetStream keeps removed messages in its block files, and can erase only those that the stream still has. So
+// the stream is padded until a new block begins, and then truncated behind the padding, which deletes the
+// older blocks. The padding also makes the servers compact their Raft logs. Nodes that lag are handled as in
+// every truncation.
 
 import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
 import type { KmsKeyRecord } from '../../contracts/records.ts';
@@ -70,7 +72,9 @@ export class KeyErasureSteps {
     return state.firstSequence <= revision;
   }
 
-  /** Returns the revision at which the padding ends. It is random, so that the Raft log cannot compress it. */
+  /**
+   * Returns the revision at which the padding ends. It is random, so that the Raft log cannot compress it.
+   */
   async padStream(signal: AbortSignal): Promise<number> {
     const { log, room, random } = this.#parts;
     let revision = 0;
@@ -99,7 +103,8 @@ export class KeyErasureSteps {
     try {
       await view.compact(fingerprint, signal);
     } catch (error) {
-      // The corruption was found in the copy. The healer acts only on what a check of the view itself reports.
+      // The corruption was found in the copy. The healer acts only on what a check of the view itself
+      // reports.
       if (errorCodeOf(error) === 'metadata-corrupt') await view.check(signal);
       throw error;
     }
@@ -116,9 +121,10 @@ export class KeyErasureSteps {
 }
 
 /**
- * Returns the deleted record if `record` is an earlier one of the same key, and otherwise `record` itself. The id alone
- * does not tell: after a restore, the default key of an account can be another key with the same id.
- * Throws if the deletion was cancelled in the history of `record`: its file may hold the last copy of a key in use.
+ * Returns the deleted record if `record` is an earlier one of the same key, and otherwise `record` itself.
+ * The id alone does not tell: after a restore, the default key of an account can be another key with the same
+ * id. Throws if the deletion was cancelled in the history of `record`: its file may hold the last copy of a
+ * key in use.
  */
 export function withoutSecrets(record: Buffer, deleted: KmsKeyRecord): Buffer {
   const { created, secrets, cancellations = 0 } = decodeKmsKey(record);

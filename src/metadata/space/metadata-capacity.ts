@@ -24,7 +24,10 @@ const MIB = 1024 * 1024;
 const LOOK_INTERVAL_MS = 10_000;
 /** Hysteresis: the states "low" and "full" end this far below their thresholds. */
 const SLACK = 0.01;
-/** How long the stream counts as full after it refused an append. Not every limit of external servers is visible. */
+/**
+ * How long the stream counts as full after it refused an append. Not every limit of external servers is
+ * visible.
+ */
 const REFUSAL_MS = 30_000;
 /** What a message takes beside its subject and payload: headers and frame. */
 const MESSAGE_OVERHEAD_BYTES = 160;
@@ -33,12 +36,18 @@ const LOOK_AFTER_BYTES_MIN = 256 * 1024;
 /** What room is asked for: a new record, another version of one, the removal of one. */
 export type CapacityUse = 'object' | 'change' | 'deletion';
 
-/** The fullness at which changes and deletions are refused. At 1 the limit is reached; at 2 the reserve is used up. */
+/**
+ * The fullness at which changes and deletions are refused. At 1 the limit is reached; at 2 the reserve is
+ * used up.
+ */
 const FULLNESS_MAX = { change: 1.6, deletion: 1.9 } as const;
 
 /** One of the limits there are. */
 export interface CapacityReading {
-  /** Whose: of a NATS server, of our account on it, of the stream itself, or that of the disks under the servers. */
+  /**
+   * Whose: of a NATS server, of our account on it, of the stream itself, or that of the disks under the
+   * servers.
+   */
   readonly of: 'server' | 'account' | 'stream' | 'disk';
   readonly usedBytes: number;
   /** Here new objects are refused … */
@@ -65,7 +74,10 @@ export interface MetadataCapacityOptions {
   readonly metrics: Metrics;
 }
 
-/** What is kept behind a limit, of 1 GiB and more a twentieth: new objects stop at 95 % of what the servers take. */
+/**
+ * What is kept behind a limit, of 1 GiB and more a twentieth: new objects stop at 95 % of what the servers
+ * take.
+ */
 export function reserveOf(limitBytes: number): number {
   return Math.ceil(Math.max(limitBytes / 20, Math.min(64 * MIB, limitBytes / 4)));
 }

@@ -11,7 +11,10 @@ import type { SpaceStat } from '../../platform/files.ts';
 import { reserveOf, type CapacityReading } from './metadata-capacity.ts';
 
 const SUBJECT = 's3.room.';
-/** Three looks of metadata-capacity.ts: a node that is silent for longer is one whose server may be gone as well. */
+/**
+ * Three looks of metadata-capacity.ts: a node that is silent for longer is one whose server may be gone as
+ * well.
+ */
 const HEARD_MS = 30_000;
 
 export interface ServerDisksOptions {

@@ -11,9 +11,9 @@
 //   T2. Before the first truncation, the stream gets a setting that earlier versions refuse.
 //   T3. The note that says how far the stream may be truncated is committed first. The oldest messages are
 //       removed first, which guards rely on (log/guards.ts).
-//   T4. Truncation waits for nodes that make progress, and up to VIEW_ABSENCE_TIMEOUT_MS for a node that does not
-//       answer. For a node that is stalled or timed out, and for unpublished events, the stream keeps more
-//       messages, up to a limit. When capacity is low, it waits only for nodes that make progress.
+//   T4. Truncation waits for nodes that make progress, and up to VIEW_ABSENCE_TIMEOUT_MS for a node that does
+//       not answer. For a node that is stalled or timed out, and for unpublished events, the stream keeps
+//       more messages, up to a limit. When capacity is low, it waits only for nodes that make progress.
 
 import type { BusConnection } from '../../bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
@@ -35,7 +35,8 @@ const INTERVAL_MS = 10_000;
 /** What is more than a tenth too much is worth the work. */
 const SLACK = 0.1;
 /**
- * Messages that go in one step, and the pause after it. The stream answers nothing meanwhile, for 0.2 to 0.4 s however few they are.
+ * Messages that go in one step, and the pause after it. The stream answers nothing meanwhile, for 0.2 to 0.4
+ * s however few they are.
  */
 const STEP_MESSAGES = 100_000;
 const PAUSE_MS = 1_000;
@@ -113,8 +114,9 @@ export class StreamTruncation {
   }
 
   /**
-   * Truncates up to `upTo`, however few messages the stream has and whichever node's turn it is. A silent node is waited
-   * for until VIEW_ABSENCE_TIMEOUT_MS after `sinceMs`. Returns what prevents the truncation for now, or undefined if it is done.
+   * Truncates up to `upTo`, however few messages the stream has and whichever node's turn it is. A silent
+   * node is waited for until VIEW_ABSENCE_TIMEOUT_MS after `sinceMs`. Returns what prevents the truncation
+   * for now, or undefined if it is done.
    */
   async truncateThrough(upTo: number, sinceMs: number, signal: AbortSignal): Promise<string | undefined> {
     const { admin, log } = this.#options;
@@ -171,7 +173,10 @@ export class StreamTruncation {
     return true;
   }
 
-  /** A view that has just skipped superseded messages of a busy key has no digest for that moment, so this tries again. */
+  /**
+   * A view that has just skipped superseded messages of a busy key has no digest for that moment, so this
+   * tries again.
+   */
   async #agreedPosition(): Promise<number | undefined> {
     for (let tries = 0; tries < COMPARISONS_MAX; tries += 1) {
       const position = await this.#options.comparison.compare();
@@ -193,7 +198,10 @@ export class StreamTruncation {
     return Math.min(upTo, Math.max(unneededTo, surplusTo));
   }
 
-  /** Rewrites the succession record at the end of the stream, because nodes that missed a restore may need it any time. */
+  /**
+   * Rewrites the succession record at the end of the stream, because nodes that missed a restore may need it
+   * any time.
+   */
   async #keepSuccession(upTo: number): Promise<void> {
     const { log } = this.#options;
     const last = await log.last(SUCCESSION_SUBJECT);
@@ -212,7 +220,10 @@ export class StreamTruncation {
     logger.info('records left the metadata stream', { upTo, kept: state.lastSequence - upTo });
   }
 
-  /** The positions of the nodes that make progress; undefined if it is another node's turn or one is waited for. */
+  /**
+   * The positions of the nodes that make progress; undefined if it is another node's turn or one is waited
+   * for.
+   */
   async #positions(state: StreamState): Promise<readonly ViewPosition[] | undefined> {
     const { self, room, clock } = this.#options;
     const { positions, silent } = await this.#askPositions(state);
@@ -259,7 +270,9 @@ export class StreamTruncation {
   }
 }
 
-/** The sequence behind which about `wanted` messages lie: between the first and the last one there are gaps. */
+/**
+ * The sequence behind which about `wanted` messages lie: between the first and the last one there are gaps.
+ */
 function boundaryOf({ firstSequence, lastSequence, messages }: StreamState, wanted: number): number {
   return Math.floor(lastSequence - (lastSequence - firstSequence + 1) * (wanted / messages));
 }

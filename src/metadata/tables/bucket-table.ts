@@ -26,11 +26,16 @@ export function bucketTable({ log, view, catchUp }: Pick<TableParts, 'log' | 'vi
     /** After it has passed, `lookup` shows every change that was acknowledged before this call. */
     barrier: (): RequestBarrier => log.barrier(),
 
-    /** The revisions of a bucket and an access key in the local view, as a text that changes when either does. */
+    /**
+     * The revisions of a bucket and an access key in the local view, as a text that changes when either does.
+     */
     accessState: (name: string, accessKeyId: string): string =>
       `${view.buckets.get(name)?.revision ?? 0} ${view.accessKeys.get(accessKeyId)?.revision ?? 0}`,
 
-    /** Once this resolves, no write that was decided on a bucket record older than `revision` can be committed. */
+    /**
+     * Once this resolves, no write that was decided on a bucket record older than `revision` can be
+     * committed.
+     */
     enforce: (revision: number): Promise<void> => log.revokeGuards(revision),
 
     put: (record: BucketRecord, expected: Expectation): Promise<CommitOutcome> =>

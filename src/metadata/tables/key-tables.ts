@@ -48,12 +48,18 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
       // Reading any record as it is now brings the view as far.
       await read(kmsKeySubject('none'));
     },
-    /** What is encrypted under a key: a page of it, after the place where the page before ended (empty: from the first). */
+    /**
+     * What is encrypted under a key: a page of it, after the place where the page before ended (empty: from
+     * the first).
+     */
     use: async (id: string, after: string): Promise<KeyUsePage> => {
       await parts.catchUp();
       return keyUse(view, id, after);
     },
-    /** Makes the earlier records of a key unreadable for clients of NATS. The files keep them (space/key-erasure.ts). */
+    /**
+     * Makes the earlier records of a key unreadable for clients of NATS. The files keep them
+     * (space/key-erasure.ts).
+     */
     purgeHistory: async (id: string): Promise<void> => {
       const now = await read(kmsKeySubject(id));
       if (now !== undefined) await admin.forget(METADATA_STREAM, kmsKeySubject(id), now.revision - 1);
@@ -83,7 +89,9 @@ function writtenRecords<Kept extends AccessKeyRecord | KmsKeyRecord>(
   /** False: somebody else was faster. */
   const write = async (id: string, kept: Kept | undefined, expected: Expectation): Promise<boolean> => {
     const record = kept && encodeRecord(kept);
-    return (await commitAndAwaitView(parts, { subject: subjectOf(id), record, expected })).kind === 'committed';
+    return (
+      (await commitAndAwaitView(parts, { subject: subjectOf(id), record, expected })).kind === 'committed'
+    );
   };
   return {
     /** As of now: also one that was made a moment ago at another node. */
@@ -94,8 +102,8 @@ function writtenRecords<Kept extends AccessKeyRecord | KmsKeyRecord>(
     add: (record: Kept): Promise<boolean> => write(record.id, record, 'absent'),
 
     /**
-     * Replaces a record by what is made of it, or removes it where that is nothing. Returns what is kept now, or was removed;
-     * undefined: there is none. In the view when it resolves.
+     * Replaces a record by what is made of it, or removes it where that is nothing. Returns what is kept now,
+     * or was removed; undefined: there is none. In the view when it resolves.
      */
     change: async (id: string, changed: (before: Kept) => Kept | undefined): Promise<Kept | undefined> => {
       for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {

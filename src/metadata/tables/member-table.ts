@@ -12,7 +12,9 @@ import { decoded, decodeNode, encodeRecord } from '../records/record-codec.ts';
 import { nodeSubject, RING_SUBJECT } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
-/** Two processes that claim one id at the same time disagree at most this often before one of them is refused. */
+/**
+ * Two processes that claim one id at the same time disagree at most this often before one of them is refused.
+ */
 const REGISTER_TRIES_MAX = 5;
 
 export type MemberTable = ReturnType<typeof memberTable>;
@@ -22,8 +24,8 @@ export function memberTable(parts: TableParts) {
   const listeners = new Set<() => void>();
   return {
     /**
-     * Introduces this node, or brings its record up to date; in the view when it resolves. Rejects with `peer-rejected` when a
-     * member with this id has another key.
+     * Introduces this node, or brings its record up to date; in the view when it resolves. Rejects with
+     * `peer-rejected` when a member with this id has another key.
      */
     register: async (record: NodeRecord): Promise<void> => {
       const subject = nodeSubject(record.id);
@@ -37,7 +39,10 @@ export function memberTable(parts: TableParts) {
       throw new PredastoreError('metadata-unavailable', `the record of node ${record.id} keeps changing`);
     },
 
-    /** Forgets a member, so that its id may come back with another key. False when there is none, or it has just changed. */
+    /**
+     * Forgets a member, so that its id may come back with another key. False when there is none, or it has
+     * just changed.
+     */
     forget: async (id: NodeId): Promise<boolean> => {
       const subject = nodeSubject(id);
       const last = await read(subject);
@@ -59,7 +64,10 @@ export function memberTable(parts: TableParts) {
     changeRing: (record: RingRecord, expected: Expectation): Promise<CommitOutcome> =>
       commitAndAwaitView(parts, { subject: RING_SUBJECT, record: encodeRecord(record), expected }),
 
-    /** Once this resolves, a conditional commit that was checked against an older ring is in the stream already, or is never stored. */
+    /**
+     * Once this resolves, a conditional commit that was checked against an older ring is in the stream
+     * already, or is never stored.
+     */
     enforceRing: (): Promise<void> => log.revokeGuards(view.ring?.revision ?? 0),
 
     /** Calls `listener` after every change; the returned function ends it. */

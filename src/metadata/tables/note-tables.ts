@@ -14,7 +14,10 @@ import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 const USAGE_CATCH_UP_TIMEOUT_MS = 2_000;
 
 export interface StoredLifecycle extends Versioned<LifecycleRecord> {
-  /** When it was written, by the clock of the stream's leader: milliseconds since 1970; 0: so long ago that it has left the stream. */
+  /**
+   * When it was written, by the clock of the stream's leader: milliseconds since 1970; 0: so long ago that it
+   * has left the stream.
+   */
   readonly storedMs: number;
 }
 

@@ -25,7 +25,10 @@ export interface ObjectAddress {
   readonly key: string;
 }
 
-/** What becomes of the current version of a key in a bucket that is or was versioned: one step, all of it or nothing. */
+/**
+ * What becomes of the current version of a key in a bucket that is or was versioned: one step, all of it or
+ * nothing.
+ */
 export interface HeadChange {
   /** What becomes current; absent: nothing is left of the key. */
   readonly head?: ObjectRecord;
@@ -43,7 +46,8 @@ export interface HeadChange {
 export type ObjectTable = ReturnType<typeof objectTable>;
 
 export function objectTable({ log, view, read, peek, catchUp }: TableParts) {
-  // The feed gives the same one again while it remembers an object: who reads it range by range has it decoded once.
+  // The feed gives the same one again while it remembers an object: who reads it range by range has it
+  // decoded once.
   const known = new WeakMap<Versioned<Buffer>, Versioned<ObjectRecord>>();
   const objectOf = (kept: Versioned<Buffer> | undefined): Versioned<ObjectRecord> | undefined => {
     if (kept === undefined) return undefined;
@@ -67,7 +71,10 @@ export function objectTable({ log, view, read, peek, catchUp }: TableParts) {
       }
     },
 
-    /** Retries after an ambiguous timeout happen inside and are recognised; a `conflict` is somebody else's record. */
+    /**
+     * Retries after an ambiguous timeout happen inside and are recognised; a `conflict` is somebody else's
+     * record.
+     */
     put: (
       address: ObjectAddress,
       record: ObjectRecord,
@@ -88,7 +95,9 @@ export function objectTable({ log, view, read, peek, catchUp }: TableParts) {
     /** Must be called before any shard of the write is stored. */
     watchWrite: (write: WriteId): WriteWatch => log.watchWrite(write),
 
-    /** Whether the local view still has the record at this revision. `version`: its name, if it is archived. */
+    /**
+     * Whether the local view still has the record at this revision. `version`: its name, if it is archived.
+     */
     isUnchanged: (address: ObjectAddress, revision: number, version?: string): boolean =>
       peek(subjectOf(address, version))?.revision === revision,
 

@@ -1,4 +1,5 @@
-// Replication sites that operators manage at run time. They are notes, which older nodes keep without reading them.
+// Replication sites that operators manage at run time. They are notes, which older nodes keep without reading
+// them.
 
 import type { SiteTable } from '../../contracts/sites.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -22,7 +23,11 @@ export function siteTable(parts: TableParts): SiteTable {
         const after = changed(before?.record);
         if (after === before?.record) return;
         const expected = before === undefined ? 'absent' : { revision: before.revision };
-        const outcome = await commitAndAwaitView(parts, { subject, record: after && encodeRecord(after), expected });
+        const outcome = await commitAndAwaitView(parts, {
+          subject,
+          record: after && encodeRecord(after),
+          expected,
+        });
         if (outcome.kind === 'committed') return;
       }
       throw new PredastoreError('metadata-unavailable', `site ${name} keeps changing`);

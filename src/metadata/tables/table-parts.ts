@@ -10,13 +10,19 @@ import type { View } from '../view/view.ts';
 export interface TableParts {
   readonly log: MetadataLog;
   readonly view: View;
-  /** The record of a subject, with every commit acknowledged before the call; also one that has left the stream. */
+  /**
+   * The record of a subject, with every commit acknowledged before the call; also one that has left the
+   * stream.
+   */
   readonly read: (subject: string) => Promise<Versioned<Buffer> | undefined>;
   /** What was delivered of it, without asking anybody. */
   readonly peek: (subject: string) => Versioned<Buffer> | undefined;
   /** No part of the upload was delivered after this revision. */
   readonly lastPartChange: (uploadId: string) => number;
-  /** Resolves when the rows of the view hold every commit acknowledged before the call. Throws when it cannot, or is fenced. */
+  /**
+   * Resolves when the rows of the view hold every commit acknowledged before the call. Throws when it cannot,
+   * or is fenced.
+   */
   readonly catchUp: () => Promise<void>;
   /** For what was delivered: small records are in memory then. */
   readonly delivered: RevisionWaiters;

@@ -79,7 +79,10 @@ export function uploadTable(parts: TableParts) {
     isUnchanged: (address: UploadAddress, uploaded: readonly Versioned<PartRecord>[]): boolean =>
       isUnchanged(parts, address, uploaded),
 
-    /** Whether the upload was still open at the stream position of a part's commit: waits for the view, else asks the leader. */
+    /**
+     * Whether the upload was still open at the stream position of a part's commit: waits for the view, else
+     * asks the leader.
+     */
     wasOpenAt: (address: UploadAddress, revision: number): Promise<boolean> =>
       isUploadId(address.uploadId) ? wasOpenAt(parts, address, revision) : Promise.resolve(false),
 
@@ -129,7 +132,10 @@ async function readParts(
   }
 }
 
-/** Looking up 10,000 parts takes hundreds of milliseconds, so it is done only if a part came after they were read. */
+/**
+ * Looking up 10,000 parts takes hundreds of milliseconds, so it is done only if a part came after they were
+ * read.
+ */
 function isUnchanged(
   { peek, lastPartChange }: TableParts,
   address: UploadAddress,

@@ -1,7 +1,7 @@
 // Converts a view of formats 4 to 8 into the current format (docs/formats.md, "View").
 //
-// The old file is only read. Records are packed again, so that every node gets the same digest whichever versions wrote
-// its rows. A record that fails its old checksum stays corrupt in the new file.
+// The old file is only read. Records are packed again, so that every node gets the same digest whichever
+// versions wrote its rows. A record that fails its old checksum stays corrupt in the new file.
 
 import { crc32 } from 'node:zlib';
 import type { TailPosition } from '../../bus/jetstream/stream-tail.ts';
@@ -70,7 +70,10 @@ export async function legacyStateOf(path: string): Promise<LegacyState | undefin
   }
 }
 
-/** Writes a new file at `to`, which is durable when the promise resolves. Throws a `ViewCorruptionError` if keys are corrupt. */
+/**
+ * Writes a new file at `to`, which is durable when the promise resolves. Throws a `ViewCorruptionError` if
+ * keys are corrupt.
+ */
 export async function convertView(from: string, old: LegacyState, to: string, logger: Logger): Promise<void> {
   const { position, stream, fence, knowsAccessKeys } = old;
   const knowsNotes = old.notesTo === position.applied || undefined;
@@ -145,7 +148,10 @@ async function inTransactions<Item>(
   if (waiting.length > 0) await flush();
 }
 
-/** An old row is `checksum:2 revision:6 record`. Format 4 has 0 in place of the checksum. Returns an intact record. */
+/**
+ * An old row is `checksum:2 revision:6 record`. Format 4 has 0 in place of the checksum. Returns an intact
+ * record.
+ */
 function copyRecord(table: RowChanges, key: Buffer, value: Buffer): Uint8Array | undefined {
   const packed = value.subarray(RECORD_AT);
   const checksum = packed.length === 0 ? undefined : value.readUInt16BE(0);
@@ -176,7 +182,8 @@ function groupRows(first: Buffer, group: Buffer): readonly LegacyRow[] {
   if (group.length > INDEX_AT && group.subarray(0, CHECKED_GROUP.length).equals(CHECKED_GROUP)) {
     const valuesAt = INDEX_AT + group.readUInt16BE(INDEX_AT - 2);
     const checksum = crc32(group.subarray(INDEX_AT - 2, valuesAt), crc32(first, group.length));
-    if (checksum !== group.readUInt32BE(CHECKED_GROUP.length)) throw new ViewCorruptionError('A group of rows');
+    if (checksum !== group.readUInt32BE(CHECKED_GROUP.length))
+      throw new ViewCorruptionError('A group of rows');
     return entriesOf(first, group, INDEX_AT, valuesAt);
   }
   const revision = group.length < RECORD_AT ? 0 : group.readUIntBE(2, 6);

@@ -27,8 +27,8 @@ export interface ListQuery {
   /** Rolls keys up to the first occurrence of this after the prefix; empty: no roll-up. */
   readonly delimiter: string;
   /**
-   * Only entries after this key or common prefix, in UTF-8 byte order; empty: from the start. A key inside a group that
-   * is rolled up leaves the rest of its group: the group is listed if it has a later key.
+   * Only entries after this key or common prefix, in UTF-8 byte order; empty: from the start. A key inside a
+   * group that is rolled up leaves the rest of its group: the group is listed if it has a later key.
    */
   readonly after: string;
   /** Objects and common prefixes together. */

@@ -77,7 +77,10 @@ const UPPER = alphabet(3, '0123456789ABCDEF');
 
 const MOMENT_CHARACTERS = 24;
 const MOMENT_BYTES = 6;
-/** How many digits a field has, what it stays below, and what follows it. Together they are one number of six bytes. */
+/**
+ * How many digits a field has, what it stays below, and what follows it. Together they are one number of six
+ * bytes.
+ */
 const DATE_FIELDS = [
   { digits: 4, below: 7_000, next: 0x2d },
   { digits: 2, below: 13, next: 0x2d },
@@ -160,7 +163,10 @@ class Packer {
     this.#from += 1;
   }
 
-  /** Copies a long text without looking for phrases. Each phrase has a quote, so none begins far from the next one. */
+  /**
+   * Copies a long text without looking for phrases. Each phrase has a quote, so none begins far from the next
+   * one.
+   */
   #takeLongText(): void {
     const record = this.#record;
     if (record.length - this.#from < LONG_RECORD_BYTES) return;
@@ -226,7 +232,8 @@ function argumentBytes(code: number, next = 0): number {
   return code === LITERAL ? 1 : 1 + next;
 }
 
-// What writes to a record returns where it goes on. Past the end a buffer takes nothing, and the length tells.
+// What writes to a record returns where it goes on. Past the end a buffer takes nothing, and the length
+// tells.
 
 function writePhrase(phrase: Buffer, record: Buffer, to: number): number {
   for (let at = 0; at < phrase.length; at += 1) record[to + at] = phrase[at] ?? 0;

@@ -1,6 +1,7 @@
 // Collects the changes that one transaction makes to one table of the view, and computes the groups to write.
 //
-// Invariant: `totals` always describes the table with the changes so far, so the view knows its digest after each message.
+// Invariant: `totals` always describes the table with the changes so far, so the view knows its digest after
+// each message.
 
 import type { Steps } from '../../platform/steps.ts';
 import {
@@ -171,7 +172,8 @@ function changed(
   const rows = merged(rowsOf(group), changes);
   const parts = divided(group, rows, groupBytes);
   if (group.first === FIRST_KEY || (rows.length > 0 && parts.count === 1)) return parts.groups;
-  // The group before it takes over an empty range. Before a split it is filled up, because ascending keys never go there.
+  // The group before it takes over an empty range. Before a split it is filled up, because ascending keys
+  // never go there.
   const before = groupBefore(group);
   if (before === undefined) return parts.groups;
   return divided({ first: before.first, next: group.next }, rowsOf(before).concat(rows), groupBytes).groups;

@@ -1,8 +1,8 @@
 // Encodes one group of rows of the view (docs/formats.md, "View").
 //
-// A group covers a range of keys and holds every row of that range. Its checksum covers the table, both bounds of the
-// range and the index; the index holds a checksum of each row's key and value. An intact group therefore proves that a
-// key is absent, and a corrupt value affects no other row.
+// A group covers a range of keys and holds every row of that range. Its checksum covers the table, both
+// bounds of the range and the index; the index holds a checksum of each row's key and value. An intact group
+// therefore proves that a key is absent, and a corrupt value affects no other row.
 //
 // Keys and values are latin1 strings here, because strings are sliced and compared much faster than buffers.
 
@@ -32,7 +32,10 @@ export interface Bounds {
 }
 
 export interface Group extends Bounds {
-  /** For each row:  bytes shared with `first`:1  length of the rest:2  length of the value:3  checksum:4  rest of the key */
+  /**
+   * For each row:  bytes shared with `first`:1  length of the rest:2  length of the value:3  checksum:4  rest
+   * of the key
+   */
   readonly index: string;
   readonly values: string;
 }
@@ -55,7 +58,10 @@ export function covers({ first, next }: Bounds, key: string): boolean {
   return key >= first && (next === NO_NEXT || key < next);
 }
 
-/** Throws a `ViewCorruptionError` if the bounds or the index are corrupt. Values are verified when they are read. */
+/**
+ * Throws a `ViewCorruptionError` if the bounds or the index are corrupt. Values are verified when they are
+ * read.
+ */
 export function decodeGroup(seed: number, first: string, bytes: Buffer): Group {
   const text = textOf(bytes);
   const indexAt = NEXT_AT + numberAt(text, NEXT_LENGTH_AT);
@@ -116,7 +122,9 @@ export function encodedBytes({ first, next, index, values }: Group): number {
   return NEXT_AT + restBytes(first, next) + index.length + values.length;
 }
 
-/** Where the entry and value of a key are, or would be. The less a key shares with `first`, the higher it is. */
+/**
+ * Where the entry and value of a key are, or would be. The less a key shares with `first`, the higher it is.
+ */
 function placeOf(
   { first, index }: Group,
   key: string,
@@ -139,9 +147,9 @@ function placeOf(
 }
 
 /**
- * Divides the rows of a range into full groups of at most `groupBytes`; a larger row gets a group of its own. A small
- * last group takes rows from the one before it, so that both have room for keys that arrive late. Each group is
- * built when it is asked for.
+ * Divides the rows of a range into full groups of at most `groupBytes`; a larger row gets a group of its own.
+ * A small last group takes rows from the one before it, so that both have room for keys that arrive late.
+ * Each group is built when it is asked for.
  */
 export function divided(
   bounds: Bounds,

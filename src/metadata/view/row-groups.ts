@@ -1,9 +1,10 @@
 // Reads one table of the view, whose rows are stored in checksummed groups.
 //
-// LMDB has no checksums: a flipped bit in a key or in a branch page makes it report that a row does not exist. The
-// groups of a table cover the whole key space without gaps, and each names the next one, so a lookup or scan that LMDB
-// misdirects ends in a `ViewCorruptionError` and never in "absent". Groups also fill pages, which LMDB leaves half empty when keys
-// grow in many places at once, and store common key prefixes once.
+// LMDB has no checksums: a flipped bit in a key or in a branch page makes it report that a row does not
+// exist. The groups of a table cover the whole key space without gaps, and each names the next one, so a
+// lookup or scan that LMDB misdirects ends in a `ViewCorruptionError` and never in "absent". Groups also fill
+// pages, which LMDB leaves half empty when keys grow in many places at once, and store common key prefixes
+// once.
 //
 // Invariant: exactly one group covers each key, also in an empty table.
 

@@ -70,7 +70,10 @@ export function storedRow(tables: ViewTables, subject: string): Buffer | undefin
 }
 
 /** Table and row key of what has few rows, each under its own name. */
-export function smallTableLocation(name: RecordName, subject: string): readonly [TableName, Buffer] | undefined {
+export function smallTableLocation(
+  name: RecordName,
+  subject: string,
+): readonly [TableName, Buffer] | undefined {
   if (name.kind === 'bucket') return ['buckets', Buffer.from(name.name)];
   if (name.kind === 'node') return ['nodes', Buffer.from(name.id)];
   if (name.kind === 'ring') return ['nodes', RING_ROW];
@@ -96,8 +99,8 @@ const SUBJECTS: readonly (readonly [TableName, (rowKey: Buffer, record: Buffer) 
 ];
 
 /**
- * Every record of the view, in an order in which they can be applied, as of `transaction` if there is one. Throws
- * `metadata-corrupt` for a corrupt row.
+ * Every record of the view, in an order in which they can be applied, as of `transaction` if there is one.
+ * Throws `metadata-corrupt` for a corrupt row.
  */
 export function* allRecordsOf(tables: ViewTables, transaction?: Transaction): Generator<ViewRecord> {
   for (const [table, subjectOf] of SUBJECTS) {
@@ -107,7 +110,11 @@ export function* allRecordsOf(tables: ViewTables, transaction?: Transaction): Ge
       try {
         subject = subjectOf(key, payload);
       } catch (error) {
-        throw new PredastoreError('metadata-corrupt', `a row of the view has an invalid key: ${messageOf(error)}`, error);
+        throw new PredastoreError(
+          'metadata-corrupt',
+          `a row of the view has an invalid key: ${messageOf(error)}`,
+          error,
+        );
       }
       yield { subject, payload, sequence };
     }
@@ -125,7 +132,10 @@ function currentSubject(rowKey: Buffer): string {
   return objectSubject(bucketId, rest.toString('utf8'));
 }
 
-/** The key lies escaped in the row key, followed by two bytes and the inverted id; which version is named `null` the record knows. */
+/**
+ * The key lies escaped in the row key, followed by two bytes and the inverted id; which version is named
+ * `null` the record knows.
+ */
 function archivedSubject(rowKey: Buffer, record: Buffer): string {
   const { bucketId, rest } = split(rowKey);
   const key = unescapeZeros(rest.subarray(0, -VERSION_TAIL_BYTES));

@@ -23,7 +23,10 @@ export interface UploadAddress {
 
 /** `limit`: uploads and common prefixes together. */
 export interface UploadQuery extends Omit<ListQuery, 'after'> {
-  /** Only uploads after this key; with `uploadIdMarker` also later uploads of this very key. Empty: from the start. */
+  /**
+   * Only uploads after this key; with `uploadIdMarker` also later uploads of this very key. Empty: from the
+   * start.
+   */
   readonly keyMarker: string;
   readonly uploadIdMarker: string;
 }

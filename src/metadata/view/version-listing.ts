@@ -35,9 +35,15 @@ import type { ViewTables } from './view-tables.ts';
 
 /** `limit`: versions and common prefixes together. */
 export interface VersionQuery extends Omit<ListQuery, 'after'> {
-  /** Only versions after this key; with `versionMarker` also older versions of this very key. Empty: from the start. */
+  /**
+   * Only versions after this key; with `versionMarker` also older versions of this very key. Empty: from the
+   * start.
+   */
   readonly keyMarker: string;
-  /** An id or `null`; a `null` version that is gone has no place any more, and its key is listed from its newest version on. */
+  /**
+   * An id or `null`; a `null` version that is gone has no place any more, and its key is listed from its
+   * newest version on.
+   */
   readonly versionMarker: string;
   /** Ends the page early, once its records have about this many bytes. */
   readonly bytesMax?: number;
@@ -98,7 +104,10 @@ function isNewest(tables: ViewTables, bucketId: string, key: Buffer, rowKey: Buf
   return true;
 }
 
-/** What clients call the current version of a key; empty: it has none. The versions of a key are asked about one after the other. */
+/**
+ * What clients call the current version of a key; empty: it has none. The versions of a key are asked about
+ * one after the other.
+ */
 function currentNames(tables: ViewTables, bucketId: string): (key: Buffer) => string {
   let asked: Buffer | undefined;
   let name = '';
@@ -117,7 +126,10 @@ function currentOf(tables: ViewTables, bucketId: string, key: Buffer): ObjectSum
   return row && decodeSummary(storedRecord(row));
 }
 
-/** Where objects, markers and archive go on behind a key, or, with the name of a version, behind that version of it. */
+/**
+ * Where objects, markers and archive go on behind a key, or, with the name of a version, behind that version
+ * of it.
+ */
 function startsBehind(
   tables: ViewTables,
   bucketId: string,

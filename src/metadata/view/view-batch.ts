@@ -112,7 +112,9 @@ export class ViewBatch {
     const rowKey = this.#versionRowKey(name, message) ?? nullBefore;
     if (rowKey === undefined) return;
     if (rowKey.length > ROW_KEY_BYTES_MAX) {
-      this.#logger.warn('skipped an object version whose key is too long for the view', { subject: message.subject });
+      this.#logger.warn('skipped an object version whose key is too long for the view', {
+        subject: message.subject,
+      });
       return;
     }
     const keyBefore = nullBefore ?? rowKey;

@@ -1,7 +1,7 @@
 // Reads a whole view from disk and compares it with its checksums and totals.
 //
-// Lookups detect corrupt groups and rows by themselves. They cannot detect an intact but outdated page, which a lost
-// write or a corrupt page number can expose. Recomputing the totals of each table does.
+// Lookups detect corrupt groups and rows by themselves. They cannot detect an intact but outdated page, which
+// a lost write or a corrupt page number can expose. Recomputing the totals of each table does.
 
 import type { Transaction } from 'lmdb';
 import { nextTurn } from '../../platform/clock.ts';
@@ -84,7 +84,9 @@ async function checkTable(
   return { ...found, isConsistent: (expected ?? NO_NEXT) === NO_NEXT && explains(found, totals) };
 }
 
-/** One corrupt group explains wrong totals. Several suggest that a whole page is not the one that was written. */
+/**
+ * One corrupt group explains wrong totals. Several suggest that a whole page is not the one that was written.
+ */
 function explains({ rows, sum, corruptGroups }: Found, totals: Totals): boolean {
   return corruptGroups === 1 || (corruptGroups === 0 && rows === totals[0] && sum === totals[1]);
 }

@@ -1,7 +1,7 @@
 // Copies the rows of a view into a new LMDB file.
 //
-// LMDB leaves old versions of rows in free pages and in the unused parts of live pages. The new file has none of
-// them, because it only ever held current rows. That is how the secrets of deleted KMS keys leave a view.
+// LMDB leaves old versions of rows in free pages and in the unused parts of live pages. The new file has none
+// of them, because it only ever held current rows. That is how the secrets of deleted KMS keys leave a view.
 //
 // Invariants:
 //   1. The source is only read. It is replaced by one rename, after the copy has been verified from disk.
@@ -44,7 +44,9 @@ export interface Compaction {
 export interface RunningCompaction extends Compaction {
   /** False once the view has another store. */
   readonly isCurrent: () => boolean;
-  /** Moves the copy into place and makes `tables` those of the store. No transaction is in progress meanwhile. */
+  /**
+   * Moves the copy into place and makes `tables` those of the store. No transaction is in progress meanwhile.
+   */
   readonly install: (tables: ViewTables) => Promise<void>;
 }
 
@@ -95,7 +97,10 @@ export interface KeptCompaction extends Compaction {
   readonly replacements: ReadonlyMap<string, (record: Buffer) => Uint8Array>;
 }
 
-/** Compacts a view that no process uses, and replaces some of its keys. Leaves a damaged view unchanged and rejects. */
+/**
+ * Compacts a view that no process uses, and replaces some of its keys. Leaves a damaged view unchanged and
+ * rejects.
+ */
 export async function compactKeptView(path: string, plan: KeptCompaction): Promise<void> {
   const { ino } = statSync(path);
   try {

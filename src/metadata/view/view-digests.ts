@@ -1,7 +1,7 @@
 // Remembers the digest of the view at its most recent stream positions.
 //
-// Nodes write their views in different batches, so they are rarely at the same position at the same moment. With this
-// history each can tell what its digest was at a position that another node asks about.
+// Nodes write their views in different batches, so they are rarely at the same position at the same moment.
+// With this history each can tell what its digest was at a position that another node asks about.
 
 import { SUM_MODULUS } from './row-groups.ts';
 import { RECORD_TABLES, type TableName } from './view-tables.ts';

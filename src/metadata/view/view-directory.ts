@@ -1,7 +1,8 @@
-// Manages the files in the directory of a view: opens the current one, converts an old one, and moves damaged ones aside.
+// Manages the files in the directory of a view: opens the current one, converts an old one, and moves damaged
+// ones aside.
 //
-// A view may be the only copy of its records. A file is therefore removed only after a verified or newer view has
-// taken its place, and every step can be interrupted.
+// A view may be the only copy of its records. A file is therefore removed only after a verified or newer view
+// has taken its place, and every step can be interrupted.
 
 import { existsSync } from 'node:fs';
 import { link, mkdir, readdir, rename, rm } from 'node:fs/promises';
@@ -70,7 +71,9 @@ export async function convertFetched(place: ViewDirectoryOptions, path: string):
   await produce(place, path, (made) => convertView(path, state, made, place.logger));
 }
 
-/** Keeps the current view under another name before it is replaced. The view that was kept before is removed. */
+/**
+ * Keeps the current view under another name before it is replaced. The view that was kept before is removed.
+ */
 export async function keepReplaced({ directory, logger }: ViewDirectoryOptions): Promise<void> {
   const path = join(directory, REPLACED_FILE);
   await rm(path, { force: true });
@@ -93,7 +96,10 @@ async function openCurrent(place: ViewDirectoryOptions): Promise<ViewStore | und
   }
 }
 
-/** Converts the view of an earlier version, unless the current view is at least as far along in the same stream. */
+/**
+ * Converts the view of an earlier version, unless the current view is at least as far along in the same
+ * stream.
+ */
 async function takeEarlier(place: ViewDirectoryOptions, name: string): Promise<void> {
   const { directory, logger } = place;
   const path = join(directory, name);

@@ -15,12 +15,15 @@ import { VIEW_PAGE_BYTES } from './view-tables.ts';
 
 export const VIEW_VERSION = 9;
 /**
- * Earlier versions throw away a view that they do not understand, which may be the only place of its records. So a format that they cannot read has
- * a name that they do not look for.
+ * Earlier versions throw away a view that they do not understand, which may be the only place of its records.
+ * So a format that they cannot read has a name that they do not look for.
  */
 export const VIEW_FILE = `view-${VIEW_VERSION}.lmdb`;
 
-/** A transaction that took pages at the end of the file, and gave them back, does not write them. One seldom is left over, several never were seen. */
+/**
+ * A transaction that took pages at the end of the file, and gave them back, does not write them. One seldom
+ * is left over, several never were seen.
+ */
 const UNWRITTEN_BYTES_MAX = 256 * VIEW_PAGE_BYTES;
 const META_PAGES = 2;
 const MAGIC = 0xbeefc0de;
@@ -35,8 +38,9 @@ interface Meta {
 }
 
 /**
- * True for a file that LMDB may open, one that is empty, and one that is not there. Where the end may be missing without harm it is made up:
- * reaching past the end would kill the process, and what is zero there, but was more, is an error.
+ * True for a file that LMDB may open, one that is empty, and one that is not there. Where the end may be
+ * missing without harm it is made up: reaching past the end would kill the process, and what is zero there,
+ * but was more, is an error.
  */
 export async function canBeOpened(path: string): Promise<boolean> {
   let file;

@@ -7,7 +7,10 @@ import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { View } from './view.ts';
 
-/** A view of this size is verified in about a second, before the node serves from it. A larger one is verified afterwards. */
+/**
+ * A view of this size is verified in about a second, before the node serves from it. A larger one is verified
+ * afterwards.
+ */
 const CHECKED_AT_START_BYTES = 64 * 1024 * 1024;
 /** The rest of the start has the disk first. */
 const FIRST_CHECK_MS = 30_000;

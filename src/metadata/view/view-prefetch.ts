@@ -23,7 +23,8 @@ export async function prefetchFor(tables: ViewTables, messages: readonly TailMes
   for (let at = 0; at < messages.length; at += MESSAGES_AT_ONCE) {
     const names = messages.slice(at, at + MESSAGES_AT_ONCE).map(({ subject }) => parseSubject(subject));
     const keys = names.flatMap((name) => (name.kind === 'object' ? [viewKey(name.bucketId, name.key)] : []));
-    // Each page says which one is next: the keys of groups, the group, and the counts of the blobs that are replaced.
+    // Each page says which one is next: the keys of groups, the group, and the counts of the blobs that are
+    // replaced.
     await prefetch(objects.groups, keys);
     await prefetch(
       objects.groups,

@@ -1,7 +1,7 @@
 // Writes a new view from the records of an existing one, deriving references, usage and indexes again.
 //
-// This repairs corruption outside the record tables on a node that has no other node to fetch a view from. The reclaim
-// queue cannot be derived; the shards that waited in it are collected as orphans.
+// This repairs corruption outside the record tables on a node that has no other node to fetch a view from.
+// The reclaim queue cannot be derived; the shards that waited in it are collected as orphans.
 
 import type { Transaction } from 'lmdb';
 import { PredastoreError } from '../../core/errors.ts';

@@ -48,11 +48,19 @@ export class CorruptRowError extends ViewCorruptionError {
   }
 }
 
-/** LMDB's errors for damaged pages: page not found, corrupted, invalid, cursor full, incompatible and bad transaction. */
-const LMDB_CORRUPTION_CODES: ReadonlySet<unknown> = new Set([-30_797, -30_796, -30_793, -30_787, -30_784, -30_782]);
+/**
+ * LMDB's errors for damaged pages: page not found, corrupted, invalid, cursor full, incompatible and bad
+ * transaction.
+ */
+const LMDB_CORRUPTION_CODES: ReadonlySet<unknown> = new Set([
+  -30_797, -30_796, -30_793, -30_787, -30_784, -30_782,
+]);
 
 export function isViewCorruption(error: unknown): boolean {
-  return error instanceof ViewCorruptionError || LMDB_CORRUPTION_CODES.has((error as { readonly code?: unknown } | undefined)?.code);
+  return (
+    error instanceof ViewCorruptionError ||
+    LMDB_CORRUPTION_CODES.has((error as { readonly code?: unknown } | undefined)?.code)
+  );
 }
 
 export function viewKey(bucketId: string, key: Uint8Array): Buffer {

@@ -15,7 +15,10 @@ const CHECKSUM_BYTES = 4;
 
 export interface ViewState {
   readonly position: TailPosition;
-  /** When the stream stored the message at `position.applied`. A stream with another history has another time there. */
+  /**
+   * When the stream stored the message at `position.applied`. A stream with another history has another time
+   * there.
+   */
   readonly appliedMs?: number | undefined;
   /** The creation time of the stream that the view follows; empty before the first session. */
   readonly stream: string;

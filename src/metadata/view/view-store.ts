@@ -113,7 +113,10 @@ export class ViewStore {
     return this.update(() => undefined);
   }
 
-  /** Extends the file at `path` with zeros to `reserveBytes` beyond the pages in use. LMDB grows into that space. */
+  /**
+   * Extends the file at `path` with zeros to `reserveBytes` beyond the pages in use. LMDB grows into that
+   * space.
+   */
   reserve(path: string, reserveBytes: number): Promise<void> {
     return this.#turns.run(async () => {
       const missingBytes = this.usedBytes + reserveBytes - (await stat(path)).size;
@@ -132,7 +135,9 @@ export class ViewStore {
     return () => void this.#watchers.delete(watcher);
   }
 
-  /** Continues in another file that has the same rows. Call it inside `exclusively`, and close the old tables. */
+  /**
+   * Continues in another file that has the same rows. Call it inside `exclusively`, and close the old tables.
+   */
   continueIn(tables: ViewTables, patch: Pick<ViewState, 'erasedKeys'>): void {
     this.#tables = tables;
     this.#state = { ...this.#state, ...patch };
@@ -142,7 +147,10 @@ export class ViewStore {
     return this.#turns.run(() => this.tables.root.close());
   }
 
-  /** All values are computed beforehand, because LMDB would commit the part of a batch that precedes an exception. */
+  /**
+   * All values are computed beforehand, because LMDB would commit the part of a batch that precedes an
+   * exception.
+   */
   async #commit(writes: Writes, state: Buffer): Promise<void> {
     const { root } = this.tables;
     const batch = root.batch(() => {

@@ -74,11 +74,13 @@ export function openRows<Name extends string>(
     maxDbs: DATABASES_MAX,
     encoding: 'binary',
     keyEncoding: 'binary',
-    // Neighbours in the file are none in a table: the kernel would read hundreds of KiB for each page that is not in memory. The types lack it.
+    // Neighbours in the file are none in a table: the kernel would read hundreds of KiB for each page that is
+    // not in memory. The types lack it.
     ...{ noReadAhead: true },
     // One sync per transaction, and its error reaches us; overlapping syncs drop the error of the last step.
     overlappingSync: false,
-    // As in segments/index/lmdb-tables.ts: the promise of such a batch cannot be heard, and a failed commit would end the process.
+    // As in segments/index/lmdb-tables.ts: the promise of such a batch cannot be heard, and a failed commit
+    // would end the process.
     eventTurnBatching: false,
   });
   const table = (name: string): Rows =>

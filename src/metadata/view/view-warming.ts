@@ -35,7 +35,8 @@ export async function warmView(options: WarmingOptions): Promise<number> {
         return 0;
       }
       const piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
-      // From the end: what Linux reads ahead it keeps in pages of up to 2 MiB, and each later write of 4 KiB pays for all of one.
+      // From the end: what Linux reads ahead it keeps in pages of up to 2 MiB, and each later write of 4 KiB
+      // pays for all of one.
       for (let at = size - (size % PIECE_BYTES); at >= 0 && !signal.aborted; at -= PIECE_BYTES)
         read += await file.pread(piece, at);
     } finally {

@@ -18,7 +18,10 @@ import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { View } from './view.ts';
 
-/** How long a message is buffered so that others can share its transaction. After a crash it is delivered again. */
+/**
+ * How long a message is buffered so that others can share its transaction. After a crash it is delivered
+ * again.
+ */
 const COMPANY_MS = 250;
 /** The delay while a snapshot is open: no page is reused then, and even a small transaction writes dozens. */
 const SNAPSHOT_FLUSH_DELAY_MS = 5_000;

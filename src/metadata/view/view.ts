@@ -1,11 +1,13 @@
 // The view is a node's copy of all metadata records, ordered by key in LMDB and fed from the stream.
 //
-// It answers every read and listing. Records that were truncated from the stream exist only in the views, so a view is
-// not a cache: it is checksummed (row-groups.ts), verified (view-check.ts) and compared with the other nodes (quorum/).
+// It answers every read and listing. Records that were truncated from the stream exist only in the views, so
+// a view is not a cache: it is checksummed (row-groups.ts), verified (view-check.ts) and compared with the
+// other nodes (quorum/).
 //
 // Invariants:
 //   1. Rows and position change in one transaction. A message at or below the position changes nothing.
-//   2. Reads refuse while the view may give wrong answers (`unusable`). Other corruption fails only the reads that meet it.
+//   2. Reads refuse while the view may give wrong answers (`unusable`). Other corruption fails only the reads
+//      that meet it.
 
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
@@ -69,13 +71,22 @@ import type { ViewTables } from './view-tables.ts';
 
 /** Formats of views that another node may hand over. */
 export const FETCHED_FORMATS: readonly string[] = [VIEW_FORMAT, ...LEGACY_FORMATS];
-/** The next batch is prefetched if this one waited for the disk more often than both: in total, and per message. */
+/**
+ * The next batch is prefetched if this one waited for the disk more often than both: in total, and per
+ * message.
+ */
 const COLD_WAITS_MIN = 16;
 const COLD_WAITS_PER_MESSAGE = 0.5;
-/** Ends of uploads that are kept in memory: more than the tail can deliver before LMDB has it (view-writer.ts). */
+/**
+ * Ends of uploads that are kept in memory: more than the tail can deliver before LMDB has it
+ * (view-writer.ts).
+ */
 const ENDED_UPLOADS_MAX = 16_384;
 
-/** The view as it was at one moment. Pages that it sees are not used anew until `close`, so the file may grow: a copy has to end. */
+/**
+ * The view as it was at one moment. Pages that it sees are not used anew until `close`, so the file may grow:
+ * a copy has to end.
+ */
 export interface ViewSnapshot {
   readonly state: Pick<ViewState, 'stream' | 'position'>;
   /** Every record, as the stream had it; an upload before its parts. */
@@ -105,7 +116,10 @@ export class View {
   /** Also by account and alias. */
   readonly kmsKeys: DecodedRows<KmsKeyRecord>;
   readonly notes: ViewNotes;
-  /** When uploads ended that ended lately, oldest first: enough to judge the parts that were on their way meanwhile. */
+  /**
+   * When uploads ended that ended lately, oldest first: enough to judge the parts that were on their way
+   * meanwhile.
+   */
   readonly #endedUploads = new Map<string, number>();
   /** Of the snapshots that are open: resolve when they are closed. */
   readonly #snapshots = new Set<Promise<void>>();
@@ -142,7 +156,12 @@ export class View {
       nameOf: ({ account }) => account,
     });
     // Without one that is in force objects could not be read.
-    this.kmsKeys = new DecodedRows({ onDamage, decode: decodeKmsKey, nameOf: aliasOf, keepsLastOnDamage: true });
+    this.kmsKeys = new DecodedRows({
+      onDamage,
+      decode: decodeKmsKey,
+      nameOf: aliasOf,
+      keepsLastOnDamage: true,
+    });
     this.notes = new ViewNotes(onDamage);
     this.#load();
   }
@@ -316,7 +335,10 @@ export class View {
     });
   }
 
-  /** Throws `metadata-corrupt` if a message of this subject could not be applied, and would block all that follow it. */
+  /**
+   * Throws `metadata-corrupt` if a message of this subject could not be applied, and would block all that
+   * follow it.
+   */
   requireWritable(subject: string): void {
     if (this.rot === undefined) return;
     try {
@@ -331,7 +353,10 @@ export class View {
     return this.#endedUploads.get(uploadId);
   }
 
-  /** Takes small records and ends of uploads of a batch into memory, ahead of `apply`. Returns whether membership changed. */
+  /**
+   * Takes small records and ends of uploads of a batch into memory, ahead of `apply`. Returns whether
+   * membership changed.
+   */
   anticipate(batch: TailBatch): boolean {
     let membersChanged = false;
     for (const message of batch.messages) {
@@ -344,7 +369,10 @@ export class View {
     return membersChanged;
   }
 
-  /** Applies a batch and its position, one call at a time. After a failure the view may hold the beginning of the batch. */
+  /**
+   * Applies a batch and its position, one call at a time. After a failure the view may hold the beginning of
+   * the batch.
+   */
   async apply(batch: ViewChanges): Promise<void> {
     const { clock, logger } = this.#place;
     const waitsBefore = majorPageFaults();
@@ -375,17 +403,26 @@ export class View {
     }
   }
 
-  /** Allocates disk space beyond the pages in use, so that the view can still be written when the disk is full. */
+  /**
+   * Allocates disk space beyond the pages in use, so that the view can still be written when the disk is
+   * full.
+   */
   reserve(bytes: number): Promise<void> {
     return this.#store.reserve(this.path, bytes);
   }
 
-  /** Empties the view, to be filled from the same stream. Valid only if that was never truncated. The old file is kept. */
+  /**
+   * Empties the view, to be filled from the same stream. Valid only if that was never truncated. The old file
+   * is kept.
+   */
   reset(): Promise<void> {
     return this.#replaceByEmpty({ ...BLANK_STATE, stream: this.stream, fence: this.fence });
   }
 
-  /** Empties the view, to be filled from a restored stream that has every record (succession version 1). The old file is kept. */
+  /**
+   * Empties the view, to be filled from a restored stream that has every record (succession version 1). The
+   * old file is kept.
+   */
   resetForNewStream(): Promise<void> {
     return this.#replaceByEmpty(BLANK_STATE);
   }
@@ -395,7 +432,10 @@ export class View {
     await this.#switchTo(await ViewStore.create(path, state), path, true);
   }
 
-  /** Writes a view to `path` that has the same records, and tables derived from them again. Rejects if records are corrupt. */
+  /**
+   * Writes a view to `path` that has the same records, and tables derived from them again. Rejects if records
+   * are corrupt.
+   */
   async rebuildAt(path: string, signal: AbortSignal): Promise<void> {
     const { transaction, close } = this.#beginRead();
     await rebuildView({ tables: this.tables, transaction }, path, this.#place, signal).finally(close);
@@ -472,7 +512,10 @@ export class View {
     return temporaryPath(this.#place);
   }
 
-  /** Opens and verifies the complete view at a `fetchedPath`. Rejects if it is corrupt or follows another stream. */
+  /**
+   * Opens and verifies the complete view at a `fetchedPath`. Rejects if it is corrupt or follows another
+   * stream.
+   */
   async openFetched(path: string, signal: AbortSignal): Promise<View> {
     await convertFetched(this.#place, path);
     const other = new View(await ViewStore.open(path), this.#place);
@@ -492,8 +535,9 @@ export class View {
   }
 
   /**
-   * Replaces this view by one that `openFetched` has accepted and that is closed. A crash leaves one of the two. The old
-   * file is kept unless the new view is known to continue it: it may hold records of another history.
+   * Replaces this view by one that `openFetched` has accepted and that is closed. A crash leaves one of the
+   * two. The old file is kept unless the new view is known to continue it: it may hold records of another
+   * history.
    */
   async replaceWith(path: string, isContinuation = false): Promise<void> {
     await this.#switchTo(await ViewStore.open(path), path, !isContinuation);
@@ -534,7 +578,10 @@ export class View {
     return this.#store.state.erasedKeys;
   }
 
-  /** Moves the rows into a new file, which has no earlier versions of them. A crash leaves one of the two files. */
+  /**
+   * Moves the rows into a new file, which has no earlier versions of them. A crash leaves one of the two
+   * files.
+   */
   compact(erasedKeys: string, signal: AbortSignal): Promise<void> {
     const [store, temporaryPath] = [this.#store, this.fetchedPath];
     const install = async (tables: ViewTables): Promise<void> => {
@@ -552,13 +599,18 @@ export class View {
     return compactRunningView(store, { temporaryPath, erasedKeys, signal, isCurrent, install });
   }
 
-  /** Makes the rename of the last compaction durable. Call it again if `compact` has failed after the rename. */
+  /**
+   * Makes the rename of the last compaction durable. Call it again if `compact` has failed after the rename.
+   */
   async syncCompaction(): Promise<void> {
     if (!this.#isDurable) await systemFiles.syncDirectory(this.#place.directory);
     if (this.#compactedGeneration === this.generation) this.#isDurable = true;
   }
 
-  /** False while a power loss could bring back the file that was just replaced. No node may rely on the position then. */
+  /**
+   * False while a power loss could bring back the file that was just replaced. No node may rely on the
+   * position then.
+   */
   get isDurable(): boolean {
     return this.#isDurable;
   }
@@ -572,7 +624,10 @@ export class View {
     return this.#store.state.knowsAccessKeys === true;
   }
 
-  /** Up to where records may have left the stream, where the view knows of any. A hint: commits find out by themselves. */
+  /**
+   * Up to where records may have left the stream, where the view knows of any. A hint: commits find out by
+   * themselves.
+   */
   get truncatedTo(): number | undefined {
     return this.notes.truncation;
   }
@@ -605,7 +660,9 @@ export class View {
     return this.#store.save({ fence: reason });
   }
 
-  /** Remembers across restarts that the view differs from the majority. It is unusable until it is replaced. */
+  /**
+   * Remembers across restarts that the view differs from the majority. It is unusable until it is replaced.
+   */
   markDiverged(reason: string): Promise<void> {
     return this.#store.save({ divergence: reason });
   }

@@ -9,11 +9,17 @@
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { MetadataStore, Versioned } from '../../metadata/metadata-store.ts';
 
-/** How long to wait for our own view before asking the leader instead; usually the view is there within a millisecond. */
+/**
+ * How long to wait for our own view before asking the leader instead; usually the view is there within a
+ * millisecond.
+ */
 const VIEW_PATIENCE_MS = 20;
 const REOPEN_TRIES_MAX = 5;
 
-/** True when the bucket outlives the commit with sequence `revision`; false when it was deleted without seeing it. */
+/**
+ * True when the bucket outlives the commit with sequence `revision`; false when it was deleted without seeing
+ * it.
+ */
 export async function bucketSurvivedCommit(
   metadata: MetadataStore,
   bucket: BucketRecord,

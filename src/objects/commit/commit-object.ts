@@ -66,7 +66,10 @@ export function evaluateCommit(
   conditions: Conditions,
   current: Versioned<ObjectRecord> | undefined,
 ): CommitDecision {
-  const verdict = evaluateWriteConditions(conditions, current && isLive(current.record) ? current.record : undefined);
+  const verdict = evaluateWriteConditions(
+    conditions,
+    current && isLive(current.record) ? current.record : undefined,
+  );
   if (verdict !== 'proceed') return { kind: 'refused', verdict };
   return current === undefined
     ? { kind: 'go', expected: 'absent' }
@@ -156,7 +159,8 @@ async function keepVersion(
   record: ObjectRecord,
   revision: number,
 ): Promise<CommitResult> {
-  if (await bucketSurvivedCommit(context.metadata, target.bucket, revision)) return { kind: 'committed', record };
+  if (await bucketSurvivedCommit(context.metadata, target.bucket, revision))
+    return { kind: 'committed', record };
   await removeVersion(context, addressOf(target), record);
   return { kind: 'no-such-bucket' };
 }

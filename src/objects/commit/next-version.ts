@@ -22,7 +22,9 @@ const NULL = { nullVersion: true } as const;
 export interface Successor {
   readonly object: ObjectLocator;
   readonly versioning: NonNullable<BucketRecord['versioning']>;
-  /** What is to become current; a version that it has already is kept where it is later than the current one. */
+  /**
+   * What is to become current; a version that it has already is kept where it is later than the current one.
+   */
   readonly record: ObjectRecord;
   readonly current: Versioned<ObjectRecord> | undefined;
 }
@@ -63,7 +65,10 @@ async function nullVersion(
   return metadata.versions.get({ bucketId: object.bucket.id, key: object.key, version: NULL_VERSION });
 }
 
-/** What a new record has of a version that another site made; undefined: it is none, or the bucket has no versions. */
+/**
+ * What a new record has of a version that another site made; undefined: it is none, or the bucket has no
+ * versions.
+ */
 export function replicaOf(
   context: ObjectContext,
   { bucket, replica }: { readonly bucket: BucketRecord; readonly replica?: Replica },
@@ -81,8 +86,8 @@ export function retained(context: ObjectContext, bucket: BucketRecord, record: O
 }
 
 /**
- * Version and date of what comes after `current`: its own, unless a later version is current by now. Clients sort versions by date, so a
- * write that another one overtook is not older than that.
+ * Version and date of what comes after `current`: its own, unless a later version is current by now. Clients
+ * sort versions by date, so a write that another one overtook is not older than that.
  */
 function placeAfter(
   context: ObjectContext,
@@ -99,8 +104,8 @@ function placeAfter(
 }
 
 /**
- * The version that a write begins with, so that it can be sealed beside the shards: kept at the commit, unless a later one is current by
- * then. Nothing in a bucket that was never versioned.
+ * The version that a write begins with, so that it can be sealed beside the shards: kept at the commit,
+ * unless a later one is current by then. Nothing in a bucket that was never versioned.
  */
 export function firstVersion(
   context: ObjectContext,

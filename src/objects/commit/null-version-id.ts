@@ -1,8 +1,9 @@
 // The internal id of an object from before versioning.
 //
-// Such an object has no id and sorts below all versions of its key. That is not enough once two sites each have one, so
-// replication gives it an id from its modification time. Clients still know it as `null`, like a version that was written
-// while versioning was suspended. Other sites store it under the id, so it never replaces their own null version.
+// Such an object has no id and sorts below all versions of its key. That is not enough once two sites each
+// have one, so replication gives it an id from its modification time. Clients still know it as `null`, like a
+// version that was written while versioning was suspended. Other sites store it under the id, so it never
+// replaces their own null version.
 
 import { createHash } from 'node:crypto';
 import type { ObjectRecord } from '../../contracts/records.ts';
@@ -12,7 +13,10 @@ import { versionsOfKey } from '../key-versions.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { FoundRecord } from '../read/find-record.ts';
 
-/** The record with an id that keeps its position among the versions here. Commit it only if the record is unchanged. */
+/**
+ * The record with an id that keeps its position among the versions here. Commit it only if the record is
+ * unchanged.
+ */
 export async function withVersionId(
   { metadata }: ObjectContext,
   { bucketId, key }: ObjectAddress,

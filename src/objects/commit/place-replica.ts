@@ -1,5 +1,5 @@
-// Decides where a replica goes among the versions of its key. Its id alone decides, so all sites end with the same order,
-// in whatever order the versions arrive. A replica never replaces a version.
+// Decides where a replica goes among the versions of its key. Its id alone decides, so all sites end with the
+// same order, in whatever order the versions arrive. A replica never replaces a version.
 
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { compareVersionIds, NULL_VERSION } from '../../core/ids.ts';

@@ -5,7 +5,13 @@
 // Each node deletes the shards later, from the reclaim queue of its view.
 
 import { bucketUnchanged } from './bucket-condition.ts';
-import { commitOnce, decideCommit, runSerialized, evaluateCommit, type CommitDecision } from './commit-object.ts';
+import {
+  commitOnce,
+  decideCommit,
+  runSerialized,
+  evaluateCommit,
+  type CommitDecision,
+} from './commit-object.ts';
 import { evaluateWriteConditions, unconditional } from '../read/conditions.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
 import { isLive, replicaOf, versioningOf } from './next-version.ts';
@@ -149,5 +155,7 @@ function removedVersion(record: ObjectRecord): RemoveOutcome {
 async function explainAbsence(context: ObjectContext, request: RemoveRequest): Promise<RemoveOutcome> {
   const bucket = await context.metadata.buckets.get(request.bucket.name);
   if (bucket?.record.id !== request.bucket.id) return { kind: 'no-such-bucket' };
-  return { kind: evaluateWriteConditions(request.conditions, undefined) === 'proceed' ? 'absent' : 'no-such-key' };
+  return {
+    kind: evaluateWriteConditions(request.conditions, undefined) === 'proceed' ? 'absent' : 'no-such-key',
+  };
 }

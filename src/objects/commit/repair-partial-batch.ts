@@ -12,7 +12,10 @@ import type { ObjectRecord } from '../../contracts/records.ts';
 import type { ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 
-/** Takes the archived copy of `current` away, or what was named as it is, as long as that is current; otherwise does nothing. */
+/**
+ * Takes the archived copy of `current` away, or what was named as it is, as long as that is current;
+ * otherwise does nothing.
+ */
 export async function repairPartialBatch(
   { metadata: { objects, versions } }: ObjectContext,
   address: ObjectAddress,

@@ -1,7 +1,7 @@
 // Tells the quota gate (metadata/quota/quota-gate.ts) what each kind of write adds and replaces.
 //
-// Every record that counts is committed through this file. A refusal is thrown as `quota-exceeded`, so that no caller
-// can overlook it. Without a quota each function costs one lookup in memory.
+// Every record that counts is committed through this file. A refusal is thrown as `quota-exceeded`, so that
+// no caller can overlook it. Without a quota each function costs one lookup in memory.
 
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { errorCodeOf } from '../../core/errors.ts';
@@ -19,11 +19,17 @@ import { isLive, replicaOf, versioningOf } from './next-version.ts';
 type NewRecord = Pick<ObjectRecord, 'size' | 'deleteMarker' | 'versionId' | 'nullVersion' | 'replication'>;
 
 export interface QuotaTarget extends ObjectLocator {
-  /** For new shards: their write is not condemned. For the blobs of other records: those records are unchanged. */
+  /**
+   * For new shards: their write is not condemned. For the blobs of other records: those records are
+   * unchanged.
+   */
   readonly condition?: ViewCondition | undefined;
   /** The room that was reserved for the body. */
   readonly reservation?: Reservation | undefined;
-  /** The upload that the object is made of. It is ended right after the commit, and its parts then no longer count. */
+  /**
+   * The upload that the object is made of. It is ended right after the commit, and its parts then no longer
+   * count.
+   */
   readonly completes?: { readonly partBytes: number; readonly end: () => Promise<unknown> };
 }
 
@@ -130,7 +136,10 @@ function objectWrite(context: ObjectContext, object: ObjectLocator, record: NewR
   };
 }
 
-/** A client's write replaces the version `null` unless versioning is enabled. A replica adds nothing if it is here already. */
+/**
+ * A client's write replaces the version `null` unless versioning is enabled. A replica adds nothing if it is
+ * here already.
+ */
 function replacedVersion(
   context: ObjectContext,
   object: ObjectLocator,

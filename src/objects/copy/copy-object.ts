@@ -1,7 +1,8 @@
 // CopyObject by reference: the new record names the blobs of the source, no byte is moved.
 //
-// The commit has the condition that the source is unchanged, so its blobs cannot have been reclaimed or moved. An object
-// copied onto itself is committed by compare-and-set on what was read, so that a PUT in between is not undone.
+// The commit has the condition that the source is unchanged, so its blobs cannot have been reclaimed or
+// moved. An object copied onto itself is committed by compare-and-set on what was read, so that a PUT in
+// between is not undone.
 
 import { createDigest } from '../../platform/digests.ts';
 import { hasFullChecksum, inheritedChecksums, partsOfCopy } from './copy-checksums.ts';
@@ -99,7 +100,8 @@ function copyOf(
   source: ObjectRecord,
   computed: Checksums | undefined,
 ): ObjectRecord {
-  // Not the upload (repeating its completion must not find the copy), and nothing that is of the source alone.
+  // Not the upload (repeating its completion must not find the copy), and nothing that is of the source
+  // alone.
   const { v, size, etag, headers, meta, blobs } = source;
   const checksums = lacks(source, request.checksum) ? computed?.checksums : inheritedChecksums(source);
   const parts = partsOfCopy(source, checksums);

@@ -89,7 +89,10 @@ async function underNextKey(
 ): Promise<Encryption> {
   const cipher = await unlockObject(kmsSecrets, record, { permitKms });
   if (cipher === undefined || isKeyRefusal(cipher))
-    throw new PredastoreError('metadata-corrupt', 'the object cannot be decrypted with the KMS key in its record');
+    throw new PredastoreError(
+      'metadata-corrupt',
+      'the object cannot be decrypted with the KMS key in its record',
+    );
   const context = record.kms?.context;
   return {
     kms: { ...kms, ...(context !== undefined && { context }) },

@@ -1,9 +1,10 @@
 // The CRC of a whole from the CRCs and lengths of its parts, without a look at the bytes.
 //
-// A CRC is arithmetic on polynomials over GF(2): crc(A ‖ B) = crc(A) · x^(8·|B|) mod P ⊕ crc(B), as long as the CRC begins and
-// ends with all bits set, which CRC32, CRC32C and CRC64NVME do. Multiplying by a fixed power is linear, hence a matrix over
-// GF(2) with one column per bit; parts of one upload nearly all have the same length, so its matrix is made once.
-// Polynomials are reflected: the highest bit is x^0, and multiplying by x shifts right.
+// A CRC is arithmetic on polynomials over GF(2): crc(A ‖ B) = crc(A) · x^(8·|B|) mod P ⊕ crc(B), as long as
+// the CRC begins and ends with all bits set, which CRC32, CRC32C and CRC64NVME do. Multiplying by a fixed
+// power is linear, hence a matrix over GF(2) with one column per bit; parts of one upload nearly all have the
+// same length, so its matrix is made once. Polynomials are reflected: the highest bit is x^0, and multiplying
+// by x shifts right.
 
 import { assert } from '../../core/assert.ts';
 import type { DigestAlgorithm } from '../../core/body.ts';

@@ -205,7 +205,10 @@ export interface CopyRequest extends ObjectLocator {
   readonly namesEncryption?: boolean;
   /** Encrypts the copy. If the source or the copy has a key, the data is read and rewritten. */
   readonly customerKey?: CustomerKey;
-  /** A checksum of the whole that the copy shall have: computed from the bytes when the source has another one. */
+  /**
+   * A checksum of the whole that the copy shall have: computed from the bytes when the source has another
+   * one.
+   */
   readonly checksum?: DigestAlgorithm;
   readonly requestId: string;
 }

@@ -9,7 +9,10 @@ import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 
 export type ChecksumPlan = NonNullable<UploadRecord['checksum']>;
 
-/** Base64, `-N` behind it where it is composite; `undefined` when a part lacks its digest or the plan cannot be done. */
+/**
+ * Base64, `-N` behind it where it is composite; `undefined` when a part lacks its digest or the plan cannot
+ * be done.
+ */
 export async function checksumOfParts(
   plan: ChecksumPlan,
   parts: readonly PartRecord[],

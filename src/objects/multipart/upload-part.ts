@@ -37,7 +37,10 @@ export async function uploadPart(
   return storePart(context, { request, upload: upload.record, body, signal, ...(cipher && { cipher }) });
 }
 
-/** The checksum of checksums needs that of every part; that of the whole is put together from what we compute ourselves. */
+/**
+ * The checksum of checksums needs that of every part; that of the whole is put together from what we compute
+ * ourselves.
+ */
 function checksumDiffers(
   { checksum: plan }: UploadRecord,
   actual: DigestAlgorithm | undefined,

@@ -31,8 +31,13 @@ export function evaluateReadConditions(conditions: Conditions, record: ObjectRec
   return modifiedAfter(record, conditions.ifModifiedSince) === false ? 'not-modified' : 'proceed';
 }
 
-/** PUT and DELETE. AWS: where nothing is, there is no ETag that could match; size and time then do not matter. */
-export function evaluateWriteConditions(conditions: Conditions, record: ObjectRecord | undefined): WriteVerdict {
+/**
+ * PUT and DELETE. AWS: where nothing is, there is no ETag that could match; size and time then do not matter.
+ */
+export function evaluateWriteConditions(
+  conditions: Conditions,
+  record: ObjectRecord | undefined,
+): WriteVerdict {
   if (record === undefined) return conditions.ifMatch === undefined ? 'proceed' : 'no-such-key';
   if (!looksAsSaid(conditions, record)) return 'precondition-failed';
   if (conditions.ifMatch !== undefined) {

@@ -1,9 +1,9 @@
 // The body of a GET, which holds memory in proportion to the speed of its client.
 //
 // With read-ahead, the shards are open to the end of the range and their nodes send megabytes in advance. On
-// demand, each read opens the shards for one cell and nothing stays open between reads. A download starts with
-// read-ahead if the budget has plenty of room, stops it when its client falls behind, and resumes it when the
-// client has proven fast.
+// demand, each read opens the shards for one cell and nothing stays open between reads. A download starts
+// with read-ahead if the budget has plenty of room, stops it when its client falls behind, and resumes it
+// when the client has proven fast.
 //
 // Invariants:
 //   D1. Reading on demand needs no more than the reservation made at admission, so every download can finish.

@@ -43,7 +43,9 @@ export class EarlyRead {
     settled(opening, 'it may fail long before it is taken, while the leader is still silent');
   }
 
-  /** The opening, when it is of the record that was found; undefined when it is not, or when it failed. Once. */
+  /**
+   * The opening, when it is of the record that was found; undefined when it is not, or when it failed. Once.
+   */
   async take(found: Versioned<ObjectRecord>): Promise<OpenRange | undefined> {
     const { record, revision } = this.#guess;
     if (this.#taken || found.revision !== revision || found.record.request !== record.request)

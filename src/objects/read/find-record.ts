@@ -61,7 +61,10 @@ export async function lookUpVersion(
     if (again?.revision === current?.revision) return undefined;
     current = again;
   }
-  throw new PredastoreError('metadata-unavailable', 'concurrent writes keep changing the versions of the object');
+  throw new PredastoreError(
+    'metadata-unavailable',
+    'concurrent writes keep changing the versions of the object',
+  );
 }
 
 export function addressOf({ bucket, key }: ObjectLocator): ObjectAddress {

@@ -1,7 +1,8 @@
 // Which bytes of an object a part number means. An object that was not uploaded in parts is its own part 1.
 //
-// A part keeps the number that it was uploaded with. Downloaders know only the count of parts and ask for 1 to that
-// count, so a number in a gap means the part at that position, provided that such a walk reads each part exactly once.
+// A part keeps the number that it was uploaded with. Downloaders know only the count of parts and ask for 1
+// to that count, so a number in a gap means the part at that position, provided that such a walk reads each
+// part exactly once.
 
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../core/body.ts';

@@ -15,7 +15,10 @@ export interface Session {
   readonly sources: readonly ShardSource[];
 }
 
-/** A portion in the middle of a shard has this many times the hedge delay: it waits for a disk, not only for an answer. */
+/**
+ * A portion in the middle of a shard has this many times the hedge delay: it waits for a disk, not only for
+ * an answer.
+ */
 const STALL_FACTOR = 4;
 const STALL_MIN_MS = 200;
 

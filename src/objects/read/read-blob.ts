@@ -39,7 +39,10 @@ export type OpenOutcome =
       /** Cancels the downloads; needed when `bytes` is let go before its first byte. */
       readonly close: () => void;
     }
-  /** So many nodes say that they never had, or no longer have, their shard that the blob was probably replaced. */
+  /**
+   * So many nodes say that they never had, or no longer have, their shard that the blob was probably
+   * replaced.
+   */
   | { readonly kind: 'gone' };
 
 /** Opens a non-empty range of a blob. Throws `shards-unavailable` when fewer than K shards can be reached. */
@@ -60,7 +63,10 @@ export async function openBlob(
   };
 }
 
-/** The bytes of a range in order, and between them the shards that have to be waited for: most cells need no promise. */
+/**
+ * The bytes of a range in order, and between them the shards that have to be waited for: most cells need no
+ * promise.
+ */
 type Run = Generator<Uint8Array | ShardSource, void>;
 
 class BlobReading {
@@ -106,7 +112,10 @@ class BlobReading {
     this.#session?.sources.forEach((source) => source.cancel());
   }
 
-  /** A read can be closed while it waits for a shard. That is no failure of the shard, and no other one is opened. */
+  /**
+   * A read can be closed while it waits for a shard. That is no failure of the shard, and no other one is
+   * opened.
+   */
   #requireOpen(): void {
     if (!this.#isClosed) return;
     this.close();

@@ -35,11 +35,13 @@ const REMOTE_BYTE_COST = 1;
 const LOCAL_BYTE_COST = 0.2;
 /** A fixed cost per shard touched, in bytes: what a request costs beside its bytes. */
 const REQUEST_COST_BYTES = 16_384;
-/** Up to this, latency is noise; beyond it a millisecond weighs as much as the bytes a link moves meanwhile. */
+/**
+ * Up to this, latency is noise; beyond it a millisecond weighs as much as the bytes a link moves meanwhile.
+ */
 const LATENCY_FREE_MS = 20;
 /**
- * So it is up to this many times that of the fastest other node: when all are busy they differ by chance, and whoever is
- * preferred for a small lead gets all the reads.
+ * So it is up to this many times that of the fastest other node: when all are busy they differ by chance, and
+ * whoever is preferred for a small lead gets all the reads.
  */
 const LATENCY_FREE_FACTOR = 2;
 const LATENCY_COST_BYTES_PER_MS = 65_536;
@@ -51,8 +53,8 @@ export function shapeOf(blob: BlobRecord): BlobShape {
 }
 
 /**
- * Plans a non-empty range of a blob without the shards in `excluded` (failed already) and those recorded as missing.
- * Undefined when fewer shards are left than rebuilding needs.
+ * Plans a non-empty range of a blob without the shards in `excluded` (failed already) and those recorded as
+ * missing. Undefined when fewer shards are left than rebuilding needs.
  */
 export function planRead(
   blob: BlobRecord,

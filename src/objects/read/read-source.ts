@@ -37,7 +37,10 @@ export async function letGo({ body }: OpenSource): Promise<void> {
   await body.bytes[Symbol.asyncIterator]().return?.();
 }
 
-/** Opens the range that the source names, or all of it. `accept` may refuse a length before a shard is touched. */
+/**
+ * Opens the range that the source names, or all of it. `accept` may refuse a length before a shard is
+ * touched.
+ */
 export async function openSource<R extends { readonly kind: string }>(
   context: ObjectContext,
   source: CopySource,

@@ -1,8 +1,9 @@
 // Tells a running download whether the object still refers to the shards that it reads.
 //
-// A new revision of the record does not show that they will be deleted: tags, ACLs and retention change it, and a
-// newer version moves it to the archive. So the writes and nodes of the blobs are compared, by a digest. All
-// downloads of an object share the digest of each revision, because a record may have 10,000 blobs.
+// A new revision of the record does not show that they will be deleted: tags, ACLs and retention change it,
+// and a newer version moves it to the archive. So the writes and nodes of the blobs are compared, by a
+// digest. All downloads of an object share the digest of each revision, because a record may have 10,000
+// blobs.
 
 import { createHash } from 'node:crypto';
 import { versionName } from '../../metadata/subjects.ts';
@@ -10,7 +11,10 @@ import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { MetadataStore, ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 
-/** How long downloads share one read of the view. It delays their reaction, so it is far below the reclaim grace. */
+/**
+ * How long downloads share one read of the view. It delays their reaction, so it is far below the reclaim
+ * grace.
+ */
 const CHECK_LIFETIME_MS = 500;
 const CHECKS_MAX = 4096;
 

@@ -39,7 +39,10 @@ export class ShardSource {
     return part;
   }
 
-  /** Returns exactly `lengthBytes` bytes, good until the next call; not copied when they arrived in one portion. Yields itself when it is dry. */
+  /**
+   * Returns exactly `lengthBytes` bytes, good until the next call; not copied when they arrived in one
+   * portion. Yields itself when it is dry.
+   */
   *exactly(lengthBytes: number): Generator<ShardSource, Uint8Array> {
     if (this.isDry && lengthBytes > 0) yield this;
     if (this.#rest.length >= lengthBytes) return this.some(lengthBytes);

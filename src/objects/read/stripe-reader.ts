@@ -21,7 +21,10 @@ const RUN_MS_MAX = 250;
 /** What sees every byte on its way. */
 export type ByteObserver = Pick<DigestCheck, 'update'>;
 
-/** Full stripes that follow each other, or the short last one. The code works column by column, so it takes them as one stripe of long cells. */
+/**
+ * Full stripes that follow each other, or the short last one. The code works column by column, so it takes
+ * them as one stripe of long cells.
+ */
 export interface StripeRun {
   /** What each of the K data shards has of it; the last ones may be short or empty. */
   readonly data: readonly Uint8Array[];
@@ -31,7 +34,10 @@ export interface StripeRun {
   readonly columns: number;
   /** The same memory as `data`, in the order of the body. */
   readonly cells: readonly Uint8Array[];
-  /** All lie in it. Whoever takes the run owns it, and may give it to `bodyBuffers` when nobody reads a cell any more. */
+  /**
+   * All lie in it. Whoever takes the run owns it, and may give it to `bodyBuffers` when nobody reads a cell
+   * any more.
+   */
   readonly buffer: Buffer;
 }
 
@@ -107,7 +113,9 @@ class RunFiller {
     this.isNarrow = isNarrow;
   }
 
-  /** Returns a narrow run with the bytes of the unfinished stripe, if any. This run keeps its full stripes. */
+  /**
+   * Returns a narrow run with the bytes of the unfinished stripe, if any. This run keeps its full stripes.
+   */
   moveUnfinishedStripe(): RunFiller | undefined {
     const [shape, { cellBytes, number }] = [this.#shape, this.#first];
     const next =

@@ -33,7 +33,10 @@ export interface ShardRebuild {
   readonly signal: AbortSignal;
 }
 
-/** Bytes of shards moved to make one. Throws `shards-unavailable` (retryable) when fewer than K others can be read just now. */
+/**
+ * Bytes of shards moved to make one. Throws `shards-unavailable` (retryable) when fewer than K others can be
+ * read just now.
+ */
 export async function rebuildShard(context: BlobContext, work: ShardRebuild): Promise<number> {
   const { blob, index, target, signal } = work;
   const shape = shapeOf(blob);
@@ -68,7 +71,10 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
   return lengthBytes;
 }
 
-/** Copies a shard from the node that has it, byte for byte. Bytes moved; undefined when that node does not have it. */
+/**
+ * Copies a shard from the node that has it, byte for byte. Bytes moved; undefined when that node does not
+ * have it.
+ */
 export async function copyShard(
   context: BlobContext,
   work: ShardRebuild & { readonly from: NodeId },
@@ -119,7 +125,11 @@ export async function describeBlob(
       failure = error;
     }
   }
-  throw new PredastoreError('shards-unavailable', 'no node returned the embedded record of the blob', failure);
+  throw new PredastoreError(
+    'shards-unavailable',
+    'no node returned the embedded record of the blob',
+    failure,
+  );
 }
 
 function cellsOf(context: BlobContext, { k, m }: BlobRecord, index: number, run: StripeRun): Uint8Array {

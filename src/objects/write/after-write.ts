@@ -9,8 +9,9 @@ import type { ObjectContext } from '../object-context.ts';
 import type { ObjectLocator } from '../object-store.ts';
 
 /**
- * Has missing shards repaired at once instead of at the next sweep. Nobody waits for the journal: the record itself says what is
- * missing, and the journal may have no leader just now, because the node that went away led it.
+ * Has missing shards repaired at once instead of at the next sweep. Nobody waits for the journal: the record
+ * itself says what is missing, and the journal may have no leader just now, because the node that went away
+ * led it.
  */
 export function journalMissing(
   context: ObjectContext,

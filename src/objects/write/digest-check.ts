@@ -56,7 +56,9 @@ export class DigestCheck {
     for (const digest of this.#digests.values()) digest.update(bytes);
   }
 
-  /** Takes the same bytes once more, where they stay for a while: nobody may change them until this resolves. */
+  /**
+   * Takes the same bytes once more, where they stay for a while: nobody may change them until this resolves.
+   */
   hashBeside(parts: readonly Uint8Array[]): Promise<void> {
     const hashed = this.#md5?.update(...parts) ?? Promise.resolve();
     this.#beside.push(hashed);

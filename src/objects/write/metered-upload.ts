@@ -1,7 +1,8 @@
 // Measures how long an upload waits for its client, and adapts its memory reservation to that.
 //
-// An upload is admitted with the memory for full speed. If its client turns out slow, it keeps only one stripe
-// and gives up its request slot. Time in which the node itself is busy never counts against the client.
+// An upload is admitted with the memory for full speed. If its client turns out slow, it keeps only one
+// stripe and gives up its request slot. Time in which the node itself is busy never counts against the
+// client.
 
 import type { BodyAdmission, Reservation } from '../../core/body-admission.ts';
 import type { IncomingBody } from '../../core/body.ts';
@@ -73,7 +74,10 @@ export class MeteredUpload implements AsyncIterableIterator<Uint8Array> {
     return { done: true, value: undefined };
   }
 
-  /** Waits until the next stripes may be sent. A client that has become fast is held back until there is memory. */
+  /**
+   * Waits until the next stripes may be sent. A client that has become fast is held back until there is
+   * memory.
+   */
   async beforeSending(bytes: number): Promise<void> {
     if (this.#hasResumed) this.isSlow = !(await this.#reservation.grow(uploadBytes(this.#leftBytes + bytes)));
     this.#hasResumed = false;

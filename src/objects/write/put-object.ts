@@ -95,7 +95,9 @@ function store(
   });
 }
 
-/** The default may have changed while the body was stored. The commit applies the one that is in force then. */
+/**
+ * The default may have changed while the body was stored. The commit applies the one that is in force then.
+ */
 function withoutDefaultRetention({ properties }: PutRequest, record: ObjectRecord): ObjectRecord {
   if (
     record.retention === undefined ||
@@ -125,8 +127,8 @@ async function commit(
   const isReplica = record.replication === 'REPLICA';
   const target = { condition: pending.isIntact, reservation, ...request, ...(isReplica && { isReplica }) };
   let isFirstTry = true;
-  // A versioned commit is a batch. A single NATS server that loses power can keep a part of it, including the new record,
-  // and that is reported as a lost race. The orphan collector then decides about the shards.
+  // A versioned commit is a batch. A single NATS server that loses power can keep a part of it, including the
+  // new record, and that is reported as a lost race. The orphan collector then decides about the shards.
   let mayBeStored = false;
   const dropUnlessStored = (): void => {
     if (!mayBeStored) dropBlobs(context, record.blobs);
@@ -151,7 +153,8 @@ async function commit(
       return ending;
     }),
   );
-  // If the bucket was deleted, the record existed for a moment and a copy may name its blobs. The reclaim queue handles them.
+  // If the bucket was deleted, the record existed for a moment and a copy may name its blobs. The reclaim
+  // queue handles them.
   if (outcome.kind !== 'committed' && outcome.kind !== 'no-such-bucket') dropUnlessStored();
   return outcome;
 }

@@ -45,7 +45,10 @@ export class ShardUploadQueue {
     return this.#committed;
   }
 
-  /** Queues cells, which must not change before `taken` is called. Dropped silently after a failure: `taken` is never called then. */
+  /**
+   * Queues cells, which must not change before `taken` is called. Dropped silently after a failure: `taken`
+   * is never called then.
+   */
   push(cells: Uint8Array, taken?: () => void): void {
     if (this.#failure !== undefined) return;
     this.#queue.push({ cells, taken });

@@ -48,7 +48,10 @@ export interface WrittenBlob {
 /** Makes the object record that is embedded in every shard, once the digests are known. */
 export type RecordMaker = (blob: BlobRecord, digests: VerifiedDigests) => Uint8Array;
 
-/** Stores a body that is not empty. Throws `overloaded`, `shards-unavailable`, `store-full`, or what the body threw. */
+/**
+ * Stores a body that is not empty. Throws `overloaded`, `shards-unavailable`, `store-full`, or what the body
+ * threw.
+ */
 export async function writeBlob(
   context: BlobContext,
   write: BlobWrite,
@@ -190,7 +193,8 @@ class BlobWriting {
     const stored = [...data, ...parity];
     const readers = this.#lanes.filter((lane) => stored[lane.index]?.length !== 0);
     let reading = readers.length + 1;
-    // A lane that fails never says so, and the buffer is left to the collector: its upload may still read the cell.
+    // A lane that fails never says so, and the buffer is left to the collector: its upload may still read the
+    // cell.
     const taken = (): void => {
       reading -= 1;
       if (reading === 0) bodyBuffers.give(buffer);
@@ -298,7 +302,10 @@ function stragglers(): Error {
   return new PredastoreError('peer-stalled', 'some shards are late');
 }
 
-/** Resolves when `count` of the promises have resolved; never rejects (the caller also waits for all to settle). */
+/**
+ * Resolves when `count` of the promises have resolved; never rejects (the caller also waits for all to
+ * settle).
+ */
 function countResolved(promises: readonly Promise<unknown>[], count: number): Promise<void> {
   return new Promise((resolve) => {
     let resolved = 0;

@@ -7,7 +7,9 @@ import { isS3Error } from '../../contracts/s3-errors.ts';
 import type { Span, Tracer } from '../../platform/tracer.ts';
 import type { ShardClient, ShardDownload, ShardUpload } from '../../shards/shard-client.ts';
 
-/** The span ends with the answer; the bytes of a body that is read go on after it, in spans of their shards. */
+/**
+ * The span ends with the answer; the bytes of a body that is read go on after it, in spans of their shards.
+ */
 export function tracedHandler(tracer: Tracer, handler: OperationHandler): OperationHandler {
   return (call) => {
     const { traceparent, requestId } = call.context;

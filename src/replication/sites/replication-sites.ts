@@ -14,13 +14,13 @@ export type RoutedVersion = Pick<ObjectRecord, 'acl' | 'kms' | 'deleteMarker'>;
 
 export interface ReplicationSites {
   /**
-   * The current sites. The result is the same array until a site is added, removed or reconfigured. An unchanged site
-   * keeps its `RemoteSite`; the connections of a replaced one are closed.
+   * The current sites. The result is the same array until a site is added, removed or reconfigured. An
+   * unchanged site keeps its `RemoteSite`; the connections of a replaced one are closed.
    */
   refresh(): Promise<readonly RemoteSite[]>;
   /**
-   * Where a rule sends to, as of this node's view of the metadata. With `version`, it also checks that the owner of the
-   * bucket may read and decrypt that version.
+   * Where a rule sends to, as of this node's view of the metadata. With `version`, it also checks that the
+   * owner of the bucket may read and decrypt that version.
    */
   route(bucket: BucketRecord, rule: ReplicationRule, version?: RoutedVersion): Route;
   /** Closes the connections to all sites. */

@@ -82,7 +82,8 @@ export class SiteAccess {
   async assignToExistingRules(): Promise<void> {
     const sites = this.#catalog.list();
     for (const { name } of sites.filter(({ accounts }) => accounts === undefined)) {
-      // An ARN without a site was meant for the site that already serves its account, not for a new first one.
+      // An ARN without a site was meant for the site that already serves its account, not for a new first
+      // one.
       const isForSite = (arn: string, account: string): boolean =>
         this.#catalog.nameIn(arn) === name &&
         (destinationOf(arn)?.site === name || !sites.some(({ accounts }) => accounts?.includes(account)));
@@ -129,7 +130,9 @@ export class SiteAccess {
   }
 }
 
-/** The name of the site that an ARN means for this caller. Messages list only sites that the caller may use. */
+/**
+ * The name of the site that an ARN means for this caller. Messages list only sites that the caller may use.
+ */
 function choose(arn: string, sites: readonly Site[], refusal: (site: Site) => string | undefined): string {
   const named = present(destinationOf(arn), 'a checked destination').site;
   const usable = sites.filter((site) => refusal(site) === undefined);
@@ -171,7 +174,10 @@ function refusalOf(
   return undefined;
 }
 
-/** A rule copies only what the owner of the bucket can read. Another account may have written something that it cannot. */
+/**
+ * A rule copies only what the owner of the bucket can read. Another account may have written something that
+ * it cannot.
+ */
 function unreadable(bucket: BucketRecord, { acl, kms, deleteMarker }: RoutedVersion): string | undefined {
   const { account: accountId, name, settings: { ownership, publicAccessBlock } = {} } = bucket;
   if (kms !== undefined && kms.key.split(':')[4] !== accountId)

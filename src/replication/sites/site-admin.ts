@@ -1,4 +1,5 @@
-// The operations by which operators add, change, list and remove sites. No reply and no log line contains a secret.
+// The operations by which operators add, change, list and remove sites. No reply and no log line contains a
+// secret.
 
 import { X509Certificate } from 'node:crypto';
 import type { SecretCipher } from '../../auth/secret-cipher.ts';

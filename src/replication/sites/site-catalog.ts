@@ -1,7 +1,8 @@
-// The sites of the cluster: the `[[site]]` entries of the configuration, merged with the records in the metadata.
+// The sites of the cluster: the `[[site]]` entries of the configuration, merged with the records in the
+// metadata.
 //
-// The file wins. A `[[site]]` hides the connection of a stored site with the same name. It takes `accounts` and
-// `buckets` from the record only where the file does not set them.
+// The file wins. A `[[site]]` hides the connection of a stored site with the same name. It takes `accounts`
+// and `buckets` from the record only where the file does not set them.
 
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { SiteConfig } from '../../config/config.ts';
@@ -64,7 +65,9 @@ export class SiteCatalog {
     return [...names].flatMap((name) => this.get(name) ?? []);
   }
 
-  /** Checks the settings of a stored site as those of a `[[site]]` are checked. A string says what is wrong. */
+  /**
+   * Checks the settings of a stored site as those of a `[[site]]` are checked. A string says what is wrong.
+   */
   configOf(name: string, connection: SiteConnection): SiteConfig | string {
     const { endpoint, access_key_id, region, quic_port, rate_mib, full_speed, ca, id } = connection;
     const secret = this.#parts.cipher.decrypt(name, connection.secret);

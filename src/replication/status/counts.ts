@@ -1,4 +1,5 @@
-// The numbers of pending, failed and excluded versions. A version counts once for each destination that lacks it.
+// The numbers of pending, failed and excluded versions. A version counts once for each destination that lacks
+// it.
 
 import { EXCLUSIONS, type Exclusion, type VersionState } from './version-state.ts';
 

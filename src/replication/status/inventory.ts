@@ -1,8 +1,9 @@
 // Counts the pending, failed and excluded versions of all replicated buckets from their records.
 //
-// The keys of a bucket are divided into ranges of a few hundred versions, each with its own counts. A commit invalidates
-// one range, and only that range is read again. So the counts are exact without a full scan for each status request,
-// and memory does not grow with the number of pending versions. Scans use the ranges to skip what is replicated.
+// The keys of a bucket are divided into ranges of a few hundred versions, each with its own counts. A commit
+// invalidates one range, and only that range is read again. So the counts are exact without a full scan for
+// each status request, and memory does not grow with the number of pending versions. Scans use the ranges to
+// skip what is replicated.
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
@@ -142,7 +143,10 @@ export class Inventory {
     }
   }
 
-  /** Counts at full speed for a short time. Returns true if the counts then include all commits up to `sequence`. */
+  /**
+   * Counts at full speed for a short time. Returns true if the counts then include all commits up to
+   * `sequence`.
+   */
   async catchUp(sequence: number): Promise<boolean> {
     const { clock } = this.#parts;
     const deadlineMs = clock.monotonicMs() + CATCH_UP_LIMIT_MS;
@@ -164,7 +168,10 @@ export class Inventory {
     this.#invalid.set(range, Math.min(this.#invalid.get(range) ?? Infinity, sequence));
   }
 
-  /** Begins the next step, or joins the running one. Resolves with false if there was nothing to count or it failed. */
+  /**
+   * Begins the next step, or joins the running one. Resolves with false if there was nothing to count or it
+   * failed.
+   */
   #countNext(): Promise<boolean> {
     if (this.#step !== undefined) return this.#step.done;
     const range = this.#nextRange();

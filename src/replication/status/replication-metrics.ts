@@ -1,5 +1,5 @@
-// The Prometheus metrics of replication. Only the leader reports gauges above 0, so sums over all nodes are right.
-// Labels name sites and never buckets, because the metrics page needs no credentials.
+// The Prometheus metrics of replication. Only the leader reports gauges above 0, so sums over all nodes are
+// right. Labels name sites and never buckets, because the metrics page needs no credentials.
 
 import type { CounterMetric, GaugeMetric, Metrics } from '../../platform/metrics.ts';
 import type { CopyEnding } from '../copy-version.ts';

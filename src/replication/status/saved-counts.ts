@@ -1,4 +1,5 @@
-// The last complete counts, stored in the cluster so that they outlive the leader. docs/formats.md has the format.
+// The last complete counts, stored in the cluster so that they outlive the leader. docs/formats.md has the
+// format.
 
 import type { KvBucket } from '../../bus/jetstream/kv-bucket.ts';
 import { mergeCounts, type Counts, type SiteCounts } from './counts.ts';

@@ -3,7 +3,8 @@
 // Invariants:
 //   1. A reply is `exact` only if its counts include every commit that was acknowledged before the request.
 //   2. A reply of the leader that is not exact, or is given during a verification, never has 0 waiting keys.
-//   3. Until a scan has counted every record, no count falls below the last complete one, of whichever leader.
+//   3. Until a scan has counted every record, no count falls below the last complete one, of whichever
+//      leader.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { messageOf } from '../../core/errors.ts';

@@ -1,5 +1,5 @@
-// Lists the versions that a destination lacks, and retries the failed ones. Any node can do both. The leader also knows
-// which key ranges to skip, and why a pending version waits.
+// Lists the versions that a destination lacks, and retries the failed ones. Any node can do both. The leader
+// also knows which key ranges to skip, and why a pending version waits.
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
@@ -64,7 +64,10 @@ export class UnreplicatedVersions {
     return { versions, next };
   }
 
-  /** Sets failed versions back to PENDING in their records, so a retry survives a failover like any other write. */
+  /**
+   * Sets failed versions back to PENDING in their records, so a retry survives a failover like any other
+   * write.
+   */
   async retry(request: RequestOf<'AdminReplicationRetry'>): Promise<ReplyOf<'AdminReplicationRetry'>> {
     const buckets = await this.#bucketsOf(request);
     if ((request.after ?? '') === '') for (const { id } of buckets) this.#parts.term()?.retryNow(id);
@@ -86,7 +89,10 @@ export class UnreplicatedVersions {
     return buckets;
   }
 
-  /** Passes matches to `visit` until it returns false. Returns the token of the next page, or '' after the last one. */
+  /**
+   * Passes matches to `visit` until it returns false. Returns the token of the next page, or '' after the
+   * last one.
+   */
   async #walk(
     buckets: readonly BucketRecord[],
     query: Query,

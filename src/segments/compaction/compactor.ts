@@ -43,7 +43,9 @@ const ROLL_UNDER_PRESSURE_BYTES = 1024 * 1024;
  * write.
  */
 const KICK_PAUSE_MS = 10_000;
-/** A segment with shards that cannot be moved is tried again after this long: repair may have replaced them. */
+/**
+ * A segment with shards that cannot be moved is tried again after this long: repair may have replaced them.
+ */
 const SET_ASIDE_MS = 3_600_000;
 
 export class Compactor {
@@ -176,7 +178,10 @@ export class Compactor {
       const moved = await mover.empty(segment, (step) => this.#afterStep(step, report));
       if (segment.totals.liveShards > 0) {
         const left = segment.totals.liveShards;
-        logger.warn('compaction skipped a segment: some of its shards cannot be moved', { segment: number, shards: left });
+        logger.warn('compaction skipped a segment: some of its shards cannot be moved', {
+          segment: number,
+          shards: left,
+        });
         report.failedSegments += 1;
         return;
       }

@@ -62,7 +62,10 @@ interface Copy extends Live {
 /** The size of a step. Its shards are committed together, and then compaction pauses. */
 const STEP_BYTES = 4 * 1024 * 1024;
 const STEP_SHARDS = 256;
-/** Inline shards count this many times towards STEP_BYTES: they are written inside a commit batch, and other commits wait for it. */
+/**
+ * Inline shards count this many times towards STEP_BYTES: they are written inside a commit batch, and other
+ * commits wait for it.
+ */
 const INLINE_WEIGHT = 8;
 
 export class ShardMover {
@@ -72,7 +75,10 @@ export class ShardMover {
     this.#parts = parts;
   }
 
-  /** Moves what is alive out of a retired segment; when nothing is left in it, it is removed after its last reader. */
+  /**
+   * Moves what is alive out of a retired segment; when nothing is left in it, it is removed after its last
+   * reader.
+   */
   async empty(source: Segment, breathe: MoveStepCallback): Promise<MoveCount> {
     const { segments, files } = this.#parts;
     const total = { shards: 0, bytes: 0, stuck: 0 };

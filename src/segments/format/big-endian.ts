@@ -13,6 +13,7 @@ export function writeUint64(bytes: Buffer, value: number, offset: number): void 
 /** Refuses what no store has ever written: counters and offsets stay below 2^53 for ever. */
 export function readUint64(bytes: Buffer, offset: number): number {
   const value = bytes.readUInt32BE(offset) * WORD + bytes.readUInt32BE(offset + 4);
-  if (!Number.isSafeInteger(value)) throw new PredastoreError('store-damaged', 'a 64-bit number on disk is out of range');
+  if (!Number.isSafeInteger(value))
+    throw new PredastoreError('store-damaged', 'a 64-bit number on disk is out of range');
   return value;
 }

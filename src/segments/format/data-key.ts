@@ -26,7 +26,10 @@ export const KEY_EPOCH_MAX = 0xffff;
 const CIPHER = 'aes-256-gcm';
 const WRAPPING_INFO = 'predastore segment v1';
 const SEGMENT_KEY_INFO = 'predastore segment key v2';
-/** Enough for 32 TiB of full segments. Beyond that the oldest key is dropped and derived again when it is needed. */
+/**
+ * Enough for 32 TiB of full segments. Beyond that the oldest key is dropped and derived again when it is
+ * needed.
+ */
 const CACHED_KEYS_MAX = 8192;
 const WRAP_LABEL = Buffer.from('predastore data key v1');
 
@@ -108,7 +111,9 @@ export function createKeySlot(
   }
 }
 
-/** Wraps the data keys of a directory under another master key; the keys themselves, and what they seal, stay. */
+/**
+ * Wraps the data keys of a directory under another master key; the keys themselves, and what they seal, stay.
+ */
 export function rewrapKeys(masterKey: Uint8Array, keys: KeyRing, random: Random): readonly KeySlot[] {
   return keys.all.map((key) => {
     const plain = key.key.export();
@@ -132,8 +137,8 @@ export interface UnwrappedKeys {
 }
 
 /**
- * Opens each slot with the first master key that fits: while a master key is being changed there are two. Throws `invalid-key-file`
- * where none does.
+ * Opens each slot with the first master key that fits: while a master key is being changed there are two.
+ * Throws `invalid-key-file` where none does.
  */
 export function unwrapWith(
   masterKeys: readonly Uint8Array[],

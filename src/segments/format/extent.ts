@@ -11,7 +11,10 @@ export const SEAL_TAG_BYTES = 16;
 export const FRAGMENT_BYTES = FRAGMENT_HEADER_BYTES + FRAGMENT_BODY_BYTES + SEAL_TAG_BYTES;
 /** A segment or sidecar begins with one page of header; the first fragment or row follows. */
 export const FILE_HEADER_BYTES = 4096;
-/** Fragments in one disk operation: 263,680 B, past the point where the cost of an asynchronous call still shows. */
+/**
+ * Fragments in one disk operation: 263,680 B, past the point where the cost of an asynchronous call still
+ * shows.
+ */
 export const WINDOW_FRAGMENTS = 32;
 export const WINDOW_BYTES = WINDOW_FRAGMENTS * FRAGMENT_BYTES;
 /** The longest shard that may be stored inline, in the sidecar behind its row. */
@@ -70,7 +73,10 @@ export function runBytes(extent: ExtentSize, first: number, count: number): numb
   return Math.min(count * FRAGMENT_BYTES, extentBytes(extent) - first * FRAGMENT_BYTES);
 }
 
-/** Bytes of its segment that a shard keeps alive. Format 1 does not count rows; an inline entry's `rowBytes` include its fragments. */
+/**
+ * Bytes of its segment that a shard keeps alive. Format 1 does not count rows; an inline entry's `rowBytes`
+ * include its fragments.
+ */
 export function storedBytes(extent: Extent, rowBytes: number): number {
   if (extent.format === 1) return extentBytes(extent);
   return extent.isInline ? rowBytes : rowBytes + extentBytes(extent);

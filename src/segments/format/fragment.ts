@@ -51,7 +51,10 @@ export class FragmentCodec {
     this.#header.writeUInt16BE(key.epoch, 30);
   }
 
-  /** Seals fragment `ordinal` in place: it begins at `offset` of `window`, and its data is already behind the room for its header. */
+  /**
+   * Seals fragment `ordinal` in place: it begins at `offset` of `window`, and its data is already behind the
+   * room for its header.
+   */
   seal(ordinal: number, nonce: Buffer, window: Buffer, offset: number): void {
     assert(this.#extent.format === 2, 'format 1 is read-only');
     nonce.copy(this.#nonce);
@@ -79,7 +82,9 @@ export class FragmentCodec {
     return size === body.length ? body : body.subarray(0, size);
   }
 
-  /** Fills the header for a fragment with the current nonce; returns how many bytes of data the fragment has. */
+  /**
+   * Fills the header for a fragment with the current nonce; returns how many bytes of data the fragment has.
+   */
   #fillHeader(ordinal: number): number {
     const { format, lengthBytes } = this.#extent;
     const size = Math.min(FRAGMENT_BODY_BYTES, lengthBytes - ordinal * FRAGMENT_BODY_BYTES);

@@ -12,8 +12,8 @@ import { NONCE_BYTES } from './data-key.ts';
 export type NonceSource = () => Buffer;
 
 /**
- * The clock is XORed into each nonce. That does not weaken the random bytes, and it separates two copies of a machine whose
- * generators have the same state because the kernel was not told about the snapshot.
+ * The clock is XORed into each nonce. That does not weaken the random bytes, and it separates two copies of a
+ * machine whose generators have the same state because the kernel was not told about the snapshot.
  */
 export function randomNonces(random: Random, clock: Pick<Clock, 'monotonicMs' | 'nowMs'>): NonceSource {
   const time = Buffer.alloc(8);

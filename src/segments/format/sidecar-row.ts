@@ -35,7 +35,9 @@ import {
 /** Every entry begins at a multiple of this. */
 export const ENTRY_STEP_BYTES = 64;
 const ROW_MAGIC = 0x5052;
-/** By format: the clear header, which ends with its CRC-32, and the plaintext in front of the object record. */
+/**
+ * By format: the clear header, which ends with its CRC-32, and the plaintext in front of the object record.
+ */
 const HEADER_BYTES = { 1: 32, 2: 44 } as const;
 const FIXED_BYTES = { 1: 90, 2: 74 } as const;
 const NONCE_AT = 8;
@@ -78,7 +80,9 @@ export function entryBytes({ extent, record }: SidecarRow): number {
   return padded(rowBytes(extent.format, record.length) + (extent.isInline ? extentBytes(extent) : 0));
 }
 
-/** Fills `target`, which has `entryBytes(row)` bytes. `fragments` are the sealed fragments of an inline shard. */
+/**
+ * Fills `target`, which has `entryBytes(row)` bytes. `fragments` are the sealed fragments of an inline shard.
+ */
 export function encodeEntry(
   target: Buffer,
   row: SidecarRow<Format2Extent>,
@@ -101,7 +105,10 @@ export function encodeEntry(
   target.fill(0, rowEnd + (fragments?.copy(target, rowEnd) ?? 0));
 }
 
-/** The row at the beginning of `bytes`; `undefined` when it is torn or damaged. Inline fragments are not looked at. */
+/**
+ * The row at the beginning of `bytes`; `undefined` when it is torn or damaged. Inline fragments are not
+ * looked at.
+ */
 export function decodeRow(bytes: Buffer, keys: KeyRing, place: RowPlace): SidecarRow | undefined {
   const format = formatOf(bytes);
   if (format === undefined) return undefined;
@@ -195,7 +202,9 @@ function identityIn(plain: Buffer): ShardIdentity {
   };
 }
 
-/** The additional authenticated data of a row: its header, the store id, and the numbers that name its place. */
+/**
+ * The additional authenticated data of a row: its header, the store id, and the numbers that name its place.
+ */
 function rowContext(header: Buffer, storeId: Buffer, place: readonly number[]): Buffer {
   const placeAt = header.length + STORE_ID_BYTES;
   const context = zeros(placeAt + 8 * place.length);

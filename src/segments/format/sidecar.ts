@@ -34,8 +34,8 @@ export interface ScanOptions {
   /** A multiple of ENTRY_STEP_BYTES. Default: the first entry. */
   readonly from?: number;
   /**
-   * Reports an entry whose inline fragments fail authentication as damage. Required when entries are added to the index: a row and
-   * its inline fragments share one sync, so a crash can leave the row without them.
+   * Reports an entry whose inline fragments fail authentication as damage. Required when entries are added to
+   * the index: a row and its inline fragments share one sync, so a crash can leave the row without them.
    */
   readonly verifiesInline?: boolean;
 }
@@ -75,7 +75,10 @@ export async function* scanSidecar(
   if (intactEnd < sizeBytes) yield { kind: 'damage', offset: intactEnd, bytes: sizeBytes - intactEnd };
 }
 
-/** Bytes at the end of a sidecar that are no whole entry: what a crash in the middle of a commit leaves behind. */
+/**
+ * Bytes at the end of a sidecar that are no whole entry: what a crash in the middle of a commit leaves
+ * behind.
+ */
 export async function tornTailBytes(file: OpenFile, keys: KeyRing, segment: number): Promise<number> {
   // Twice the longest entry holds a whole one, wherever reading begins.
   const start = Math.max(FILE_HEADER_BYTES, (await file.sizeBytes()) - 2 * ENTRY_BYTES_MAX);

@@ -19,7 +19,9 @@ import type { StoreState } from '../store-state.ts';
 const STATE_FILE = 'state';
 const TEMPORARY_FILE = 'state.new';
 const MAGIC = 'PDSTATE\0';
-/** Every start writes version 2, so that a program that cannot read format 2 segments refuses the directory. */
+/**
+ * Every start writes version 2, so that a program that cannot read format 2 segments refuses the directory.
+ */
 const VERSION = 2;
 const FIXED_BYTES = 72;
 const SLOT_BYTES = 4 + WRAPPED_KEY_BYTES;

@@ -17,7 +17,10 @@ export interface SidecarSource {
   /** `segments/` of the data directory. */
   readonly directory: string;
   readonly keys: KeyRing;
-  /** Syncs the sidecar first. Required before the index is written: a killed process may have left entries in the page cache only. */
+  /**
+   * Syncs the sidecar first. Required before the index is written: a killed process may have left entries in
+   * the page cache only.
+   */
   readonly syncs: boolean;
 }
 

@@ -4,7 +4,12 @@
 import { isPredastoreError } from '../../core/errors.ts';
 import { shardKeyText, type ShardKey } from '../../core/shard-key.ts';
 import { storedBytes } from '../format/extent.ts';
-import { EMPTY_SEGMENT_TOTALS, type IndexChange, type IndexEntry, type SegmentTotals } from './shard-index.ts';
+import {
+  EMPTY_SEGMENT_TOTALS,
+  type IndexChange,
+  type IndexEntry,
+  type SegmentTotals,
+} from './shard-index.ts';
 
 export interface IndexPlanParts {
   /** A row of the index; throws `shard-corrupt` when it is damaged. */

@@ -12,7 +12,10 @@ export interface IndexTable {
   /** The value must be used before anything else is asked of the table: its bytes may be overwritten then. */
   get(key: Buffer): Buffer | undefined;
   has(key: Buffer): boolean;
-  /** In key order, behind `after` when it is given. Nothing may change meanwhile; leaving the loop ends the scan. */
+  /**
+   * In key order, behind `after` when it is given. Nothing may change meanwhile; leaving the loop ends the
+   * scan.
+   */
   range(after: Buffer | undefined): Iterable<IndexTableRow>;
   /** The keys of `range`. */
   keys(after: Buffer | undefined): Iterable<Buffer>;
@@ -34,9 +37,15 @@ export interface IndexTables {
   readonly segments: IndexTable;
   /** About the data directory itself. */
   readonly about: IndexTable;
-  /** Runs `work` in one transaction; an exception in it, or a failure to commit, leaves nothing behind and rejects. */
+  /**
+   * Runs `work` in one transaction; an exception in it, or a failure to commit, leaves nothing behind and
+   * rejects.
+   */
   transact(work: () => void): Promise<void>;
-  /** The same for work that only puts and removes, and does not throw: cheaper, because no other thread waits for it. */
+  /**
+   * The same for work that only puts and removes, and does not throw: cheaper, because no other thread waits
+   * for it.
+   */
   write(work: () => void): Promise<void>;
   /** Waits for running transactions. */
   close(): Promise<void>;

@@ -38,7 +38,10 @@ export interface RebuildOptions {
   readonly files: Files;
   readonly openIndexTables: OpenIndexTables;
   readonly logger: Logger;
-  /** Also opens the old index and says how the new one differs. Only for one that can be opened: a damaged LMDB file can end the process. */
+  /**
+   * Also opens the old index and says how the new one differs. Only for one that can be opened: a damaged
+   * LMDB file can end the process.
+   */
   readonly compare?: boolean;
 }
 

@@ -236,7 +236,10 @@ export class ShardIndex {
     return this.#setNumber(SEQUENCE_KEY, sequence);
   }
 
-  /** Segments from this number on were created after this index was last written. `undefined`: not recorded yet. */
+  /**
+   * Segments from this number on were created after this index was last written. `undefined`: not recorded
+   * yet.
+   */
   get nextSegment(): number | undefined {
     return this.#number(NEXT_SEGMENT_KEY);
   }
@@ -260,8 +263,8 @@ export class ShardIndex {
   }
 
   /**
-   * Makes `mine` the owner unless `isTaken` says that the present owner lives. Transactions of several processes follow
-   * one another, so looking and taking are one step.
+   * Makes `mine` the owner unless `isTaken` says that the present owner lives. Transactions of several
+   * processes follow one another, so looking and taking are one step.
    */
   async claim(mine: Buffer, isTaken: (owner: Buffer) => boolean): Promise<boolean> {
     let claimed = false;
@@ -434,7 +437,10 @@ function decodeMarks(row: Buffer): SidecarMarks {
   const end = row.length - 4;
   const whole = end % MARK_BYTES === 4 && row.readUInt32BE(end) === crc32(row.subarray(0, end));
   if (!whole || row.readUInt32BE(0) !== MARKS_VERSION)
-    throw new PredastoreError('store-damaged', 'the sidecar marks in the index are damaged. Run `s3d rebuild-index`.');
+    throw new PredastoreError(
+      'store-damaged',
+      'the sidecar marks in the index are damaged. Run `s3d rebuild-index`.',
+    );
   const marks = new Map<number, number>();
   for (let at = 4; at < end; at += MARK_BYTES) marks.set(readUint64(row, at), readUint64(row, at + 8));
   return marks;

@@ -65,7 +65,10 @@ export class ShardAccess {
     return statOf(entry);
   }
 
-  /** Reads a whole shard without ever blocking the thread on the disk. The caller holds the segment, or has just looked `entry` up. */
+  /**
+   * Reads a whole shard without ever blocking the thread on the disk. The caller holds the segment, or has
+   * just looked `entry` up.
+   */
   openInBackground(entry: IndexEntry): SegmentShardReader {
     return this.#reader(entry, undefined, this.#unhurried);
   }

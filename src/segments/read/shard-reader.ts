@@ -122,7 +122,8 @@ export class SegmentShardReader implements ShardReader {
     try {
       return await this.#parts.cache.acquire(this.#parts.path);
     } catch (error) {
-      if (systemCodeOf(error) === 'ENOENT') throw this.#corrupt('cannot be read: its segment file is missing', error);
+      if (systemCodeOf(error) === 'ENOENT')
+        throw this.#corrupt('cannot be read: its segment file is missing', error);
       throw diskError('opening a segment', error);
     }
   }

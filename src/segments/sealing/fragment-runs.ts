@@ -14,8 +14,9 @@ import { FRAGMENT_BYTES, type Extent, type ShardIdentity } from '../format/exten
 import { FragmentCodec, corruptFragment } from '../format/fragment.ts';
 
 /**
- * `seal`: the data lies where the fragments will have it, and is sealed in place. The first fragment of the run gets `nonce`, and the
- * others count up from it. `open`: sealed fragments become their data, one behind the other from the beginning of the window.
+ * `seal`: the data lies where the fragments will have it, and is sealed in place. The first fragment of the
+ * run gets `nonce`, and the others count up from it. `open`: sealed fragments become their data, one behind
+ * the other from the beginning of the window.
  */
 export type FragmentTask = { readonly kind: 'seal'; readonly nonce: Buffer } | { readonly kind: 'open' };
 
@@ -23,7 +24,10 @@ export const OPEN: FragmentTask = { kind: 'open' };
 
 /** Shorter runs are done before a thread of the pool would have begun. */
 const OFF_THREAD_FRAGMENTS_MIN = 9;
-/** What the core must know of a shard: identity, format, key epoch, shard number, length, and then the base of the nonces. */
+/**
+ * What the core must know of a shard: identity, format, key epoch, shard number, length, and then the base of
+ * the nonces.
+ */
 const NONCE_BASE_AT = 16 + 32 + 4 + 2 + 2 + 8 + 8;
 /** The last four bytes of a nonce count the fragments of a run. */
 const NONCE_COUNTER_AT = NONCE_BYTES - 4;
@@ -49,7 +53,9 @@ export class FragmentRuns {
     else this.#judge(first, this.#core.fragments(...this.#arguments(this.#core, task), first, count, window));
   }
 
-  /** The same on a thread of the pool, where that is worth it: nobody touches the window until it has ended. */
+  /**
+   * The same on a thread of the pool, where that is worth it: nobody touches the window until it has ended.
+   */
   async runBeside(task: FragmentTask, first: number, count: number, window: Buffer): Promise<void> {
     const core = this.#core;
     if (core === null || count < OFF_THREAD_FRAGMENTS_MIN) this.run(task, first, count, window);

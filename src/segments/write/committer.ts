@@ -95,8 +95,8 @@ export class Committer {
   }
 
   /**
-   * Makes durable what was written to a segment so far. Compaction calls it before it hands over its copies, some megabytes at a
-   * time: in the batch, everybody's commits would wait for them.
+   * Makes durable what was written to a segment so far. Compaction calls it before it hands over its copies,
+   * some megabytes at a time: in the batch, everybody's commits would wait for them.
    */
   async syncAhead(segment: Segment): Promise<void> {
     await this.#sync(segment, handlesOf(segment).data.datasync());
@@ -140,7 +140,10 @@ export class Committer {
     this.#busy = false;
   }
 
-  /** Takes a batch through its first step and hands it on: three batches may be under way, each in another step. */
+  /**
+   * Takes a batch through its first step and hands it on: three batches may be under way, each in another
+   * step.
+   */
   async #batch(commits: readonly CommitTask[], deletes: readonly DeleteTask[]): Promise<void> {
     this.#parts.onBatch(commits.length + deletes.length);
     this.#parts.company.begin(commits.length + deletes.length);

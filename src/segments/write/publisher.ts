@@ -165,9 +165,12 @@ export class Publisher {
     try {
       await this.#catchUp();
     } catch (error) {
-      this.#parts.logger.error('failed to write new shards to the index; a later commit or the next start will add them', {
-        reason: messageOf(error),
-      });
+      this.#parts.logger.error(
+        'failed to write new shards to the index; a later commit or the next start will add them',
+        {
+          reason: messageOf(error),
+        },
+      );
     }
   }
 

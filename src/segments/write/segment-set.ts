@@ -64,7 +64,9 @@ export type Lane = 'new' | 'direct' | 'moved';
 export interface Reservation {
   readonly segment: Segment;
   readonly key: SegmentKey;
-  /** The shard goes into the sidecar. Its offset is chosen at its commit, when the length of its row is known. */
+  /**
+   * The shard goes into the sidecar. Its offset is chosen at its commit, when the length of its row is known.
+   */
   readonly isInline: boolean;
   /** In the `.seg` file; 0 for an inline shard. */
   readonly offset: number;
@@ -190,8 +192,9 @@ export class SegmentSet {
   }
 
   /**
-   * Lets no more extents into an active segment that is mostly dead, so that compaction may have it: a store that rewrites
-   * little data over and over would otherwise fill one segment to its end before any of it is reclaimed.
+   * Lets no more extents into an active segment that is mostly dead, so that compaction may have it: a store
+   * that rewrites little data over and over would otherwise fill one segment to its end before any of it is
+   * reclaimed.
    */
   retireWasteful(liveFractionMin: number, extentBytesMin = this.#activeReclaimBytes()): void {
     for (const segment of [...this.#active.values()]) {
@@ -329,7 +332,8 @@ export class SegmentSet {
     const segment = new Segment(this.#parts.directory, number, data.end);
     const header = data.header ?? sidecar.header;
     const isFormat1 = header !== undefined && header.salt === undefined;
-    // A crash can cut off only the padding of the last entry, which is then still whole and counts with its padding.
+    // A crash can cut off only the padding of the last entry, which is then still whole and counts with its
+    // padding.
     if (!isFormat1) segment.sidecarEnd = Math.ceil(sidecar.end / ENTRY_STEP_BYTES) * ENTRY_STEP_BYTES;
     return segment;
   }

@@ -56,7 +56,10 @@ export class Segment {
   readonly sidecarPath: string;
   /** Where the next extent begins. */
   end: number;
-  /** Where the next sidecar entry begins. Stays at the header for a format 1 segment, whose rows do not count as used space. */
+  /**
+   * Where the next sidecar entry begins. Stays at the header for a format 1 segment, whose rows do not count
+   * as used space.
+   */
   sidecarEnd = FILE_HEADER_BYTES;
   totals: SegmentTotals = EMPTY_SEGMENT_TOTALS;
   /** Present while something may still be written; gone after the last writer of a retired segment. */
@@ -99,7 +102,10 @@ export class Segment {
     return this.end + this.sidecarEnd - 2 * FILE_HEADER_BYTES;
   }
 
-  /** Bytes that no committed shard uses and no writer holds: deleted, aborted, or never finished by a process that is gone. */
+  /**
+   * Bytes that no committed shard uses and no writer holds: deleted, aborted, or never finished by a process
+   * that is gone.
+   */
   get deadBytes(): number {
     return Math.max(0, this.extentBytes - this.totals.liveBytes - this.pendingBytes);
   }

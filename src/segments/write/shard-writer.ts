@@ -127,7 +127,10 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   async #write(chunk: Uint8Array): Promise<void> {
     const { lengthBytes } = this.#extent;
     if (this.#received + chunk.length > lengthBytes) {
-      throw new PredastoreError('body-too-long', `${this.name} is longer than its declared ${lengthBytes} bytes`);
+      throw new PredastoreError(
+        'body-too-long',
+        `${this.name} is longer than its declared ${lengthBytes} bytes`,
+      );
     }
     this.#received += chunk.length;
     let at = 0;
@@ -164,7 +167,10 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     }
   }
 
-  /** After the last `write`: resolves when all fragments are in the `.seg` file, so that a sync ahead of the commit covers them. */
+  /**
+   * After the last `write`: resolves when all fragments are in the `.seg` file, so that a sync ahead of the
+   * commit covers them.
+   */
   async drain(): Promise<void> {
     assert(this.#received === this.#extent.lengthBytes, 'only a complete shard is drained');
     if (!this.#extent.isInline) await this.#flush();
@@ -190,7 +196,10 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   }
 
   async abandon(): Promise<void> {
-    this.#failure ??= new PredastoreError('cancelled', `writing ${this.name} was aborted: it made no progress`);
+    this.#failure ??= new PredastoreError(
+      'cancelled',
+      `writing ${this.name} was aborted: it made no progress`,
+    );
     await this.abort();
   }
 

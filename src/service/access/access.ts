@@ -57,7 +57,9 @@ export async function authorizeCurrentBucket(
   return admit(parts, call, { request, action, bucket: await parts.buckets.head(request.Bucket) });
 }
 
-/** Like `authorizeCurrentBucket`, for policy operations. Other accounts are rejected regardless of the policy. */
+/**
+ * Like `authorizeCurrentBucket`, for policy operations. Other accounts are rejected regardless of the policy.
+ */
 export async function authorizeOwnBucket(
   parts: ServiceParts,
   call: OperationCall,

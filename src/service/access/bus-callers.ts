@@ -67,7 +67,8 @@ export class BusCallers implements CallerCheck {
     const isOther =
       (context.accountId ?? accountId) !== accountId ||
       (context.principalArn ?? principalArn) !== principalArn;
-    if (isOther) throw new S3Error('AccessDenied', 'The signature does not belong to the caller named in the headers.');
+    if (isOther)
+      throw new S3Error('AccessDenied', 'The signature does not belong to the caller named in the headers.');
     return { ...context, accountId, principalArn };
   }
 }

@@ -1,11 +1,12 @@
 // Makes every request depend on bucket settings and access keys that are at least as new as the request.
 //
-// The view of a node can lag for any time, for example after a pause or a partition. A request therefore passes a
-// barrier that was created after it began:
+// The view of a node can lag for any time, for example after a pause or a partition. A request therefore
+// passes a barrier that was created after it began:
 //   - A write passes it first.
-//   - A read is answered first, because reading a record passes a barrier anyway. If its bucket or its access key
-//     changed meanwhile, the answer is discarded and the read is repeated.
-//   - A small PutObject passes it between storing and committing the body, or with its commit (../objects/put-object.ts).
+//   - A read is answered first, because reading a record passes a barrier anyway. If its bucket or its access
+//     key changed meanwhile, the answer is discarded and the read is repeated.
+//   - A small PutObject passes it between storing and committing the body, or with its commit
+//     (../objects/put-object.ts).
 
 import type { OperationCall, OperationHandler, OperationReply } from '../../bus/rpc/operation.ts';
 import { operations, type OperationName } from '../../contracts/operations.ts';
@@ -30,7 +31,9 @@ export function withCurrentView(parts: ServiceParts, table: Table): Table {
   return Object.fromEntries(wrapped) as Table;
 }
 
-/** Whether the call is a PutObject that passes its barrier itself. It must reveal nothing before its commit. */
+/**
+ * Whether the call is a PutObject that passes its barrier itself. It must reveal nothing before its commit.
+ */
 export function defersBarrier({ operation, parameters, body }: OperationCall): boolean {
   if (operation !== 'PutObject' || (body?.lengthBytes ?? 0) > SMALL_PUT_BYTES_MAX) return false;
   return (parameters['IfMatch'] ?? parameters['IfNoneMatch'] ?? parameters['ReplicaVersionId']) === undefined;

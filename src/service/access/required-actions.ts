@@ -53,9 +53,9 @@ export function requiredActions(action: string, request: Request): readonly stri
 }
 
 /**
- * Whether a new object may have its ACL although nothing allows `s3:PutObjectAcl`. That holds for an ACL that only
- * gives the bucket's owner full control, unless a policy denies it: AWS's own examples of policies that demand such
- * an ACL allow `s3:PutObject` alone.
+ * Whether a new object may have its ACL although nothing allows `s3:PutObjectAcl`. That holds for an ACL that
+ * only gives the bucket's owner full control, unless a policy denies it: AWS's own examples of policies that
+ * demand such an ACL allow `s3:PutObject` alone.
  *
  * Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/example-bucket-policies-condition-keys.html
  */

@@ -74,8 +74,7 @@ const metadataNodes = list(
 ).optional();
 
 export const adminStatus = operation('AdminStatus', {
-  about:
-    'Returns the status of a node, with the field names that Spinifex expects. Every node replies.',
+  about: 'Returns the status of a node, with the field names that Spinifex expects. Every node replies.',
   subject: 's3.admin.status',
   everyNode: true,
   readOnly: true,
@@ -208,10 +207,7 @@ export const adminTraffic = operation('AdminTraffic', {
         sent_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of reply bodies.'),
         busy_ms: integer(Number.MAX_SAFE_INTEGER, 'Total duration of all requests.'),
         repaired_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of shards rebuilt or moved.'),
-        failed_repairs: integer(
-          Number.MAX_SAFE_INTEGER,
-          'Failed repair attempts, which are retried.',
-        ),
+        failed_repairs: integer(Number.MAX_SAFE_INTEGER, 'Failed repair attempts, which are retried.'),
       }),
       'Consecutive samples, oldest first.',
     ),
@@ -251,14 +247,8 @@ export const adminMaintenance = operation('AdminMaintenance', {
     orphans: object(
       {
         running: flag('A search is running.'),
-        shards: integer(
-          Number.MAX_SAFE_INTEGER,
-          'Shards examined by the current or last search.',
-        ),
-        suspects: integer(
-          Number.MAX_SAFE_INTEGER,
-          'Unreferenced shards still in their grace period.',
-        ),
+        shards: integer(Number.MAX_SAFE_INTEGER, 'Shards examined by the current or last search.'),
+        suspects: integer(Number.MAX_SAFE_INTEGER, 'Unreferenced shards still in their grace period.'),
         collected: integer(Number.MAX_SAFE_INTEGER, 'Shards deleted.'),
         held: text(1024, 'Why collection is paused, else empty.'),
         completed: text(64, 'When the last search ended. ISO 8601; empty: never.'),
@@ -385,7 +375,10 @@ export const adminKms = operation('AdminKms', {
       ['create', 'rotate', 'disable', 'enable', 'delete', 'restore'],
       '`rotate`: new objects use a new secret; existing ones keep theirs. `delete`: after `days`, all data under the key is permanently unreadable; `restore` cancels that. Absent: only list.',
     ).optional(),
-    key: text([1, 2048], 'Id, ARN or alias; every action but `create` needs it. Absent: all keys.').optional(),
+    key: text(
+      [1, 2048],
+      'Id, ARN or alias; every action but `create` needs it. Absent: all keys.',
+    ).optional(),
     account: text([12, 12], 'Account that owns the key: twelve digits.', '^[0-9]{12}$').optional(),
     alias: text([1, 250], 'With `create`: another name of the key.', '^[A-Za-z0-9/_-]+$').optional(),
     description: text(8192, 'With `create`: a description.').optional(),

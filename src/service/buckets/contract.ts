@@ -88,9 +88,7 @@ export const createBucket = operation('CreateBucket', {
     )
       .header('x-amz-object-ownership')
       .optional(),
-    ObjectLockEnabledForBucket: flag(
-      'Enables Object Lock, and versioning that cannot be suspended.',
-    )
+    ObjectLockEnabledForBucket: flag('Enables Object Lock, and versioning that cannot be suspended.')
       .header('x-amz-bucket-object-lock-enabled')
       .optional(),
   },

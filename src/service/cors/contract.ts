@@ -49,9 +49,7 @@ export const putBucketCors = operation('PutBucketCors', {
     ...ofBucket,
     CORSConfiguration: object(
       {
-        CORSRules: list(1000, corsRule(-INT32_MAX), 'Rules; the first match applies.').element(
-          'CORSRule',
-        ),
+        CORSRules: list(1000, corsRule(-INT32_MAX), 'Rules; the first match applies.').element('CORSRule'),
       },
       'The configuration.',
     ).document('CORSConfiguration'),

@@ -5,7 +5,12 @@ import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { BucketRecord, KmsUse } from '../../contracts/records.ts';
 import { invalidArgument, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
-import { isOfEveryAccount, requireKmsKey, signatureRequiredError, type KmsAccessRequest } from '../access/access.ts';
+import {
+  isOfEveryAccount,
+  requireKmsKey,
+  signatureRequiredError,
+  type KmsAccessRequest,
+} from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { requestedKmsKey } from './requested-key.ts';
 import { writeKeyOf, type EncryptionFields } from './customer-key.ts';
@@ -42,8 +47,9 @@ export async function writeEncryptionOf(
 }
 
 /**
- * Only its own account can use a key. So another account can neither write under the default key of a bucket, as at AWS
- * without a key policy, nor under its own, which would lock the owner out of a bucket that asks for SSE-KMS.
+ * Only its own account can use a key. So another account can neither write under the default key of a bucket,
+ * as at AWS without a key policy, nor under its own, which would lock the owner out of a bucket that asks for
+ * SSE-KMS.
  */
 function requireReadableByOwner(bucket: BucketRecord, account: string): void {
   if (account === bucket.account || requestedKmsKey(bucket, {}) === undefined) return;

@@ -17,7 +17,10 @@ export interface RequestedEncryption {
   readonly BucketKeyEnabled?: boolean;
 }
 
-export function requestedKmsKey({ settings }: BucketRecord, wishes: RequestedEncryption): RequestedKmsKey | undefined {
+export function requestedKmsKey(
+  { settings }: BucketRecord,
+  wishes: RequestedEncryption,
+): RequestedKmsKey | undefined {
   const { ServerSideEncryption: asked, SSEKMSKeyId: name, BucketKeyEnabled: bucketKey } = wishes;
   const rule = settings?.encryption?.Rules[0];
   const byDefault = rule?.ApplyServerSideEncryptionByDefault;

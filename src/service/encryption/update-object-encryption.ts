@@ -1,6 +1,7 @@
 // Handles UpdateObjectEncryption, which re-encrypts a stored version under another KMS key.
 //
-// Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_UpdateObjectEncryption.html, for permissions and refusals.
+// Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_UpdateObjectEncryption.html, for permissions
+// and refusals.
 
 import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { RequestOf } from '../../contracts/operations.ts';

@@ -6,7 +6,12 @@
 // it releases its key.
 
 import { createHash } from 'node:crypto';
-import type { CallContext, OperationCall, OperationHandler, OperationReply } from '../../bus/rpc/operation.ts';
+import type {
+  CallContext,
+  OperationCall,
+  OperationHandler,
+  OperationReply,
+} from '../../bus/rpc/operation.ts';
 import { operations, type OperationName } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../../core/limits.ts';
@@ -87,10 +92,7 @@ async function replay(record: DoneRecord, call: OperationCall): Promise<Operatio
     if ((await sha256Of(call.body)) !== record.bodySha256) throw new S3Error('IdempotentParameterMismatch');
   }
   if (record.answer !== undefined) return record.answer;
-  throw new S3Error(
-    'InvalidRequest',
-    'The request already succeeded, but its reply was too large to store.',
-  );
+  throw new S3Error('InvalidRequest', 'The request already succeeded, but its reply was too large to store.');
 }
 
 /** Under which the answer is kept: fixed length, safe in a subject, and no caller can reach another's. */

@@ -99,7 +99,10 @@ const bucketLifecycleConfiguration = object(
   'The configuration.',
 );
 
-const minimumSize = text(64, '`all_storage_classes_128K` or `varies_by_storage_class`; stored without effect.')
+const minimumSize = text(
+  64,
+  '`all_storage_classes_128K` or `varies_by_storage_class`; stored without effect.',
+)
   .header('x-amz-transition-default-minimum-object-size')
   .optional();
 

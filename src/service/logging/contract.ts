@@ -8,10 +8,7 @@ const keyFormat = object(
   {
     SimplePrefix: object({}, 'The prefix, then the time.').optional(),
     PartitionedPrefix: object({
-      PartitionDateSource: oneOf(
-        ['EventTime', 'DeliveryTime'],
-        'Both use the delivery time.',
-      ).optional(),
+      PartitionDateSource: oneOf(['EventTime', 'DeliveryTime'], 'Both use the delivery time.').optional(),
     }).optional(),
   },
   'Key format of log objects.',

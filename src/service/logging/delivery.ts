@@ -1,5 +1,5 @@
-// Stores access logs through the ordinary PutObject handler, so that the target's policy, quota, default encryption,
-// versioning and default retention apply to them as to any other object.
+// Stores access logs through the ordinary PutObject handler, so that the target's policy, quota, default
+// encryption, versioning and default retention apply to them as to any other object.
 
 import { createHash } from 'node:crypto';
 import type { OperationHandler } from '../../bus/rpc/operation.ts';

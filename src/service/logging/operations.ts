@@ -1,4 +1,5 @@
-// Reads and changes where accesses to a bucket are logged. access-log/ collects the lines; delivery.ts stores them.
+// Reads and changes where accesses to a bucket are logged. access-log/ collects the lines; delivery.ts stores
+// them.
 
 import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { LoggingSettings } from '../../contracts/bucket-settings.ts';

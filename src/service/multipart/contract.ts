@@ -107,7 +107,9 @@ export const createMultipartUpload = operation('CreateMultipartUpload', {
     Bucket: bucket,
     Key: key,
     UploadId: text([1, 1024], 'Id of the upload, from CreateMultipartUpload.'),
-    ChecksumAlgorithm: oneOf(CHECKSUM_ALGORITHMS, 'As requested.').header('x-amz-checksum-algorithm').optional(),
+    ChecksumAlgorithm: oneOf(CHECKSUM_ALGORITHMS, 'As requested.')
+      .header('x-amz-checksum-algorithm')
+      .optional(),
     ChecksumType: oneOf(['FULL_OBJECT', 'COMPOSITE'], 'How the checksum of the object will be made.')
       .header('x-amz-checksum-type')
       .optional(),
@@ -381,10 +383,7 @@ export const listMultipartUploads = operation('ListMultipartUploads', {
     Uploads: list(
       100_000,
       object({
-        Key: text(
-          [1, 16_384],
-          'Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.',
-        ),
+        Key: text([1, 16_384], 'Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.'),
         UploadId: text([1, 1024], 'Id of the upload, from CreateMultipartUpload.'),
         Initiated: text([20, 64], 'When the upload began: ISO 8601 with milliseconds.'),
         StorageClass: text(64, 'Storage class.'),

@@ -1,5 +1,5 @@
-// What a request may ask for that AWS acts on and this store only accepts. Refusing it would break programs that
-// send it by habit, so the reply and the log name it instead (warnings.ts).
+// What a request may ask for that AWS acts on and this store only accepts. Refusing it would break programs
+// that send it by habit, so the reply and the log name it instead (warnings.ts).
 
 import type { AccountDirectory } from '../../auth/identity.ts';
 import { parseBucketPolicy } from '../../auth/policy/document.ts';

@@ -1,7 +1,7 @@
 // Tells the client and the operator when a request succeeded and a part of it has no effect.
 //
-// The codes travel in a reply header, over HTTP and NATS alike. The JSON of a reply stays as it is, because its
-// published schema allows no further members.
+// The codes travel in a reply header, over HTTP and NATS alike. The JSON of a reply stays as it is, because
+// its published schema allows no further members.
 
 import type { OperationCall, OperationHandler } from '../../bus/rpc/operation.ts';
 import { operationNames, operations, type OperationName } from '../../contracts/operations.ts';

@@ -117,9 +117,7 @@ export const putObjectRetention = operation('PutObjectRetention', {
           ['GOVERNANCE', 'COMPLIANCE'],
           'GOVERNANCE can be lifted with s3:BypassGovernanceRetention. COMPLIANCE cannot be lifted.',
         ).optional(),
-        RetainUntilDate: text([1, 64], 'End of the retention period: ISO 8601.')
-          .trimmed()
-          .optional(),
+        RetainUntilDate: text([1, 64], 'End of the retention period: ISO 8601.').trimmed().optional(),
       },
       'Both fields, or neither to remove the retention.',
     )

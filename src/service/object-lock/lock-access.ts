@@ -98,7 +98,8 @@ export function lockVisibilityOf(
   { Key, VersionId }: KeyRequest,
 ): LockVisibility | Promise<LockVisibility> {
   if (bucket.settings?.objectLock === undefined) return BLIND;
-  const may = (action: string): Promise<boolean> => isAllowedOnKey(parts, call, bucket, { action, Key, VersionId });
+  const may = (action: string): Promise<boolean> =>
+    isAllowedOnKey(parts, call, bucket, { action, Key, VersionId });
   return Promise.all([may('s3:GetObjectRetention'), may('s3:GetObjectLegalHold')]).then(
     ([retention, legalHold]) => ({ retention, legalHold }),
   );

@@ -70,7 +70,8 @@ export async function requireTagCopy(
   const reads = { action: 's3:GetObjectTagging', Key: key, VersionId: versionId };
   const writes = { action: 's3:PutObjectTagging', Key: to.key };
   const may =
-    (await isAllowedOnKey(parts, call, bucket, reads)) && (await isAllowedOnKey(parts, call, to.bucket, writes));
+    (await isAllowedOnKey(parts, call, bucket, reads)) &&
+    (await isAllowedOnKey(parts, call, to.bucket, writes));
   if (may) return;
   const version = versionId === undefined ? {} : { versionId };
   const source = await parts.objects.head({ bucket, key, conditions: {}, ...version });

@@ -65,7 +65,9 @@ export function putObject(parts: ServiceParts): TypedHandler<'PutObject'> {
 
 type Barrier = ReturnType<LocalView['barrier']>;
 
-/** A PUT that is alone cannot wait for the commit of another one. Its barrier runs beside the shard writes. */
+/**
+ * A PUT that is alone cannot wait for the commit of another one. Its barrier runs beside the shard writes.
+ */
 function started(barrier: Barrier): Barrier {
   const passing = barrier.pass();
   settled(passing, 'a PUT that fails earlier does not wait for its barrier');
@@ -129,7 +131,10 @@ async function put(
   };
 }
 
-/** Repeats the checks on a view that is current, or returns the sequence at which the stream must end for it to be. */
+/**
+ * Repeats the checks on a view that is current, or returns the sequence at which the stream must end for it
+ * to be.
+ */
 async function confirm(
   barrier: Barrier,
   check: () => Promise<void>,

@@ -46,8 +46,7 @@ export const adminUsage = operation('AdminUsage', {
 });
 
 export const adminSetQuota = operation('AdminSetQuota', {
-  about:
-    'Replaces the quota of a bucket or an account. A request without numbers removes it.',
+  about: 'Replaces the quota of a bucket or an account. A request without numbers removes it.',
   subject: 's3.admin.setquota',
   errors: ['InvalidRequest', 'NoSuchBucket', 'ServiceUnavailable'],
   request: { bucket: bucketName.optional(), account: accountId.optional(), ...quota },
@@ -57,7 +56,7 @@ export const adminSetQuota = operation('AdminSetQuota', {
 export const listBucketUsage = operation('ListBucketUsage', {
   about:
     'Reports the usage of those buckets of the calling account that the caller may list. It includes every acknowledged write.',
-  support: { remark: "an extension: `GET /?usage`" },
+  support: { remark: 'an extension: `GET /?usage`' },
   http: 'GET service?usage',
   action: 's3:ListBucket',
   readOnly: true,

@@ -84,9 +84,7 @@ const objectHead = {
   TagCount: integer([1, 10], 'How many tags the object has; absent when none.')
     .header('x-amz-tagging-count')
     .optional(),
-  StorageClass: text(64, 'Storage class; absent for STANDARD.')
-    .header('x-amz-storage-class')
-    .optional(),
+  StorageClass: text(64, 'Storage class; absent for STANDARD.').header('x-amz-storage-class').optional(),
   WebsiteRedirectLocation: text(2048, 'Website redirect target of the object.')
     .header('x-amz-website-redirect-location')
     .optional(),
@@ -96,10 +94,7 @@ const objectHead = {
   )
     .header('x-amz-object-lock-mode')
     .optional(),
-  ObjectLockRetainUntilDate: text(
-    [1, 64],
-    'End of the retention period: ISO 8601 with milliseconds.',
-  )
+  ObjectLockRetainUntilDate: text([1, 64], 'End of the retention period: ISO 8601 with milliseconds.')
     .header('x-amz-object-lock-retain-until-date')
     .optional(),
   ObjectLockLegalHoldStatus: oneOf(

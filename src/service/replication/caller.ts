@@ -15,7 +15,9 @@ interface SignedCaller {
   readonly values: RequestValues;
 }
 
-/** Refuses anonymous callers, whatever the bucket grants them. `purpose` completes "Anonymous users cannot …". */
+/**
+ * Refuses anonymous callers, whatever the bucket grants them. `purpose` completes "Anonymous users cannot …".
+ */
 export async function callerIn(
   parts: ServiceParts,
   { context, operation, parameters: request }: OperationCall,

@@ -1,7 +1,8 @@
 // What the caller of PutBucketReplication must be allowed to do.
 //
-// A rule belongs to its bucket and outlives the key that installed it. The caller must therefore be able to read and
-// decrypt everything that the rule can ever copy, including objects and KMS keys that are created later.
+// A rule belongs to its bucket and outlives the key that installed it. The caller must therefore be able to
+// read and decrypt everything that the rule can ever copy, including objects and KMS keys that are created
+// later.
 
 import { authorize, type AccessRequest } from '../../auth/authorize.ts';
 import { accountOfArn, type Identity } from '../../auth/identity.ts';
@@ -28,7 +29,10 @@ interface Installer {
   readonly bucket: BucketRecord;
 }
 
-/** Throws `AccessDenied` unless the caller may install the configuration. Returns the account that the caller acts for. */
+/**
+ * Throws `AccessDenied` unless the caller may install the configuration. Returns the account that the caller
+ * acts for.
+ */
 export async function requireInstaller(
   parts: ServiceParts,
   call: OperationCall,
@@ -45,7 +49,9 @@ export async function requireInstaller(
   return account;
 }
 
-/** A role grants nothing here, but a configuration that AWS would refuse because of its role is refused too. */
+/**
+ * A role grants nothing here, but a configuration that AWS would refuse because of its role is refused too.
+ */
 function requireRole({ identity, values, bucket }: Installer, role: string): void {
   if (role === '') return;
   if ((accountOfArn(role) ?? bucket.account) !== bucket.account)

@@ -3,7 +3,8 @@
 // Beyond the usual authorization of s3:ReplicateObject or s3:ReplicateDelete:
 //   - Anonymous callers never may, and no ACL grants it.
 //   - Another account needs a statement in the bucket policy that names the action. `s3:*` is not enough.
-//   - With `[s3] explicit_replica_permission`, the bucket's own account also needs such a statement, in either policy.
+//   - With `[s3] explicit_replica_permission`, the bucket's own account also needs such a statement, in
+//     either policy.
 
 import type { Policy } from '../../auth/policy/document.ts';
 import { reachOfStatement, type PolicyRequest } from '../../auth/policy/statement.ts';

@@ -20,7 +20,9 @@ interface ReplicaFields extends BucketRequest {
   readonly ReplicaChecksum?: string;
 }
 
-/** The clock skew that signatures allow. A version from further ahead would hide the writes that follow it. */
+/**
+ * The clock skew that signatures allow. A version from further ahead would hide the writes that follow it.
+ */
 const AHEAD_MS_MAX = 15 * 60_000;
 const HEADER = 'x-predastore-replica-version';
 const BUCKET_ID = /^[\w-]{1,64}$/;
@@ -37,7 +39,8 @@ export async function replicaIn(
   const { ReplicaVersionId: versionId, ReplicaModified: modified = '', ReplicaETag: etag } = request;
   if (versionId === undefined) return {};
   await requireVersioning(parts, await requireReplicaPermission(parts, call, request, action));
-  if (!isVersionId(versionId)) throw invalidArgument('The replica version id is not valid.', HEADER, versionId);
+  if (!isVersionId(versionId))
+    throw invalidArgument('The replica version id is not valid.', HEADER, versionId);
   requireNotAhead(parts, versionIdTimeMs(versionId), HEADER, versionId);
   if (etag !== undefined && !ENTITY_TAG.test(etag))
     throw invalidArgument('an entity tag has 32 hex digits', 'x-predastore-replica-etag', etag);
@@ -69,8 +72,8 @@ function checksumIn({ ReplicaChecksum: text }: ReplicaFields): Pick<Replica, 'ch
 }
 
 /**
- * The time after which a requested retention must end. That of a replica may have expired before the replica arrives.
- * `replicaHeader`: one for which the handler checks the permission to replicate.
+ * The time after which a requested retention must end. That of a replica may have expired before the replica
+ * arrives. `replicaHeader`: one for which the handler checks the permission to replicate.
  */
 export function earliestRetentionMs({ nowMs }: ServiceParts, replicaHeader: string | undefined): number {
   return replicaHeader === undefined ? nowMs() : -Infinity;

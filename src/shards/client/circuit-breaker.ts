@@ -31,7 +31,10 @@ export class CircuitBreaker {
     return this.#condition;
   }
 
-  /** Asks for permission. Whoever gets `trial` calls `trialEnded` when the operation is over, however it ended. */
+  /**
+   * Asks for permission. Whoever gets `trial` calls `trialEnded` when the operation is over, however it
+   * ended.
+   */
   admit(): Admission {
     if (this.#condition === 'up') return 'free';
     if (this.#condition === 'down' || this.#trialRuns) return 'refused';

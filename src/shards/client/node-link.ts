@@ -117,7 +117,11 @@ export class NodeLink {
       } catch (error) {
         if (this.#isClosing() || this.pulse.lastMs <= startedMs) throw this.#notOpened(error);
         if (lagFree(this.clock).monotonicMs() >= deadlineMs) {
-          throw new PredastoreError('overloaded', `node ${this.node} is too busy to accept more streams`, error);
+          throw new PredastoreError(
+            'overloaded',
+            `node ${this.node} is too busy to accept more streams`,
+            error,
+          );
         }
       }
     }
@@ -191,7 +195,8 @@ export class NodeLink {
   }
 
   async #probeUntilUp(): Promise<void> {
-    // A node that is down has just failed to answer; one that only stalled or lost its connection is asked at once.
+    // A node that is down has just failed to answer; one that only stalled or lost its connection is asked at
+    // once.
     if (this.condition === 'down') await this.#pause(0);
     for (let attempt = 0; !this.#isClosing();) {
       const answered = await this.#ping();
@@ -204,7 +209,9 @@ export class NodeLink {
     }
   }
 
-  /** PEER_PROBE_MS, growing with the attempts, with a jitter of a quarter so that nodes do not probe in step. */
+  /**
+   * PEER_PROBE_MS, growing with the attempts, with a jitter of a quarter so that nodes do not probe in step.
+   */
   #pause(attempt: number): Promise<void> {
     const delayMs = Math.min(PEER_PROBE_MAX_MS, PEER_PROBE_MS * 1.5 ** Math.min(attempt, 16));
     const jitterMs = backoffMs(this.#random, 0, delayMs / 4, delayMs / 4);

@@ -32,7 +32,10 @@ export interface ShardClientOptions {
   readonly transport: Transport;
   /** The node of this process. */
   readonly self: NodeId;
-  /** The storage of this process (`ShardServer.local`); absent where a process has none. Its shards cost no network. */
+  /**
+   * The storage of this process (`ShardServer.local`); absent where a process has none. Its shards cost no
+   * network.
+   */
   readonly local?: ShardPeer;
   /** Where a node is now; asked again for every connection. */
   readonly resolve: (node: NodeId) => NodeLocation | undefined;

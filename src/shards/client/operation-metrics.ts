@@ -31,7 +31,11 @@ export function createShardClientMetrics(metrics: Metrics): ShardClientMetrics {
     LATENCY_BUCKETS_S,
     ['node', 'operation'],
   );
-  const up = metrics.gauge('predastore_shard_node_up', 'Health of a remote node as seen by the shard client: 1 up, 0.5 suspect, 0 down', ['node']);
+  const up = metrics.gauge(
+    'predastore_shard_node_up',
+    'Health of a remote node as seen by the shard client: 1 up, 0.5 suspect, 0 down',
+    ['node'],
+  );
   const inFlight = metrics.gauge(
     'predastore_shard_operations_in_flight',
     'Running shard operations on remote nodes',

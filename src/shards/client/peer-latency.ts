@@ -23,7 +23,10 @@ const HEDGE_FACTOR = 3;
 /** Unanswered hedges in a row that make a node a slow one. */
 const SLOW_AFTER = 3;
 const TRIAL_MS = 1_000;
-/** Rare enough to cost a node that is always slow little; a node that was busy for a moment is soon back among the others. */
+/**
+ * Rare enough to cost a node that is always slow little; a node that was busy for a moment is soon back among
+ * the others.
+ */
 const FORGET_MS = 5_000;
 const BUDGET_MAX = 20;
 const BUDGET_PER_ANSWER = 0.1;

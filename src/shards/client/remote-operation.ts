@@ -84,7 +84,8 @@ export class RemoteOperation {
     });
     const exchange = new Exchange(stream, watch, watchReads);
     this.#exchange = exchange;
-    if (this.#ended) exchange.close(new PredastoreError('cancelled', 'cancelled while the stream was being opened'));
+    if (this.#ended)
+      exchange.close(new PredastoreError('cancelled', 'cancelled while the stream was being opened'));
     return exchange;
   }
 

@@ -118,7 +118,10 @@ export class RemotePeer implements ShardPeer {
 
   async #reply(operation: RemoteOperation, exchange: Exchange, replyBytes: number): Promise<Uint8Array> {
     if ((await operation.status(exchange)) === 'absent') {
-      throw new PredastoreError('peer-protocol', `unexpected status "absent" in the reply to a ${operation.kind}`);
+      throw new PredastoreError(
+        'peer-protocol',
+        `unexpected status "absent" in the reply to a ${operation.kind}`,
+      );
     }
     const reply = await exchange.take(replyBytes);
     await exchange.expectEnd();

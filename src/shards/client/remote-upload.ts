@@ -103,7 +103,8 @@ export class RemoteUpload implements ShardUpload {
   #listenEarly(exchange: Exchange): void {
     const early = this.#listen(exchange).then(
       () => {
-        if (!this.#committing) this.#fail(new PredastoreError('peer-protocol', 'the node replied before the upload ended'));
+        if (!this.#committing)
+          this.#fail(new PredastoreError('peer-protocol', 'the node replied before the upload ended'));
       },
       (error: unknown) => this.#fail(error),
     );
@@ -112,7 +113,8 @@ export class RemoteUpload implements ShardUpload {
 
   async #readReply(exchange: Exchange): Promise<PutReceipt> {
     const status = await this.#operation.status(exchange);
-    if (status === 'absent') throw new PredastoreError('peer-protocol', 'unexpected status "absent" in the reply to an upload');
+    if (status === 'absent')
+      throw new PredastoreError('peer-protocol', 'unexpected status "absent" in the reply to an upload');
     const [flags = 0] = await exchange.take(PUT_REPLY_BYTES - 1);
     await exchange.expectEnd();
     return decodePutFlags(flags);

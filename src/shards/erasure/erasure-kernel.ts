@@ -17,13 +17,19 @@ import { multiply, type Matrix } from './galois-field.ts';
 /** A matrix in the form a kernel wants it; made once, used for many stripes. */
 export interface PreparedMatrix {
   readonly rows: Matrix;
-  /** Products of every coefficient with the 16 low and the 16 high nibbles: [row group][source][row][low 16, high 16]. */
+  /**
+   * Products of every coefficient with the 16 low and the 16 high nibbles: [row group][source][row][low 16,
+   * high 16].
+   */
   readonly tables: Uint8Array;
 }
 
 export interface ErasureKernel {
   readonly name: 'native' | 'wasm-simd' | 'javascript';
-  /** Fills `results`, one buffer per row and all of one length. Sources are read as if zero-padded to that length. */
+  /**
+   * Fills `results`, one buffer per row and all of one length. Sources are read as if zero-padded to that
+   * length.
+   */
   multiply(matrix: PreparedMatrix, sources: readonly Uint8Array[], results: readonly Uint8Array[]): void;
 }
 
@@ -36,7 +42,8 @@ const STEP_BYTES = 32;
 const PAGE_BYTES = 65_536;
 /** A full cell is one slice. */
 const SLICE_BYTES = 65_536;
-// Memory of the instance: a page of tables and source pointers, K source slices, the result slices of one pass.
+// Memory of the instance: a page of tables and source pointers, K source slices, the result slices of one
+// pass.
 const POINTERS_AT = SHARDS_MAX * SHARDS_MAX * COEFFICIENT_BYTES;
 const SOURCES_AT = PAGE_BYTES;
 const RESULTS_AT = SOURCES_AT + SHARDS_MAX * SLICE_BYTES;
@@ -161,7 +168,10 @@ function nibbleProductsOf(coefficient: number): Uint8Array {
   return products;
 }
 
-/** The kernel that copies nothing, or `undefined` where there is no core or it has no wide loop for this processor. */
+/**
+ * The kernel that copies nothing, or `undefined` where there is no core or it has no wide loop for this
+ * processor.
+ */
 export function createNativeKernel(): ErasureKernel | undefined {
   const core = nativeCore;
   if (core?.multipliesWell() !== 1) return undefined;

@@ -45,7 +45,9 @@ export function multiplyMatrices(left: Matrix, right: Matrix): Matrix {
   });
 }
 
-/** Gauss–Jordan. The caller knows that `matrix` is square and regular; every K rows of a Vandermonde code are. */
+/**
+ * Gauss–Jordan. The caller knows that `matrix` is square and regular; every K rows of a Vandermonde code are.
+ */
 export function invertMatrix(matrix: Matrix): Matrix {
   const size = matrix.length;
   const work: Uint8Array[] = matrix.map((row, i) => {

@@ -15,9 +15,14 @@ import { TRANSPORT_FRAME_BYTES_MAX } from '../../core/limits.ts';
 import * as frame from './frame.ts';
 import type { RawPipe } from './raw-pipe.ts';
 
-/** Payload gathered into one raw write at most: two cells. Between 64 and 256 KiB no difference was measured. */
+/**
+ * Payload gathered into one raw write at most: two cells. Between 64 and 256 KiB no difference was measured.
+ */
 const BATCH_PAYLOAD_BYTES = 128 * 1024;
-/** Payload and its frame headers. With room for headers beside it, whole cells fit and are not cut into odd frames. */
+/**
+ * Payload and its frame headers. With room for headers beside it, whole cells fit and are not cut into odd
+ * frames.
+ */
 const BATCH_DATA_BYTES = BATCH_PAYLOAD_BYTES + 1024;
 /** Room behind the data for control frames, so that an ABORT never waits for data. */
 const CONTROL_RESERVE_BYTES = 4 * 1024;
@@ -57,7 +62,9 @@ export class FrameWriter {
     return Math.max(0, Math.min(payload, whole));
   }
 
-  /** Sends one DATA frame (none when `payload` is empty), and a FIN behind it when `fin`, in one raw write. */
+  /**
+   * Sends one DATA frame (none when `payload` is empty), and a FIN behind it when `fin`, in one raw write.
+   */
   data(payload: Uint8Array, fin: boolean): void {
     if (this.#stopped) return;
     assert(payload.length <= this.roomBytes, 'data only where there is room');
@@ -81,7 +88,9 @@ export class FrameWriter {
     if (!this.#busy) this.#launch();
   }
 
-  /** Sends a whole frame (or preface) made elsewhere. False when too many wait: the peer has stopped reading. */
+  /**
+   * Sends a whole frame (or preface) made elsewhere. False when too many wait: the peer has stopped reading.
+   */
   control(bytes: Uint8Array): boolean {
     if (this.#stopped) return true;
     if (this.#busy && this.#batchBytes + bytes.length > BATCH_BYTES) return false;

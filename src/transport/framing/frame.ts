@@ -2,7 +2,13 @@
 // stateless; lane.ts enforces the rules that depend on earlier frames.
 
 import { TRANSPORT_ABORT_BYTES_MAX } from '../../core/limits.ts';
-import { errorCodeOf, messageOf, PredastoreError, ERROR_CATALOGUE, type ErrorCode } from '../../core/errors.ts';
+import {
+  errorCodeOf,
+  messageOf,
+  PredastoreError,
+  ERROR_CATALOGUE,
+  type ErrorCode,
+} from '../../core/errors.ts';
 
 /** First bytes of either end on every lane: protocol and version. */
 export const PREFACE = 'predastore-shard/1\n';
@@ -19,7 +25,9 @@ export const WINDOW = 1;
 export const FIN = 2;
 export const ABORT = 3;
 
-/** Ordinal of the stream on its lane (u32), then the length of the error code (u8), the code and the message. */
+/**
+ * Ordinal of the stream on its lane (u32), then the length of the error code (u8), the code and the message.
+ */
 const ABORT_FIXED_BYTES = 5;
 
 /**

@@ -14,8 +14,8 @@ import type { TransportStream } from '../transport.ts';
 /** What a stream needs from below. */
 export interface StreamCarrier {
   /**
-   * Takes as many bytes as credit and room allow, copied or given away, and returns how many. `fin` is sent along once all of
-   * `bytes` are taken.
+   * Takes as many bytes as credit and room allow, copied or given away, and returns how many. `fin` is sent
+   * along once all of `bytes` are taken.
    */
   accept(bytes: Uint8Array, fin: boolean): number;
   /** The reader took bytes: the other end may send as many again. */
@@ -87,7 +87,8 @@ export class FramedStream implements TransportStream {
     this.fail(reason);
   }
 
-  // --- What the carrier calls ----------------------------------------------------------------------------------
+  // --- What the carrier calls
+  // ----------------------------------------------------------------------------------
 
   /** Bytes arrived; they belong to the stream now. */
   deliver(portion: Uint8Array): void {
@@ -149,7 +150,8 @@ export class FramedStream implements TransportStream {
     return this.#inbox.bytes;
   }
 
-  // --- Sending -------------------------------------------------------------------------------------------------
+  // --- Sending
+  // -------------------------------------------------------------------------------------------------
 
   #send(bytes: Uint8Array, fin: boolean): Promise<void> {
     const carrier = this.#carrier;

@@ -24,7 +24,10 @@ export class LaneAcceptor {
     this.#options = options;
   }
 
-  /** Carries the streams of `peer` on `pipe`; false, and the pipe destroyed, when the peer has too many already. */
+  /**
+   * Carries the streams of `peer` on `pipe`; false, and the pipe destroyed, when the peer has too many
+   * already.
+   */
   accept(pipe: RawPipe, peer: PeerId): Lane | undefined {
     const lanes = this.#lanes.get(peer) ?? new Set();
     if (lanes.size >= TRANSPORT_STREAMS_MAX) {

@@ -7,7 +7,11 @@
 //   C2. After the first fatal error, every lane, waiting caller and later call fails with that error.
 
 import { PredastoreError, wrapError } from '../../core/errors.ts';
-import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_IDLE_LANES_MAX, TRANSPORT_LANE_WAITERS_MAX } from '../../core/limits.ts';
+import {
+  PEER_OPEN_TIMEOUT_MS,
+  TRANSPORT_IDLE_LANES_MAX,
+  TRANSPORT_LANE_WAITERS_MAX,
+} from '../../core/limits.ts';
 import { lagFree, within, type Clock, type Timer } from '../../platform/clock.ts';
 import { settled } from '../../platform/supervise.ts';
 import { Lane, type LaneCloseReason } from './lane.ts';
@@ -23,7 +27,10 @@ export interface LaneConnectionOptions {
   readonly openingMax: number;
   /** Opens one more pipe to the proven peer; settles within a bound of its own or when the peer is gone. */
   readonly openPipe: () => Promise<RawPipe>;
-  /** Whether the death of one pipe means that the peer is gone: so for sockets, not for streams of one QUIC connection. */
+  /**
+   * Whether the death of one pipe means that the peer is gone: so for sockets, not for streams of one QUIC
+   * connection.
+   */
   readonly pipeDeathIsFatal: boolean;
   /** Lets go of what lies below the pipes; called once. */
   readonly release: () => void;

@@ -30,7 +30,10 @@ import type { RawPipe, RawSink } from './raw-pipe.ts';
 /** Consumed bytes are given back as credit in portions of this size. */
 const GRANT_BYTES = TRANSPORT_CREDIT_BYTES / 4;
 
-/** Why a lane is gone: `pipe` died or was closed by the other end, `retired` by us, `violation` of the protocol. */
+/**
+ * Why a lane is gone: `pipe` died or was closed by the other end, `retired` by us, `violation` of the
+ * protocol.
+ */
 export type LaneCloseReason = 'pipe' | 'retired' | 'violation';
 
 export interface LaneEvents {
@@ -119,7 +122,8 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
     if (wasOpen) this.#events.gone(this, error, ending);
   }
 
-  // --- StreamCarrier: what the current stream asks for -----------------------------------------------------------
+  // --- StreamCarrier: what the current stream asks for
+  // -----------------------------------------------------------
 
   accept(bytes: Uint8Array, fin: boolean): number {
     if (!this.#sending || this.#state !== 'open') return 0;
@@ -158,7 +162,8 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
     if (this.#receiving) this.#lingerFor('the other end did not acknowledge an abort');
   }
 
-  // --- FrameHandler: what the other end says ---------------------------------------------------------------------
+  // --- FrameHandler: what the other end says
+  // ---------------------------------------------------------------------
 
   preface(): void {
     if (this.#role === 'acceptor') this.#control(Buffer.from(frame.PREFACE, 'latin1'));
@@ -214,7 +219,8 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
     this.#overWhenBothEnded();
   }
 
-  // --- RawSink: what the pipe reports ----------------------------------------------------------------------------
+  // --- RawSink: what the pipe reports
+  // ----------------------------------------------------------------------------
 
   receive(bytes: Uint8Array): void {
     if (this.#state !== 'open') return;
@@ -286,10 +292,7 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
 
   #control(bytes: Uint8Array): void {
     if (this.#writer.control(bytes)) return;
-    this.destroy(
-      new PredastoreError('peer-stalled', 'the peer stopped reading control frames'),
-      'violation',
-    );
+    this.destroy(new PredastoreError('peer-stalled', 'the peer stopped reading control frames'), 'violation');
   }
 
   #violated(error: PredastoreError): void {

@@ -21,8 +21,8 @@ export interface RawPipe {
   /** Takes bytes; `done` is called later, never from within. At most one write is under way at a time. */
   write(bytes: Uint8Array, done: (error?: unknown) => void): void;
   /**
-   * In place of `write`, where a pipe copies anyway: the parts are free at once. True: there is room for more, and `done` is not called.
-   * `isWhole`: the other end can answer now.
+   * In place of `write`, where a pipe copies anyway: the parts are free at once. True: there is room for
+   * more, and `done` is not called. `isWhole`: the other end can answer now.
    */
   copy?(parts: readonly Uint8Array[], isWhole: boolean, done: (error?: unknown) => void): boolean;
   /** Finishes our direction after everything written. */

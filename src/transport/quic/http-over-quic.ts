@@ -96,7 +96,10 @@ export class HttpQuicServer {
       this.#endpoint.secure({ ...chain, certificate: NO_CERTIFICATE });
       const reason = messageOf(error);
       if (reason !== this.#rejection)
-        this.#options.logger.warn('QUIC cannot use this certificate; replication from other sites falls back to HTTPS', { reason });
+        this.#options.logger.warn(
+          'QUIC cannot use this certificate; replication from other sites falls back to HTTPS',
+          { reason },
+        );
       this.#rejection = reason;
     }
   }
@@ -170,7 +173,10 @@ export class HttpQuicClient {
     return new HttpQuicClient(new CoreEndpoint(core, trust, numbers, at), ip, options);
   }
 
-  /** Resolves with the end of the connection; rejects when the host does not answer in time, or is not who it should be. */
+  /**
+   * Resolves with the end of the connection; rejects when the host does not answer in time, or is not who it
+   * should be.
+   */
   async connect(limitMs: number): Promise<{ readonly lost: Promise<void> }> {
     const { host, port, clock } = this.#options;
     const dialling = this.#endpoint.dial(this.#ip, port, host);

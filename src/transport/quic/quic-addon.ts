@@ -74,7 +74,8 @@ let loaded: QuicAddon | undefined;
 export function loadQuicAddon(): QuicAddon {
   if (loaded !== undefined) return loaded;
   const name = `@chainsafe/libp2p-quic-${platformName()}`;
-  // One Tokio thread costs a fifth less CPU per byte than one per core. The addon reads this once, when it is loaded.
+  // One Tokio thread costs a fifth less CPU per byte than one per core. The addon reads this once, when it is
+  // loaded.
   // eslint-disable-next-line no-restricted-properties -- a setting for the addon, which has no other way to take it
   process.env['TOKIO_WORKER_THREADS'] ??= '1';
   try {

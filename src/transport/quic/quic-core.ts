@@ -401,7 +401,8 @@ export class CorePipe implements RawPipe {
     this.#release();
   }
 
-  // --- What the connection reports -------------------------------------------------------------------------------
+  // --- What the connection reports
+  // -------------------------------------------------------------------------------
 
   receive(bytes: Buffer): void {
     this.#weigh(-bytes.length);
@@ -421,7 +422,9 @@ export class CorePipe implements RawPipe {
     done?.();
   }
 
-  /** STOP_SENDING ends only our direction (RFC 9000 section 3.5): what the peer has sent is still delivered. */
+  /**
+   * STOP_SENDING ends only our direction (RFC 9000 section 3.5): what the peer has sent is still delivered.
+   */
   stopped(): void {
     this.#failWrites(new PredastoreError('peer-unreachable', 'the other end stopped reading the stream'));
   }

@@ -12,13 +12,18 @@ import { ED25519_SPKI_PREFIX, NOT_AFTER, NOT_BEFORE, type NodeKey } from '../nod
 import type { PeerId } from '../transport.ts';
 
 const BASE58_ALPHABET = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
-/** Multihash: identity (0), 36 bytes; protobuf: key type (field 1) ed25519 (1), data (field 2) of 32 bytes. */
+/**
+ * Multihash: identity (0), 36 bytes; protobuf: key type (field 1) ed25519 (1), data (field 2) of 32 bytes.
+ */
 const PEER_ID_PREFIX = Buffer.from([0, 36, 8, 1, 18, 32]);
 const PEER_ID_BYTES = PEER_ID_PREFIX.length + 32;
 /** Protobuf: key type (field 1) ed25519 (1), data (field 2) of 64 bytes: seed, public key. */
 const PRIVATE_KEY_PREFIX = Buffer.from([8, 1, 18, 64]);
 
-/** Our identity of the peer at the other end of an addon connection; throws `peer-rejected` for other key types. */
+/**
+ * Our identity of the peer at the other end of an addon connection; throws `peer-rejected` for other key
+ * types.
+ */
 export function peerIdFromMultiaddr(multiaddr: string): PeerId {
   const bytes = decodeBase58(multiaddr.slice(multiaddr.lastIndexOf('/') + 1));
   if (bytes?.subarray(0, PEER_ID_PREFIX.length).equals(PEER_ID_PREFIX) !== true) {
@@ -37,7 +42,10 @@ export function privateKeyProto(key: NodeKey): Buffer {
 const EXTENSION = '1.3.6.1.4.1.53594.1.1';
 const SIGNED_CONTEXT = Buffer.from('libp2p-tls-handshake:');
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
-/** DER: a sequence of two octet strings, the public key (protobuf: key type 1, 32 bytes) and the signature of 64 bytes. */
+/**
+ * DER: a sequence of two octet strings, the public key (protobuf: key type 1, 32 bytes) and the signature of
+ * 64 bytes.
+ */
 const EXTENSION_START = Buffer.from('3068042408011220', 'hex');
 const SIGNATURE_START = Buffer.from('0440', 'hex');
 const KEY_END = EXTENSION_START.length + 32;
@@ -72,7 +80,10 @@ export async function certifyForQuic({ privateKey, peerId }: NodeKey): Promise<Q
   return { certificate: Buffer.from(certificate.rawData), key };
 }
 
-/** Who signed the key of a certificate; throws `peer-rejected` unless it is an ed25519 identity. The handshake proves that key. */
+/**
+ * Who signed the key of a certificate; throws `peer-rejected` unless it is an ed25519 identity. The handshake
+ * proves that key.
+ */
 export function peerIdFromCertificate(certificate: Buffer): PeerId {
   let signer: Buffer | undefined;
   try {

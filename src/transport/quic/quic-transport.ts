@@ -221,7 +221,10 @@ class QuicListener implements TransportListener {
     supervise(work, this.#options.logger, 'an incoming connection');
   }
 
-  /** A peer that dials again and again costs us its oldest connection each time, and never more than its share. */
+  /**
+   * A peer that dials again and again costs us its oldest connection each time, and never more than its
+   * share.
+   */
   #makeRoom(raw: QuicConnection, peer: PeerId): void {
     const connections = this.#byPeer.get(peer) ?? new Set();
     this.#byPeer.set(peer, connections);

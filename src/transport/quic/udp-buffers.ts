@@ -7,7 +7,9 @@ import { readFile } from 'node:fs/promises';
 import type { Logger } from '../../platform/log.ts';
 
 const WANTED_BYTES = 4 * 1024 * 1024;
-/** The borrowed addon leaves the default to its listeners; the native core asks for as much as it may have. */
+/**
+ * The borrowed addon leaves the default to its listeners; the native core asks for as much as it may have.
+ */
 const SETTINGS = { borrowed: ['net.core.rmem_default', 'net.core.rmem_max'], core: ['net.core.rmem_max'] };
 
 let checked = false;

@@ -38,7 +38,9 @@ export async function certify(nodeKey: NodeKey): Promise<TlsMaterial> {
   return { key: privateKey.export({ type: 'pkcs8', format: 'pem' }), cert: certificate.toString('pem') };
 }
 
-/** The identity that the other end proved in the handshake; throws `peer-rejected` when it has none of ours. */
+/**
+ * The identity that the other end proved in the handshake; throws `peer-rejected` when it has none of ours.
+ */
 export function authenticatedPeer(socket: TLSSocket): PeerId {
   const key = socket.getPeerX509Certificate()?.publicKey;
   if (key?.asymmetricKeyType !== 'ed25519') {

@@ -34,7 +34,10 @@ test('a stream with too few replicas is used, gains one, and keeps its identity 
   await admin.ensure(settings('growing', 3));
   const stopping = new AbortController();
   const options = { admin, streams: ['growing', 'absent'], plan: { replicas: 3 }, ownsPlacement: true };
-  const running = reconcileReplicas({ ...options, clock: fastClock(10), logger: silentLogger }, stopping.signal);
+  const running = reconcileReplicas(
+    { ...options, clock: fastClock(10), logger: silentLogger },
+    stopping.signal,
+  );
   await until(async () => (await admin.state('growing'))?.replicas.following === 3);
   stopping.abort();
   await running;

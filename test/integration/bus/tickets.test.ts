@@ -4,7 +4,12 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createHash } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import { END_RECORD_BYTES_MAX, PipeReader, readAdmission, ticketFrame } from '../../../src/bus/body/byte-pipe.ts';
+import {
+  END_RECORD_BYTES_MAX,
+  PipeReader,
+  readAdmission,
+  ticketFrame,
+} from '../../../src/bus/body/byte-pipe.ts';
 import type { Client } from '../../../src/client/client.ts';
 import { QuicBodyClient } from '../../../src/client/quic-body-client.ts';
 import { TICKETS_PER_CLIENT_MAX } from '../../../src/core/limits.ts';

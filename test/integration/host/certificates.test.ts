@@ -8,11 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import type { CertificateFiles } from '../../../src/pki/certificate-files.ts';
 import { ensureCertificates } from '../../../src/pki/certificates.ts';
-import {
-  openS3Authority,
-  s3AuthorityPem,
-  type S3Authority,
-} from '../../../src/pki/s3-authority.ts';
+import { openS3Authority, s3AuthorityPem, type S3Authority } from '../../../src/pki/s3-authority.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { systemRandom } from '../../../src/platform/random.ts';

@@ -10,7 +10,7 @@ import { afterEach, expect, test } from '@jest/globals';
 import { parseConfig } from '../../../src/config/load-config.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { dataDirectoryOf } from '../../../src/data-directory/data-directory.ts';
-import { explainListenError, requireFreeAddresses } from '../../../src/cli/local/free-addresses.ts';
+import { explainListenError, requireFreeAddresses } from '../../../src/cluster/free-addresses.ts';
 import { LocalCluster } from '../../../src/cli/local/local-cluster.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { systemRandom } from '../../../src/platform/random.ts';

@@ -16,10 +16,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { ensureCertificates } from '../../../src/pki/certificates.ts';
 import type { Runtime } from '../../../src/config/node-settings.ts';
 import { openS3Authority, s3AuthorityPem } from '../../../src/pki/s3-authority.ts';
-import {
-  ServedCertificate,
-  type CertificateSource,
-} from '../../../src/pki/served-certificate.ts';
+import { ServedCertificate, type CertificateSource } from '../../../src/pki/served-certificate.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { createMetrics } from '../../../src/platform/prometheus.ts';

@@ -81,7 +81,11 @@ test('a rotation that fails at any call leaves the store under one of the two ke
       files.fault = () => undefined;
       await shards.close();
       const options = { directory, files: systemFiles, random: systemRandom };
-      const outcome = await rotateMasterKeyOffline({ ...options, masterKey: NEW_KEY, previousMasterKey: MASTER_KEY });
+      const outcome = await rotateMasterKeyOffline({
+        ...options,
+        masterKey: NEW_KEY,
+        previousMasterKey: MASTER_KEY,
+      });
       if (!reached) expect(outcome).toBe('unchanged');
       expect(await isWrappedWith(systemFiles, directory, NEW_KEY)).toBe(true);
       const again = await openStore(directory, { masterKey: NEW_KEY });

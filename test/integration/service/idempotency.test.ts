@@ -200,7 +200,13 @@ describe('a request with an idempotency key', () => {
       random: systemRandom,
     });
     const silent = { ...clock, after: () => ({ cancel: () => undefined }) };
-    const book = new IdempotencyStore({ stream, clock: silent, random: systemRandom, log: silentLogger, node: 9 });
+    const book = new IdempotencyStore({
+      stream,
+      clock: silent,
+      random: systemRandom,
+      log: silentLogger,
+      node: 9,
+    });
     const dead = withIdempotency(
       { PutObject: () => new Promise<never>(() => undefined) } as unknown as Record<
         OperationName,

@@ -1,7 +1,13 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { bodyOf, collect, BorrowedBufferBody, type ByteRange, type IncomingBody } from '../../../src/core/body.ts';
+import {
+  bodyOf,
+  collect,
+  BorrowedBufferBody,
+  type ByteRange,
+  type IncomingBody,
+} from '../../../src/core/body.ts';
 import { errorCodeOf } from '../../../src/core/errors.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';

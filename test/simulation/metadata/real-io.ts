@@ -12,7 +12,10 @@ const FILE_WORK = /^(FS|FileHandle|CloseReq)/;
 
 /** Ten minutes would mostly be heartbeats. It is still longer than any operation goes on. */
 export const GIVEN_UP_MS = 12_000;
-jest.unstable_mockModule('../../../src/core/limits.ts', () => ({ ...limits, VIEW_ABSENCE_TIMEOUT_MS: GIVEN_UP_MS }));
+jest.unstable_mockModule('../../../src/core/limits.ts', () => ({
+  ...limits,
+  VIEW_ABSENCE_TIMEOUT_MS: GIVEN_UP_MS,
+}));
 
 type Table = Record<(typeof SLOW)[number], (...parameters: unknown[]) => unknown>;
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { loadConfig } from '../../../src/config/load-config.ts';
-import { loginOf } from '../../../src/host/start/start-bus.ts';
+import { loginOf } from '../../../src/nats-server/start-bus.ts';
 import { readSecretFile } from '../../../src/platform/text-file.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 

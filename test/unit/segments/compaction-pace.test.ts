@@ -1,5 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { CompactionThrottle, type CompactionThrottleParts } from '../../../src/segments/compaction/compaction-throttle.ts';
+import {
+  CompactionThrottle,
+  type CompactionThrottleParts,
+} from '../../../src/segments/compaction/compaction-throttle.ts';
 import { HandClock } from '../../support/hand-clock.ts';
 
 /** A clock on which resting takes no time and is written down. */
@@ -16,7 +19,11 @@ class RestingClock extends HandClock {
 const MIB = 1024 * 1024;
 
 /** Three steps of 100 ms and `bytes` each, with `operations` of others during each; the rests after them. */
-async function rests(bytes: number, operations: number, parts: Partial<CompactionThrottleParts> = {}): Promise<number[]> {
+async function rests(
+  bytes: number,
+  operations: number,
+  parts: Partial<CompactionThrottleParts> = {},
+): Promise<number[]> {
   const clock = new RestingClock();
   let begun = 0;
   const settings = { intervalMs: 0, bytesPerS: 64 * MIB };

@@ -105,7 +105,7 @@ export class Copier {
     try {
       const whole = found.sizeBytes <= WHOLE_BYTES_MAX ? await readWhole(found) : undefined;
       const properties = digestOf(JSON.stringify(found.properties));
-      if (here !== undefined && (known === undefined || known.properties === properties)) {
+      if (here !== undefined && mayBeUnchanged(known, properties)) {
         const md5 = whole === undefined ? await digestOfBody(bodyOf(found)) : digestOf(whole);
         const { sizeBytes } = found;
         if (md5 === (known?.md5 ?? (await localMd5(target, entry.key, here, sizeBytes)))) {
@@ -195,7 +195,8 @@ export function isTransientFailure(error: unknown): boolean {
 }
 
 function changedHere(): S3Error {
-  const message = 'it was written here too, and differs; --overwrite replaces it with the object from the source';
+  const message =
+    'it was written here too, and differs; --overwrite replaces it with the object from the source';
   return new S3Error('PreconditionFailed', message);
 }
 
@@ -254,4 +255,8 @@ async function* bodyOf({ answer, sizeBytes }: Found): AsyncGenerator<Uint8Array>
 
 function digestOf(data: string | Uint8Array): string {
   return createHash('md5').update(data).digest('hex');
+}
+
+function mayBeUnchanged(known: Copied | undefined, properties: string): boolean {
+  return known === undefined || known.properties === properties;
 }

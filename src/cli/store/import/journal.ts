@@ -14,7 +14,9 @@ export interface Copied {
   readonly modifiedMs?: number;
   /** Hex; of the bytes that were sent. */
   readonly md5: string;
-  /** The ETag in this store, without quotes. Absent in journals of earlier versions, which assumed the MD5. */
+  /**
+   * The ETag in this store, without quotes. Absent in journals of earlier versions, which assumed the MD5.
+   */
   readonly localEtag?: string;
   /** Hex; of its type, metadata, tags, encryption and lock. */
   readonly properties: string;

@@ -43,7 +43,9 @@ export function contentOf(headers: IncomingHttpHeaders): Properties {
   });
 }
 
-/** SSE-KMS if the source uses it. The source's key does not exist here, so the account's default key applies. */
+/**
+ * SSE-KMS if the source uses it. The source's key does not exist here, so the account's default key applies.
+ */
 export function encryptionOf(headers: IncomingHttpHeaders): Properties {
   const algorithm = headerValue(headers, 'x-amz-server-side-encryption');
   return algorithm === 'aws:kms' || algorithm === 'aws:kms:dsse' ? { ServerSideEncryption: algorithm } : {};

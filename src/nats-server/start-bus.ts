@@ -1,13 +1,13 @@
 // Connects to NATS: to the embedded servers with derived credentials, this node's own server first, or to
 // external servers with the configured credentials.
 
-import { connectBus, type Bus, type BusAuth, type BusTls } from '../../bus/connection.ts';
-import { deriveNkey, type KeyRole } from '../../bus/nkey.ts';
-import { natsEncrypted, natsUrls, type Config, type NatsLogin } from '../../config/config.ts';
-import type { Logger } from '../../platform/log.ts';
-import { readSecretFile } from '../../platform/text-file.ts';
-import { INBOX_PREFIX } from '../../nats-server/nats-permissions.ts';
-import type { Runtime } from '../../config/node-settings.ts';
+import { connectBus, type Bus, type BusAuth, type BusTls } from '../bus/connection.ts';
+import { deriveNkey, type KeyRole } from '../bus/nkey.ts';
+import { natsEncrypted, natsUrls, type Config, type NatsLogin } from '../config/config.ts';
+import type { Logger } from '../platform/log.ts';
+import { readSecretFile } from '../platform/text-file.ts';
+import { INBOX_PREFIX } from './nats-permissions.ts';
+import type { Runtime } from '../config/node-settings.ts';
 
 export interface BusPlan {
   readonly config: Config;
@@ -48,7 +48,7 @@ export async function startBus(plan: BusPlan, runtime: Omit<Runtime, 'metrics'>)
 
 /** Loads the library for certificates only where it is needed: commands without TLS start faster. */
 async function embeddedTls(masterKey: Uint8Array): Promise<BusTls> {
-  const { natsAuthorityPem } = await import('../../pki/nats-certificates.ts');
+  const { natsAuthorityPem } = await import('../pki/nats-certificates.ts');
   return { ca: await natsAuthorityPem(masterKey) };
 }
 

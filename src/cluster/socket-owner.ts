@@ -2,7 +2,7 @@
 
 import { readFile, readdir, readlink } from 'node:fs/promises';
 import { isIPv4 } from 'node:net';
-import { systemCodeOf } from '../../core/errors.ts';
+import { systemCodeOf } from '../core/errors.ts';
 
 export interface SocketAddress {
   readonly host: string;
@@ -48,7 +48,10 @@ async function inodesAt({ host, port, protocol }: SocketAddress): Promise<Readon
   return new Set(found);
 }
 
-/** `local` is the address in the order of the machine's bytes. Names and IPv6 addresses are not told apart: the port says enough. */
+/**
+ * `local` is the address in the order of the machine's bytes. Names and IPv6 addresses are not told apart:
+ * the port says enough.
+ */
 function overlaps(local: string, host: string): boolean {
   if (!isIPv4(host) || host === '0.0.0.0' || local.length > ANY_IPV4.length || local === ANY_IPV4)
     return true;
