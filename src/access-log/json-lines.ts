@@ -1,8 +1,9 @@
 // One line of JSON for each request, into a file or to standard output.
 //
-// Lines are gathered for a second, because writing one costs ten times what making it does; as bytes, because
-// so many strings would be moved about in memory until then. A file that was moved away (logrotate) is begun
-// anew within seconds. Who reads too slowly loses lines, which is counted; no request waits for its line.
+// Lines are buffered for a second, because writing one costs ten times as much as formatting it. They are
+// kept as bytes, so that the garbage collector does not copy them. A file that logrotate has moved is created
+// again within seconds. If the reader is too slow, lines are dropped and counted; no request waits for its
+// line.
 
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { stat } from 'node:fs/promises';

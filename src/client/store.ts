@@ -89,7 +89,7 @@ export function storeOver(client: Client, options: StoreOptions = {}): Store {
  * say.
  */
 export async function connectStore(options?: ConnectOptions & StoreOptions): Promise<Store> {
-  // eslint-disable-next-line no-restricted-properties -- a program that says nothing means its own environment
+  // eslint-disable-next-line no-restricted-properties -- the default is the caller's environment
   const chosen: ConnectOptions & StoreOptions = options ?? optionsFrom(process.env);
   const connected = await connectClient(chosen);
   return assemble(new StoreCaller(connected.client, chosen), () => connected.close());

@@ -3,7 +3,7 @@
 //
 //   1. An upload is recorded before its first part is sent. Only the destination knows which parts have
 //      arrived.
-//   2. There is one slot for each concurrent transfer. An upload that nobody resumes is aborted when its slot
+//   2. There is one slot for each concurrent transfer. An upload that is not resumed is aborted when its slot
 //      is needed.
 
 import type { KvBucket } from '../bus/jetstream/kv-bucket.ts';

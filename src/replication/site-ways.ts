@@ -1,9 +1,9 @@
-// The ways to another site: QUIC where it answers, HTTPS everywhere else. Both carry the same requests.
+// Connections to another site: QUIC if the site answers it, otherwise HTTPS. Both carry the same requests.
 //
-//   1. A Predastore listens for QUIC at the UDP port with the number of its S3 port. Nobody has to say so: it
-//      is tried.
-//   2. Where nothing answers, HTTPS goes on, and QUIC is tried again after a while; at once when HTTPS breaks
-//      as well, because then it was the line.
+//   1. A Predastore listens for QUIC on the UDP port with the number of its S3 port. That port is probed, so
+//      it needs no configuration.
+//   2. Without an answer HTTPS is used, and QUIC is probed again later. If HTTPS fails too, the link was
+//      down, and QUIC is probed at once.
 
 import { readFile } from 'node:fs/promises';
 import { Agent as PlainAgent, request as plainRequest } from 'node:http';

@@ -3,7 +3,7 @@
 // A `[[site]]` without `accounts` serves one account, which is recorded in the metadata, logged and shown by
 // `predastore site list`:
 //   - If the buckets of one account already have rules for it, it serves that account.
-//   - If those of several accounts have, it serves nobody until an operator names the accounts.
+//   - If those of several accounts have, it serves no account until an operator names the accounts.
 //   - Otherwise it serves the first account to install a rule, unless another tenant owns a bucket.
 
 import { aclGrants } from '../../auth/acl.ts';

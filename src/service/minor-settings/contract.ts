@@ -52,7 +52,7 @@ export const getBucketRequestPayment = operation('GetBucketRequestPayment', {
 
 export const putBucketRequestPayment = operation('PutBucketRequestPayment', {
   about: 'Sets who pays for requests to a bucket.',
-  support: { remark: 'other accounts need `x-amz-request-payer`; nobody is billed' },
+  support: { remark: 'other accounts need `x-amz-request-payer`; there is no billing' },
   http: 'PUT bucket?requestPayment',
   action: 's3:PutBucketRequestPayment',
   errors: ['AccessDenied', 'MalformedXML', 'NoSuchBucket', 'OperationAborted'],

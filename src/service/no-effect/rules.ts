@@ -25,7 +25,7 @@ export const NO_EFFECT = {
   'replication-role':
     "Role grants nothing. The caller's own permissions are checked, and replication uses the site's access key.",
   'replication-threshold': 'No event is published when replication takes longer than EventThreshold.',
-  'requester-billing': 'Other accounts must send x-amz-request-payer, but nobody is billed.',
+  'requester-billing': 'Other accounts must send x-amz-request-payer, but there is no billing.',
   'storage-class': 'The storage class is stored and returned. All classes are kept the same way.',
   'upload-checksum':
     'The checksum of a completed upload was neither verified nor stored. Name its algorithm in CreateMultipartUpload.',

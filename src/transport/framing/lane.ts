@@ -245,7 +245,7 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
     this.destroy(wrapError('peer-unreachable', 'the connection failed', error), 'pipe');
   }
 
-  // ---------------------------------------------------------------------------------------------------------------
+  // ----------------------------------------------------------------------------------------------------
 
   #begin(): FramedStream {
     this.#stream = new FramedStream(this);

@@ -76,7 +76,7 @@ export function loadQuicAddon(): QuicAddon {
   const name = `@chainsafe/libp2p-quic-${platformName()}`;
   // One Tokio thread costs a fifth less CPU per byte than one per core. The addon reads this once, when it is
   // loaded.
-  // eslint-disable-next-line no-restricted-properties -- a setting for the addon, which has no other way to take it
+  // eslint-disable-next-line no-restricted-properties -- the addon reads this setting only from there
   process.env['TOKIO_WORKER_THREADS'] ??= '1';
   try {
     loaded = createRequire(import.meta.url)(name) as QuicAddon;
