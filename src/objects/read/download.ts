@@ -220,8 +220,11 @@ class Download implements OutgoingBody {
   #keepShardsIfReplaced(): void {
     this.#isCheckDue = false;
     if (this.#source?.readsAhead === true) return;
+    const isReplaced = this.#parts.plan.isReplaced();
+    // The open shards of the last cell are all that the download still needs.
+    if (isReplaced && this.#source?.end === this.#end) return;
     if (this.#source !== undefined) this.#closeSource();
-    if (this.#parts.plan.isReplaced()) this.#tryReadAhead();
+    if (isReplaced) this.#tryReadAhead();
   }
 
   async #next(): Promise<IteratorResult<Uint8Array>> {

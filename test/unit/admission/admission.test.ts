@@ -285,6 +285,16 @@ describe('transfers', () => {
     },
   );
 
+  test('a slow reader in the last cell of a replaced object keeps that cell open in a full budget', async () => {
+    const { clock, bench, get } = await downloading({ budgetBytes: 200 * KIB }, { range: 'bytes=0-131071' });
+    const body = await get();
+    await body.fill(Buffer.alloc(64 * KIB));
+    await body.fill(Buffer.alloc(KIB));
+    await bench.put('a', 'replaced');
+    await clock.advance(15_000);
+    expect(bench.shards.openDownloads).toBe(1);
+  });
+
   test.each([
     ['its tags change', 0, (record) => ({ current: { ...record, tags: { a: 'b' } } })],
     ['it becomes a noncurrent version', 0, (record) => ({ archived: record })],
