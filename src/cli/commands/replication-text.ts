@@ -13,10 +13,11 @@ type Counts = Pick<
   'waiting_keys' | 'waiting_bytes' | 'oldest' | 'pending_versions' | 'failed_versions' | 'excluded'
 >;
 
-/** Whether every version that matches a rule is known to be at its destination. */
-export function isCaughtUp(status: Status): boolean {
-  const { exact, waiting_keys: waiting, failed_versions: failed, excluded_versions: excluded } = status;
-  return exact === true && waiting === 0 && failed === 0 && excluded === 0;
+/** Whether every version that matches a rule is known to be at its destination, at one site or at all. */
+export function isCaughtUp(status: Status, site?: string): boolean {
+  const counts = site === undefined ? status : status.by_site?.find((one) => one.site === site);
+  if (counts === undefined || status.exact !== true || status.verifying === true) return false;
+  return counts.waiting_keys === 0 && counts.failed_versions === 0 && counts.excluded_versions === 0;
 }
 
 export function statusLines(status: Status): readonly string[] {
@@ -56,11 +57,11 @@ function headOf(status: Status): readonly string[] {
 }
 
 /**
- * These versions are sent after a retry, or once access is granted. Scripts take "nothing waits" to mean
- * complete.
+ * Scripts take "nothing waits" to mean complete. The exclusions that count here are those that the alert
+ * PredastoreReplicationExcludes reports; the others are usually intended.
  */
-function needsOperator({ failed_versions: failed = 0, excluded }: Status): boolean {
-  return failed > 0 || excluded?.['no-access'] !== undefined;
+function needsOperator({ failed_versions: failed = 0, excluded = {} }: Status): boolean {
+  return failed > 0 || ['no-access', 'sse-kms', 'sse-c'].some((cause) => cause in excluded);
 }
 
 function countsOf(counts: Counts): readonly string[] {

@@ -21,7 +21,7 @@ const OPTIONS = {
 
 /** The flags that each action takes besides --json. */
 const ACTION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
-  ['status', ['caught-up']],
+  ['status', ['caught-up', 'site']],
   ['list', ['bucket', 'site', 'state', 'limit', 'after']],
   ['retry', ['bucket', 'site']],
   ['pause', []],
@@ -36,7 +36,9 @@ type Flags = ReturnType<typeof parseLine<typeof OPTIONS>>['values'];
 export const replication: Command = {
   parameters: '[status|list|retry|pause|resume|verify] [--json] [CLUSTER]',
   summary: 'monitor and control replication to other sites',
-  details: `status [--caught-up]   counts pending, failed and excluded versions; with the flag it exits 1 unless there are none
+  details: `status [--caught-up [--site NAME]]
+                       counts pending, failed and excluded versions; with --caught-up it exits 1 unless there are
+                       none, and with --site only that site decides the exit code
 list [--bucket NAME] [--site NAME] [--state pending|failed|excluded] [--limit N] [--after TOKEN]
                        lists these versions with the reason, ${LIST_LIMIT} at a time
 retry [--bucket NAME] [--site NAME]
@@ -61,7 +63,7 @@ ${ACCESS_HELP}`,
       if (action === 'verify') await verify(calls, values);
       const { status } = await findStatus(calls);
       say(values.json === true ? JSON.stringify(status, undefined, 2) : statusLines(status).join('\n'));
-      return values['caught-up'] === true && !isCaughtUp(status) ? 1 : 0;
+      return values['caught-up'] === true ? caughtUpCode(status, values.site) : 0;
     } finally {
       await calls.close();
     }
@@ -72,6 +74,19 @@ function checkFlags(action: string, flags: Flags): void {
   const allowed = ['json', ...(ACTION_FLAGS.get(action) ?? [])];
   const stray = Object.keys(OPTIONS).find((flag) => flag in flags && !allowed.includes(flag));
   if (stray !== undefined) throw usageError(`replication ${action} has no flag --${stray}`);
+  if (action === 'status' && flags.site !== undefined && flags['caught-up'] !== true)
+    throw usageError('replication status takes --site only with --caught-up');
+}
+
+/** Refuses an unknown site, because a script would wait for it forever. Only the leader lists every site. */
+function caughtUpCode(status: Status, site: string | undefined): number {
+  if (
+    site !== undefined &&
+    status.exact === true &&
+    status.by_site?.some((one) => one.site === site) !== true
+  )
+    throw usageError(`there is no site named ${site}, and predastore site list shows the names`);
+  return isCaughtUp(status, site) ? 0 : 1;
 }
 
 /** `leader` is absent during a failover, and if the leader runs a release that cannot list or retry. */

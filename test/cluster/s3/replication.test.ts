@@ -306,6 +306,9 @@ test('a missing destination bucket makes versions fail, until an operator lists 
   await untilAll('FAILED');
   const status = await edge.predastore('replication', '--caught-up');
   expect(status).toMatchObject({ code: 1, text: expect.stringContaining('2 versions failed') });
+  const misspelt = await edge.predastore('replication', '--caught-up', '--site', 'center');
+  expect(misspelt.code).not.toBe(0);
+  expect(misspelt.text).toContain('there is no site named center');
   const listed = await edge.predastore('replication', 'list', '--bucket', 'orphan', '--limit', '1', '--json');
   const { versions: first, next: after } = JSON.parse(listed.text);
   // A node that does not replicate can list too.

@@ -298,6 +298,31 @@ describe('with a replicating node', () => {
     await bench.clock.advance(5_000);
     expect(bench.received).toEqual(['tenant/key']);
   });
+
+  test.each([
+    ['sse-kms', { replication: undefined, ...KMS }, false],
+    ['sse-c', { replication: 'FAILED', customerKey: {} }, false],
+    ['no-access', {}, false],
+    ['delete-marker', { replication: undefined, deleteMarker: true }, true],
+  ])('"nothing waits" depends on the cause of an exclusion: %s', async (cause, record, isIdle) => {
+    if (cause === 'no-access') bench.forbidden.add('good');
+    await bench.put('good', 'key', record);
+    await bench.start();
+    const status = await bench.status();
+    expect(status.excluded).toEqual({ [cause]: 1 });
+    expect(statusLines(status)[0].includes('nothing waits')).toBe(isIdle);
+  });
+
+  test('one site is caught up although another lacks versions, but not while counting or verifying', async () => {
+    await bench.put('good', 'kms', { replication: undefined, ...KMS });
+    await bench.start();
+    const status = await bench.status();
+    status.by_site.push({ ...status.by_site[0], site: 'near', excluded_versions: 0, excluded: {} });
+    const verdicts = [undefined, 'far', 'near', 'unknown'].map((site) => isCaughtUp(status, site));
+    expect(verdicts).toEqual([false, false, true, false]);
+    for (const doubt of [{ exact: false }, { verifying: true }])
+      expect(isCaughtUp({ ...status, ...doubt }, 'near')).toBe(false);
+  });
 });
 
 test('the series of earlier releases are 0 and have no label until there is a site', async () => {
