@@ -145,7 +145,7 @@ class LimitFields {
     this.#endBefore = expires;
     this.#end = h('input', { type: 'date', value: expires.slice(0, 10) });
     this.#rights = () =>
-      known === undefined ? { policy: text.value.trim() } : rightsOf(buckets.value, readOnly.checked);
+      known === undefined ? { policy: text.value.trim() } : rightsOf(buckets.value, readOnly.checked, policy);
     const simple = [
       h('label', {}, 'Only these buckets', buckets, h('small', {}, 'bucket names, separated by spaces')),
       h('label', { class: 'check' }, readOnly, 'May only read'),
@@ -165,10 +165,14 @@ class LimitFields {
   }
 }
 
-/** The server builds the policy from this choice. With nothing chosen, the key has no policy. */
-function rightsOf(names: string, readOnly: boolean): Rights {
+/**
+ * The server builds the policy from this choice. A key that has a policy keeps one even if nothing is chosen,
+ * because the policy also withholds the admin operations. `predastore key limit --policy none` removes it.
+ */
+function rightsOf(names: string, readOnly: boolean, policyBefore: string): Rights {
   const buckets = names.split(/[\s,]+/).filter(Boolean);
-  return buckets.length === 0 && !readOnly ? { policy: '' } : { buckets, read_only: readOnly };
+  const staysUnlimited = policyBefore === '' && buckets.length === 0 && !readOnly;
+  return staysUnlimited ? { policy: '' } : { buckets, read_only: readOnly };
 }
 
 function prettyJson(text: string): string {

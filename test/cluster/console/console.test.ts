@@ -422,6 +422,22 @@ account_id = "000000000000"`;
   );
 
   test(
+    'a read-only key of the operator account gains no admin rights when it may write again',
+    async () => {
+      const flags = ['--account', '000000000000', '--name', 'auditor', '--read-only', '--json'];
+      const { access_key_id: id } = JSON.parse((await cluster.predastore('key', 'create', ...flags)).text);
+      await signIn(OPERATOR, '#keys');
+      await page.getByRole('row', { name: 'auditor' }).getByRole('button', { name: 'Change' }).click();
+      await page.getByLabel('May only read').uncheck();
+      await page.getByRole('button', { name: 'Change key' }).click();
+      await page.getByText('The key is changed').waitFor();
+      expect((await cluster.predastore('key', 'show', id)).text).toContain('read-write in *');
+      await cluster.predastore('key', 'revoke', id);
+    },
+    LIMIT_MS,
+  );
+
+  test(
     'signs without the cryptography of the browser, and by the clock of the store',
     async () => {
       await page.addInitScript(() => {
