@@ -52,7 +52,8 @@ export class SiteAccess {
 
   /**
    * Throws unless both the bucket and the installer's account may use every destination. Returns the
-   * rules to store, in which an ARN names its site unless that is the first `[[site]]`.
+   * rules to store, in which an ARN names its site unless that is the first `[[site]]` and no other rule
+   * names it for the same destination. Priorities apply among rules with equal ARNs.
    */
   async admit(
     bucket: BucketRecord,
@@ -75,7 +76,11 @@ export class SiteAccess {
       // Another account may have been recorded first.
       choose(`arn:aws:s3:${name}::${bucket.name}`, this.#catalog.list(), refusal);
     }
-    return chosen.map(({ rule, name }) => (name === this.#catalog.defaultName ? rule : withSite(rule, name)));
+    const given = new Set(rules.map(({ Destination }) => Destination.Bucket));
+    return chosen.map(({ rule, name }) => {
+      const named = withSite(rule, name);
+      return name === this.#catalog.defaultName && !given.has(named.Destination.Bucket) ? rule : named;
+    });
   }
 
   /** Handles rules that an earlier version accepted for a `[[site]]` without `accounts`. */

@@ -1,5 +1,6 @@
 // Handles the replication rules of a bucket and the site operations. src/replication/ does the copying.
 
+import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
@@ -27,6 +28,8 @@ export const replicationOperations = (parts: ServiceParts) => ({
     checkRules(given);
     const installer = await requireInstaller(parts, call, bucket, given);
     const Rules = await sitesOf(parts).access.admit(bucket, installer, given.Rules);
+    // Only now do the ARNs of one destination have the same text.
+    requireDistinctPriorities(Rules);
     return { result: await storeSetting(parts, bucket, 'replication', { ...given, Rules }) };
   }),
   DeleteBucketReplication: onBucket(parts, 'DeleteBucketReplication', (bucket) =>
@@ -66,7 +69,7 @@ function checkRules(given: Given): void {
 }
 
 /** Priorities decide only among the rules of one destination. */
-function requireDistinctPriorities(rules: Given['Rules']): void {
+function requireDistinctPriorities(rules: readonly ReplicationRule[]): void {
   const seen = new Set<string>();
   for (const { Priority: priority, Destination } of rules) {
     if (priority === undefined) continue;

@@ -3,6 +3,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { parseIdentityPolicy } from '../../../src/auth/policy/document.ts';
 import { composeVersionId } from '../../../src/core/ids.ts';
+import { replicationRules } from '../../../src/objects/replication-rules.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { memorySites, SITE_CONNECTION } from '../../support/memory-sites.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
@@ -115,6 +116,20 @@ describe('a site with accounts and buckets', () => {
     const routes = await Promise.all(versions.map((version) => route('photos', version)));
     expect(routes.map(({ kind }) => kind)).toEqual(['allowed', 'allowed', 'refused', 'refused']);
   });
+});
+
+test('ARNs with and without the name of the site are one destination for priorities', async () => {
+  const { bench, outcome } = await start([FAR]);
+  const install = (Priority) => {
+    const Rules = [ruleTo('', { Priority: 1 }), ruleTo('far', { Priority })];
+    return outcome('PutBucketReplication', {
+      Bucket: 'photos',
+      ReplicationConfiguration: { Role: '', Rules },
+    });
+  };
+  expect([await install(1), await install(2)]).toEqual(['InvalidRequest', 'ok']);
+  const chosen = replicationRules(await bench.buckets.head('photos'), 'key', { size: 1 });
+  expect(chosen).toEqual([ruleTo('far', { Priority: 2 })]);
 });
 
 describe('a [[site]] without accounts', () => {
