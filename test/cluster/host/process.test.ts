@@ -4,7 +4,9 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { Readable } from 'node:stream';
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import {
@@ -219,8 +221,28 @@ test('a key that an operator makes works on every node at once, does what it may
   expect((await cluster.predastore('key', 'list')).text).toContain(`${accessKeyId}  account`);
   const limited = await cluster.predastore('key', 'limit', accessKeyId, '--bucket', 'objects');
   expect(limited).toMatchObject({ code: 0, text: expect.stringContaining('read-only in objects') });
+  const writing = await cluster.predastore('key', 'limit', accessKeyId, '--read-write');
+  expect(writing).toMatchObject({ code: 0, text: expect.stringContaining('read-write in objects') });
+  await put(cluster.s3(2, 1, { accessKeyId, secretAccessKey }), 'mine');
   expect(await cluster.predastore('key', 'revoke', accessKeyId)).toMatchObject({ code: 0 });
   for (const node of [1, 2, 3]) await expect(ask(node)).rejects.toThrow(/does not exist in our records/);
+}, 60_000);
+
+test('status says why a node cannot use Vault', async () => {
+  const sealed = createServer((_request, response) => response.writeHead(503).end('{"sealed":true}'));
+  await once(sealed.listen(0, '127.0.0.1'), 'listening');
+  const tokenFile = join(cluster.directory, 'vault.token');
+  writeFileSync(tokenFile, 'hvs.test', { mode: 0o600 });
+  const { port } = sealed.address() as AddressInfo;
+  const config = `[vault]\naddress = "http://127.0.0.1:${port}"\ntoken_file = "${tokenFile}"`;
+  const single = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0, config });
+  try {
+    await until(async () => !(await single.predastore('status')).text.includes('not been checked yet'));
+    expect((await single.predastore('status')).text).toContain('Node 1 cannot use Vault: Vault is sealed.');
+  } finally {
+    await single.close();
+    sealed.close();
+  }
 }, 60_000);
 
 test('after SIGHUP a node shows the certificate that lies there now, and its status says when that one ends', async () => {

@@ -2,7 +2,9 @@
 
 import { expect, test } from '@jest/globals';
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
 
 const metricsIn = (file) => new Set(readFileSync(file, 'utf8').match(/predastore_[a-z_0-9]+/g));
 
@@ -29,4 +31,43 @@ const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
     status: 0,
     said: expect.stringContaining('SUCCESS'),
   });
+});
+
+/** A case for `promtool test rules`: after seven hours of these constant values, exactly these alerts fire. */
+function alertCase(values, alerts) {
+  return {
+    interval: '1m',
+    input_series: Object.entries(values).map(([series, value]) => ({
+      series: `predastore_replication_${series}`,
+      values: `${value}x420`,
+    })),
+    promql_expr_test: [
+      {
+        expr: 'count by (alertname, site) (ALERTS{alertstate="firing", alertname=~"PredastoreReplication.*"})',
+        eval_time: '7h',
+        exp_samples: alerts.map(([name, site = '']) => ({
+          labels: `{alertname="PredastoreReplication${name}"${site && `, site="${site}"`}}`,
+          value: 1,
+        })),
+      },
+    ],
+  };
+}
+
+(hasPromtool ? test : test.skip)('the replication alerts fire, with and without the site label', () => {
+  const tests = [
+    alertCase({ 'leader{state="paused"}': 1, 'leader{state="copying"}': 0 }, [['Paused']]),
+    alertCase({ 'leader{state="paused"}': 0, 'leader{state="copying"}': 0, waiting_keys: 0 }, [['Stopped']]),
+    alertCase({ 'failed_versions{site="far"}': 2 }, [['Failed', 'far']]),
+    alertCase({ 'excluded_versions{site="far", reason="sse-c"}': 2 }, [['Excludes', 'far']]),
+    // The public metrics page has no site label.
+    alertCase({ failed_versions: 2, 'excluded_versions{reason="sse-kms"}': 2 }, [['Failed'], ['Excludes']]),
+    alertCase({ 'leader{state="copying"}': 1, 'excluded_versions{reason="delete-marker"}': 2 }, []),
+  ];
+  const directory = mkdtempSync(join(tmpdir(), 'predastore-alerts-'));
+  const file = join(directory, 'tests.json');
+  writeFileSync(file, JSON.stringify({ rule_files: [resolve('config/prometheus-rules.yml')], tests }));
+  const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' });
+  rmSync(directory, { recursive: true });
+  expect({ status, said: stdout + stderr }).toEqual({ status: 0, said: expect.stringContaining('SUCCESS') });
 });
