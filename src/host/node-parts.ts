@@ -145,7 +145,7 @@ export class NodeParts {
       (gauges) => gauges.stop(),
     );
     const planes = await this.#startPlanes({ bus, metadata, keys, own: { ...this.#settings.node, storage } });
-    const keysPlan = { ...this.#settings, clusterKey: keys.clusterKey, directory: this.#directory };
+    const keysPlan = { ...this.#settings, bus, clusterKey: keys.clusterKey, directory: this.#directory };
     const made = await this.#parts.start(
       'keys',
       () => startKeys(metadata, keysPlan, this.#runtime),

@@ -4,6 +4,8 @@
 //
 // Invariants:
 //   1. A node whose clock is far from that of the metadata stream neither schedules, postpones nor deletes.
+//      The stream's clock is the node's own if it leads the stream, so in a cluster of several nodes a second
+//      node must also agree before a key is postponed or deleted.
 //   2. A process also measures the wait on its monotonic clock: the whole period, or, for a key that was
 //      already pending when the process started, what remained then and at least RESTART_WAIT_DAYS.
 //   3. A key that is overdue by more than OVERDUE_MS_MAX gets a new period. The cluster was down, a clock was
@@ -15,6 +17,7 @@ import { CLOCK_DIFFERENCE_MAX_MS } from '../maintenance/lifecycle-lease.ts';
 import type { KmsKeyTable } from '../metadata/metadata-store.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
+import type { PeerClocks } from './peer-clocks.ts';
 
 const DAY_MS = 86_400_000;
 /** Assumed for deletions that an earlier release has scheduled. */
@@ -25,6 +28,7 @@ const OVERDUE_MS_MAX = 2 * DAY_MS;
 
 interface KeyDeletionParts {
   readonly keys: KmsKeyTable;
+  readonly peerClocks: Pick<PeerClocks, 'differencesMs'>;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -64,21 +68,28 @@ export class KeyDeletion {
     return { ...key, state: 'deleting', deletes, waitDays };
   }
 
-  async requireAgreeingClock(): Promise<void> {
-    const { keys, clock } = this.#parts;
-    const differenceMs = Math.abs((await keys.streamTimeMs()) - clock.nowMs());
-    if (differenceMs <= CLOCK_DIFFERENCE_MAX_MS) return;
-    throw new S3Error(
-      'InvalidRequest',
-      `the clocks of this node and of the metadata stream's leader differ by ${Math.round(differenceMs / 60_000)} minutes: correct them before a key is deleted`,
+  /** Scheduling can be undone, so it does not need an answer from another node. */
+  async requireAgreeingClock({ needsPeer = false } = {}): Promise<void> {
+    const { keys, peerClocks, clock } = this.#parts;
+    requireSmallDifference(
+      Math.abs((await keys.streamTimeMs()) - clock.nowMs()),
+      "the metadata stream's leader",
     );
+    const differencesMs = await peerClocks.differencesMs();
+    if (differencesMs === undefined) return;
+    if (differencesMs.length > 0) requireSmallDifference(Math.min(...differencesMs), 'the other nodes');
+    else if (needsPeer)
+      throw new S3Error(
+        'ServiceUnavailable',
+        'no other storage node confirms the time: start or upgrade one so that keys can be deleted',
+      );
   }
 
   async deleteDue(): Promise<void> {
     const { keys, log } = this.#parts;
     this.observe();
     const due = keys.list().filter((key) => this.#next(key) !== key);
-    if (due.length > 0) await this.requireAgreeingClock();
+    if (due.length > 0) await this.requireAgreeingClock({ needsPeer: true });
     for (const { id, deletes } of due) {
       const after = await keys.change(id, (before) => this.#next(before));
       if (after?.state === 'deleting' && after.deletes !== deletes)
@@ -104,4 +115,12 @@ export class KeyDeletion {
     const isDue = overdueMs >= 0 && clock.monotonicMs() >= wait.endsMs;
     return isDue ? { ...key, state: 'deleted', secrets: [] } : key;
   }
+}
+
+function requireSmallDifference(differenceMs: number, other: string): void {
+  if (differenceMs <= CLOCK_DIFFERENCE_MAX_MS) return;
+  throw new S3Error(
+    'InvalidRequest',
+    `the clocks of this node and of ${other} differ by ${Math.round(differenceMs / 60_000)} minutes: correct them before a key is deleted`,
+  );
 }

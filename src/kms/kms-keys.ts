@@ -23,6 +23,7 @@ import { requestedKmsKey } from '../service/encryption/requested-key.ts';
 import type { ChosenKey, KeyService } from '../service/handler.ts';
 import type { KeyErasure } from './erasure/key-erasure.ts';
 import { KeyDeletion } from './key-deletion.ts';
+import type { PeerClocks } from './peer-clocks.ts';
 import { VaultSecrets, type VaultSecretsParts } from './vault-secrets.ts';
 
 /** The alias of an account's default key, as at AWS. */
@@ -39,6 +40,7 @@ const LOOK_EVERY_MS = 3_600_000;
 
 export interface KmsKeysParts extends VaultSecretsParts {
   readonly keys: KmsKeyTable;
+  readonly peerClocks: Pick<PeerClocks, 'differencesMs'>;
   readonly buckets: () => readonly BucketRecord[];
   readonly cipher: SecretCipher;
   readonly erasure: Pick<KeyErasure, 'refresh' | 'reportOn'>;

@@ -6,11 +6,14 @@ import { silentLogger } from '../../src/platform/log.ts';
 import { systemRandom } from '../../src/platform/random.ts';
 import { ManualClock } from './manual-clock.ts';
 
-/** `start` is a node that has just started. `skew` sets its wall clock, and the stream's, ahead of `clock`. */
+/**
+ * `start` is a node that has just started. `skew` sets its wall clock, the stream's, and those of the other
+ * nodes that answer ahead of `clock`.
+ */
 export function kmsNodes(vault = undefined, clock = new ManualClock()) {
   const rows = new Map();
   const forgotten = new Set();
-  const skew = { nodeMs: 0, streamMs: 0 };
+  const skew = { nodeMs: 0, streamMs: 0, peersMs: undefined };
   const keys = {
     get: (id) => rows.get(id),
     withAlias: (owner, alias) =>
@@ -35,6 +38,7 @@ export function kmsNodes(vault = undefined, clock = new ManualClock()) {
   const cipher = new SecretCipher(systemRandom.bytes(32));
   const parts = {
     keys,
+    peerClocks: { differencesMs: async () => skew.peersMs?.map((ms) => Math.abs(ms - skew.nodeMs)) },
     buckets: () => [],
     cipher,
     vault,

@@ -1,14 +1,16 @@
 // Starts the access keys and the KMS keys that are created while the cluster runs.
 
+import type { Bus } from '../../bus/connection.ts';
 import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
 import { KeyErasure } from '../../kms/erasure/key-erasure.ts';
 import { KmsKeys } from '../../kms/kms-keys.ts';
+import { PeerClocks } from '../../kms/peer-clocks.ts';
 import { VaultTransit } from '../../kms/vault-transit.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { AccessKeyChanges } from '../../cluster/access-key-changes.ts';
 import type { DataDirectory } from '../../data-directory/data-directory.ts';
 import { natsStoreOf } from '../../nats-server/nats-conf.ts';
-import type { Runtime } from '../../config/node-settings.ts';
+import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
 import { accessKeyCipher, kmsKeyCipher } from './start-identities.ts';
 
 export interface ClusterKeys {
@@ -20,13 +22,15 @@ export interface ClusterKeys {
 
 interface KeysPlan {
   readonly config: Config;
+  readonly node: NodeSettings['node'];
+  readonly bus: Bus;
   readonly clusterKey: Uint8Array;
   readonly directory: DataDirectory;
 }
 
 export function startKeys(
   metadata: Pick<MetadataPlane, 'accessKeys' | 'kmsKeys' | 'keyErasure' | 'usage'>,
-  { config, clusterKey, directory }: KeysPlan,
+  { config, node, bus, clusterKey, directory }: KeysPlan,
   { clock, random, log, metrics }: Runtime,
 ): ClusterKeys {
   const configured = new Set(config.credentials.map(({ accessKeyId }) => accessKeyId));
@@ -48,9 +52,12 @@ export function startKeys(
     hasOtherNatsServers:
       config.nats.urls.length > 0 || natsNodes(config).some(({ storage }) => storage === undefined),
   });
+  const nodes = storageNodes(config).map(({ id }) => id);
+  const peerClocks = new PeerClocks({ connection: bus.control, self: node.id, nodes, clock });
   const keyService = new KmsKeys({
     ...runtime,
     keys: metadata.kmsKeys,
+    peerClocks,
     buckets: () => metadata.usage.buckets(),
     cipher: kmsKeyCipher(clusterKey),
     vault,
@@ -60,6 +67,7 @@ export function startKeys(
   for (const part of [vault, erasure, keyService]) part?.start();
   const stop = async (): Promise<void> => {
     vault?.stop();
+    peerClocks.stop();
     await Promise.all([keyService.stop(), erasure.stop()]);
   };
   return { adminKeys, keyService, vault, stop };

@@ -47,6 +47,31 @@ test('a node whose clock is far from that of the stream neither deletes nor sche
   expect((await listed()).state).toBe('disabled');
 });
 
+test.each([
+  ['disagree', [0, 0]],
+  ['do not answer', []],
+])('the leader of the stream restarts 20 days ahead and deletes nothing if others %s', async (_, peersMs) => {
+  const { kms, again, clock, skew, listed } = await pending(20);
+  await kms.stop();
+  Object.assign(skew, { nodeMs: 20 * DAY_MS, streamMs: 20 * DAY_MS, peersMs });
+  again.start();
+  await clock.advance(1.2 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleting');
+  skew.peersMs = [0, 20 * DAY_MS];
+  await clock.advance(0.1 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleted');
+});
+
+test('a deletion is scheduled if no other node answers, but not if all that answer disagree', async () => {
+  const { kms, skew, key, listed } = await pending(7);
+  await kms.answer({ action: 'restore', key });
+  skew.peersMs = [DAY_MS];
+  await expect(kms.answer({ action: 'delete', key })).rejects.toThrow('differ by 1440 minutes');
+  skew.peersMs = [];
+  await kms.answer({ action: 'delete', key });
+  expect((await listed()).state).toBe('deleting');
+});
+
 test.each([6, 7.5, 30])('a jump of all clocks by %d days does not shorten the wait', async (days) => {
   const { skew, clock, listed } = await pending(7);
   skew.nodeMs = skew.streamMs = days * DAY_MS;
