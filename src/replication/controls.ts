@@ -65,17 +65,18 @@ export class Controls {
   }
 
   async request({ action, refill }: RequestOf<'AdminReplication'>): Promise<void> {
-    if (refill !== undefined) {
-      if (action !== 'verify') throw new S3Error('InvalidRequest', '`refill` needs the action `verify`.');
-      if (!(await this.#addScope({ ...refill, refill: true })))
-        throw new S3Error(
-          'InvalidRequest',
-          `${SCOPES_MAX} refills or verifications are unfinished. Wait for them, then refill a whole site at once.`,
-        );
-    }
+    if (refill !== undefined && action !== 'verify')
+      throw new S3Error('InvalidRequest', '`refill` needs the action `verify`.');
     if (action === 'verify') await this.#write(VERIFY_KEY, Buffer.from('requested'));
     else if (action !== undefined)
       await this.#write(PAUSED_KEY, action === 'pause' ? Buffer.from('paused') : undefined);
+    // Written last: a leader of an earlier release records the revision of VERIFY_KEY as done, but does not
+    // refill.
+    if (refill !== undefined && !(await this.#addScope({ ...refill, refill: true })))
+      throw new S3Error(
+        'InvalidRequest',
+        `${SCOPES_MAX} refills or verifications are unfinished. Wait for them, then refill a whole site at once.`,
+      );
   }
 
   /** Requests a verification of `scope`, or of everything if too many requests are unfinished. */

@@ -237,6 +237,14 @@ describe('with a replicating node', () => {
     expect(bench.received).not.toContain('good/second');
   });
 
+  test('a refill stays unfinished when a leader of an earlier release has verified everything', async () => {
+    await bench.start();
+    await bench.controls.request({ action: 'verify', refill: { site: 'far' } });
+    const { sequence: done } = await bench.values.read('replication-doubt');
+    const { verifications } = await bench.controls.read();
+    expect(verifications.filter(({ request }) => request > done)).toMatchObject([{ refill: true }]);
+  });
+
   test('a refill does not cancel an unfinished one, and only unfinished ones count against the limit', async () => {
     const refill = (bucket) => bench.controls.request({ action: 'verify', refill: { site: 'far', bucket } });
     for (const name of ['bad', 'good']) await bench.put(name, 'key', { replication: 'REPLICA' });
