@@ -53,8 +53,8 @@ function owedChange(
   for (const name of names) revised[name] = timeAfter(revised[name], nowMs);
   if (record.replication !== 'REPLICA') return { ...properties, revised, ...statesOfOriginal(change) };
   const arns = destinationsOfReplica(change);
-  // Nobody hears of it: what comes from the other site wins, whenever that was.
-  return arns.length === 0 ? properties : { ...properties, revised, copies: withChanged(record, arns) };
+  // The timestamp is needed even without a destination, because the source may send an older change again.
+  return { ...properties, revised, ...(arns.length > 0 && { copies: withChanged(record, arns) }) };
 }
 
 /** Delivered copies are marked even if no rule applies now, because one may be enabled again. */

@@ -41,6 +41,13 @@ export function mayRetain(
   return next?.mode === present.mode && Date.parse(next.until) >= Date.parse(present.until);
 }
 
+/** Whether the present retention protects at least as strictly and as long as `other` (undefined: none). */
+export function coversRetention({ retention: present }: Lock, other: RetentionRecord | undefined): boolean {
+  if (present === undefined || other === undefined) return other === undefined;
+  const isAsStrict = present.mode === 'COMPLIANCE' || other.mode === 'GOVERNANCE';
+  return isAsStrict && Date.parse(present.until) >= Date.parse(other.until);
+}
+
 /** The retention that a bucket gives a version without one of its own, counted from its creation. */
 export function defaultRetention(
   settings: ObjectLockSettings | undefined,

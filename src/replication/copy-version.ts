@@ -6,6 +6,7 @@
 //   2. A store that orders versions by arrival gets no version after a newer one of the same key.
 //   3. A replica is not sent to a bucket that it came from, unless an operator asks for a refill.
 //   4. Nothing is sent to a Predastore bucket without versioning, where it would replace a client's object.
+//   5. Verification of a completed copy never weakens its protection.
 
 import type { CopyRecord, RevisedProperty } from '../contracts/records.ts';
 import { PredastoreError } from '../core/errors.ts';
@@ -104,7 +105,7 @@ async function createCopy(
   const changes = unsentProperties(record);
   // If a request below throws, the next attempt must find the copy and know that it is incomplete.
   if (changes.length > 0) await recordCopy(parts, version, { ...name, state: 'PENDING' });
-  const refusal = await sendProperties(parts, version, name, changes);
+  const refusal = await sendProperties(parts, version, name, { names: changes, mayShorten: true });
   if (refusal !== undefined) return fail(parts, version, refusal, name);
   await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
   return { kind: 'copied', bytes: record.size };
@@ -118,7 +119,9 @@ async function updateCopy(
 ): Promise<CopyEnding> {
   const { record, owed, copy, isRefill } = version;
   const name = nameOf(copy);
-  const refusal = await sendProperties(parts, version, name, outdatedProperties(version, mayBeOrigin));
+  const names = outdatedProperties(parts, version, mayBeOrigin);
+  const mayShorten = !isRecordedAsComplete(version);
+  const refusal = await sendProperties(parts, version, name, { names, mayShorten });
   const isDeletedThere = record.replication === 'REPLICA' && isRefill !== true && refusal?.status === 404;
   if (refusal !== undefined && !isDeletedThere) return fail(parts, version, refusal);
   if (!isRecordedAsComplete(version)) await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
@@ -129,28 +132,33 @@ function isRecordedAsComplete({ record, owed, copy }: AddressedVersion): boolean
   return owed === undefined && (copy?.state ?? record.replication) === 'COMPLETED';
 }
 
-function outdatedProperties(version: AddressedVersion, mayBeOrigin: boolean): readonly RevisedProperty[] {
+function outdatedProperties(
+  parts: CopyParts,
+  version: AddressedVersion,
+  mayBeOrigin: boolean,
+): readonly RevisedProperty[] {
   const { record, owed, copy, isCurrent } = version;
   // A store without versions no longer has a noncurrent version.
   if (copy?.version === '' && !isCurrent) return [];
   if (owed === 'changes') return revisedProperties(record);
-  if (isRecordedAsComplete(version)) return verifiedProperties(version);
+  if (isRecordedAsComplete(version)) return verifiedProperties(parts, version);
   if (!mayBeOrigin) return unsentProperties(record);
   return copy?.state === 'FAILED' || copy?.state === 'PENDING' ? revisedProperties(record) : [];
 }
 
 /**
- * A destination that was restored from a backup may lack later changes. Only Predastore ignores outdated
- * ones.
+ * A destination that was restored from a backup may lack later changes. It cannot always recognize an
+ * outdated one, because earlier releases stored no timestamp for a client's change to a replica. So only a
+ * legal hold and a retention that are in force are sent again.
  */
-function verifiedProperties({
-  record,
-  destination,
-  rule,
-  isRefill,
-}: AddressedVersion): readonly RevisedProperty[] {
+function verifiedProperties(parts: CopyParts, version: AddressedVersion): readonly RevisedProperty[] {
+  const { record, destination, rule, isRefill } = version;
   const sendsChanges = record.replication !== 'REPLICA' || isRefill === true || takesReplicas(rule);
-  return sendsChanges && destination.store !== 'other' ? revisedProperties(record) : [];
+  if (!sendsChanges || destination.store !== 'predastore') return [];
+  const inForce: RevisedProperty[] = [];
+  if (record.legalHold === 'ON') inForce.push('legalHold');
+  if (record.retention !== undefined && !hasExpired(parts, record)) inForce.push('retention');
+  return inForce.filter((name) => record.revised?.[name] !== undefined);
 }
 
 function revisedProperties({ revised = {} }: VersionToCopy['record']): readonly RevisedProperty[] {
@@ -167,7 +175,10 @@ function sendProperties(
   parts: CopyParts,
   version: AddressedVersion,
   name: CopyName,
-  properties: readonly RevisedProperty[],
+  {
+    names: properties,
+    mayShorten,
+  }: { readonly names: readonly RevisedProperty[]; readonly mayShorten: boolean },
 ): Promise<SiteRefusal | undefined> {
   const { remote: to, bucket, key, rule } = version;
   const keepsAcl = rule.Destination.AccessControlTranslation === undefined;
@@ -177,7 +188,7 @@ function sendProperties(
     // An empty retention would remove the one that the destination has.
     const isLeftOut = record.retention !== version.record.retention;
     const sent = names.filter((property) => property !== 'retention' || !isLeftOut);
-    return sendChanges({ to, key, versionId, record, bucketOwner: bucket.account }, sent);
+    return sendChanges({ to, key, versionId, record, bucketOwner: bucket.account, mayShorten }, sent);
   });
 }
 

@@ -17,6 +17,8 @@ export interface ChangedVersion {
   readonly record: Omit<ObjectRecord, 'blobs' | 'parts'>;
   /** The account that owns the source bucket. */
   readonly bucketOwner: string;
+  /** Whether the change may shorten or remove a GOVERNANCE retention at the destination. */
+  readonly mayShorten: boolean;
 }
 
 type Request = Parameters<RemoteBucket['send']>[0];
@@ -57,14 +59,14 @@ function send(
   });
 }
 
-function changeOf({ record, bucketOwner }: ChangedVersion, name: RevisedProperty): Change {
+function changeOf({ record, bucketOwner, mayShorten }: ChangedVersion, name: RevisedProperty): Change {
   switch (name) {
     case 'tags':
       return tagChange(record.tags ?? {});
     case 'retention': {
       const { mode, until } = record.retention ?? {};
       const text = document('Retention', leaf('Mode', mode), leaf('RetainUntilDate', until));
-      const headers = { 'x-amz-bypass-governance-retention': 'true' };
+      const headers = { 'x-amz-bypass-governance-retention': String(mayShorten) };
       return { method: 'PUT', query: { retention: '' }, headers, text };
     }
     case 'legalHold': {

@@ -2,9 +2,10 @@
 // version.
 
 import type { DefaultRetention, ObjectLockSettings } from '../../contracts/bucket-settings.ts';
+import type { ObjectProperties, RetentionRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { RETENTION_DAYS_MAX, RETENTION_YEARS_MAX } from '../../core/limits.ts';
-import { mayRetain } from '../../objects/object-lock.ts';
+import { coversRetention, mayRetain } from '../../objects/object-lock.ts';
 import { changeBucket, notConfigured, onBucket, withSetting } from '../bucket-settings.ts';
 import { type ServiceParts, untyped } from '../handler.ts';
 import { readVersionLock, bypassesGovernance, authorizeLockedBucket } from './lock-access.ts';
@@ -43,7 +44,8 @@ export const objectLockOperations = (parts: ServiceParts) => ({
     );
     const bypass = await bypassesGovernance(parts, call, bucket, request);
     await reviseVersion(parts, call, { request, action, bucket }, (now) => {
-      if (!mayRetain(now, retention, { nowMs: parts.nowMs(), bypass })) return undefined;
+      if (!mayRetain(now, retention, { nowMs: parts.nowMs(), bypass }))
+        return isSupersededReplicaChange(now, retention, request) ? now : undefined;
       const { retention: _replaced, ...others } = now;
       return retention === undefined ? others : { ...others, retention };
     });
@@ -63,6 +65,24 @@ export const objectLockOperations = (parts: ServiceParts) => ({
     return { result: {} };
   }),
 });
+
+/**
+ * Whether a retention that another site sends, and that Object Lock refuses, is answered as a success without
+ * effect: it is not later than the stored change, or the stored retention already covers it.
+ */
+function isSupersededReplicaChange(
+  stored: ObjectProperties,
+  sent: RetentionRecord | undefined,
+  request: { readonly ReplicaModified?: string; readonly BypassGovernanceRetention?: boolean },
+): boolean {
+  const { ReplicaModified: changedAt, BypassGovernanceRetention: asksBypass = false } = request;
+  if (changedAt === undefined) return false;
+  const storedAt = stored.revised?.retention;
+  if (storedAt !== undefined && Date.parse(changedAt) <= Date.parse(storedAt)) return true;
+  // The source must report a missing permission, which an operator can grant.
+  const lacksPermission = asksBypass && stored.retention?.mode === 'GOVERNANCE';
+  return !lacksPermission && coversRetention(stored, sent);
+}
 
 // Validation of a bucket's Object Lock configuration, as on AWS.
 

@@ -48,6 +48,15 @@ export async function authorizeRead(
   return { partNumber, ...question };
 }
 
+/** Without a configuration nothing is waiting to be sent. The record keeps its state for a later one. */
+function replicationFieldOf(
+  { replication }: FoundObject['record'],
+  { settings }: BucketRecord,
+): Pick<ReplyOf<'HeadObject'>, 'ReplicationStatus'> {
+  const isDormant = replication === 'PENDING' && settings?.replication === undefined;
+  return replication === undefined || isDormant ? {} : { ReplicationStatus: replication };
+}
+
 /** Describes an object, or the range of it that is served. */
 export function describeFound(
   found: FoundObject,
@@ -66,7 +75,7 @@ export function describeFound(
     ...versionFieldOf(record, bucket, request.VersionId),
     ...tagCountOf(record),
     ...propertyFieldsOf(record),
-    ...(record.replication && { ReplicationStatus: record.replication }),
+    ...replicationFieldOf(record, bucket),
     // An older version does not expire: it is not current.
     ...(request.VersionId === undefined ? expirationFieldOf(bucket, request.Key, record) : {}),
     ...lockFieldsOf(record, sight),

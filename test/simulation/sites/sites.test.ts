@@ -372,6 +372,20 @@ describe('nothing is recorded as replicated that the destination lacks', () => {
     expect(await holdsAt(B)).toEqual(['ON']);
   });
 
+  test('a version of an earlier release is not reported as pending without a configuration', async () => {
+    const { A } = await reliableSites(['AB']);
+    await world.replicate();
+    await put(A, 'text');
+    await world.settle();
+    await A.rewrite(({ copies: _copies, ...unnamed }) => unnamed);
+    await A.ask('DeleteBucketReplication');
+    await tag(A, 'k', 'later');
+    const status = async () => (await A.ask('HeadObject', { Key: 'k' })).ReplicationStatus;
+    expect(await status()).toBeUndefined();
+    await world.replicate();
+    expect(await status()).toBe('PENDING');
+  });
+
   test('a Predastore that does not tell whether it has versioning gets nothing', async () => {
     const { A, B } = await reliableSites(['AB']);
     await world.replicate();
@@ -402,5 +416,73 @@ describe('nothing is recorded as replicated that the destination lacks', () => {
     intercept(world.other, 'PutObjectRetention', () => DENIED);
     await world.settle();
     expect(await copiesAt(A)).toMatchObject([{ state: 'COMPLETED' }]);
+  });
+});
+
+describe("a client's change to a replica", () => {
+  const Key = 'k';
+  const hold = (site, Status) => site.ask('PutObjectLegalHold', { Key, LegalHold: { Status } });
+  const retain = (site, Mode, days) => {
+    const RetainUntilDate = new Date(Date.UTC(2026, 0, days)).toISOString();
+    return site.ask('PutObjectRetention', { Key, Retention: { Mode, RetainUntilDate } });
+  };
+  const protectionAt = async (site) =>
+    (await records(site)).map(({ tags, acl, legalHold, retention }) => ({ tags, acl, legalHold, retention }));
+
+  /** The source changes every property before the transfer, and the destination changes it afterwards. */
+  async function changedAtBoth(mode, { hasTimestamps }) {
+    const bucket = { ObjectLockEnabledForBucket: true, ObjectOwnership: 'ObjectWriter' };
+    const { A, B } = await sitesOf(['AB'], { bucket });
+    for (const site of [A, B]) await site.ask('DeletePublicAccessBlock');
+    await world.replicate();
+    await put(A, 'text');
+    const change = async (site, status, days, ACL) => {
+      await retain(site, mode, days);
+      await hold(site, status);
+      await tag(site, Key, ACL);
+      await site.ask('PutObjectAcl', { Key, ACL });
+    };
+    await change(A, 'OFF', 10, 'public-read');
+    await world.settle();
+    await change(B, 'ON', 20, 'private');
+    if (!hasTimestamps) await B.rewrite(({ revised: _revised, ...others }) => others);
+    return { A, B, expected: await protectionAt(B) };
+  }
+
+  test.each([
+    ['GOVERNANCE', true],
+    ['GOVERNANCE', false],
+    ['COMPLIANCE', true],
+    ['COMPLIANCE', false],
+  ])('survives verify (%s, timestamps: %s)', async (mode, hasTimestamps) => {
+    const { A, B, expected } = await changedAtBoth(mode, { hasTimestamps });
+    await world.settle({ verify: true });
+    expect([await protectionAt(B), await copiesAt(A)]).toEqual([expected, [{ state: 'COMPLETED' }]]);
+  });
+
+  test('at an earlier release gets no change from verify', async () => {
+    const { B } = await changedAtBoth('COMPLIANCE', { hasTimestamps: false });
+    const answer = B.answer.bind(B);
+    const methods = new Set();
+    B.answer = async (request) => {
+      methods.add(request.method);
+      const reply = await answer(request);
+      const { 'x-predastore-bucket-id': _id, ...headers } = reply.headers;
+      return { ...reply, headers };
+    };
+    await world.clock.advance(2 * MINUTE_MS);
+    await world.settle({ verify: true });
+    expect([...methods].sort()).toEqual(['GET', 'HEAD']);
+  });
+
+  test('survives the older changes that are sent again with a new one', async () => {
+    const { A, B, expected } = await changedAtBoth('COMPLIANCE', { hasTimestamps: true });
+    await world.clock.advance(MINUTE_MS);
+    await tag(A, Key, 'latest');
+    await world.settle();
+    expect([await protectionAt(B), await copiesAt(A)]).toEqual([
+      [{ ...expected[0], tags: { tag: 'latest' } }],
+      [{ state: 'COMPLETED' }],
+    ]);
   });
 });
