@@ -3,7 +3,8 @@
 
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { chromium, type Browser } from 'playwright-core';
+import { expect } from '@jest/globals';
+import { chromium, type Browser, type Page } from 'playwright-core';
 
 /** Where it is; says so loudly when there is none. */
 export function findBrowser(): string | undefined {
@@ -42,4 +43,25 @@ export function openBrowser(executablePath: string): Promise<Browser> {
     proxy: { server: 'http://127.0.0.1:9', bypass: '<-loopback>,127.0.0.0/8' },
     args: ['--disable-quic', '--disable-gpu'],
   });
+}
+
+/** Tabs to the element with this label or text, and presses a key there. */
+export async function press(page: Page, key: 'Enter' | 'Space', words: string): Promise<void> {
+  const wordsHere = (): Promise<string> =>
+    page.evaluate(() => {
+      const { activeElement: here } = document;
+      return here?.getAttribute('aria-label') ?? here?.textContent ?? '';
+    });
+  do await page.keyboard.press('Tab');
+  while ((await wordsHere()) !== words);
+  await page.keyboard.press(key);
+}
+
+/** Fails if the page, a card or a dialog needs horizontal scrolling. */
+export async function expectToFit(page: Page): Promise<void> {
+  const beyond = await page.evaluate(() => {
+    const boxes = [document.documentElement, ...document.querySelectorAll('.card, dialog')];
+    return boxes.filter((box) => box.scrollWidth > box.clientWidth).map((box) => box.outerHTML.slice(0, 80));
+  });
+  expect(beyond).toEqual([]);
 }

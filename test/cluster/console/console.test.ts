@@ -25,7 +25,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import type { Browser, Page } from 'playwright-core';
 import { presigned } from '../../../src/console/sign.ts';
 import { ACTIVE_OBJECTS, XHTML } from '../../support/active-objects.ts';
-import { findBrowser, findFirefox, openBrowser } from '../../support/browser.ts';
+import { expectToFit, findBrowser, findFirefox, openBrowser, press } from '../../support/browser.ts';
 import { Firefox } from '../../support/firefox.ts';
 import { underLoad } from '../../support/load.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TEST_KEYS, TestCluster } from '../../support/cluster.ts';
@@ -108,29 +108,6 @@ account_id = "000000000000"`;
     await page.getByLabel('Secret').fill(secretAccessKey);
     await page.getByRole('button', { name: 'Sign in' }).click();
     await page.getByRole('button', { name: 'Sign out' }).waitFor();
-  }
-
-  /** Goes on by Tab until the keyboard is at what bears these words, and presses a key there. */
-  async function press(key: 'Enter' | 'Space', words: string): Promise<void> {
-    const wordsHere = (): Promise<string> =>
-      page.evaluate(() => {
-        const { activeElement: here } = document;
-        return here?.getAttribute('aria-label') ?? here?.textContent ?? '';
-      });
-    do await page.keyboard.press('Tab');
-    while ((await wordsHere()) !== words);
-    await page.keyboard.press(key);
-  }
-
-  /** Nobody scrolls sideways to read it. */
-  async function expectToFit(): Promise<void> {
-    const beyond = await page.evaluate(() => {
-      const boxes = [document.documentElement, ...document.querySelectorAll('.card, dialog')];
-      return boxes
-        .filter((box) => box.scrollWidth > box.clientWidth)
-        .map((box) => box.outerHTML.slice(0, 80));
-    });
-    expect(beyond).toEqual([]);
   }
 
   const authority = (): string => join(cluster.directory, 'certs/ca.pem');
@@ -337,23 +314,23 @@ account_id = "000000000000"`;
       await keyboard.press('Tab');
       await keyboard.type(TEST_CREDENTIALS.secretAccessKey);
       await keyboard.press('Enter');
-      await press('Enter', Bucket);
-      await press('Enter', '🎂  für 100 %.txt');
+      await press(page, 'Enter', Bucket);
+      await press(page, 'Enter', '🎂  für 100 %.txt');
       await page.getByText('this is 🎂  für 100 %.txt').waitFor();
       await keyboard.press('Escape');
-      await press('Enter', long);
+      await press(page, 'Enter', long);
       await page.getByText('this is a-long-name').waitFor();
-      await expectToFit();
+      await expectToFit(page);
       await keyboard.press('Escape');
-      await expectToFit();
-      await press('Space', 'Choose all that are shown');
-      await press('Enter', 'Delete 3');
+      await expectToFit(page);
+      await press(page, 'Space', 'Choose all that are shown');
+      await press(page, 'Enter', 'Delete 3');
       await page.getByText('4 objects will be gone').waitFor();
-      await press('Enter', 'Delete');
+      await press(page, 'Enter', 'Delete');
       await page.getByText('Nothing here yet').waitFor();
-      await press('Enter', 'Settings');
+      await press(page, 'Enter', 'Settings');
       await page.getByText('Unfinished uploads').waitFor();
-      await expectToFit();
+      await expectToFit(page);
     },
     LIMIT_MS,
   );
