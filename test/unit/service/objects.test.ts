@@ -199,7 +199,7 @@ describe('digests', () => {
       bytes: (async function* () {})(),
     };
     await bench.ask('PutObject', { ...OBJECT, ChecksumAlgorithm: 'CRC32C' }, { body });
-    expect(bench.objects.lastPut!.body.announced).toEqual(['sha256', 'crc32c']);
+    expect(bench.objects.lastPut!.body.announced).toEqual(['crc32c', 'sha256']);
     expect(bench.objects.lastPut!.body.claims()).toEqual([own]);
   });
 
