@@ -6,6 +6,7 @@ import { expect, test } from '@jest/globals';
 
 const PAGES = ['README.md', ...filesIn('docs', '.md')];
 const SOURCES = filesIn('src', '.ts');
+const TESTS = filesIn('test', '.ts');
 
 function filesIn(directory: string, end: string): string[] {
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
@@ -48,6 +49,8 @@ test('source files that pages name are there', () => {
   const lost = PAGES.flatMap((page) =>
     [...text(page).matchAll(named)]
       .filter(([, path]) => !SOURCES.some((file) => file.startsWith(`src/${path}`)))
+      // Both src/ and test/ have a folder `cluster`.
+      .filter(([, path]) => !TESTS.some((file) => file.startsWith(`test/${path}`)))
       .map(([name]) => `${page}: ${name}`),
   );
   expect(lost).toEqual([]);
