@@ -10,7 +10,7 @@ import type { Expectation } from '../log/commits.ts';
 import { decodeAccessKey, decoded, decodeKmsKey, encodeRecord } from '../records/record-codec.ts';
 import { accessKeySubject, kmsKeySubject, METADATA_STREAM, PADDING_SUBJECT } from '../subjects.ts';
 import { keyUse, type KeyUsePage } from '../view/key-use.ts';
-import { aliasName } from '../view/view.ts';
+import { aliasName } from '../view/kms-aliases.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
 /** Operators who change one record at the same time disagree at most this often. */

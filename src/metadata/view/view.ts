@@ -43,6 +43,7 @@ import { RecordChanges } from '../blobs/record-changes.ts';
 import type { Versioned } from '../log/commits.ts';
 import { kmsKeyOf, parseSubject, type RecordName } from '../subjects.ts';
 import { DecodedRows } from './decoded-rows.ts';
+import { aliasOf } from './kms-aliases.ts';
 import { ViewImage } from './view-image.ts';
 import { LEGACY_FORMATS } from './legacy-view.ts';
 import { recordsOf, smallTableLocation, storedRow, type ViewRecord } from './stored-row.ts';
@@ -685,19 +686,10 @@ export class View {
     if (this.#endedUploads.size > ENDED_UPLOADS_MAX) this.#endedUploads.delete(oldest);
   }
 
-  /** Keys to the store and those of its key service are in one table. */
+  /** Access keys and KMS keys share one table. */
   #rememberKey(id: string, row: Buffer | undefined): void {
     const kmsId = kmsKeyOf(id);
     if (kmsId === undefined) this.accessKeys.take(id, row);
     else this.kmsKeys.take(kmsId, row);
   }
-}
-
-/** What a key of the key service is found by; one that is gone leaves its name to another. */
-function aliasOf({ account, alias, state }: KmsKeyRecord): string | undefined {
-  return alias === '' || state === 'deleted' ? undefined : aliasName(account, alias);
-}
-
-export function aliasName(account: string, alias: string): string {
-  return `${account}/${alias}`;
 }
