@@ -41,6 +41,8 @@ export class Workload {
   readonly #options: WorkloadOptions;
   readonly #keys: WatchedKeys;
   #stopping = false;
+  /** Continues across `stop` and `start`, because the checker assumes that a fresh key is never reused. */
+  #freshKeys = 0;
   #running: Promise<unknown> = Promise.resolve();
 
   constructor(options: WorkloadOptions) {
@@ -185,10 +187,11 @@ export class Workload {
 
   async #work(by: string, chance: SeededChance): Promise<void> {
     const own: string[] = [];
-    for (let n = 0; !this.#stopping; n += 1) {
+    while (!this.#stopping) {
       const gateway = chance.integer(0, this.#options.wires.length - 1);
       const actor = { by: `${by} via ${gateway + 1}`, gateway, chance };
-      await this.#one(actor, own, `${by.replace(' ', '-')}/${n}`);
+      this.#freshKeys += 1;
+      await this.#one(actor, own, `${by.replace(' ', '-')}/${this.#freshKeys}`);
       await pause(this.#options.pauseMs * 2 * chance.fraction());
     }
   }
