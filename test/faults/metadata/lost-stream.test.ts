@@ -368,15 +368,15 @@ describe('a stream that was lost as a whole', () => {
     await expect(alone).rejects.toThrow('cannot be restored from the view');
     const { logger, hasSaid } = recordingLogger();
     const marked = (peer) => ({ restores: true, logger, peers: [{ id: nodeId(peer), isRequired: true }] });
-    const waiting = [
-      planes.open(nats.urls, 1, damaged, marked(2)),
-      planes.open(nats.urls, 2, intact.directory, marked(1)),
-    ];
+    const waiting = [planes.open(nats.urls, 1, damaged, marked(2))];
+    // Node 2 would restore from its own view if node 1 did not answer yet.
+    await until(() => hasSaid('node 2 may have an intact one'));
+    waiting.push(planes.open(nats.urls, 2, intact.directory, marked(1)));
     await until(() => hasSaid('that of node 2 is intact'));
     await until(() => hasSaid('That view is damaged and cannot be handed over'));
     await planes.open(nats.urls, 3, copy, { restores: true });
     for (const opening of waiting) await expectFilled(await opening);
-  }, 30_000);
+  }, 60_000);
 
   /** Fills a stream through node 1 and loses it. Returns the directory of the view. */
   async function lostUnder(): Promise<string> {
