@@ -12,9 +12,11 @@ import { OPERATIONS_RUNNING_MAX } from '../../../src/core/limits.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import type { S3Wire, WireReply } from '../../support/faults/s3-wire.ts';
+import { until } from '../../support/until.ts';
 
 /** More than there are request slots, and more downloads than the budget holds. */
 const SLOW_CLIENTS = OPERATIONS_RUNNING_MAX + 20;
+const DOWNLOADS_AT_ONCE = 4;
 const BODY_BYTES = 8 * 1024;
 const LARGE_BYTES = 32 * 1024 * 1024;
 const SILENCE_MS = 90_000;
@@ -33,7 +35,7 @@ beforeAll(async () => {
     parityShards: 0,
     s3: 'transfer_memory_mib = 32',
   });
-  clients = cluster.wire(1, { silenceMs: SILENCE_MS, socketsMax: SLOW_CLIENTS });
+  clients = cluster.wire(1, { silenceMs: SILENCE_MS, socketsMax: 2 * SLOW_CLIENTS });
   operator = cluster.wire(1, { silenceMs: SILENCE_MS });
   bus = await cluster.nodeBus();
   store = storeOver(createClient({ bus }), { accountId: TEST_CREDENTIALS.accountId, attempts: 1 });
@@ -98,20 +100,19 @@ test('uploads that stand still block no other request, and finish when they go o
 
 test('downloads beyond the memory budget get SlowDown, and the admitted ones hold little', async () => {
   const before = await cluster.residentBytes(1);
-  // The probe mentions a refusal for a few seconds only, and the admitted downloads may begin later than that.
-  let probe: Promise<WireReply> | undefined;
-  const readers = await Promise.all(
-    Array.from({ length: SLOW_CLIENTS }, async () => {
-      const reader = await pausedDownload();
-      if (reader.statusCode === 503) probe ??= operator.send({ method: 'GET', path: '/-/readyz' });
-      return reader;
-    }),
-  );
+  const readers: IncomingMessage[] = [];
+  // In batches, because a burst puts a slow machine under event-loop pressure, which refuses every request.
+  while (readers.length < SLOW_CLIENTS)
+    readers.push(...(await Promise.all(Array.from({ length: DOWNLOADS_AT_ONCE }, pausedDownload))));
+  // The probe mentions a refusal for a few seconds only, and the first downloads shrink meanwhile.
+  await until(async () => {
+    readers.push(await pausedDownload());
+    const ready = await operator.send({ method: 'GET', path: '/-/readyz' });
+    return ready.status === 200 && ready.body.includes('too many transfers');
+  });
   expect(Object.keys(countOf(readers.map(({ statusCode }) => String(statusCode))))).toEqual(['200', '503']);
   for (const { statusCode, headers } of readers)
     expect(headers['retry-after']).toBe(statusCode === 503 ? '1' : undefined);
-  const ready = await probe!;
-  expect([ready.status, ready.body.toString()]).toEqual([200, expect.stringContaining('too many transfers')]);
   await expectSmallRequestsServed();
   expect((await cluster.residentBytes(1)) - before).toBeLessThan(MEMORY_GROWTH_MAX);
 
