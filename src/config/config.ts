@@ -310,7 +310,7 @@ export interface S3Config {
   readonly objectOwnership: ObjectOwnership;
   /** Serve Prometheus metrics. */
   readonly metrics: boolean;
-  /** The bearer token for metrics that identify tenants; absent: nobody gets them. */
+  /** The bearer token for metrics that identify tenants; without it they are not served. */
   readonly metricsToken?: string;
   /** Serve the page at `/-/console`, and operators' calls over HTTP. */
   readonly console: boolean;

@@ -216,7 +216,7 @@ function parseSite(section: Section, { directory, region, readSecret }: SiteSour
   return site;
 }
 
-/** An empty list allows nobody, so it differs from a missing one. */
+/** An empty list allows no account, so it differs from a missing one. */
 function parseSiteUsers(
   section: Section,
   key: string,

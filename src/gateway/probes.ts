@@ -17,7 +17,7 @@ export interface ProbeOptions {
   readonly readiness: () => Readiness | Promise<Readiness>;
   /** Absent: metrics are not served. */
   readonly metrics?: Metrics;
-  /** The bearer token for metrics that identify tenants; absent: nobody gets them. */
+  /** The bearer token for metrics that identify tenants; without it they are not served. */
   readonly metricsToken?: string | undefined;
 }
 

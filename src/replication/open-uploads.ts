@@ -27,7 +27,7 @@ export interface OpenUploadsParts {
   readonly prefix: string;
   /** The number of slots. */
   readonly places: number;
-  /** Aborts an upload that nobody has resumed. */
+  /** Aborts an upload that no node has resumed. */
   readonly abort: (upload: OpenUpload) => Promise<void>;
 }
 

@@ -15,7 +15,7 @@ export interface Site {
   readonly name: string;
   readonly file: SiteConfig | undefined;
   readonly record: SiteRecord | undefined;
-  /** Undefined: nobody has been given a `[[site]]` without `accounts` yet. */
+  /** Undefined: no account has been given a `[[site]]` without `accounts` yet. */
   readonly accounts: readonly string[] | undefined;
   /** Patterns for the names of source buckets. */
   readonly buckets: readonly string[];

@@ -157,7 +157,7 @@ const site = {
   accounts: siteAccounts,
   accounts_from: oneOf(
     ['operator', 'first-use', 'contested', 'unassigned'],
-    'Who chose `accounts`. `contested`: several accounts had rules for a `[[site]]` that names none, so it serves nobody.',
+    'Who chose `accounts`. `contested`: several accounts had rules for a `[[site]]` that names none, so it serves no account.',
   ),
   buckets: siteBuckets,
   warning: text(4096, 'What the operator should correct.').optional(),

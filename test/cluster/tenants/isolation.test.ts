@@ -17,7 +17,7 @@ import {
   METRICS_TOKEN,
   OPERATOR,
   OWNER,
-  STRANGER,
+  OTHER_TENANT,
   TwoSites,
   WEBSITE_PORT,
 } from '../../support/tenants/two-sites.ts';
@@ -43,9 +43,9 @@ const ADMIN_OPERATIONS = Object.values(operations).filter(({ subject }) => subje
 /** Operations without a bucket or without a route. Each has a test of its own below. */
 const TESTED_BY_NAME = ['ListBuckets', 'ListBucketUsage', 'OptionsObject', 'ResolveWebsite'];
 
-/** Where the stranger is not told AccessDenied, or the owner gets an error that follows authorization. */
+/** Where the foreign tenant is not told AccessDenied, or the owner gets an error that follows authorization. */
 const OUTCOMES = {
-  CreateBucket: { stranger: 'BucketAlreadyExists', owner: 'BucketAlreadyOwnedByYou' },
+  CreateBucket: { otherTenant: 'BucketAlreadyExists', owner: 'BucketAlreadyOwnedByYou' },
   DeleteBucket: { owner: 'BucketNotEmpty' },
   RestoreObject: { owner: 'InvalidObjectState' },
 };
@@ -72,7 +72,7 @@ const ADMIN_REQUESTS = {
 const sites = new TwoSites();
 let clientConnection;
 let owner;
-let stranger;
+let otherTenant;
 let anonymous;
 let operator;
 let kmsKey;
@@ -81,13 +81,13 @@ let sharedVictim;
 
 const newVictim = () => createVictim(owner.nats, kmsKey);
 
-/** The remote cluster as a site that signs with the stranger's key. */
-const siteRequest = (name, accounts = [STRANGER.accountId]) => ({
+/** The remote cluster as a site that signs with the foreign tenant's key. */
+const siteRequest = (name, accounts = [OTHER_TENANT.accountId]) => ({
   name,
   endpoint: sites.remote.endpoint(1),
   ca: readFileSync(caFileOf(sites.remote), 'utf8'),
-  access_key_id: STRANGER.accessKeyId,
-  secret_access_key: STRANGER.secretAccessKey,
+  access_key_id: OTHER_TENANT.accessKeyId,
+  secret_access_key: OTHER_TENANT.secretAccessKey,
   accounts,
 });
 
@@ -105,7 +105,7 @@ beforeAll(async () => {
     http: overHttp(sites.home, keys),
     nats: overNats(connection, keys),
   });
-  [owner, stranger, anonymous] = [callers(OWNER), callers(STRANGER), callers(undefined)];
+  [owner, otherTenant, anonymous] = [callers(OWNER), callers(OTHER_TENANT), callers(undefined)];
   operator = callers(OPERATOR, await sites.connect('operator'));
   const creation = { action: 'create', account: OWNER.accountId, alias: 'reports' };
   [kmsKey] = (await operator.nats('AdminKms', creation)).keys;
@@ -133,7 +133,7 @@ describe('a foreign tenant and an anonymous client are refused', () => {
 
   test.each(cases)('%s', async (_title, operation, namesVersion) => {
     const { name, readOnly, aliases } = operation;
-    const expected = { stranger: 'AccessDenied', owner: 'ok', ...OUTCOMES[name] };
+    const expected = { otherTenant: 'AccessDenied', owner: 'ok', ...OUTCOMES[name] };
     const prepare = async () => {
       const victim = readOnly ? sharedVictim : await newVictim();
       await installSetting(owner.nats, operation, victim);
@@ -143,10 +143,10 @@ describe('a foreign tenant and an anonymous client are refused', () => {
     const { victim, request } = await prepare();
     const before = readOnly ? undefined : await stateOf(owner.nats, victim, operation);
 
-    await expectEverywhere((transport) => stranger[transport](name, request), expected.stranger);
+    await expectEverywhere((transport) => otherTenant[transport](name, request), expected.otherTenant);
     await expectEverywhere((transport) => anonymous[transport](name, request), 'AccessDenied');
     for (const alias of aliases)
-      expect(await outcomeOf(stranger.nats(name, request, alias))).toBe(expected.stranger);
+      expect(await outcomeOf(otherTenant.nats(name, request, alias))).toBe(expected.otherTenant);
     if (!readOnly) expect(await stateOf(owner.nats, victim, operation)).toEqual(before);
 
     // The first control may use up its victim, so the second one gets a twin.
@@ -179,7 +179,7 @@ describe('tenants are refused the admin operation', () => {
         // Over NATS the server refuses the subject to a client key, whoever signs the request.
         const refusal = transport === 'http' ? 'AccessDenied' : 'PermissionsViolation';
         const subjects = transport === 'http' ? [] : [subjectAtNode(operation, 1), ...operation.aliases];
-        for (const caller of [stranger, owner, anonymous]) {
+        for (const caller of [otherTenant, owner, anonymous]) {
           for (const subject of [operation.subject, ...subjects])
             expect([subject, await outcomeOf(caller[transport](name, request, subject))]).toEqual([
               subject,
@@ -202,8 +202,8 @@ describe("a tenant's request in its own bucket cannot reach", () => {
       const versions = () => owner.nats('ListObjectVersions', { Bucket: victim.Bucket });
       const parts = () => owner.nats('ListParts', requestOf(operations.ListParts, victim));
       const before = [await versions(), await parts()];
-      const own = await createBucket(stranger.nats, 'stranger');
-      await expectEverywhere((transport) => attempt(stranger[transport], own, victim), refusal);
+      const own = await createBucket(otherTenant.nats, 'stranger');
+      await expectEverywhere((transport) => attempt(otherTenant[transport], own, victim), refusal);
       expect([await versions(), await parts()]).toEqual(before);
 
       // The first control may end the upload.
@@ -218,7 +218,7 @@ describe("a tenant's request in its own bucket cannot reach", () => {
 
 const allowStranger = (Bucket, Action) => {
   const Resource = [`arn:aws:s3:::${Bucket}`, `arn:aws:s3:::${Bucket}/*`];
-  const Statement = [{ Effect: 'Allow', Principal: { AWS: STRANGER.accountId }, Action, Resource }];
+  const Statement = [{ Effect: 'Allow', Principal: { AWS: OTHER_TENANT.accountId }, Action, Resource }];
   return owner.nats('PutBucketPolicy', {
     Bucket,
     Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
@@ -236,7 +236,7 @@ describe('a tenant that may write into a bucket still needs a permission of its 
         ReplicaVersionId: sharedVictim.VersionId,
       };
       const replica = { ReplicaModified: new Date().toISOString(), ...version };
-      return stranger[transport](name, { ...requestOf(operation, victim), ...replica });
+      return otherTenant[transport](name, { ...requestOf(operation, victim), ...replica });
     };
     await expectEverywhere((transport) => attempt(transport, ['s3:*']), 'AccessDenied');
     await expectEverywhere((transport) => attempt(transport, ['s3:*', 's3:Replicate*']), 'ok');
@@ -244,24 +244,24 @@ describe('a tenant that may write into a bucket still needs a permission of its 
 });
 
 test("a site that a tenant may use does not let it into another account's bucket there", async () => {
-  const [ownerThere, strangerThere] = [OWNER, STRANGER].map((keys) => overHttp(sites.remote, keys));
+  const [ownerThere, otherTenantThere] = [OWNER, OTHER_TENANT].map((keys) => overHttp(sites.remote, keys));
   const Key = 'shared/report';
   const foreign = await createBucket(ownerThere, 'victim');
   await ownerThere('PutObject', { Bucket: foreign, Key, Body: BODY });
   const replicateInto = async (destination) => {
-    const Bucket = await createBucket(stranger.nats, 'stranger');
-    await stranger.nats('PutBucketReplication', { Bucket, ...replicationTo('common', destination) });
-    await stranger.nats('PutObject', { Bucket, Key, Body: Buffer.from('overwritten') });
+    const Bucket = await createBucket(otherTenant.nats, 'stranger');
+    await otherTenant.nats('PutBucketReplication', { Bucket, ...replicationTo('common', destination) });
+    await otherTenant.nats('PutObject', { Bucket, Key, Body: Buffer.from('overwritten') });
     return Bucket;
   };
-  const own = await createBucket(strangerThere, 'stranger');
+  const own = await createBucket(otherTenantThere, 'stranger');
   const [refused, accepted] = [await replicateInto(foreign), await replicateInto(own)];
   const problems = async () =>
     JSON.stringify(await operator.nats('AdminReplicationList', { bucket: refused }));
   await until(async () => (await problems()).includes('AccessDenied'));
   await until(
     async () =>
-      (await stranger.nats('HeadObject', { Bucket: accepted, Key })).ReplicationStatus === 'COMPLETED',
+      (await otherTenant.nats('HeadObject', { Bucket: accepted, Key })).ReplicationStatus === 'COMPLETED',
   );
   expect((await ownerThere('GetObject', { Bucket: foreign, Key })).Body).toEqual(BODY);
 });
@@ -270,8 +270,8 @@ describe.each(TRANSPORTS)('over %s', (transport) => {
   test('ListBuckets shows the buckets of the caller only', async () => {
     const listed = async (caller, request) => JSON.stringify(await caller[transport]('ListBuckets', request));
     const named = { OwnerAccountId: OWNER.accountId };
-    expect(await listed(stranger, {})).not.toContain(`"${sharedVictim.Bucket}"`);
-    expect(await outcomeOf(listed(stranger, named))).toBe('AccessDenied');
+    expect(await listed(otherTenant, {})).not.toContain(`"${sharedVictim.Bucket}"`);
+    expect(await outcomeOf(listed(otherTenant, named))).toBe('AccessDenied');
     expect(await outcomeOf(listed(anonymous, {}))).toBe('AccessDenied');
     expect(await listed(owner, named)).toContain(`"${sharedVictim.Bucket}"`);
   });
@@ -283,7 +283,7 @@ describe.each(TRANSPORTS)('over %s', (transport) => {
       transport === 'http'
         ? httpText(sites.home, keys, { path: '/', query: `bucket=${Bucket}&usage=` })
         : JSON.stringify(await overNats(clientConnection, keys)('ListBucketUsage', { BucketName: Bucket }));
-    expect(await usage(STRANGER)).not.toContain(Bucket);
+    expect(await usage(OTHER_TENANT)).not.toContain(Bucket);
     expect(await outcomeOf(usage(undefined))).toBe('AccessDenied');
     expect(await usage(OWNER)).toContain(Bucket);
   });
@@ -293,10 +293,10 @@ describe.each(TRANSPORTS)('over %s', (transport) => {
     await allowStranger(Bucket, 's3:*');
     const encryption = { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: kmsKey.arn };
     await owner.nats('PutObject', { Bucket, Key: 'sealed', Body: BODY, ...encryption });
-    const own = await createBucket(stranger.nats, 'stranger');
+    const own = await createBucket(otherTenant.nats, 'stranger');
     const reads = (key) => [
-      outcomeOf(stranger[transport]('GetObject', { Bucket, Key: key })),
-      outcomeOf(stranger[transport]('CopyObject', { Bucket: own, Key, CopySource: `${Bucket}/${key}` })),
+      outcomeOf(otherTenant[transport]('GetObject', { Bucket, Key: key })),
+      outcomeOf(otherTenant[transport]('CopyObject', { Bucket: own, Key, CopySource: `${Bucket}/${key}` })),
     ];
     expect(await Promise.all(reads('sealed'))).toEqual(['AccessDenied', 'AccessDenied']);
     expect(await Promise.all(reads(Key))).toEqual(['ok', 'ok']);
@@ -309,7 +309,7 @@ describe.each(TRANSPORTS)('over %s', (transport) => {
       const replies = Array.from({ length: 20 }, () => caller[transport]('GetObject', { Bucket, Key }));
       return new Set(await Promise.all(replies.map(outcomeOf)));
     };
-    for (const caller of [stranger, anonymous])
+    for (const caller of [otherTenant, anonymous])
       expect(await burst(caller)).toEqual(new Set(['AccessDenied']));
     expect(await burst(owner)).toEqual(new Set(['ok', 'SlowDown']));
   });
@@ -323,14 +323,15 @@ describe.each(TRANSPORTS)('over %s', (transport) => {
     await owner.nats('DeleteObject', { Bucket, Key, VersionId });
     await owner.nats('DeleteBucket', { Bucket });
 
-    await stranger[transport]('CreateBucket', { Bucket });
+    await otherTenant[transport]('CreateBucket', { Bucket });
     const unused = `${Bucket}-unused`;
-    await stranger[transport]('CreateBucket', { Bucket: unused });
-    const asStranger = (name, request) => stranger.nats(name, { ...request, ExpectedBucketOwner: undefined });
+    await otherTenant[transport]('CreateBucket', { Bucket: unused });
+    const asStranger = (name, request) =>
+      otherTenant.nats(name, { ...request, ExpectedBucketOwner: undefined });
     const state = async (name) =>
       JSON.stringify(await stateOf(asStranger, { ...victim, Bucket: name })).replaceAll(name, '');
     expect(await state(Bucket)).toBe(await state(unused));
-    await stranger[transport]('PutObject', { Bucket, Key, Body: BODY });
+    await otherTenant[transport]('PutObject', { Bucket, Key, Body: BODY });
     expect(await outcomeOf(owner[transport]('GetObject', { Bucket, Key }))).toBe('AccessDenied');
     const part = { Bucket, Key, UploadId, PartNumber: 2, Body: BODY };
     expect(await outcomeOf(owner[transport]('UploadPart', part))).toBe('AccessDenied');
@@ -342,7 +343,7 @@ test('headers do not make a NATS request that of another account', async () => {
   const read = (keys) =>
     overNats(clientConnection, keys, { 'X-Account-ID': OWNER.accountId })('GetObject', { Bucket, Key });
   expect(await outcomeOf(read(undefined))).toBe('AccessDenied');
-  expect(await outcomeOf(read(STRANGER))).toBe('AccessDenied');
+  expect(await outcomeOf(read(OTHER_TENANT))).toBe('AccessDenied');
   expect((await read(OWNER)).Body).toEqual(BODY);
 });
 
@@ -351,7 +352,7 @@ test("an idempotency key does not replay another account's reply", async () => {
   const put = (keys) =>
     overNats(clientConnection, keys, { 'Spinifex-Idempotency-Key': 'k' })('PutObject', request);
   const first = await put(OWNER);
-  expect(await outcomeOf(put(STRANGER))).toBe('AccessDenied');
+  expect(await outcomeOf(put(OTHER_TENANT))).toBe('AccessDenied');
   expect(await put(OWNER)).toEqual(first);
 });
 
@@ -366,14 +367,14 @@ test('a browser form that another account has signed is refused', async () => {
         bytes: BODY,
       }),
     });
-  expect([await outcomeOf(post(STRANGER)), await outcomeOf(post(OWNER))]).toEqual(['AccessDenied', 'ok']);
+  expect([await outcomeOf(post(OTHER_TENANT)), await outcomeOf(post(OWNER))]).toEqual(['AccessDenied', 'ok']);
 });
 
 test('OptionsObject needs no account, and tells only origins that the owner allows', async () => {
   const victim = await newVictim();
   await installSetting(owner.nats, operations.GetBucketCors, victim);
   const preflight = (Origin) =>
-    stranger.nats('OptionsObject', { Bucket: victim.Bucket, Origin, RequestMethod: 'GET' });
+    otherTenant.nats('OptionsObject', { Bucket: victim.Bucket, Origin, RequestMethod: 'GET' });
   expect(await outcomeOf(preflight('https://stranger.example'))).toBe('AccessForbidden');
   expect(await outcomeOf(preflight('https://example.org'))).toBe('ok');
 });
@@ -395,7 +396,7 @@ test('a website serves only what the owner made public, and ResolveWebsite is fo
     return [response.statusCode, (await text(response)).includes(String(BODY))];
   };
   expect(await visit()).toEqual([403, false]);
-  expect(await outcomeOf(stranger.nats('ResolveWebsite', { Bucket }))).toBe('AccessDenied');
+  expect(await outcomeOf(otherTenant.nats('ResolveWebsite', { Bucket }))).toBe('AccessDenied');
   const Statement = [
     { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: `arn:aws:s3:::${Bucket}/*` },
   ];
@@ -405,21 +406,21 @@ test('a website serves only what the owner made public, and ResolveWebsite is fo
 
 test("a notification target neither receives nor forges the events of another account's bucket", async () => {
   const { Bucket, Key } = await newVictim();
-  const own = await createBucket(stranger.nats, 'stranger');
+  const own = await createBucket(otherTenant.nats, 'stranger');
   const subjects = [];
   const subscription = clientConnection.subscribe('s3.events.>', {
     callback: (_error, { subject }) => void subjects.push(subject),
   });
   const TopicArn = `arn:predastore:nats:${TEST_REGION}:${OWNER.accountId}:${Bucket}`;
   const NotificationConfiguration = { TopicConfigurations: [{ TopicArn, Events: ['s3:ObjectCreated:*'] }] };
-  await stranger.http('PutBucketNotificationConfiguration', { Bucket: own, NotificationConfiguration });
+  await otherTenant.http('PutBucketNotificationConfiguration', { Bucket: own, NotificationConfiguration });
   // Events leave in commit order, so one for the first write would precede that for the second.
   await owner.http('PutObject', { Bucket, Key, Body: BODY });
-  await stranger.http('PutObject', { Bucket: own, Key, Body: BODY });
+  await otherTenant.http('PutObject', { Bucket: own, Key, Body: BODY });
   await until(async () => subjects.length > 0);
   subscription.unsubscribe();
   expect(subjects).toEqual([`s3.events.${own}.created`]);
-  const forged = stranger.nats('HeadBucket', {}, `s3.events.${Bucket}.created`);
+  const forged = otherTenant.nats('HeadBucket', {}, `s3.events.${Bucket}.created`);
   expect(await outcomeOf(forged)).toBe('PermissionsViolation');
 });
 
@@ -427,7 +428,7 @@ test('metrics name buckets and accounts only to a client that has the token', as
   const metrics = (keys, headers) => httpText(sites.home, keys, { path: '/-/metrics', headers });
   const withToken = () => metrics(undefined, { authorization: `Bearer ${METRICS_TOKEN}` });
   await until(async () => (await withToken()).includes(`"${sharedVictim.Bucket}"`));
-  for (const keys of [undefined, STRANGER]) {
+  for (const keys of [undefined, OTHER_TENANT]) {
     const page = await metrics(keys, {}).catch((error) => error.message);
     expect(page).not.toMatch(new RegExp(`victim|"${OWNER.accountId}"|${OWNER.accessKeyId}|${kmsKey.key_id}`));
   }
@@ -444,13 +445,13 @@ test('access logs do not follow the name of their target to another account', as
   };
   for (const target of ['logs-kept', 'logs-lost']) await logInto(target);
   await owner.http('DeleteBucket', { Bucket: 'logs-lost' });
-  await stranger.http('CreateBucket', { Bucket: 'logs-lost' });
+  await otherTenant.http('CreateBucket', { Bucket: 'logs-lost' });
   const Statement = [
     { Effect: 'Allow', Principal: '*', Action: 's3:*', Resource: 'arn:aws:s3:::logs-lost/*' },
   ];
-  await stranger.http('PutBucketPolicy', { Bucket: 'logs-lost', Policy: JSON.stringify({ Statement }) });
+  await otherTenant.http('PutBucketPolicy', { Bucket: 'logs-lost', Policy: JSON.stringify({ Statement }) });
   await sites.home.stop(1);
   await sites.home.restart(1);
   expect(await owner.http('ListObjectsV2', { Bucket: 'logs-kept' })).toMatchObject({ KeyCount: 1 });
-  expect(await stranger.http('ListObjectsV2', { Bucket: 'logs-lost' })).toMatchObject({ KeyCount: 0 });
+  expect(await otherTenant.http('ListObjectsV2', { Bucket: 'logs-lost' })).toMatchObject({ KeyCount: 0 });
 }, 120_000);

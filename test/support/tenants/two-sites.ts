@@ -10,8 +10,8 @@ import { TEST_CREDENTIALS, TEST_KEYS, TestCluster } from '../cluster.ts';
 import { caFileOf } from './callers.ts';
 
 export const OWNER = TEST_CREDENTIALS;
-export const STRANGER = {
-  accessKeyId: 'STRANGER',
+export const OTHER_TENANT = {
+  accessKeyId: 'OTHER_TENANT',
   secretAccessKey: 'secret-of-the-stranger',
   accountId: '222222222222',
 };
@@ -29,7 +29,7 @@ const SHARED_CONFIG = `[nats]
 trust = "signed"
 [website]
 port = ${WEBSITE_PORT}
-${[STRANGER, OPERATOR].map((keys) => `[[auth]]\n${keyLines(keys)}account_id = "${keys.accountId}"\n`).join('')}`;
+${[OTHER_TENANT, OPERATOR].map((keys) => `[[auth]]\n${keyLines(keys)}account_id = "${keys.accountId}"\n`).join('')}`;
 
 export class TwoSites {
   home;

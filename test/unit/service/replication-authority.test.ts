@@ -11,7 +11,7 @@ import { ACCOUNT, benchOn, OTHER_ACCOUNT, REGION } from '../../support/service-b
 
 const OWNERS = { photos: ACCOUNT, papers: ACCOUNT, theirs: OTHER_ACCOUNT };
 const USER = { principalArn: `arn:aws:iam::${ACCOUNT}:user/u` };
-const STRANGER = { account: OTHER_ACCOUNT };
+const OTHER_TENANT = { account: OTHER_ACCOUNT };
 const FAR = { name: 'far', accounts: [ACCOUNT] };
 const OBJECTS = 'arn:aws:s3:::photos/*';
 
@@ -77,7 +77,7 @@ describe('a site with accounts and buckets', () => {
     const refusal = await bench.refusal(
       'PutBucketReplication',
       { Bucket: 'theirs', ReplicationConfiguration },
-      STRANGER,
+      OTHER_TENANT,
     );
     expect(refusal.message).toMatch(/may use: none/);
   });
@@ -87,7 +87,7 @@ describe('a site with accounts and buckets', () => {
     const Principal = { AWS: OTHER_ACCOUNT };
     const Policy = policyOf([allow('s3:*', ['arn:aws:s3:::photos', OBJECTS], { Principal })]);
     await bench.ask('PutBucketPolicy', { Bucket: 'photos', Policy });
-    expect(await install('photos', ruleTo('far'), STRANGER)).toBe('AccessDenied');
+    expect(await install('photos', ruleTo('far'), OTHER_TENANT)).toBe('AccessDenied');
   });
 
   test('stops existing rules while access is withdrawn, and never redirects them', async () => {
@@ -380,13 +380,13 @@ describe('replica headers', () => {
     ],
     [
       'another account with s3:*',
-      STRANGER,
+      OTHER_TENANT,
       { policy: granting({ AWS: OTHER_ACCOUNT }, 's3:*') },
       'AccessDenied',
     ],
     [
       'another account by name',
-      STRANGER,
+      OTHER_TENANT,
       { policy: granting({ AWS: OTHER_ACCOUNT }, 's3:*', ...NAMED) },
       'ok',
     ],
@@ -421,8 +421,8 @@ describe('replica headers', () => {
     const OwnershipControls = { Rules: [{ ObjectOwnership: 'ObjectWriter' }] };
     await bench.ask('PutBucketOwnershipControls', { Bucket: 'photos', OwnershipControls });
     await bench.ask('PutBucketAcl', { Bucket: 'photos', ACL: 'public-read-write' });
-    expect(await outcome('PutObject', AT, { ...STRANGER, body: 'x' })).toBe('ok');
-    expect(await outcome('PutObject', replica(), { ...STRANGER, body: 'x' })).toBe('AccessDenied');
+    expect(await outcome('PutObject', AT, { ...OTHER_TENANT, body: 'x' })).toBe('ok');
+    expect(await outcome('PutObject', replica(), { ...OTHER_TENANT, body: 'x' })).toBe('AccessDenied');
   });
 
   test('may be old, but not far ahead of the clock', async () => {
