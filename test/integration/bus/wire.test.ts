@@ -380,17 +380,17 @@ describe('discovery', () => {
   });
 });
 
-describe('signs of life', () => {
+describe('keep-alive messages', () => {
   test('come to callers that ask for them, with an empty payload', async () => {
+    const seen: string[] = [];
     const slow = serve('HeadBucket', async () => {
-      await systemClock.sleep(1_800);
+      while (seen.length < 2) await systemClock.sleep(20);
       throw new S3Error('NoSuchBucket');
     });
     await fixture.node(1, { operations: [slow] });
     const { headers } = await import('@nats-io/transport-node');
     const accept = headers();
     accept.set('S3-Accept', '{"v":1,"alive":500}');
-    const seen: string[] = [];
     const inbox = nc.subscribe('_INBOX.test.alive');
     nc.publish('s3.headbucket', '{"Bucket":"b"}', { reply: '_INBOX.test.alive', headers: accept });
     for await (const msg of inbox) {
