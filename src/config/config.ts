@@ -120,8 +120,6 @@ export interface VaultConfig {
 }
 
 export interface SegmentsConfig {
-  /** Above zero, the thread pool encrypts and decrypts large shards. The number itself is not used. */
-  readonly sealWorkers: number;
   /** Use direct I/O for large shards under heavy load. */
   readonly directWrites: boolean;
 }

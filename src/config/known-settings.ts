@@ -346,12 +346,9 @@ export const SETTINGS: Readonly<Record<string, Known>> = {
     },
   },
   segments: {
-    about: 'Encryption and writing of shards.',
+    about: 'Writing of shards.',
     settings: {
-      seal_workers: [
-        '0',
-        'Any value above 0 moves the encryption of large shards to the thread pool. Needs the native core.',
-      ],
+      seal_workers: ['', 'Has no effect; accepted for existing files.'],
       direct_writes: [
         'true',
         'Use direct I/O for large shards under heavy load. If false, all writes use the page cache.',

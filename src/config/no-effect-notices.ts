@@ -11,6 +11,7 @@ export function noEffectNotices(root: Section, { nats, s3 }: Pick<Config, 'nats'
   const hasSystemLogin = isEmbedded || nats.system !== undefined;
   const settings: readonly Setting[] = [
     ['repair', 'page_size', true, 'only the Go version reads it'],
+    ['segments', 'seal_workers', true, 'shards are always encrypted on the main thread'],
     ['s3', 'min_tls_version', !s3.tls, 'tls is false'],
     ['nats', 'inbox_prefix', isEmbedded, 'it is for the servers named in urls'],
     ['nats', 'system', isEmbedded, 'it is for the servers named in urls'],

@@ -5,7 +5,7 @@ import { isAbsolute, join } from 'node:path';
 import { isLoopback, listenHost } from './address.ts';
 import type { ObjectOwnership } from '../contracts/bucket-settings.ts';
 import { parseIpRange } from '../core/ip-range.ts';
-import { RECLAIM_GRACE_MIN_MS, SEAL_WORKERS_MAX, STREAM_MESSAGES_DEFAULT } from '../core/limits.ts';
+import { RECLAIM_GRACE_MIN_MS, STREAM_MESSAGES_DEFAULT } from '../core/limits.ts';
 import type {
   CompactionConfig,
   NatsConfig,
@@ -332,10 +332,10 @@ export function parseCompaction(root: Section): CompactionConfig {
 
 export function parseSegments(root: Section): SegmentsConfig {
   const section = root.section('segments');
-  const sealWorkers = section.integer('seal_workers', { min: 0, max: SEAL_WORKERS_MAX }, 0);
+  section.optionalInteger('seal_workers', { min: 0, max: 16 });
   const directWrites = section.boolean('direct_writes', true);
   section.finish();
-  return { sealWorkers, directWrites };
+  return { directWrites };
 }
 
 /** `-` is standard output; any other path is relative to the file. */

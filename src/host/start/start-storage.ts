@@ -56,7 +56,6 @@ function storeOptionsOf(plan: StorePlan, runtime: Runtime) {
     metrics: runtime.metrics,
     cpuUtilization,
     compaction: plan.config.compaction,
-    sealWorkers: plan.config.segments.sealWorkers,
     cachedBurstBytes: memoryLimitBytes() * CACHED_BURST_SHARE,
     ...(!plan.config.segments.directWrites && { directBytesMin: Infinity }),
     watermarks: { nearFull: nearFullFraction, full: fullFraction },

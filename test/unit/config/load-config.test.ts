@@ -284,11 +284,13 @@ interval_seconds = 5
     expect(() => parsed('[quic_tickets]\nhost = "n"\n')).toThrow(/host/);
   });
 
-  test('says how many threads seal: none, unless it is told', () => {
-    const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text).segments;
-    expect(parsed('')).toEqual({ sealWorkers: 0, directWrites: true });
-    expect(parsed('[segments]\ndirect_writes = false\n').directWrites).toBe(false);
-    expect(parsed('[segments]\nseal_workers = 2\n')).toMatchObject({ sealWorkers: 2 });
+  test('accepts seal_workers with a notice that it has no effect', () => {
+    const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text);
+    expect(parsed('').segments).toEqual({ directWrites: true });
+    expect(parsed('[segments]\ndirect_writes = false\n').segments.directWrites).toBe(false);
+    expect(parsed('[segments]\nseal_workers = 2\n').notices).toContainEqual(
+      expect.stringContaining('[segments] seal_workers has no effect'),
+    );
     expect(() => parsed('[segments]\nseal_workers = 17\n')).toThrow(/seal_workers/);
   });
 
