@@ -78,25 +78,13 @@ const ONLY_HERE = {
   '@opentelemetry/': ['observability'],
 };
 
-/**
- * The declaration of an operation is beside its handler, and every module may import it. It may import only
- * types and errors.
- */
-const DECLARATION = '^src/service/[^/]+/contract\\.ts$';
-
 module.exports = {
   forbidden: [
-    {
-      name: 'declarations-know-shapes-only',
-      severity: 'error',
-      from: { path: DECLARATION },
-      to: { path: '^src/', pathNot: '^src/(core|contracts)/' },
-    },
     ...Object.entries(MAY_IMPORT).map(([folder, below]) => ({
       name: `${folder}-imports-only-below`,
       severity: 'error',
       from: { path: `^src/${folder}/` },
-      to: { path: '^src/', pathNot: [`^src/(${[folder, ...below].join('|')})/`, DECLARATION] },
+      to: { path: '^src/', pathNot: `^src/(${[folder, ...below].join('|')})/` },
     })),
     ...Object.entries(ONLY_HERE).map(([name, folders]) => ({
       name: `${name.replace(/\W+/g, '-')}-only-in-${folders.join('-and-')}`,

@@ -1,5 +1,5 @@
-// Defines `operation()`, which declares an operation once, in the folder of its handler. NATS subjects,
-// schemas, types, validators, HTTP routes and permissions all derive from that declaration.
+// Defines `operation()`, which declares an operation once, in operations/. NATS subjects, schemas, types,
+// validators, HTTP routes and permissions all derive from that declaration.
 
 import type { S3ErrorCode } from './s3-errors.ts';
 import { object, type Fitting, type Members, type Shape } from './shape.ts';

@@ -1,7 +1,7 @@
 // Declares the multipart upload operations.
 
-import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
-import { operation } from '../../contracts/declaration.ts';
+import { OBJECT_SIZE_HEADER } from '../access-log.ts';
+import { operation } from '../declaration.ts';
 import {
   KMS_ERRORS,
   usedContext,
@@ -33,8 +33,8 @@ import {
   storedVersion,
   uploadId,
   usedKey,
-} from '../../contracts/members.ts';
-import { text, oneOf, integer, list, object, INT32_MAX } from '../../contracts/shape.ts';
+} from '../members.ts';
+import { text, oneOf, integer, list, object, INT32_MAX } from '../shape.ts';
 
 const initiator = identity('Upload initiator.');
 

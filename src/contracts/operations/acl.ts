@@ -1,6 +1,6 @@
 // Declares the operations on access control lists (ACLs).
 
-import { operation } from '../../contracts/declaration.ts';
+import { operation } from '../declaration.ts';
 import {
   digestOfDocument,
   grants,
@@ -8,8 +8,8 @@ import {
   replicatedChange,
   requestCharged,
   requestPayer,
-} from '../../contracts/members.ts';
-import { text, oneOf, list, object } from '../../contracts/shape.ts';
+} from '../members.ts';
+import { text, oneOf, list, object } from '../shape.ts';
 
 const owner = object({
   ID: text(128, 'Canonical user id: the account id.').optional(),

@@ -1,8 +1,8 @@
 // Declares the operations that create, inspect, list and delete buckets.
 
-import { operation } from '../../contracts/declaration.ts';
-import { bucket, grants, identity, ofBucket } from '../../contracts/members.ts';
-import { text, oneOf, integer, flag, list, object } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { bucket, grants, identity, ofBucket } from '../members.ts';
+import { text, oneOf, integer, flag, list, object } from '../shape.ts';
 
 const owner = identity('Owner of what is listed.');
 

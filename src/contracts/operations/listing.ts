@@ -1,6 +1,6 @@
 // Declares the operations that list the objects and versions of a bucket.
 
-import { operation } from '../../contracts/declaration.ts';
+import { operation } from '../declaration.ts';
 import {
   CHECKSUM_ALGORITHMS,
   identity,
@@ -9,8 +9,8 @@ import {
   namedKeys,
   ofBucket,
   requestCharged,
-} from '../../contracts/members.ts';
-import { text, oneOf, integer, flag, list, object, INT32_MAX } from '../../contracts/shape.ts';
+} from '../members.ts';
+import { text, oneOf, integer, flag, list, object, INT32_MAX } from '../shape.ts';
 
 const owner = identity('Owner of what is listed.');
 

@@ -1,7 +1,7 @@
 // Declares the admin operations for status, health, traffic, maintenance, membership, access keys and KMS
 // keys.
 
-import { operation } from '../../contracts/declaration.ts';
+import { operation } from '../declaration.ts';
 import {
   ACCESS_KEYS_PER_PAGE_MAX,
   BUCKET_POLICY_BYTES_MAX,
@@ -9,7 +9,7 @@ import {
   SHARDS_MAX,
   TRAFFIC_SAMPLES_MAX,
 } from '../../core/limits.ts';
-import { text, oneOf, integer, number, flag, list, object } from '../../contracts/shape.ts';
+import { text, oneOf, integer, number, flag, list, object } from '../shape.ts';
 
 const lifecycle = object(
   {

@@ -1,7 +1,7 @@
 // Declares the admin operations that set and list the rate limits of accounts and buckets.
 
-import { operation } from '../../contracts/declaration.ts';
-import { integer, list, object, text } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { integer, list, object, text } from '../shape.ts';
 import { RATE_LIMIT_BYTES_MIN, USAGE_PER_PAGE_MAX } from '../../core/limits.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;

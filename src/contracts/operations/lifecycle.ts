@@ -1,8 +1,8 @@
 // Declares the operations on a bucket's lifecycle rules.
 
-import { operation } from '../../contracts/declaration.ts';
-import { ofBucket } from '../../contracts/members.ts';
-import { flag, INT32_MAX, integer, list, object, text, type Shape } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { ofBucket } from '../members.ts';
+import { flag, INT32_MAX, integer, list, object, text, type Shape } from '../shape.ts';
 
 const tag = object({ Key: text(1024, 'Name.'), Value: text(1024, 'Value.') }, 'A tag.');
 

@@ -1,8 +1,8 @@
 // Declares the operations on bucket policies.
 
-import { operation } from '../../contracts/declaration.ts';
-import { ofBucket, digestOfDocument } from '../../contracts/members.ts';
-import { text, flag, object } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { ofBucket, digestOfDocument } from '../members.ts';
+import { text, flag, object } from '../shape.ts';
 
 export const getBucketPolicy = operation('GetBucketPolicy', {
   about: 'Returns the policy of a bucket as it was put.',

@@ -1,7 +1,7 @@
 // The operations with which operators monitor and control replication.
 
-import { operation } from '../../contracts/declaration.ts';
-import { dictionary, flag, integer, list, object, oneOf, text } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { dictionary, flag, integer, list, object, oneOf, text } from '../shape.ts';
 import { REPLICATION_LIST_VERSIONS_MAX } from '../../core/limits.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;

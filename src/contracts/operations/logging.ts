@@ -1,8 +1,8 @@
 // Declares the operations on a bucket's server access logging.
 
-import { operation } from '../../contracts/declaration.ts';
-import { ofBucket } from '../../contracts/members.ts';
-import { object, oneOf, text } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { ofBucket } from '../members.ts';
+import { object, oneOf, text } from '../shape.ts';
 
 const keyFormat = object(
   {

@@ -1,8 +1,8 @@
 // Declares the operations on a bucket's event notifications.
 
-import { operation } from '../../contracts/declaration.ts';
-import { ofBucket } from '../../contracts/members.ts';
-import { flag, list, object, text, type Shape } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { ofBucket } from '../members.ts';
+import { flag, list, object, text, type Shape } from '../shape.ts';
 
 const filterRule = object(
   { Name: text(64, '`prefix` or `suffix`.'), Value: text(1024, 'The text.') },

@@ -1,15 +1,8 @@
 // Declares the operations on a bucket's default encryption, and UpdateObjectEncryption.
 
-import { operation } from '../../contracts/declaration.ts';
-import {
-  chosenVersion,
-  KMS_ERRORS,
-  ofBucket,
-  ofObject,
-  requestCharged,
-  VERSION_ERRORS,
-} from '../../contracts/members.ts';
-import { text, oneOf, flag, list, object } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { chosenVersion, KMS_ERRORS, ofBucket, ofObject, requestCharged, VERSION_ERRORS } from '../members.ts';
+import { text, oneOf, flag, list, object } from '../shape.ts';
 
 export const getBucketEncryption = operation('GetBucketEncryption', {
   about: 'Reads the default encryption of a bucket.',

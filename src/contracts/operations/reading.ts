@@ -1,6 +1,6 @@
 // Declares GetObject, HeadObject and GetObjectAttributes.
 
-import { operation } from '../../contracts/declaration.ts';
+import { operation } from '../declaration.ts';
 import {
   KMS_ERRORS,
   bodyInMessage,
@@ -17,18 +17,8 @@ import {
   storedVersion,
   usedKey,
   VERSION_ERRORS,
-} from '../../contracts/members.ts';
-import {
-  text,
-  oneOf,
-  integer,
-  flag,
-  list,
-  dictionary,
-  object,
-  INT32_MAX,
-  HEADER_TEXT,
-} from '../../contracts/shape.ts';
+} from '../members.ts';
+import { text, oneOf, integer, flag, list, dictionary, object, INT32_MAX, HEADER_TEXT } from '../shape.ts';
 
 const getObjectAttributesParts = object(
   {

@@ -1,9 +1,9 @@
 // Declares the operations on minor bucket settings, most of which have no effect here. Tools such as
 // Terraform read all of them after creating a bucket.
 
-import { operation } from '../../contracts/declaration.ts';
-import { ofBucket } from '../../contracts/members.ts';
-import { flag, object, oneOf, text } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { ofBucket } from '../members.ts';
+import { flag, object, oneOf, text } from '../shape.ts';
 
 export const getBucketAccelerateConfiguration = operation('GetBucketAccelerateConfiguration', {
   about: 'Reports that a bucket has no accelerated endpoint.',

@@ -1,8 +1,8 @@
 // Declares the operations on a bucket's CORS configuration, and the CORS preflight.
 
-import { operation } from '../../contracts/declaration.ts';
-import { bucket, ofBucket } from '../../contracts/members.ts';
-import { text, integer, flag, list, object, INT32_MAX } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { bucket, ofBucket } from '../members.ts';
+import { text, integer, flag, list, object, INT32_MAX } from '../shape.ts';
 
 /** `leastAgeS`: what is asked for may be less than what is kept. */
 const corsRule = (leastAgeS: number) =>

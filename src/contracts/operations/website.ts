@@ -1,9 +1,9 @@
 // Declares the operations on a bucket's static website configuration.
 
-import { operation } from '../../contracts/declaration.ts';
-import { ofBucket } from '../../contracts/members.ts';
+import { operation } from '../declaration.ts';
+import { ofBucket } from '../members.ts';
 import { WEBSITE_DOCUMENT_BYTES_MAX } from '../../core/limits.ts';
-import { text, list, object } from '../../contracts/shape.ts';
+import { text, list, object } from '../shape.ts';
 
 const errorDocument = object({ Key: text(2048, 'Key.') }, 'Page for 4xx errors.');
 

@@ -1,8 +1,8 @@
 // Declares the operations on a bucket's object ownership controls.
 
-import { operation } from '../../contracts/declaration.ts';
-import { ofBucket, digestOfDocument } from '../../contracts/members.ts';
-import { oneOf, list, object } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { ofBucket, digestOfDocument } from '../members.ts';
+import { oneOf, list, object } from '../shape.ts';
 
 const ownershipControlsRule = object({
   ObjectOwnership: oneOf(

@@ -1,7 +1,7 @@
 // Declares the operations that report usage and set quotas.
 
-import { operation } from '../../contracts/declaration.ts';
-import { integer, list, object, text } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { integer, list, object, text } from '../shape.ts';
 import { USAGE_PER_PAGE_MAX } from '../../core/limits.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;

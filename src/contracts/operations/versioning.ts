@@ -1,9 +1,9 @@
 // Declares the operations on a bucket's versioning state.
 
-import { operation } from '../../contracts/declaration.ts';
-import { ofBucket } from '../../contracts/members.ts';
-import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../../contracts/replica.ts';
-import { text, oneOf, object } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { ofBucket } from '../members.ts';
+import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../replica.ts';
+import { text, oneOf, object } from '../shape.ts';
 
 export const getBucketVersioning = operation('GetBucketVersioning', {
   about: 'Reports whether a bucket is versioned.',

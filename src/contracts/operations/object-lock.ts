@@ -1,6 +1,6 @@
 // Declares the Object Lock operations: bucket defaults, and the retention and legal hold of a version.
 
-import { operation } from '../../contracts/declaration.ts';
+import { operation } from '../declaration.ts';
 import {
   bypassGovernance,
   lockedVersion,
@@ -9,8 +9,8 @@ import {
   replicatedChange,
   requestCharged,
   VERSION_ERRORS,
-} from '../../contracts/members.ts';
-import { text, oneOf, integer, object, INT32_MAX } from '../../contracts/shape.ts';
+} from '../members.ts';
+import { text, oneOf, integer, object, INT32_MAX } from '../shape.ts';
 
 const defaultRetention = object(
   {

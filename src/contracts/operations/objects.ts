@@ -1,7 +1,7 @@
 // Declares the operations that write, copy, delete and restore objects.
 
-import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
-import { operation } from '../../contracts/declaration.ts';
+import { OBJECT_SIZE_HEADER } from '../access-log.ts';
+import { operation } from '../declaration.ts';
 import {
   KMS_ERRORS,
   replica,
@@ -26,8 +26,8 @@ import {
   storedVersion,
   usedKey,
   VERSION_ERRORS,
-} from '../../contracts/members.ts';
-import { text, oneOf, integer, flag, list, object, INT32_MAX } from '../../contracts/shape.ts';
+} from '../members.ts';
+import { text, oneOf, integer, flag, list, object, INT32_MAX } from '../shape.ts';
 
 const copyObjectResult = object(
   {

@@ -1,8 +1,8 @@
 // Declares the operations on a bucket's Block Public Access settings.
 
-import { operation } from '../../contracts/declaration.ts';
-import { ofBucket, digestOfDocument } from '../../contracts/members.ts';
-import { flag, object } from '../../contracts/shape.ts';
+import { operation } from '../declaration.ts';
+import { ofBucket, digestOfDocument } from '../members.ts';
+import { flag, object } from '../shape.ts';
 
 const publicAccessBlockConfiguration = object(
   {

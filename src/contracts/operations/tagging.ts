@@ -1,6 +1,6 @@
 // Declares the operations on the tags of buckets and objects.
 
-import { operation } from '../../contracts/declaration.ts';
+import { operation } from '../declaration.ts';
 import {
   chosenVersion,
   ofBucket,
@@ -8,8 +8,8 @@ import {
   replicatedChange,
   storedVersion,
   VERSION_ERRORS,
-} from '../../contracts/members.ts';
-import { text, list, object } from '../../contracts/shape.ts';
+} from '../members.ts';
+import { text, list, object } from '../shape.ts';
 
 const bucketTag = object({ Key: text(1024, 'Name.'), Value: text(1024, 'Value.') }, 'A tag.');
 

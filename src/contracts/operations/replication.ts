@@ -1,9 +1,9 @@
 // Declares the operations on the replication rules of a bucket, and those by which operators manage sites.
 
-import { operation } from '../../contracts/declaration.ts';
-import { ofBucket } from '../../contracts/members.ts';
-import { INT32_MAX, integer, list, object, oneOf, text } from '../../contracts/shape.ts';
-import { SITE_CA_BYTES_MAX, SITE_USERS_MAX } from '../../contracts/sites.ts';
+import { operation } from '../declaration.ts';
+import { ofBucket } from '../members.ts';
+import { INT32_MAX, integer, list, object, oneOf, text } from '../shape.ts';
+import { SITE_CA_BYTES_MAX, SITE_USERS_MAX } from '../sites.ts';
 
 const tag = object({ Key: text(1024, 'Name.'), Value: text(1024, 'Value.') }, 'A tag.');
 const status = object({ Status: oneOf(['Enabled', 'Disabled'], 'Whether they are copied.') });
