@@ -1,6 +1,7 @@
 // Builds the canonical request of Signature Version 4 from the request as it was received.
 
 import { createHmac } from 'node:crypto';
+import { LRUCache } from 'lru-cache';
 import { decodedForm, decodedPath, percentEncoded, textOfBytes, trimmed } from '../core/text.ts';
 
 const CANONICAL_PATH = /^[A-Za-z0-9\-._~/]*$/;
@@ -78,7 +79,7 @@ export function deriveSigningKey(secret: string, date: string, region: string): 
 }
 
 export class SigningKeyCache {
-  readonly #keys = new Map<string, { secret: string; key: Buffer }>();
+  readonly #keys = new LRUCache<string, { secret: string; key: Buffer }>({ max: SIGNING_KEYS_MAX });
 
   /** A changed secret is noticed: the entry is then derived anew. */
   keyFor(accessKeyId: string, secret: string, date: string, region: string): Buffer {
@@ -86,13 +87,7 @@ export class SigningKeyCache {
     const known = this.#keys.get(name);
     if (known?.secret === secret) return known.key;
     const key = deriveSigningKey(secret, date, region);
-    if (this.#keys.size >= SIGNING_KEYS_MAX) this.#forgetOldest();
     this.#keys.set(name, { secret, key });
     return key;
-  }
-
-  #forgetOldest(): void {
-    const oldest = this.#keys.keys().next();
-    if (oldest.done !== true) this.#keys.delete(oldest.value);
   }
 }

@@ -8,6 +8,7 @@
 //   W2. A body starts on the pipe only after the node has admitted the ticket, so it never starts on both
 //       paths.
 
+import { LRUCache } from 'lru-cache';
 import {
   PipeReader,
   TICKET_BYTES,
@@ -40,7 +41,7 @@ export class QuicBodyClient {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #connections = new Map<string, Promise<TransportConnection>>();
-  readonly #avoidUntilMs = new Map<string, number>();
+  readonly #avoidUntilMs = new LRUCache<string, number>({ max: NODES_MAX });
   /** A node aborts further streams that present a ticket. The nodes' limit on tickets bounds the queue. */
   readonly #presenting = new Limiter(TICKETS_PRESENTED_PER_CLIENT_MAX, Infinity);
 
@@ -146,8 +147,6 @@ export class QuicBodyClient {
   }
 
   #avoid(node: string): void {
-    const [oldest] = this.#avoidUntilMs.keys();
-    if (this.#avoidUntilMs.size >= NODES_MAX && oldest !== undefined) this.#avoidUntilMs.delete(oldest);
     this.#avoidUntilMs.set(node, this.#clock.monotonicMs() + TICKET_REDIAL_DELAY_MS);
   }
 }

@@ -1,6 +1,7 @@
 // Looks up the records of access keys. A node reads its metadata view. A gateway without a view asks the
 // leader of the metadata stream and caches the result briefly.
 
+import { LRUCache } from 'lru-cache';
 import type { AccessKeyRecords } from '../auth/access-keys.ts';
 import type { KvReader } from '../bus/jetstream/kv-reader.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
@@ -31,7 +32,9 @@ const REMEMBERED_MAX = 10_000;
 export class RemoteAccessKeys implements AccessKeyRecords {
   readonly #reader: KvReader;
   readonly #clock: Clock;
-  readonly #found = new Map<string, { readonly record: AccessKeyRecord; readonly untilMs: number }>();
+  readonly #found = new LRUCache<string, { readonly record: AccessKeyRecord; readonly untilMs: number }>({
+    max: REMEMBERED_MAX,
+  });
 
   constructor(reader: KvReader, clock: Clock) {
     this.#reader = reader;
@@ -53,8 +56,6 @@ export class RemoteAccessKeys implements AccessKeyRecords {
     this.#found.delete(id);
     if (bytes === undefined) return undefined;
     const record = decodeAccessKey(bytes);
-    const oldest = this.#found.keys().next();
-    if (this.#found.size >= REMEMBERED_MAX && oldest.done !== true) this.#found.delete(oldest.value);
     this.#found.set(id, { record, untilMs: this.#clock.monotonicMs() + REMEMBERED_MS });
     return record;
   }

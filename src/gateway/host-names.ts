@@ -8,6 +8,7 @@
 // of another tenant's buckets here, nor lock others out by naming a bucket after the host.
 
 import { isIP } from 'node:net';
+import { LRUCache } from 'lru-cache';
 import type { Authentication } from '../auth/sigv4.ts';
 import { isOperationName, operations, type ReplyOf } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
@@ -57,7 +58,7 @@ export class HostNames {
   /** The longest first. */
   readonly #domains: readonly string[];
   readonly #pathStyle: ReadonlySet<string>;
-  readonly #lookups = new Map<string, Lookup>();
+  readonly #lookups = new LRUCache<string, Lookup>({ max: LOOKUPS_MAX });
   #hasWarned = false;
 
   constructor(options: HostNameOptions) {
@@ -113,9 +114,6 @@ export class HostNames {
     const nowMs = this.#options.clock.monotonicMs();
     const known = this.#lookups.get(key);
     if (known !== undefined && known.expiresMs > nowMs) return known.buckets;
-    this.#lookups.delete(key);
-    const [oldest] = this.#lookups.keys();
-    if (oldest !== undefined && this.#lookups.size >= LOOKUPS_MAX) this.#lookups.delete(oldest);
     const buckets = this.#lookUp(name, context).catch((error: unknown) => {
       // A failed refresh keeps the previous answer. Without one, the style of the request is unknown.
       if (known !== undefined) return known.buckets;

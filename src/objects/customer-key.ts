@@ -13,6 +13,7 @@
 //   3. When one KMS key replaces another, the salt that the old key needs is discarded, and no blob changes.
 
 import { createCipheriv, createDecipheriv, createHmac, timingSafeEqual, type Cipher } from 'node:crypto';
+import { LRUCache } from 'lru-cache';
 import { assert } from '../core/assert.ts';
 import type { WriteId } from '../core/ids.ts';
 import type { CustomerKeyRecord, KmsUse, ObjectProperties } from '../contracts/records.ts';
@@ -176,19 +177,23 @@ export async function unlockObject(
  * Ciphers of objects that were opened lately, by the secret of the cluster that opened them. They go with it:
  * when the key service forgets it, or the key is out of use. What clients bring is never kept.
  */
-const opened = new WeakMap<CustomerKey, Map<string, ObjectCipher>>();
+const opened = new WeakMap<CustomerKey, LRUCache<string, ObjectCipher>>();
 const OPENED_MAX = 1_000;
 
 /** As `unlock`. Repeated reads of one object, such as a guest's disk, unlock it only once. */
 function unlockOnce(kept: CustomerKeyRecord | undefined, secret: CustomerKey): ReturnType<typeof unlock> {
   let ciphers = opened.get(secret);
-  if (ciphers === undefined) opened.set(secret, (ciphers = new Map<string, ObjectCipher>()));
+  // With `max`, every key would allocate all of its slots at once.
+  if (ciphers === undefined)
+    opened.set(
+      secret,
+      (ciphers = new LRUCache<string, ObjectCipher>({ maxSize: OPENED_MAX, sizeCalculation: () => 1 })),
+    );
   const name = kept === undefined ? '' : `${kept.salt} ${kept.check} ${kept.wrapped ?? ''}`;
   const known = ciphers.get(name);
   if (known !== undefined) return known;
   const cipher = unlock(kept, secret);
   if (cipher === undefined || isKeyRefusal(cipher)) return cipher;
-  if (ciphers.size >= OPENED_MAX) ciphers.clear();
   ciphers.set(name, cipher);
   return cipher;
 }

@@ -1,6 +1,7 @@
 // What a destination bucket says about itself: which store it is in, whether it has versioning, and which
 // bucket it is.
 
+import { LRUCache } from 'lru-cache';
 import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../contracts/replica.ts';
 import type { ObjectRecord } from '../contracts/records.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -37,7 +38,7 @@ interface CacheEntry {
 /** Caches the descriptions of the buckets of one site. */
 export class Destinations {
   readonly #clock: Clock;
-  readonly #cache = new Map<string, CacheEntry>();
+  readonly #cache = new LRUCache<string, CacheEntry>({ max: CACHED_BUCKETS_MAX });
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -59,7 +60,6 @@ export class Destinations {
   async #request(name: string, bucket: RemoteBucket): Promise<Destination> {
     const running = this.#cache.get(name);
     if (running?.answeredMs === Infinity) return running.destination;
-    if (this.#cache.size >= CACHED_BUCKETS_MAX) this.#cache.clear();
     const answer = bucket.send({ method: 'GET', key: '', query: { versioning: '' } });
     const entry = { destination: answer.then(destinationIn), answeredMs: Infinity };
     this.#cache.set(name, entry);

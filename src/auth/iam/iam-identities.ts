@@ -8,6 +8,7 @@
 //   3. Sessions are read for every request. Other records are cached only while their bucket is watched.
 //   4. An attached policy that cannot be read denies everything, because it may have contained a Deny.
 
+import { LRUCache } from 'lru-cache';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
@@ -16,7 +17,7 @@ import type { Identity, IdentitySource, ResolvedIdentity } from '../identity.ts'
 import { accountOfArn, isRootArn } from '../identity.ts';
 import { accountCaller, type Caller } from '../policy/principal.ts';
 import { GrantReader, parsePrincipalArn, recordKey } from './grants.ts';
-import { type RecordBucket, RecordCache, Remembered } from './record-cache.ts';
+import { type RecordBucket, RecordCache, cacheRead } from './record-cache.ts';
 import {
   KNOWN_VERSION,
   VERSION_KEY,
@@ -57,7 +58,7 @@ export class IamIdentities implements CredentialSource, IdentitySource {
   readonly #policies;
   readonly #accounts;
   readonly #grants: GrantReader;
-  readonly #resolved = new Remembered<ResolvedIdentity | undefined>(IDENTITIES_MAX);
+  readonly #resolved = new LRUCache<string, Promise<ResolvedIdentity | undefined>>({ max: IDENTITIES_MAX });
 
   constructor(options: IamOptions) {
     this.#options = options;
@@ -108,11 +109,11 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     const known = this.#resolved.get(name);
     if (known !== undefined) return known;
     const resolving = this.#resolve(accountId, principalArn);
-    if (this.#caches().every((cache) => cache.live)) this.#resolved.set(name, resolving);
+    if (this.#caches().every((cache) => cache.live)) cacheRead(this.#resolved, name, resolving);
     return resolving;
   }
 
-  #caches(): readonly RecordCache<unknown>[] {
+  #caches(): readonly Pick<RecordCache<unknown>, 'live' | 'follow'>[] {
     return [this.#accessKeys, this.#users, this.#groups, this.#roles, this.#policies, this.#accounts];
   }
 

@@ -4,8 +4,9 @@
 //   1. Records are cached only while the watch reports every change. A change, or an interruption of the
 //      watch, invalidates them before the next lookup.
 //   2. The cache holds the promise of a read, so concurrent lookups share one read. A failed read is evicted.
-//   3. The cache holds at most IAM_CACHE_RECORDS_MAX records and evicts them in FIFO order.
+//   3. The cache holds at most IAM_CACHE_RECORDS_MAX records and evicts the least recently used.
 
+import { LRUCache } from 'lru-cache';
 import type { RecordReader } from './records.ts';
 import { IAM_CACHE_RECORDS_MAX } from '../../core/limits.ts';
 
@@ -27,7 +28,7 @@ export class RecordCache<Record> {
   readonly #bucket: RecordBucket;
   readonly #read: RecordReader<Record>;
   readonly #onUnreadable: (key: string) => void;
-  readonly #known = new Remembered<Record | undefined>(IAM_CACHE_RECORDS_MAX);
+  readonly #known = new LRUCache<string, Promise<Record | undefined>>({ max: IAM_CACHE_RECORDS_MAX });
   #live = false;
 
   constructor(bucket: RecordBucket, read: RecordReader<Record>, onUnreadable: (key: string) => void) {
@@ -62,7 +63,7 @@ export class RecordCache<Record> {
     const known = this.#known.get(key);
     if (known !== undefined) return known;
     const reading = this.#readNow(key);
-    if (this.#live) this.#known.set(key, reading);
+    if (this.#live) cacheRead(this.#known, key, reading);
     return reading;
   }
 
@@ -75,38 +76,15 @@ export class RecordCache<Record> {
   }
 }
 
-// Readings that are remembered: a crowd that asks at once reads once, and a reading that fails is forgotten.
-
-/** At most `max`; the ones remembered first go first. */
-export class Remembered<Value> {
-  readonly #readings = new Map<string, Promise<Value>>();
-  readonly #max: number;
-
-  constructor(max: number) {
-    this.#max = max;
-  }
-
-  get(key: string): Promise<Value> | undefined {
-    return this.#readings.get(key);
-  }
-
-  set(key: string, reading: Promise<Value>): void {
-    if (this.#readings.size >= this.#max) {
-      const oldest = this.#readings.keys().next();
-      if (oldest.done !== true) this.#readings.delete(oldest.value);
-    }
-    this.#readings.set(key, reading);
-    reading.catch(() => {
-      // Current waiters get the failure; the next lookup reads again.
-      if (this.#readings.get(key) === reading) this.#readings.delete(key);
-    });
-  }
-
-  delete(key: string): void {
-    this.#readings.delete(key);
-  }
-
-  clear(): void {
-    this.#readings.clear();
-  }
+/** Caches a read that is in progress, so that concurrent lookups share it. A read that fails is evicted. */
+export function cacheRead<Value>(
+  cache: LRUCache<string, Promise<Value>>,
+  key: string,
+  read: Promise<Value>,
+): void {
+  cache.set(key, read);
+  read.catch(() => {
+    // Current waiters get the failure; the next lookup reads again.
+    if (cache.peek(key) === read) cache.delete(key);
+  });
 }

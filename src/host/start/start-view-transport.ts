@@ -7,6 +7,7 @@
 //
 // Invariant: a guest can read only chunks of a view, and only while that view is being transferred.
 
+import { LRUCache } from 'lru-cache';
 import { storageNodes, type Config } from '../../config/config.ts';
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { errorOf, messageOf, PredastoreError } from '../../core/errors.ts';
@@ -29,7 +30,7 @@ import type {
 import type { Runtime } from '../../config/node-settings.ts';
 import { startTransport } from './start-storage.ts';
 
-/** Each try of a fetch has another key; the oldest one goes. */
+/** Each try of a fetch has another key; the least recently used one is dropped. */
 const GUESTS_MAX = 64;
 const QUESTION_BYTES_MAX = 1024;
 const SILENCE_MS = 10_000;
@@ -44,7 +45,7 @@ export class ShardViewTransport implements ViewTransport {
   readonly #config: Config;
   readonly #runtime: Runtime;
   readonly #pace: Throttle;
-  readonly #guests = new Map<PeerId, PieceReader>();
+  readonly #guests = new LRUCache<PeerId, PieceReader>({ max: GUESTS_MAX });
   /** Their connections go on while our own view is filled anew, and knows nobody. */
   readonly #members = new Set<PeerId>();
   /** Absent until this node listens. */
@@ -57,8 +58,7 @@ export class ShardViewTransport implements ViewTransport {
   }
 
   invite(guest: PeerId, read: PieceReader): ViewEndpoint | undefined {
-    const [oldest = ''] = this.#guests.keys();
-    if (this.#guests.set(guest, read).size > GUESTS_MAX) this.#guests.delete(oldest);
+    this.#guests.set(guest, read);
     return this.door;
   }
 

@@ -6,6 +6,7 @@
 // Invariant: a lookup may yield to the event loop many times, but "unused" and "not found" are true at the
 // moment it ends. If the records of the blob changed meanwhile, the lookup is repeated.
 
+import { LRUCache } from 'lru-cache';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId, WriteId } from '../../core/ids.ts';
@@ -38,7 +39,7 @@ type Holdings = ReadonlyMap<string, readonly WriteId[]>;
 export class ViewBlobs {
   readonly #view: ReadView;
   readonly #records: BlobRecords;
-  readonly #recent = new Map<string, BlobIndex>();
+  readonly #recent = new LRUCache<string, BlobIndex>({ max: RECENT_RECORDS_MAX });
   readonly changes: RecordChanges;
 
   constructor(view: ReadView, logger: Logger) {
@@ -164,8 +165,6 @@ export class ViewBlobs {
     const blobs = this.#records.read(subject) ?? [];
     const index = indexOf(blobs);
     if (!isLarge(blobs)) return index;
-    const [oldest = ''] = this.#recent.keys();
-    if (this.#recent.size >= RECENT_RECORDS_MAX) this.#recent.delete(oldest);
     this.#recent.set(subject, index);
     return index;
   }

@@ -12,6 +12,7 @@
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Transaction } from 'lmdb';
+import { LRUCache } from 'lru-cache';
 import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
 import type { TailBatch, TailPosition } from '../../bus/jetstream/stream-tail.ts';
 import type {
@@ -121,7 +122,7 @@ export class View {
    * When uploads ended that ended lately, oldest first: enough to judge the parts that were on their way
    * meanwhile.
    */
-  readonly #endedUploads = new Map<string, number>();
+  readonly #endedUploads = new LRUCache<string, number>({ max: ENDED_UPLOADS_MAX });
   /** Of the snapshots that are open: resolve when they are closed. */
   readonly #snapshots = new Set<Promise<void>>();
   /** The last batch found its pages on the disk. */
@@ -351,7 +352,7 @@ export class View {
 
   /** When an upload ended that ended lately: the revision of that, as of the last message delivered. */
   uploadEnd(uploadId: string): number | undefined {
-    return this.#endedUploads.get(uploadId);
+    return this.#endedUploads.peek(uploadId);
   }
 
   /**
@@ -682,8 +683,6 @@ export class View {
 
   #rememberEnd(uploadId: string, revision: number): void {
     this.#endedUploads.set(uploadId, revision);
-    const [oldest = ''] = this.#endedUploads.keys();
-    if (this.#endedUploads.size > ENDED_UPLOADS_MAX) this.#endedUploads.delete(oldest);
   }
 
   /** Access keys and KMS keys share one table. */

@@ -6,6 +6,7 @@
 // blobs.
 
 import { createHash } from 'node:crypto';
+import { LRUCache } from 'lru-cache';
 import { versionName } from '../../metadata/subjects.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { MetadataStore, ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
@@ -24,7 +25,7 @@ interface Check {
   readonly expiresMs: number;
 }
 
-const checksByStore = new WeakMap<MetadataStore, Map<string, Check>>();
+const checksByStore = new WeakMap<MetadataStore, LRUCache<string, Check>>();
 const digests = new WeakMap<readonly BlobRecord[], string>();
 
 /** Whether neither the current nor the archived record refers to the shards of `opened`. Never throws. */
@@ -51,7 +52,7 @@ function check(
   address: ObjectAddress,
   version: string | undefined,
 ): Check | undefined {
-  const checks = checksByStore.get(metadata) ?? new Map<string, Check>();
+  const checks = checksByStore.get(metadata) ?? new LRUCache<string, Check>({ max: CHECKS_MAX });
   checksByStore.set(metadata, checks);
   const name = `${address.bucketId} ${version ?? ''} ${address.key}`;
   const nowMs = clock.monotonicMs();
@@ -61,7 +62,6 @@ function check(
   const isValid = known !== undefined && metadata.objects.isUnchanged(address, known.revision, version);
   const found = isValid ? known : read(metadata, address, version);
   if (found === undefined) return undefined;
-  if (checks.size >= CHECKS_MAX) checks.clear();
   const renewed = { ...found, expiresMs: nowMs + CHECK_LIFETIME_MS };
   checks.set(name, renewed);
   return renewed;

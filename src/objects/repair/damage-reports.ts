@@ -5,6 +5,7 @@
 // Invariant: this node reports a shard at most once per REPORT_INTERVAL_MS, and remembers at most REPORTS_MAX
 // reports.
 
+import { LRUCache } from 'lru-cache';
 import { errorCodeOf, messageOf } from '../../core/errors.ts';
 import { shardKeyText } from '../../core/shard-key.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
@@ -28,7 +29,7 @@ export interface DamageReportParts {
 
 export class DamageReports implements DamageReporter {
   readonly #parts: DamageReportParts;
-  readonly #reportedMs = new Map<string, number>();
+  readonly #reportedMs = new LRUCache<string, number>({ max: REPORTS_MAX });
 
   constructor(parts: DamageReportParts) {
     this.#parts = parts;
@@ -39,7 +40,6 @@ export class DamageReports implements DamageReporter {
     const name = shardKeyText({ writeId: blob.write, index });
     const nowMs = clock.monotonicMs();
     if (nowMs - (this.#reportedMs.get(name) ?? -Infinity) < REPORT_INTERVAL_MS) return;
-    if (this.#reportedMs.size >= REPORTS_MAX) this.#reportedMs.clear();
     this.#reportedMs.set(name, nowMs);
     metadata.enqueueRepair({ v: 1, blob, damaged: [index] }).catch((error: unknown) => {
       const fields = { write: blob.write, index, code: errorCodeOf(error), reason: messageOf(error) };

@@ -8,6 +8,7 @@
 //   K2. A wrapped key can be unwrapped only with the same master key, store id and epoch.
 
 import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject } from 'node:crypto';
+import { LRUCache } from 'lru-cache';
 import { present } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { Random } from '../../platform/random.ts';
@@ -27,8 +28,8 @@ const CIPHER = 'aes-256-gcm';
 const WRAPPING_INFO = 'predastore segment v1';
 const SEGMENT_KEY_INFO = 'predastore segment key v2';
 /**
- * Enough for 32 TiB of full segments. Beyond that the oldest key is dropped and derived again when it is
- * needed.
+ * Enough for 32 TiB of full segments. Beyond that the least recently used key is dropped and derived again
+ * when it is needed.
  */
 const CACHED_KEYS_MAX = 8192;
 const WRAP_LABEL = Buffer.from('predastore data key v1');
@@ -55,7 +56,7 @@ export interface SegmentKey extends DataKey {
 export class KeyRing {
   readonly current: DataKey;
   readonly #byEpoch: ReadonlyMap<number, DataKey>;
-  readonly #bySalt = new Map<string, SegmentKey>();
+  readonly #bySalt = new LRUCache<string, SegmentKey>({ max: CACHED_KEYS_MAX });
 
   constructor(keys: readonly DataKey[]) {
     this.current = present(keys.at(-1), 'a data key');
@@ -84,9 +85,6 @@ export class KeyRing {
     const { key, storeId } = this.get(epoch);
     const derived = hkdfSync('sha256', key, Buffer.from(salt, 'hex'), SEGMENT_KEY_INFO, KEY_BYTES);
     const segmentKey = { epoch, key: secretOf(Buffer.from(derived)), storeId, salt };
-    if (this.#bySalt.size >= CACHED_KEYS_MAX) {
-      this.#bySalt.delete(present(this.#bySalt.keys().next().value, 'the oldest cached key'));
-    }
     this.#bySalt.set(salt, segmentKey);
     return segmentKey;
   }

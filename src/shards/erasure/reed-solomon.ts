@@ -5,6 +5,7 @@
 // The arithmetic runs synchronously on the calling thread, because a stripe takes less time than waking
 // another thread (scripts/bench/erasure.ts).
 
+import { LRUCache } from 'lru-cache';
 import { assert, present } from '../../core/assert.ts';
 import { SHARDS_MAX } from '../../core/limits.ts';
 import { codeMatrix, rebuildMatrix } from './code-matrix.ts';
@@ -37,7 +38,7 @@ class ReedSolomon implements ErasureCode {
   readonly #kernel: ErasureKernel;
   readonly #code: Matrix;
   readonly #parity: PreparedMatrix;
-  readonly #rebuilds = new Map<string, Rebuild>();
+  readonly #rebuilds = new LRUCache<string, Rebuild>({ max: REBUILDS_MAX });
 
   constructor(k: number, m: number, kernel: ErasureKernel) {
     this.k = k;
@@ -93,10 +94,6 @@ class ReedSolomon implements ErasureCode {
   #remember(name: string, mask: number, wanted: readonly number[]): Rebuild {
     const sources = this.#code.map((_row, index) => index).filter((index) => (mask & (1 << index)) !== 0);
     const rebuild = { sources, matrix: prepareMatrix(rebuildMatrix(this.#code, sources, wanted)) };
-    if (this.#rebuilds.size >= REBUILDS_MAX) {
-      const oldest = this.#rebuilds.keys().next();
-      if (oldest.done !== true) this.#rebuilds.delete(oldest.value);
-    }
     this.#rebuilds.set(name, rebuild);
     return rebuild;
   }
