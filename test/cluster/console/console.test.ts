@@ -509,7 +509,8 @@ account_id = "000000000000"`;
       const script = document.createElement('script');
       script.append('window.hasRun = true');
       document.body.append(script);
-      await new Promise((resolve) => setTimeout(resolve, 200));
+      while (violations.length === 0 && !('hasRun' in window))
+        await new Promise((resolve) => setTimeout(resolve, 50));
       return { violations, hasRun: 'hasRun' in window };
     });
     expect(blocked.hasRun).toBe(false);

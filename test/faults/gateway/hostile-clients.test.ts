@@ -6,6 +6,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/g
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import type { OutgoingBody } from '../../../src/core/body.ts';
 import { RawConnection, signedHead, startGateway, type TestGateway } from '../../support/test-gateway.ts';
+import { until } from '../../support/until.ts';
 
 let gateway: TestGateway;
 let connection: RawConnection;
@@ -483,9 +484,9 @@ describe('replies', () => {
       })(),
     });
     connection.send(`${signedHead(GET).head}\r\n`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await until(async () => connection.unread.length > 0);
     connection.close();
-    await new Promise((resolve) => setTimeout(resolve, 200));
+    await until(async () => stopped);
     expect(stopped).toBe(true);
   });
 

@@ -8,6 +8,7 @@ import { systemClock } from '../../../src/platform/clock.ts';
 import { BusFixture, md5, patternBytes, serve } from '../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import { call, getStream, putInJson, putRaw, putStream, request } from '../../support/plain-s3.ts';
+import { until } from '../../support/until.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -330,10 +331,10 @@ describe('load', () => {
       }
     };
     const workers = Array.from({ length: 20 }, worker);
-    await systemClock.sleep(100);
+    await until(async () => answered > 40);
     await first.stop(2_000);
     const before = answered;
-    await systemClock.sleep(100);
+    await until(async () => answered > before + 40);
     going = false;
     await Promise.all(workers);
     expect(first.inFlight).toBe(0);

@@ -272,11 +272,11 @@ describe('failures', () => {
         expect(piece.length).toBeGreaterThan(0);
         break;
       }
-      await systemClock.sleep(100);
+      await eventually(() => fixture.store.openReads === 0);
       expect(fixture.store.openReads).toBe(0);
       const unread = await client.call('GetObject', { Bucket: 'b', Key: 'big' }, { context: CONTEXT });
       await unread.body!.bytes[Symbol.asyncIterator]().return!();
-      await systemClock.sleep(100);
+      await eventually(() => fixture.store.openReads === 0);
       expect(fixture.store.openReads).toBe(0);
     },
   );
@@ -314,7 +314,7 @@ describe('failures', () => {
     const aborter = new AbortController();
     const { signal } = aborter;
     const call = client.call('PutObject', { Bucket: 'b', Key: 'k' }, { context: CONTEXT, body, signal });
-    await systemClock.sleep(100);
+    await eventually(() => fixture.store.calls.length > 0);
     aborter.abort();
     await expect(call).rejects.toMatchObject({ code: 'RequestTimeout' });
     await eventually(() => letGo && fixture.store.calls[0]?.signal.aborted === true);

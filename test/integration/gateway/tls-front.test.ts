@@ -346,13 +346,17 @@ withCore('connections through the front leave half of the descriptors free', asy
 
 test('a server that closes sends what it has begun, and a port in use is named', async () => {
   const body = randomBytes(6 * MIB);
-  const serve = (_request, response) => response.end(body);
+  let hasBegun = false;
+  const serve = (_request, response) => {
+    hasBegun = true;
+    response.end(body);
+  };
   const tls = certificates.first;
   const listener = await Listener.open(serve, context, { host: '127.0.0.1', port: 0, tls });
   const second = Listener.open(serve, context, { host: '127.0.0.1', port: listener.port, tls });
   await expect(second).rejects.toMatchObject({ code: 'EADDRINUSE' });
   const reply = ask(listener.port, { slowly: true, agent: new Agent({ keepAlive: true }) });
-  await systemClock.sleep(50);
+  await until(async () => hasBegun);
   await listener.close(10_000);
   expect((await reply).equals(body)).toBe(true);
   await expect(ask(listener.port)).rejects.toMatchObject({ code: 'ECONNREFUSED' });

@@ -127,7 +127,8 @@ describe.each(TRANSPORT_KINDS)('%s', (kind) => {
       }
     })();
     const stopped = writing.catch((error: unknown) => error);
-    await sleep(400);
+    await until(async () => accepted >= TRANSPORT_CREDIT_BYTES - portion.length);
+    for (let seen = -1; accepted > seen; await sleep(400)) seen = accepted;
     const before = accepted;
     expect(before).toBeGreaterThanOrEqual(TRANSPORT_CREDIT_BYTES - portion.length);
     expect(before).toBeLessThanOrEqual(TRANSPORT_CREDIT_BYTES + 2 * portion.length);
