@@ -2,7 +2,7 @@
 
 import { readFile, readdir, readlink } from 'node:fs/promises';
 import { isIPv4 } from 'node:net';
-import { systemCodeOf } from '../core/errors.ts';
+import { ifExists } from '../platform/files.ts';
 
 export interface SocketAddress {
   readonly host: string;
@@ -76,10 +76,5 @@ function read(path: string): Promise<string> {
 
 /** Processes end while they are looked at, and those of other users are closed to us. */
 async function unlessGone<T>(work: Promise<T>, instead: T): Promise<T> {
-  try {
-    return await work;
-  } catch (error) {
-    if (['ENOENT', 'ESRCH', 'EACCES', 'EPERM', 'EINVAL'].includes(systemCodeOf(error) ?? '')) return instead;
-    throw error;
-  }
+  return (await ifExists(work, ['ESRCH', 'EACCES', 'EPERM', 'EINVAL'])) ?? instead;
 }

@@ -5,8 +5,9 @@
 
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { PredastoreError, systemCodeOf } from '../core/errors.ts';
+import { PredastoreError } from '../core/errors.ts';
 import { isUsed, type DataDirectory } from './data-directory.ts';
+import { ifExists } from '../platform/files.ts';
 
 const NODE_DIRECTORY = /^node-\d+$/;
 /** Where versions before the `[[host]]` entries kept their nodes. */
@@ -48,10 +49,5 @@ function isOfGo(names: readonly string[]): boolean {
 }
 
 async function namesIn(directory: string): Promise<readonly string[]> {
-  try {
-    return await readdir(directory);
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes(systemCodeOf(error) ?? '')) return [];
-    throw error;
-  }
+  return (await ifExists(readdir(directory), ['ENOTDIR'])) ?? [];
 }

@@ -9,6 +9,7 @@ import { dirname } from 'node:path';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
 import { PUBLIC_MODE, replaceFile } from '../platform/atomic-file.ts';
 import type { Clock } from '../platform/clock.ts';
+import { ifExists } from '../platform/files.ts';
 
 export interface ProcessRecord {
   readonly pid: number;
@@ -23,13 +24,8 @@ const START_FIELD = 19;
 
 /** The record of a running process; undefined when there is none with this pid. */
 export async function recordOf(pid: number): Promise<ProcessRecord | undefined> {
-  let stat: string;
-  try {
-    stat = await readFile(`/proc/${pid}/stat`, 'utf8');
-  } catch (error) {
-    if (['ENOENT', 'ESRCH'].includes(systemCodeOf(error) ?? '')) return undefined;
-    throw error;
-  }
+  const stat = await ifExists(readFile(`/proc/${pid}/stat`, 'utf8'), ['ESRCH']);
+  if (stat === undefined) return undefined;
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const startTicks = fields[START_FIELD];
   // A zombie has ended; only its parent has not looked yet.

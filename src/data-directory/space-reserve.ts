@@ -13,9 +13,9 @@
 import { randomFillSync } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf, systemCodeOf } from '../core/errors.ts';
+import { messageOf } from '../core/errors.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
-import type { Files } from '../platform/files.ts';
+import { ifExists, type Files } from '../platform/files.ts';
 import type { Logger } from '../platform/log.ts';
 import { supervise } from '../platform/supervise.ts';
 
@@ -112,7 +112,7 @@ export class SpaceReserve {
   async #places(): Promise<readonly string[]> {
     const places = new Map<number, string>();
     for (const directory of this.#parts.directories) {
-      const device = await deviceOf(directory);
+      const device = (await ifExists(stat(directory)))?.dev;
       if (device !== undefined && !places.has(device)) places.set(device, directory);
     }
     return [...places.values()];
@@ -120,15 +120,5 @@ export class SpaceReserve {
 }
 
 async function isThere(path: string): Promise<boolean> {
-  return (await deviceOf(path)) !== undefined;
-}
-
-/** The file system that a path is on; undefined: there is nothing under that name. */
-async function deviceOf(path: string): Promise<number | undefined> {
-  try {
-    return (await stat(path)).dev;
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return (await ifExists(stat(path))) !== undefined;
 }

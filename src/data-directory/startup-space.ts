@@ -3,8 +3,8 @@
 
 import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { PredastoreError, systemCodeOf } from '../core/errors.ts';
-import type { Files } from '../platform/files.ts';
+import { PredastoreError } from '../core/errors.ts';
+import { ifExists, type Files } from '../platform/files.ts';
 
 const KIB = 1024;
 /** A start was seen to take 200 KiB. */
@@ -28,11 +28,5 @@ export async function requireStartupSpace(files: Files, directories: readonly st
 
 /** The directory, or the nearest one above it that is there. */
 async function standing(directory: string): Promise<string> {
-  try {
-    await stat(directory);
-    return directory;
-  } catch (error) {
-    if (systemCodeOf(error) !== 'ENOENT' || dirname(directory) === directory) throw error;
-    return standing(dirname(directory));
-  }
+  return (await ifExists(stat(directory))) === undefined ? standing(dirname(directory)) : directory;
 }

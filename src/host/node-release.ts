@@ -1,6 +1,8 @@
 // Warns about Node.js releases that encrypt slowly or have reached end of life, and selects the V8 flags that
 // a release needs.
 
+import { DAY_MS } from '../platform/clock.ts';
+
 /** The last day with security fixes, as Node.js announces it. */
 const LAST_DAYS: Readonly<Record<number, string>> = {
   20: '2026-04-30',
@@ -19,7 +21,6 @@ const SLOW: readonly (readonly [major: number, first: number, last: number])[] =
   [24, 18, 21],
   [26, 1, 8],
 ];
-const DAY_MS = 24 * 60 * 60_000;
 
 /** One line for each, `version` like "24.18.0". */
 export function warningsAboutNode(version: string, nowMs: number): readonly string[] {

@@ -15,11 +15,10 @@ import type { KmsKeyRecord } from '../contracts/records.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../maintenance/lifecycle-lease.ts';
 import type { KmsKeyTable } from '../metadata/metadata-store.ts';
-import type { Clock } from '../platform/clock.ts';
+import { DAY_MS, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import type { PeerClocks } from './peer-clocks.ts';
 
-const DAY_MS = 86_400_000;
 /** Assumed for deletions that an earlier release has scheduled. */
 const WAIT_DAYS_MIN = 7;
 const RESTART_WAIT_DAYS = 1;

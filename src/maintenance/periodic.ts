@@ -5,13 +5,13 @@
 //   2. A failed pass is logged and does not stop the schedule.
 
 import { messageOf } from '../core/errors.ts';
-import type { Clock } from '../platform/clock.ts';
+import { DAY_MS, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 
 /**
  * No timer waits longer: a pass that is not due yet does nothing. (Timers of the platform end at 2^31 ms.)
  */
-const PAUSE_MAX_MS = 24 * 60 * 60_000;
+const PAUSE_MAX_MS = DAY_MS;
 
 export interface PeriodicOptions {
   readonly name: string;

@@ -11,8 +11,8 @@
 //   2. A process that cannot be inspected (no /proc) is never declared hung.
 
 import { readFile, readdir } from 'node:fs/promises';
-import { systemCodeOf } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';
+import { ifExists } from '../platform/files.ts';
 
 /** A process that does nothing for this long will not go on by itself. */
 export const SILENCE_MAX_MS = 60_000;
@@ -42,9 +42,9 @@ export async function processActivityOf(pid: number): Promise<Effort | undefined
   const directory = `/proc/${pid}`;
   const stat = await readStat(`${directory}/stat`);
   if (stat === undefined) return undefined;
-  const threads = await readOr(readdir(`${directory}/task`), []);
+  const threads = (await ifExists(readdir(`${directory}/task`), UNREADABLE)) ?? [];
   const states = await Promise.all(threads.map((thread) => readStat(`${directory}/task/${thread}/stat`)));
-  const io = await readOr(readFile(`${directory}/io`, 'utf8'), '');
+  const io = (await ifExists(readFile(`${directory}/io`, 'utf8'), UNREADABLE)) ?? '';
   return {
     cpuMs: (Number(stat[FIELDS.userTicks]) + Number(stat[FIELDS.systemTicks])) * CLOCK_TICK_MS,
     movedBytes: Number(/^rchar: (\d+)/m.exec(io)?.[1] ?? 0) + Number(/^wchar: (\d+)/m.exec(io)?.[1] ?? 0),
@@ -53,19 +53,12 @@ export async function processActivityOf(pid: number): Promise<Effort | undefined
 }
 
 async function readStat(file: string): Promise<readonly string[] | undefined> {
-  const stat = await readOr(readFile(file, 'utf8'), undefined);
+  const stat = await ifExists(readFile(file, 'utf8'), UNREADABLE);
   return stat?.slice(stat.lastIndexOf(')') + 2).split(' ');
 }
 
 /** Processes and threads end while they are looked at, and some of their files are for their owner alone. */
-async function readOr<T, F>(reading: Promise<T>, fallback: F): Promise<T | F> {
-  try {
-    return await reading;
-  } catch (error) {
-    if (['ENOENT', 'ESRCH', 'EACCES', 'EPERM'].includes(systemCodeOf(error) ?? '')) return fallback;
-    throw error;
-  }
-}
+const UNREADABLE = ['ESRCH', 'EACCES', 'EPERM'];
 
 /**
  * Waits for a process together with its caller: says when it has been silent for too long, and tells now and

@@ -9,8 +9,7 @@
 // lifecycle-expire-general-considerations.html).
 
 import type { LifecycleConditions, LifecycleRule, Tag } from '../contracts/bucket-settings.ts';
-
-const DAY_MS = 86_400_000;
+import { DAY_MS } from '../platform/clock.ts';
 
 /** How long a day of a rule is. */
 export interface Calendar {

@@ -7,10 +7,10 @@
 
 import type { ObjectLockSettings } from '../contracts/bucket-settings.ts';
 import type { ObjectProperties, RetentionRecord } from '../contracts/records.ts';
+import { DAY_MS } from '../platform/clock.ts';
 
 type Lock = Pick<ObjectProperties, 'retention' | 'legalHold'>;
 
-const DAY_MS = 86_400_000;
 /** As AWS counts them. */
 const YEAR_MS = 365 * DAY_MS;
 

@@ -17,14 +17,14 @@ import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
 import { isWildcard } from '../config/address.ts';
 import type { Config, NodeConfig } from '../config/config.ts';
-import { PredastoreError, messageOf, systemCodeOf } from '../core/errors.ts';
-import type { Clock } from '../platform/clock.ts';
+import { PredastoreError, messageOf } from '../core/errors.ts';
+import { DAY_MS, type Clock } from '../platform/clock.ts';
 import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../platform/atomic-file.ts';
 import type { Random } from '../platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from './certificate-files.ts';
 import { S3_ALGORITHM, isClusterAuthority, pemOf, type S3Authority } from './s3-authority.ts';
+import { ifExists } from '../platform/files.ts';
 
-const DAY_MS = 86_400_000;
 /** Browsers and Apple's TLS refuse server certificates that last longer. */
 const SERVER_DAYS = 397;
 const RENEW_BEFORE_MS = 30 * DAY_MS;
@@ -81,7 +81,7 @@ export async function ensureCertificates(
 async function issuerFor(request: CertificateRequest, caFile: string): Promise<Issuer> {
   const { authority, directory, clock } = request;
   const clusterPem = pemOf(authority.certificate);
-  const installedPem = await readIfThere(caFile);
+  const installedPem = await ifExists(readFile(caFile, 'utf8'));
   if (installedPem === clusterPem) return authority;
   if (installedPem !== undefined) {
     const installed = openCertificate(installedPem, caFile);
@@ -105,7 +105,7 @@ function openCertificate(pem: string, file: string): x509.X509Certificate {
 }
 
 async function openAuthorityKey(keyFile: string, caFile: string): Promise<webcrypto.CryptoKey> {
-  const pem = await readIfThere(keyFile);
+  const pem = await ifExists(readFile(keyFile, 'utf8'));
   if (pem === undefined) throw unusable(caFile, `the authority has no key (${keyFile})`);
   try {
     const der = x509.PemConverter.decodeFirst(pem);
@@ -189,7 +189,10 @@ async function serverIsCurrent(
   { authority, clock }: CertificateRequest,
   { issuer, names, files }: ServerPlan,
 ): Promise<boolean> {
-  const [chainPem, keyPem] = await Promise.all([readIfThere(files.certFile), readIfThere(files.keyFile)]);
+  const [chainPem, keyPem] = await Promise.all([
+    ifExists(readFile(files.certFile, 'utf8')),
+    ifExists(readFile(files.keyFile, 'utf8')),
+  ]);
   if (chainPem === undefined || keyPem === undefined) return false;
   try {
     const chain = x509.PemConverter.decode(chainPem).map((der) => new NodeCertificate(Buffer.from(der)));
@@ -229,13 +232,4 @@ function newSerial(random: Random): string {
 async function writePrivateKey(path: string, key: webcrypto.CryptoKey): Promise<void> {
   const der = await webcrypto.subtle.exportKey('pkcs8', key);
   await replaceFile(path, `${x509.PemConverter.encode(der, 'PRIVATE KEY')}\n`, PRIVATE_MODE);
-}
-
-async function readIfThere(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
 }

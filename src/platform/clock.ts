@@ -1,6 +1,8 @@
 // The Clock interface, through which other modules read the time and set timers so that tests can substitute
 // it. This module also has the system clock, a clock that excludes event-loop lag, and timeout helpers.
 
+export const DAY_MS = 86_400_000;
+
 export interface Timer {
   /** Cancels; harmless when it has fired. */
   cancel(): void;

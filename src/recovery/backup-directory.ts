@@ -11,8 +11,7 @@
 //      backup.
 
 import { join } from 'node:path';
-import { systemCodeOf } from '../core/errors.ts';
-import type { Files } from '../platform/files.ts';
+import { ifExists, type Files } from '../platform/files.ts';
 import { writeBackup, type BackupJob } from './backup-format.ts';
 
 export interface BackupFile {
@@ -91,12 +90,7 @@ export class BackupDirectory {
   }
 
   async #names(): Promise<readonly string[]> {
-    try {
-      return await this.#files.readdir(this.#directory);
-    } catch (error) {
-      if (systemCodeOf(error) === 'ENOENT') return [];
-      throw error;
-    }
+    return (await ifExists(this.#files.readdir(this.#directory))) ?? [];
   }
 }
 

@@ -4,8 +4,8 @@
 // The scan is read-only. It may run while the store is in use, but its result is then not a consistent
 // snapshot.
 
-import { isPredastoreError, systemCodeOf } from '../core/errors.ts';
-import type { Files } from '../platform/files.ts';
+import { isPredastoreError } from '../core/errors.ts';
+import { ifExists, type Files } from '../platform/files.ts';
 import { FILE_HEADER_BYTES, extentBytes, storedBytes } from './format/extent.ts';
 import { decodeFileHeader } from './format/file-header.ts';
 import { isLive } from './read/live-rows.ts';
@@ -67,8 +67,8 @@ export async function scanStore(options: InspectionOptions): Promise<StoreScan> 
 
 /** `undefined` when the segment was removed meanwhile. */
 async function scanSegment(store: StoreInspection, segment: number): Promise<SegmentScan | undefined> {
-  const head = await ifPresent(readHead(store.files, store.path(segment, 'seg')));
-  const rows = await ifPresent(countRows(store, segment));
+  const head = await ifExists(readHead(store.files, store.path(segment, 'seg')));
+  const rows = await ifExists(countRows(store, segment));
   if (head === undefined && rows === undefined) return undefined;
   const { fileBytes, createdAt } = head ?? { fileBytes: 0, createdAt: undefined };
   const { listedBytes, ...counted } = rows ?? NO_ROWS;
@@ -129,15 +129,6 @@ function creationTime(page: Buffer): string | undefined {
     return new Date(decodeFileHeader(page).createdMs).toISOString();
   } catch (error) {
     if (isPredastoreError(error)) return undefined;
-    throw error;
-  }
-}
-
-async function ifPresent<T>(work: Promise<T>): Promise<T | undefined> {
-  try {
-    return await work;
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
     throw error;
   }
 }

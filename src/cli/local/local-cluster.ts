@@ -13,11 +13,11 @@ import { open, readFile, rm, rmdir } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join, resolve } from 'node:path';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../../config/config.ts';
-import { PredastoreError, systemCodeOf } from '../../core/errors.ts';
+import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { createMasterKey, loadMasterKey } from '../../platform/master-key.ts';
-import { systemFiles } from '../../platform/files.ts';
+import { ifExists, systemFiles } from '../../platform/files.ts';
 import { PRIVATE_MODE } from '../../platform/atomic-file.ts';
 import type { Random } from '../../platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from '../../pki/certificate-files.ts';
@@ -316,11 +316,7 @@ export class LocalCluster {
       join(this.directory, name),
     );
     for (const path of [...data, ...rest]) await rm(path, { recursive: true, force: true });
-    try {
-      await rmdir(this.directory);
-    } catch (error) {
-      if (!['ENOENT', 'ENOTEMPTY'].includes(systemCodeOf(error) ?? '')) throw error;
-    }
+    await ifExists(rmdir(this.directory), ['ENOTEMPTY']);
   }
 
   #flags(id: NodeId): readonly string[] {

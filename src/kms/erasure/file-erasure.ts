@@ -10,9 +10,9 @@ import { BackupDirectory } from '../../recovery/backup-directory.ts';
 import { rewriteBackupFile } from '../../recovery/backup-rewrite.ts';
 import { withoutSecrets, type DeletedKeys, type KeyErasureSteps } from '../../metadata/space/key-erasure.ts';
 import { kmsKeySubject } from '../../metadata/subjects.ts';
-import { systemFiles } from '../../platform/files.ts';
+import { ifExists, systemFiles } from '../../platform/files.ts';
 import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
-import { filesBelow, ifExists, KeySearch, versionOfFile } from './key-search.ts';
+import { filesBelow, KeySearch, versionOfFile } from './key-search.ts';
 
 /** Corrupt pages can make LMDB end the process, which must not happen at every start. */
 const INTERRUPTIONS_MAX = 2;

@@ -4,8 +4,8 @@
 import { createReadStream } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemCodeOf } from '../../core/errors.ts';
 import type { DeletedKeys } from '../../metadata/space/key-erasure.ts';
+import { ifExists } from '../../platform/files.ts';
 
 const CHUNK_BYTES = 256 * 1024;
 /** Longer than any match, so that none is lost between two chunks. */
@@ -34,15 +34,6 @@ export async function filesBelow(directory: string): Promise<readonly string[]> 
 export async function versionOfFile(path: string): Promise<string | undefined> {
   const found = await ifExists(stat(path, { bigint: true }));
   return found && `${found.ino} ${found.size} ${found.mtimeNs}`;
-}
-
-export async function ifExists<T>(work: Promise<T>): Promise<T | undefined> {
-  try {
-    return await work;
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
 }
 
 interface Searched {

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { BackupDirectory } from '../../recovery/backup-directory.ts';
 import type { DeletedKeys, KeyErasureSteps } from '../../metadata/space/key-erasure.ts';
 import { systemFiles } from '../../platform/files.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { DAY_MS, type Clock } from '../../platform/clock.ts';
 import type { ErasedDirectories, Remainder } from './file-erasure.ts';
 import { filesBelow, KeySearch } from './key-search.ts';
 
@@ -18,7 +18,7 @@ const FOLLOWER_GRACE_MS = 4_000;
  * again.
  */
 const PAD_AGAIN_MS = 10 * 60_000;
-const PAD_AGAIN_MS_MAX = 24 * 60 * 60_000;
+const PAD_AGAIN_MS_MAX = DAY_MS;
 
 export interface StreamErasureParts {
   readonly steps: KeyErasureSteps;

@@ -14,6 +14,7 @@
 //   06 to 1F              a phrase of the list
 
 import { PredastoreError } from '../../core/errors.ts';
+import { DAY_MS } from '../../platform/clock.ts';
 
 const FIRST_LIST = 1;
 const LENGTH_BYTES = 3;
@@ -93,7 +94,6 @@ const TIME_FIELDS = [
   { digits: 3, below: 1_000, next: 0x5a },
 ];
 const MOMENT_FIELDS = [...DATE_FIELDS, ...TIME_FIELDS];
-const DAY_MS = 86_400_000;
 
 /** Takes any bytes; what is not like a record gets no shorter. */
 export function packRecord(record: Uint8Array): Buffer {

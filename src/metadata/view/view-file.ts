@@ -9,8 +9,7 @@
 // uses native byte order, and all supported platforms are little-endian.
 
 import { truncate } from 'node:fs/promises';
-import { systemCodeOf } from '../../core/errors.ts';
-import { systemFiles, type OpenFile } from '../../platform/files.ts';
+import { ifExists, systemFiles, type OpenFile } from '../../platform/files.ts';
 import { VIEW_PAGE_BYTES } from './view-tables.ts';
 
 export const VIEW_VERSION = 9;
@@ -43,14 +42,9 @@ interface Meta {
  * but was more, is an error.
  */
 export async function canBeOpened(path: string): Promise<boolean> {
-  let file;
-  try {
-    file = await systemFiles.open(path, 'read');
-  } catch (error) {
-    // No descriptor left, or no permission, says nothing against the file.
-    if (systemCodeOf(error) === 'ENOENT') return true;
-    throw error;
-  }
+  // Other errors, such as a lack of descriptors or permissions, are no evidence against the file.
+  const file = await ifExists(systemFiles.open(path, 'read'));
+  if (file === undefined) return true;
   try {
     const size = await file.sizeBytes();
     if (size === 0) return true;

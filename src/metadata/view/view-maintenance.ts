@@ -2,7 +2,7 @@
 
 import { dirname } from 'node:path';
 import { messageOf } from '../../core/errors.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { DAY_MS, type Clock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { View } from './view.ts';
@@ -14,7 +14,7 @@ import type { View } from './view.ts';
 const CHECKED_AT_START_BYTES = 64 * 1024 * 1024;
 /** The rest of the start has the disk first. */
 const FIRST_CHECK_MS = 30_000;
-const CHECK_INTERVAL_MS = 24 * 60 * 60 * 1000;
+const CHECK_INTERVAL_MS = DAY_MS;
 /** Routine verifications that are due within this time of one another count as one. */
 const RECENT_MS = 10 * 60_000;
 const RESERVE_INTERVAL_MS = 5_000;

@@ -9,8 +9,8 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { assert } from '../../core/assert.ts';
-import { PredastoreError, systemCodeOf } from '../../core/errors.ts';
-import type { Files } from '../../platform/files.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import { ifExists, type Files } from '../../platform/files.ts';
 import { readUint64, writeUint64 } from './big-endian.ts';
 import { KEY_EPOCH_MAX, STORE_ID_BYTES, WRAPPED_KEY_BYTES, type KeySlot } from './data-key.ts';
 import { onDisk } from '../disk-errors.ts';
@@ -145,7 +145,7 @@ export class StateFile {
 
   async #replace(bytes: Buffer): Promise<void> {
     const temporary = join(this.#directory, TEMPORARY_FILE);
-    await removeIfPresent(this.#files, temporary);
+    await ifExists(this.#files.unlink(temporary));
     const file = await this.#files.open(temporary, 'create');
     try {
       await file.pwrite(bytes, 0);
@@ -159,26 +159,12 @@ export class StateFile {
 }
 
 async function readWhole(files: Files, path: string): Promise<Buffer | undefined> {
-  let file;
-  try {
-    file = await files.open(path, 'read');
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  const file = await ifExists(files.open(path, 'read'));
+  if (file === undefined) return undefined;
   try {
     const bytes = Buffer.alloc(Math.min(await file.sizeBytes(), STATE_BYTES_MAX));
     return bytes.subarray(0, await file.pread(bytes, 0));
   } finally {
     await file.close();
-  }
-}
-
-/** Removes a file; absence is as good. */
-export async function removeIfPresent(files: Files, path: string): Promise<void> {
-  try {
-    await files.unlink(path);
-  } catch (error) {
-    if (systemCodeOf(error) !== 'ENOENT') throw error;
   }
 }

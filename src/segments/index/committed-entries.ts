@@ -5,11 +5,11 @@
 // authenticated here.
 
 import { join } from 'node:path';
-import type { Files } from '../../platform/files.ts';
+import { ifExists, type Files } from '../../platform/files.ts';
 import type { KeyRing } from '../format/data-key.ts';
 import { FILE_HEADER_BYTES } from '../format/extent.ts';
 import { scanSidecar } from '../format/sidecar.ts';
-import { openIfPresent, segmentFileName } from '../write/segment.ts';
+import { segmentFileName } from '../write/segment.ts';
 import { entryOf, type IndexEntry } from './shard-index.ts';
 
 export interface SidecarSource {
@@ -35,9 +35,9 @@ export async function* committedEntries(
   from = FILE_HEADER_BYTES,
 ): AsyncGenerator<CommittedItem> {
   // A crash while a dead segment is removed can leave either file alone.
-  const data = await openIfPresent(files, join(directory, segmentFileName(segment, 'seg')));
+  const data = await ifExists(files.open(join(directory, segmentFileName(segment, 'seg')), 'read'));
   await data?.close();
-  const sidecar = await openIfPresent(files, join(directory, segmentFileName(segment, 'idx')));
+  const sidecar = await ifExists(files.open(join(directory, segmentFileName(segment, 'idx')), 'read'));
   if (sidecar === undefined) {
     yield { kind: 'no sidecar' };
     return;

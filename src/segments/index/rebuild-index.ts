@@ -15,7 +15,7 @@
 
 import { join } from 'node:path';
 import { PredastoreError } from '../../core/errors.ts';
-import type { Files } from '../../platform/files.ts';
+import { ifExists, type Files } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import { unwrapWith, type KeyRing } from '../format/data-key.ts';
 import { onDisk } from '../disk-errors.ts';
@@ -25,7 +25,7 @@ import type { OpenIndexTables } from './index-tables.ts';
 import { findLateRows } from './late-rows.ts';
 import { segmentNumbersIn } from '../write/segment.ts';
 import { NO_CHANGE, ShardIndex, type IndexEntry } from './shard-index.ts';
-import { StateFile, removeIfPresent } from '../format/state-file.ts';
+import { StateFile } from '../format/state-file.ts';
 import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from '../store-directory.ts';
 import { masterKeysOf } from '../store-options.ts';
 
@@ -172,7 +172,7 @@ class IndexBuilder {
 
 async function prepare(files: Files, working: string): Promise<void> {
   await files.mkdir(working);
-  for (const name of INDEX_FILES) await removeIfPresent(files, join(working, name));
+  for (const name of INDEX_FILES) await ifExists(files.unlink(join(working, name)));
 }
 
 /** Puts the new index in the place of the old one; returns where the old one went, if there was one. */

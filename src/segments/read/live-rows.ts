@@ -3,9 +3,9 @@
 // The sidecars are read in disk order. Rows that the index does not refer to (deleted, replaced or moved
 // shards) are skipped. Nothing is modified, and no fragment is decrypted.
 
-import { PredastoreError, isPredastoreError, systemCodeOf } from '../../core/errors.ts';
+import { PredastoreError, isPredastoreError } from '../../core/errors.ts';
 import type { ShardKey } from '../../core/shard-key.ts';
-import type { OpenFile } from '../../platform/files.ts';
+import { ifExists } from '../../platform/files.ts';
 import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
 import { scanSidecar } from '../format/sidecar.ts';
 import type { SidecarRow } from '../format/sidecar-row.ts';
@@ -35,11 +35,8 @@ export async function* liveRows(options: InspectionOptions): AsyncGenerator<Live
 }
 
 async function* rowsOf(store: StoreInspection, segment: number): AsyncGenerator<LiveItem> {
-  let sidecar: OpenFile;
-  try {
-    sidecar = await store.files.open(store.path(segment, 'idx'), 'read');
-  } catch (error) {
-    if (systemCodeOf(error) !== 'ENOENT') throw error;
+  const sidecar = await ifExists(store.files.open(store.path(segment, 'idx'), 'read'));
+  if (sidecar === undefined) {
     yield { kind: 'damage', bytes: 0 };
     return;
   }

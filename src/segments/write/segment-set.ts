@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { present } from '../../core/assert.ts';
 import { PredastoreError, messageOf } from '../../core/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
-import type { Files, OpenFile } from '../../platform/files.ts';
+import { ifExists, type Files, type OpenFile } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { Random } from '../../platform/random.ts';
 import type { KeyRing, SegmentKey } from '../format/data-key.ts';
@@ -26,15 +26,9 @@ import { diskError, onDisk } from '../disk-errors.ts';
 import { FILE_HEADER_BYTES, extentBytes } from '../format/extent.ts';
 import type { FileCache } from '../read/file-cache.ts';
 import { decodeFileHeader, encodeFileHeader, type FileHeader, type FileKind } from '../format/file-header.ts';
-import {
-  Segment,
-  openIfPresent,
-  parseSegmentFileName,
-  segmentFileName,
-  segmentNumbersIn,
-} from './segment.ts';
+import { Segment, parseSegmentFileName, segmentFileName, segmentNumbersIn } from './segment.ts';
 import { totalsIn, type LiveCount, type ShardIndex } from '../index/shard-index.ts';
-import { removeIfPresent, storeRewound, type StateFile } from '../format/state-file.ts';
+import { storeRewound, type StateFile } from '../format/state-file.ts';
 import { ENTRY_STEP_BYTES } from '../format/sidecar-row.ts';
 import { wholePages } from './window-sink.ts';
 
@@ -341,7 +335,7 @@ export class SegmentSet {
   async #inspectFile(segment: number, extension: 'seg' | 'idx'): Promise<FoundFile> {
     const { files, directory, logger, state } = this.#parts;
     const name = segmentFileName(segment, extension);
-    const file = await openIfPresent(files, join(directory, name));
+    const file = await ifExists(files.open(join(directory, name), 'read'));
     if (file === undefined) {
       logger.warn('a file of a segment is missing', { segment, name });
       return { end: FILE_HEADER_BYTES, header: undefined };
@@ -386,8 +380,8 @@ export class SegmentSet {
 
   async #unlink(number: number): Promise<void> {
     const { files, directory } = this.#parts;
-    await removeIfPresent(files, join(directory, segmentFileName(number, 'seg')));
-    await removeIfPresent(files, join(directory, segmentFileName(number, 'idx')));
+    await ifExists(files.unlink(join(directory, segmentFileName(number, 'seg'))));
+    await ifExists(files.unlink(join(directory, segmentFileName(number, 'idx'))));
     await files.syncDirectory(directory);
   }
 

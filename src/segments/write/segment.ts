@@ -2,8 +2,8 @@
 // sidecar.
 
 import { join } from 'node:path';
-import { systemCodeOf, type PredastoreError } from '../../core/errors.ts';
-import type { DirectWrites, Files, OpenFile } from '../../platform/files.ts';
+import type { PredastoreError } from '../../core/errors.ts';
+import type { DirectWrites, OpenFile } from '../../platform/files.ts';
 import type { SegmentKey } from '../format/data-key.ts';
 import { FILE_HEADER_BYTES, extentBytes, type Extent } from '../format/extent.ts';
 import { EMPTY_SEGMENT_TOTALS, type IndexEntry, type SegmentTotals } from '../index/shard-index.ts';
@@ -29,16 +29,6 @@ export function parseSegmentFileName(
 export function segmentNumbersIn(names: readonly string[]): readonly number[] {
   const numbers = new Set(names.flatMap((name) => parseSegmentFileName(name)?.segment ?? []));
   return [...numbers].sort((a, b) => a - b);
-}
-
-/** Opens a file for reading; `undefined` when it does not exist. */
-export async function openIfPresent(files: Files, path: string): Promise<OpenFile | undefined> {
-  try {
-    return await files.open(path, 'read');
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
 }
 
 /** Both files, open for writing, and the key for what is written to them. */

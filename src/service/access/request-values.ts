@@ -10,6 +10,7 @@ import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { Identity } from '../../auth/identity.ts';
 import type { RequestValue, RequestValues } from '../../auth/policy/pattern.ts';
 import { parseTagging } from '../tagging/object-tags.ts';
+import { DAY_MS } from '../../platform/clock.ts';
 
 export interface ValueSources {
   readonly context: CallContext;
@@ -38,7 +39,6 @@ type Reader = (sources: ValueSources) => RequestValue;
 const REQUEST_TAG = 's3:requestobjecttag/';
 const EXISTING_TAG = 's3:existingobjecttag/';
 const KEY_CONTEXT = 'kms:encryptioncontext:';
-const DAY_MS = 86_400_000;
 const YEAR_DAYS = 365;
 
 /** A parameter of the request. */

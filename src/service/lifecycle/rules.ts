@@ -5,13 +5,13 @@ import type { LifecycleFilter, LifecycleRule } from '../../contracts/bucket-sett
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { LIFECYCLE_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../core/limits.ts';
 import { checkedTransitions, type GivenTransitions } from './transitions.ts';
+import { DAY_MS } from '../../platform/clock.ts';
 
 interface GivenRule extends Omit<LifecycleRule, 'ID' | 'Status' | keyof GivenTransitions>, GivenTransitions {
   readonly ID?: string;
   readonly Status: string;
 }
 
-const DAY_MS = 86_400_000;
 const MINIMUM_SIZES: ReadonlySet<string> = new Set(['all_storage_classes_128K', 'varies_by_storage_class']);
 const MINIMUM_SIZE_DEFAULT = 'all_storage_classes_128K';
 const NEWER_VERSIONS_MAX = 100;

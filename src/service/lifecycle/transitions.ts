@@ -4,6 +4,7 @@
 
 import type { LifecycleRule } from '../../contracts/bucket-settings.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { DAY_MS } from '../../platform/clock.ts';
 
 export interface GivenTransitions {
   readonly Transitions?: readonly {
@@ -20,7 +21,6 @@ export interface GivenTransitions {
 
 type Kept = Pick<LifecycleRule, 'Transitions' | 'NoncurrentVersionTransitions'>;
 
-const DAY_MS = 86_400_000;
 const NEWER_VERSIONS_MAX = 100;
 const CLASSES: ReadonlySet<string> = new Set([
   ...['STANDARD_IA', 'ONEZONE_IA', 'INTELLIGENT_TIERING', 'GLACIER_IR', 'GLACIER', 'DEEP_ARCHIVE'],
