@@ -14,9 +14,8 @@ import { Admission } from '../../src/admission/admission.ts';
 import { budgetBytesFor } from '../../src/admission/memory-budget.ts';
 import { loopUtilizationMeter, memoryLimitBytes } from '../../src/platform/process-usage.ts';
 import { connectBus, type Bus } from '../../src/bus/connection.ts';
-import { LocalBodies } from '../../src/bus/body/local-bodies.ts';
 import type { OperationHandler } from '../../src/bus/rpc/operation.ts';
-import { serveOperations } from '../../src/bus/rpc/operation-server.ts';
+import { serveOperations, type OperationServer } from '../../src/bus/rpc/operation-server.ts';
 import type { TicketRegistry } from '../../src/bus/body/ticket-registry.ts';
 import { createClient, type Client } from '../../src/client/client.ts';
 import { QuicBodyClient } from '../../src/client/quic-body-client.ts';
@@ -74,16 +73,13 @@ const head: OperationHandler = () =>
     result: { ContentLength: 4096, ETag: '"0123456789abcdef0123456789abcdef"', LastModified: 'now' },
   });
 
-async function serveNode(
-  bus: Bus,
-  { localBodies, tickets }: { localBodies?: LocalBodies; tickets?: TicketRegistry } = {},
-): Promise<void> {
+async function serveNode(bus: Bus, { tickets }: { tickets?: TicketRegistry } = {}): Promise<OperationServer> {
   const served = (name: OperationName, handler: OperationHandler) => ({
     description: operations[name],
     handler,
     validate: (parameters: unknown) => validateRequest(name, parameters),
   });
-  await serveOperations({
+  return serveOperations({
     bus,
     node: nodeId(1),
     operations: [served('PutObject', put), served('GetObject', get), served('HeadObject', head)],
@@ -96,7 +92,6 @@ async function serveNode(
       utilizationMeter: loopUtilizationMeter,
       pressure: () => undefined,
     }),
-    ...(localBodies === undefined ? {} : { localBodies }),
     tickets,
   });
 }
@@ -289,12 +284,11 @@ async function main(): Promise<void> {
   try {
     const bus = await openBus(url, 'bench client');
     if (process.argv.includes('--one')) {
-      const localBodies = new LocalBodies(systemClock, systemRandom);
-      await serveNode(bus, { localBodies });
+      const direct = await serveNode(bus);
       const calls = await forkedRole('--calls', url);
       children.push(calls);
       const watched = new Watched([['this process', process.pid]]);
-      const client = createClient({ bus, localBodies, node: nodeId(1) });
+      const client = createClient({ bus, node: nodeId(1), direct });
       await measure(client, watched, new OtherClient(calls));
     } else {
       const node = await forkedRole('--node', url);

@@ -2,7 +2,6 @@
 
 import type { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
-import type { LocalBodies } from '../bus/body/local-bodies.ts';
 import type { CallContext } from '../bus/rpc/operation.ts';
 import type { ReplyInbox } from '../bus/rpc/reply-inbox.ts';
 import type { QuicBodyClient } from './quic-body-client.ts';
@@ -30,7 +29,6 @@ export interface ClientParts {
   readonly bus: Bus;
   readonly inbox: ReplyInbox;
   readonly bulk: LazyBulkLink;
-  readonly localBodies: LocalBodies | undefined;
   /** Transfers bodies directly over QUIC if a node grants a ticket. */
   readonly quic: QuicBodyClient | undefined;
 }

@@ -8,8 +8,8 @@
 //       whether repeating it is safe.
 //   T3. The client reads a request body to its end or releases it. The caller must read a reply body or call
 //       `return()` on it, as `break` does.
-//   T4. A body takes the cheapest available path: in memory within the process, inline in the message, or as
-//       a flow-controlled stream. A stream uses QUIC only if the client enables it and the node grants a
+//   T4. A body takes the cheapest available path: a direct call within the process, inline in the message, or
+//       as a flow-controlled stream. A stream uses QUIC only if the client enables it and the node grants a
 //       ticket.
 
 import { PredastoreError } from '../core/errors.ts';
@@ -25,7 +25,6 @@ import {
   type AcceptHeader,
 } from '../bus/rpc/envelope.ts';
 import type { DirectCalls } from '../bus/rpc/direct-call.ts';
-import type { LocalBodies } from '../bus/body/local-bodies.ts';
 import type { OriginSigner } from '../bus/rpc/origin-signature.ts';
 import { ReplyInbox } from '../bus/rpc/reply-inbox.ts';
 import { operations, subjectAtNode, type OperationName } from '../contracts/operations.ts';
@@ -39,8 +38,6 @@ import { RequestSigner, type SigningOptions } from './request-signer.ts';
 
 export interface ClientOptions {
   readonly bus: Bus;
-  /** The registry shared with the operation server of this process; needs `node`. */
-  readonly localBodies?: LocalBodies;
   /** Ask this node instead of any: the one of this process. */
   readonly node?: NodeId;
   /** The operations of this very process: called without a message while they are served. */
@@ -66,7 +63,6 @@ export class Client {
 
   constructor(options: ClientOptions) {
     const { bus, node } = options;
-    const localBodies = node === undefined ? undefined : options.localBodies;
     const silenceTimeoutMs = options.silenceTimeoutMs ?? CALL_SILENCE_TIMEOUT_MS;
     this.#node = node;
     this.#direct = options.direct;
@@ -76,14 +72,12 @@ export class Client {
       bus,
       inbox: new ReplyInbox(bus.control, bus.clock, bus.random, silenceTimeoutMs),
       bulk: new LazyBulkLink(bus, bus.control.inboxPrefix),
-      localBodies,
       quic: options.quic,
     };
     const accept: AcceptHeader = {
       v: PROTOCOL_VERSION,
       stream: true,
       alive: Math.min(CALL_ALIVE_INTERVAL_MS, Math.ceil(silenceTimeoutMs / 4)),
-      ...(localBodies === undefined ? {} : { local: localBodies.id }),
       ...(options.quic === undefined ? {} : { quic: options.quic.self }),
     };
     this.#accept = headerJson(accept);

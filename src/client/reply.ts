@@ -57,17 +57,12 @@ async function openBody(
   header: string,
   accountId: string | undefined,
 ): Promise<OutgoingBody> {
-  const { kind, length, token, ack, chunk, window, quic } = parseObject(header) ?? {};
+  const { kind, length, ack, chunk, window, quic } = parseObject(header) ?? {};
   if (typeof length !== 'number') throw unreadable(header);
   switch (kind) {
     case 'inline':
       if (msg.data.length !== length) throw unreadable(header);
       return bodyOf(msg.data);
-    case 'local': {
-      const body = typeof token === 'string' ? parts.localBodies?.replies.claim(token) : undefined;
-      if (body !== undefined) return body;
-      throw new S3Error('ServiceUnavailable', 'The body of the reply is no longer there.');
-    }
     case 'stream':
       if (typeof ack !== 'string') throw unreadable(header);
       return {

@@ -1,6 +1,6 @@
 // Sends a request and its body by the cheapest path that both ends support.
 
-import { collect, once, type IncomingBody } from '../core/body.ts';
+import { bodyOf, collect, type IncomingBody } from '../core/body.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { INLINE_BODY_BYTES_MAX } from '../core/limits.ts';
 import { BodySender } from '../bus/body/body-sender.ts';
@@ -38,7 +38,8 @@ export async function sendRequest(
   const room = roomBytes(parts);
   // A UTF-16 unit takes at most three bytes: only long documents need to be measured.
   if (document.length * 3 <= room || Buffer.byteLength(document) <= room) return exchange.send(document);
-  return sendAsBody(parts, exchange, Buffer.from(document));
+  // A document beyond max_payload is sent like a body.
+  return sendStream(parts, exchange, { payload: '', body: bodyOf(Buffer.from(document)), isDocument: true });
 }
 
 async function sendWithBody(
@@ -48,9 +49,6 @@ async function sendWithBody(
   body: IncomingBody,
 ): Promise<BusMessage> {
   try {
-    if (parts.localBodies !== undefined) {
-      return await sendLocally(parts, exchange, { payload: document, body, isDocument: false });
-    }
     const fitsHeader = document.length <= HEADER_PARAMETERS_CHARS_MAX / 6;
     if (fitsHeader && body.lengthBytes <= Math.min(INLINE_BODY_BYTES_MAX, roomBytes(parts))) {
       return await sendInline(exchange, document, body);
@@ -64,43 +62,10 @@ async function sendWithBody(
   }
 }
 
-/** A document beyond max_payload goes the way of a body. */
-function sendAsBody(parts: ClientParts, exchange: PendingExchange, document: Buffer): Promise<BusMessage> {
-  const body = { lengthBytes: document.length, bytes: once(document), announced: [], claims: () => [] };
-  const large = { payload: '', body, isDocument: true };
-  return parts.localBodies === undefined
-    ? sendStream(parts, exchange, large)
-    : sendLocally(parts, exchange, large);
-}
-
 interface Sending {
   readonly payload: string;
   readonly body: IncomingBody;
   readonly isDocument: boolean;
-}
-
-async function sendLocally(
-  parts: ClientParts,
-  exchange: PendingExchange,
-  sending: Sending,
-): Promise<BusMessage> {
-  const offer = parts.localBodies?.requests.offer(sending.body);
-  if (offer === undefined) throw new PredastoreError('internal', 'no registry of local bodies');
-  const send: SendHeader = {
-    v: PROTOCOL_VERSION,
-    kind: 'local',
-    token: offer.token,
-    ...(sending.isDocument ? { document: true } : {}),
-  };
-  exchange.headers.append(HEADER.send, headerJson(send));
-  try {
-    const answer = await exchange.send(sending.payload);
-    offer.withdraw(new PredastoreError('cancelled', 'the request was answered'));
-    return answer;
-  } catch (error) {
-    offer.withdraw(new PredastoreError('cancelled', 'the caller gave up', error));
-    throw error;
-  }
 }
 
 async function sendInline(

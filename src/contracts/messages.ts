@@ -1,6 +1,7 @@
 // Declares the messages that belong to no operation: envelope headers, the error reply, control messages of
 // body streams, bucket events, and the storage configuration reply for Spinifex.
 
+import { DIGEST_ALGORITHMS } from '../core/body.ts';
 import { EVENT_NAMES } from './event-types.ts';
 import {
   text,
@@ -40,7 +41,7 @@ export const acceptHeader = message(
     v: integer([1, 1], 'Version of the envelope.'),
     stream: flag('Raw bodies and body streams.').optional(),
     alive: integer([1, 600_000], 'Requested heartbeat interval in milliseconds.').optional(),
-    local: text(64, "Id of the caller's process, for a gateway in the node's own process only.").optional(),
+    local: text(64, 'Obsolete and ignored.').optional(),
     quic: text(
       64,
       'The caller can use a QUIC ticket and proves this identity there: its ed25519 public key, in hex.',
@@ -57,13 +58,13 @@ export const bodyHeader = message(
     v: integer([1, 1], 'Version of the envelope.'),
     kind: oneOf(
       ['inline', 'stream', 'local'],
-      '`inline`: the payload is the body and the result is in `S3-Result`. `stream`: fetch it. `local`: inside one process.',
+      '`inline`: the payload is the body and the result is in `S3-Result`. `stream`: fetch it. `local`: obsolete.',
     ),
     length: integer(Number.MAX_SAFE_INTEGER, 'Bytes of the body.'),
     ack: text(512, '`stream`: base subject of the node.').optional(),
     chunk: integer([1024, 1_048_576], '`stream`: maximum bytes per chunk.').optional(),
     window: integer([1, 64], '`stream`: maximum unacknowledged chunks.').optional(),
-    token: text(64, '`local`: the offer.').optional(),
+    token: text(64, '`local`: obsolete.').optional(),
     quic: object(
       {
         address: text(300, '`host:port` (UDP) of the node.'),
@@ -188,6 +189,20 @@ export const objectEvent = message(
   },
 );
 
+const digestAlgorithm = oneOf(DIGEST_ALGORITHMS, 'Algorithm.');
+const claims = list(
+  DIGEST_ALGORITHMS.length,
+  object({
+    algorithm: digestAlgorithm,
+    digest: text(128, 'Base64.'),
+    signedPayload: flag(
+      'The SHA-256 that a signature covers: a mismatch is XAmzContentSHA256Mismatch.',
+    ).optional(),
+    ofChecksum: flag('The digest is an `x-amz-checksum-*` value, not `Content-MD5`.').optional(),
+  }),
+  'Digests of the body, checked before anything is stored.',
+).optional();
+
 export const sendHeader = message(
   'send-header.v1',
   'SendHeader',
@@ -196,28 +211,18 @@ export const sendHeader = message(
     v: integer([1, 1], 'Version of the envelope.'),
     kind: oneOf(
       ['raw', 'stream', 'local'],
-      '`raw`: the payload is the body. `stream`: it comes after a grant. `local`: inside one process.',
+      '`raw`: the payload is the body. `stream`: it comes after a grant. `local`: obsolete.',
     ),
     length: integer(Number.MAX_SAFE_INTEGER, '`stream`: bytes of the body.').optional(),
     ack: text(512, '`stream`: base subject of the sender; the node answers below it.').optional(),
-    token: text(64, '`local`: the offer.').optional(),
+    token: text(64, '`local`: obsolete.').optional(),
     document: flag('The body is the request document itself, too large for a message.').optional(),
     announced: list(
-      6,
-      oneOf(['md5', 'sha1', 'sha256', 'crc32', 'crc32c', 'crc64nvme'], 'Algorithm.'),
+      DIGEST_ALGORITHMS.length,
+      digestAlgorithm,
       'Algorithms of the digests that will be claimed at the end.',
     ).optional(),
-    claims: list(
-      6,
-      object({
-        algorithm: oneOf(['md5', 'sha1', 'sha256', 'crc32', 'crc32c', 'crc64nvme'], 'Algorithm.'),
-        digest: text(128, 'Base64.'),
-        signedPayload: flag(
-          'The SHA-256 that a signature covers: a mismatch is XAmzContentSHA256Mismatch.',
-        ).optional(),
-      }),
-      'Digests of the body, checked before anything is stored.',
-    ).optional(),
+    claims,
   },
 );
 
@@ -269,17 +274,7 @@ export const streamEnd = message(
   {
     chunks: integer(Number.MAX_SAFE_INTEGER, 'Chunks sent.'),
     bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes sent.'),
-    claims: list(
-      6,
-      object({
-        algorithm: oneOf(['md5', 'sha1', 'sha256', 'crc32', 'crc32c', 'crc64nvme'], 'Algorithm.'),
-        digest: text(128, 'Base64.'),
-        signedPayload: flag(
-          'The SHA-256 that a signature covers: a mismatch is XAmzContentSHA256Mismatch.',
-        ).optional(),
-      }),
-      'Digests of the body, checked before anything is stored.',
-    ).optional(),
+    claims,
   },
 );
 

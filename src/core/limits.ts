@@ -206,8 +206,6 @@ export const ADMIN_OPERATIONS_WAITING_MAX = 64;
 export const VAULT_WAITING_MAX = 128;
 /** Calls of one client without an answer yet. */
 export const CALLS_PENDING_MAX = 16_384;
-/** Bodies offered inside the process and not yet fetched. */
-export const LOCAL_OFFERS_MAX = 4096;
 /** Largest result document; a listing of 1000 keys of 1 KiB, escaped, is 7 MiB. */
 export const RESULT_BYTES_MAX = 32 * MIB;
 /** One header of a request (request id, ARN, trace state). */
@@ -325,8 +323,6 @@ export const TICKET_REDIAL_DELAY_MS = 60_000;
 export const CALL_ALIVE_INTERVAL_MS = 2_000;
 /** A caller abandons a call after this long without a message: five missed heartbeats. */
 export const CALL_SILENCE_TIMEOUT_MS = 10_000;
-/** A body offered inside the process and not fetched for this long is let go. */
-export const LOCAL_OFFER_TIMEOUT_MS = 30_000;
 /** A node that moves no byte of a shard for this long is given up for this operation. */
 export const SHARD_IDLE_TIMEOUT_MS = 10_000;
 /**

@@ -5,7 +5,6 @@ import { withLoggedExpiry, withLoggedReads } from '../access-log/internal-access
 import { loggedByNodes } from '../access-log/service-calls.ts';
 import type { Bus } from '../bus/connection.ts';
 import { directObjects } from '../bus/rpc/direct-call.ts';
-import { LocalBodies } from '../bus/body/local-bodies.ts';
 import { createClient, type Client } from '../client/client.ts';
 import { natsNodes, storageNodes, type StorageNode } from '../config/config.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
@@ -163,21 +162,20 @@ export class NodeParts {
   async #startFenced(bus: Bus, metadata: MetadataPlane, identities: Identities): Promise<void> {
     const { config, node } = this.#settings;
     const self = node.id;
-    const { clock, random, log } = this.#runtime;
+    const { log } = this.#runtime;
     log.error('metadata is fenced: this node serves nothing until the stream is restored (docs/operate.md)');
     const membership = new ClusterMembership(config, metadata.members);
     const sources = { config, self, metadata, membership, certificate: this.#certificate };
     const reports = await this.#startReports(bus, new ClusterRing(config, metadata.members), sources);
-    const localBodies = new LocalBodies(clock, random);
     const { admission } = this.#load;
-    const plan = { config, self, bus, localBodies, identities, admission, metadata, ...reports };
+    const plan = { config, self, bus, identities, admission, metadata, ...reports };
     await this.#parts.start(
       'service',
       () => startFencedService(plan, this.#runtime),
       (started) => started.stop(SERVICE_DRAIN_MS),
     );
     if (node.gateway === undefined) return;
-    const client = createClient({ bus, localBodies, node: self, originSigner: identities.originSigner });
+    const client = createClient({ bus, node: self, originSigner: identities.originSigner });
     await this.#startGateway({ client, identities, readiness: () => readinessOf(sources) });
   }
 
@@ -336,7 +334,7 @@ export class NodeParts {
     sites: Sites,
   ): Promise<void> {
     const { config, node } = this.#settings;
-    const { clock, random, log } = this.#runtime;
+    const { clock, log } = this.#runtime;
     const self = node.id;
     const ring = new ClusterRing(config, metadata.members);
     const objects = createObjectContext(
@@ -349,7 +347,6 @@ export class NodeParts {
     const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
     const upkeep = { metadata, store, objects, ring, stores: expiring };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
-    const localBodies = new LocalBodies(clock, random);
     const sources = { config, self, metadata, membership, store, sweeps, certificate: this.#certificate };
     const reports = await this.#startReports(bus, ring, { ...sources, vault });
     const adminMaintenance = maintenanceHandler(self, maintenance);
@@ -363,7 +360,7 @@ export class NodeParts {
     const admin = { adminMaintenance, adminMembership, adminTraffic, usage: metadata.usage, ...reports };
     const { admission } = this.#load;
     const tickets = await this.#startTickets();
-    const edges = { config, self, bus, localBodies, stores, identities, admission, metadata, accessLog };
+    const edges = { config, self, bus, stores, identities, admission, metadata, accessLog };
     const replicated = withLoggedReads(stores.objects, accessLog);
     const replication = await this.#parts.start(
       'replication',
@@ -381,7 +378,7 @@ export class NodeParts {
     if (node.gateway !== undefined) {
       const direct = config.s3.directCalls ? { direct: directObjects(service) } : {};
       const { originSigner } = identities;
-      const client = createClient({ bus, localBodies, node: self, originSigner, ...direct });
+      const client = createClient({ bus, node: self, originSigner, ...direct });
       const readiness = (): Promise<Readiness> => readinessOf(sources);
       await this.#startGateway({ client, identities, readiness, buckets: stores.buckets, accessLog });
     }

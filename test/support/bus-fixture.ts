@@ -7,7 +7,6 @@ import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { Client, type ClientOptions } from '../../src/client/client.ts';
 import { connectBus, type Bus, type BusOptions } from '../../src/bus/connection.ts';
 import type { CallerCheck } from '../../src/bus/rpc/operation-parts.ts';
-import { LocalBodies } from '../../src/bus/body/local-bodies.ts';
 import type { TicketRegistry } from '../../src/bus/body/ticket-registry.ts';
 import type {
   CallContext,
@@ -142,7 +141,6 @@ export class BusFixture {
     id: number,
     options: {
       bus?: Bus;
-      localBodies?: LocalBodies;
       operations?: ServedOperation[];
       callers?: CallerCheck;
       tickets?: TicketRegistry;
@@ -155,7 +153,6 @@ export class BusFixture {
       operations: options.operations ?? this.store.served(),
       version: '0.1.0',
       admission: testAdmission(),
-      ...(options.localBodies === undefined ? {} : { localBodies: options.localBodies }),
       ...(options.callers === undefined ? {} : { callers: options.callers }),
       tickets: options.tickets,
       ...(options.cannotServe === undefined ? {} : { cannotServe: options.cannotServe }),
@@ -175,10 +172,6 @@ export class BusFixture {
     const connection = await connect({ servers: [...this.urls] });
     this.#closers.push(() => connection.close());
     return connection;
-  }
-
-  localBodies(): LocalBodies {
-    return new LocalBodies(systemClock, systemRandom);
   }
 
   async close(): Promise<void> {

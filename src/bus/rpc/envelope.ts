@@ -48,8 +48,6 @@ export interface AcceptHeader {
   readonly stream?: boolean;
   /** The caller wants a sign of life every so many milliseconds. */
   readonly alive?: number;
-  /** Id of the caller's LocalBodies: a body may be handed over when it is ours as well. */
-  readonly local?: string;
   /** The caller can use a ticket, and proves this identity: the hex of an ed25519 public key. */
   readonly quic?: string;
 }
@@ -67,13 +65,11 @@ export interface TicketHeader {
 
 export interface SendHeader {
   readonly v: number;
-  readonly kind: 'raw' | 'stream' | 'local';
+  readonly kind: 'raw' | 'stream';
   /** `stream`: length of the body in bytes. */
   readonly length?: number;
   /** `stream`: base subject for acknowledgements. */
   readonly ack?: string;
-  /** `local`: the offer. */
-  readonly token?: string;
   /** The body is the document of parameters, too large for a message. */
   readonly document?: boolean;
   readonly announced?: readonly DigestAlgorithm[];
@@ -92,7 +88,7 @@ export interface GrantHeader {
 
 export interface BodyHeader {
   readonly v: number;
-  readonly kind: 'inline' | 'stream' | 'local';
+  readonly kind: 'inline' | 'stream';
   readonly length: number;
   /** `stream`: base subject for acknowledgements. */
   readonly ack?: string;
@@ -101,8 +97,6 @@ export interface BodyHeader {
   readonly window?: number;
   /** `stream`: the body may be fetched there instead. */
   readonly quic?: TicketHeader;
-  /** `local`: the offer. */
-  readonly token?: string;
 }
 
 export interface WireClaim {
@@ -110,6 +104,7 @@ export interface WireClaim {
   /** Base64. */
   readonly digest: string;
   readonly signedPayload?: boolean;
+  readonly ofChecksum?: boolean;
 }
 
 /** Headers of a message by lower-case name, the first value of each. */
@@ -278,6 +273,7 @@ export function wireClaims(claims: readonly DigestClaim[]): WireClaim[] {
     algorithm: claim.algorithm,
     digest: Buffer.from(claim.digest).toString('base64'),
     ...(claim.signedPayload === true ? { signedPayload: true } : {}),
+    ...(claim.ofChecksum === true ? { ofChecksum: true } : {}),
   }));
 }
 
@@ -291,7 +287,8 @@ export function readClaims(value: unknown): DigestClaim[] {
     }
     const digest = Buffer.from(claim['digest'], 'base64');
     const signed = claim['signedPayload'] === true ? { signedPayload: true } : {};
-    return { algorithm: claim['algorithm'], digest, ...signed };
+    const ofChecksum = claim['ofChecksum'] === true ? { ofChecksum: true } : {};
+    return { algorithm: claim['algorithm'], digest, ...signed, ...ofChecksum };
   });
 }
 

@@ -158,11 +158,6 @@ export class OperationExchange {
           announced: body.announced,
           claims: () => body.claims,
         };
-      case 'local': {
-        const claimed = this.#parts.localBodies?.requests.claim(body.token);
-        if (claimed !== undefined) return claimed;
-        throw new S3Error('ServiceUnavailable', 'The body of the request is no longer there.');
-      }
       case 'stream':
         return {
           lengthBytes: body.lengthBytes,
@@ -230,9 +225,7 @@ export class OperationExchange {
 
   async #replyWithBody(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
     const fitsInline = body.lengthBytes <= Math.min(INLINE_BODY_BYTES_MAX, this.#roomBytes());
-    if (this.#callerIsHere()) {
-      await this.#offerLocally(result, headers, body);
-    } else if (this.#accept.stream === true && fitsInline && result.length * 6 < HEADER_ROOM_BYTES / 2) {
+    if (this.#accept.stream === true && fitsInline && result.length * 6 < HEADER_ROOM_BYTES / 2) {
       const bytes = await collectExactly(body);
       const header: BodyHeader = { v: PROTOCOL_VERSION, kind: 'inline', length: body.lengthBytes };
       headers.append(HEADER.body, headerJson(header));
@@ -263,29 +256,13 @@ export class OperationExchange {
 
   /** A result beyond max_payload travels like a body, to callers that can take one. */
   async #replyLargeResult(result: Buffer, headers: MsgHdrs): Promise<void> {
-    if (result.length > RESULT_BYTES_MAX || (!this.#callerIsHere() && this.#accept.stream !== true)) {
+    if (result.length > RESULT_BYTES_MAX || this.#accept.stream !== true) {
       throw new S3Error(
         'InvalidRequest',
         `A reply of ${result.length} bytes does not fit a message: ask for less.`,
       );
     }
-    const body: OutgoingBody = { lengthBytes: result.length, bytes: once(result) };
-    if (this.#callerIsHere()) await this.#offerLocally('', headers, body);
-    else await this.#offerStream('', headers, body);
-  }
-
-  async #offerLocally(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
-    let token: string | undefined;
-    try {
-      const { lengthBytes, bytes } = body;
-      token = this.#parts.localBodies?.replies.offer({ lengthBytes, bytes }).token;
-    } catch (error) {
-      await letGo(body);
-      throw error;
-    }
-    const header = { v: PROTOCOL_VERSION, kind: 'local', length: body.lengthBytes, token };
-    headers.append(HEADER.body, headerJson(header));
-    this.#respond(result, headers);
+    await this.#offerStream('', headers, bodyOf(result));
   }
 
   async #offerStream(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
@@ -366,12 +343,6 @@ export class OperationExchange {
     this.#replied = true;
     if (this.#receiver !== undefined) this.#receiver.finish(payload, headers);
     else this.#parts.publish(this.#replyTo, payload, headers);
-  }
-
-  /** The caller shares our process and its registry of bodies. */
-  #callerIsHere(): boolean {
-    const here = this.#parts.localBodies?.id;
-    return here !== undefined && here === this.#accept.local;
   }
 
   #roomBytes(): number {

@@ -5,7 +5,6 @@ import type { Admission } from '../../admission/admission.ts';
 import type { BodyAdmission } from '../../core/body-admission.ts';
 import type { LazyBulkLink } from '../body/bulk-link.ts';
 import type { HeaderMap } from './envelope.ts';
-import type { LocalBodies } from '../body/local-bodies.ts';
 import type { CallContext, OperationHandler } from './operation.ts';
 import type { TicketRegistry } from '../body/ticket-registry.ts';
 import type { OperationDescription, OperationName } from '../../contracts/operations.ts';
@@ -54,7 +53,6 @@ export interface ServerParts {
   /** Bounds the checks of callers, which come before admission because admission needs the account. */
   readonly callerChecks: Limiter;
   readonly bulk: LazyBulkLink;
-  readonly localBodies: LocalBodies | undefined;
   /** Undefined if direct transfers over QUIC are disabled. */
   readonly tickets: TicketRegistry | undefined;
   /** Absent: callers are who their headers say. */

@@ -37,8 +37,7 @@ export type RequestBody =
       readonly lengthBytes: number;
       readonly ack: string;
       readonly announced: readonly DigestAlgorithm[];
-    }
-  | { readonly kind: 'local'; readonly token: string };
+    };
 
 export interface DecodedRequest {
   /** Undefined when the parameters themselves are the body: a document too large for a message. */
@@ -113,10 +112,6 @@ function decodeSent(msg: Msg, headers: HeaderMap, header: string, takesBody: boo
   if (!takesBody && !isDocument) throw invalid('this operation takes no body');
   const announced = readAnnounced(send['announced']);
   const params = headers.get(NAME.params);
-  const parametersBeside = (): Record<string, unknown> | undefined => {
-    if (isDocument) return undefined;
-    return params === undefined ? parsePayload(msg.data) : parseDocument(params);
-  };
   switch (send['kind']) {
     case 'raw':
       if (params === undefined) throw invalid(`a raw body needs the header ${HEADER.params}`);
@@ -125,10 +120,14 @@ function decodeSent(msg: Msg, headers: HeaderMap, header: string, takesBody: boo
         body: rawBody(msg.data, announced, readClaims(send['claims'])),
       };
     case 'stream':
-      return { parameters: parametersBeside(), body: streamBody(send, announced) };
+      if (isDocument) return { parameters: undefined, body: streamBody(send, announced) };
+      return {
+        parameters: params === undefined ? parsePayload(msg.data) : parseDocument(params),
+        body: streamBody(send, announced),
+      };
     case 'local':
-      if (typeof send['token'] !== 'string') throw invalid(`${HEADER.send} of kind local needs a token`);
-      return { parameters: parametersBeside(), body: { kind: 'local', token: send['token'] } };
+      // Earlier versions passed bodies by token within one process. No token is valid any more.
+      throw new S3Error('ServiceUnavailable', 'The body of the request is no longer there.');
     default:
       throw invalid(`${HEADER.send} must be of kind raw, stream or local`);
   }
@@ -178,12 +177,11 @@ function takeInlineBody(parameters: Record<string, unknown>): RequestBody {
 /** What the caller understands of replies; an absent header means plain JSON only. */
 export function readAccept(text: string | undefined): AcceptHeader {
   if (text === undefined || text === '') return PLAIN;
-  const { v, stream, alive, local, quic } = parseVersioned(text, HEADER.accept);
+  const { v, stream, alive, quic } = parseVersioned(text, HEADER.accept);
   return {
     v: Number(v),
     stream: stream === true,
     ...(typeof alive === 'number' && alive > 0 ? { alive } : {}),
-    ...(typeof local === 'string' ? { local } : {}),
     ...(isClientKey(quic) ? { quic } : {}),
   };
 }

@@ -41,7 +41,6 @@ import {
 } from './operation-parts.ts';
 import type { Bus } from '../connection.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
-import type { LocalBodies } from '../body/local-bodies.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange, replySubjectOf } from './operation-exchange.ts';
 import { Sweep } from '../sweep.ts';
@@ -53,8 +52,6 @@ export interface OperationServerOptions {
   readonly bus: Bus;
   readonly node: NodeId;
   readonly operations: readonly ServedOperation[];
-  /** Share it with the client of the same process to hand bodies over. */
-  readonly localBodies?: LocalBodies;
   /** Issues tickets for direct body transfers to callers that support them. */
   readonly tickets?: TicketRegistry | undefined;
   /** Authenticates callers. Without it their headers are trusted, and requests have no origin. */
@@ -95,7 +92,7 @@ export class OperationServer implements DirectCalls {
   #whenIdle: (() => void)[] = [];
 
   constructor(options: OperationServerOptions) {
-    const { bus, node, localBodies } = options;
+    const { bus, node } = options;
     this.#options = options;
     const wait = { clock: bus.clock, waitMaxMs: OPERATION_WAIT_MAX_MS };
     this.#parts = {
@@ -105,7 +102,6 @@ export class OperationServer implements DirectCalls {
       operators: new Limiter(ADMIN_OPERATIONS_RUNNING_MAX, ADMIN_OPERATIONS_WAITING_MAX, wait),
       callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
       bulk: new LazyBulkLink(bus, `s3.io.${node}`),
-      localBodies,
       tickets: options.tickets,
       callers: options.callers,
       maxPayloadBytes: () => bus.control.maxPayloadBytes,

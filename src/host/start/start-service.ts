@@ -5,7 +5,6 @@ import type { Admission } from '../../admission/admission.ts';
 import { principalArnOf } from '../../auth/credentials.ts';
 import { SignatureVerifier } from '../../auth/sigv4.ts';
 import type { Bus } from '../../bus/connection.ts';
-import type { LocalBodies } from '../../bus/body/local-bodies.ts';
 import { serveOperations, type OperationServer } from '../../bus/rpc/operation-server.ts';
 import type { TicketRegistry } from '../../bus/body/ticket-registry.ts';
 import type { Config } from '../../config/config.ts';
@@ -38,7 +37,6 @@ interface ServerPlan extends Required<HealthSource> {
   readonly self: NodeId;
   readonly bus: Bus;
   readonly metadata: MetadataPlane;
-  readonly localBodies: LocalBodies;
   readonly identities: Identities;
   readonly admission: Admission;
   readonly tickets?: TicketRegistry;
@@ -120,7 +118,7 @@ export function startFencedService(plan: ServerPlan, runtime: Runtime): Promise<
 }
 
 function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Promise<OperationServer> {
-  const { config, self, bus, localBodies } = plan;
+  const { config, self, bus } = plan;
   const { tracer } = runtime;
   return serveOperations({
     bus,
@@ -130,7 +128,6 @@ function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Pr
       handler: tracer === undefined ? handlers[name] : tracedHandler(tracer, handlers[name]),
       validate: (parameters) => validateRequest(name, parameters),
     })),
-    localBodies,
     tickets: plan.tickets,
     callers: callersOf(plan, runtime),
     queueGroup: config.nats.queueGroup,

@@ -61,22 +61,19 @@ describe('bodies of every size come back as they went', () => {
     expect(fixture.store.openReads).toBe(0);
   });
 
-  test.each(SIZES)('inside the process: %d bytes', async (size) => {
+  test.each(SIZES)('over NATS, on the connection of the node: %d bytes', async (size) => {
     fixture = new BusFixture(nats.urls);
     const bus = await fixture.bus('both');
-    const localBodies = fixture.localBodies();
-    await fixture.node(1, { bus, localBodies });
-    await putAndGet(await fixture.client({ bus, localBodies, node: nodeId(1) }), size);
-    expect(localBodies.requests.size + localBodies.replies.size).toBe(0);
+    await fixture.node(1, { bus });
+    await putAndGet(await fixture.client({ bus, node: nodeId(1) }), size);
     expect(fixture.store.openReads).toBe(0);
   });
 
   test.each(SIZES)('in the process without a message: %d bytes', async (size) => {
     fixture = new BusFixture(nats.urls);
     const bus = await fixture.bus('both');
-    const localBodies = fixture.localBodies();
-    const direct = await fixture.node(1, { bus, localBodies });
-    await putAndGet(await fixture.client({ bus, localBodies, node: nodeId(1), direct }), size);
+    const direct = await fixture.node(1, { bus });
+    await putAndGet(await fixture.client({ bus, node: nodeId(1), direct }), size);
     expect(fixture.store.openReads).toBe(0);
   });
 
@@ -94,16 +91,20 @@ describe('bodies of every size come back as they went', () => {
     await fixture.node(1);
     const client = await fixture.client();
     const digest = Buffer.from('0123456789abcdef0123456789abcdef');
+    const claims = [
+      { algorithm: 'sha256', digest, signedPayload: true },
+      { algorithm: 'md5', digest, ofChecksum: true },
+    ] as const;
     for (const size of [10, MIB]) {
       const body: IncomingBody = {
         ...incoming(patternBytes(size)),
         announced: ['sha256'],
-        claims: () => [{ algorithm: 'sha256', digest, signedPayload: true }],
+        claims: () => claims,
       };
       await client.call('PutObject', { Bucket: 'b', Key: 'k' }, { context: CONTEXT, body });
       const seen = fixture.store.calls.at(-1)?.body;
       expect(seen?.announced).toEqual(['sha256']);
-      expect(seen?.claims()).toEqual([{ algorithm: 'sha256', digest, signedPayload: true }]);
+      expect(seen?.claims()).toEqual(claims);
     }
   });
 });
@@ -112,7 +113,6 @@ describe('documents larger than a message', () => {
   test.each(['over NATS', 'inside the process'])('a request and a result of 3 MiB, %s', async (where) => {
     fixture = new BusFixture(nats.urls);
     const bus = await fixture.bus('both');
-    const localBodies = fixture.localBodies();
     const listing = { Name: 'b', Prefix: 'ü'.repeat(1_500_000) };
     let keys = 0;
     const handlers = [
@@ -122,9 +122,9 @@ describe('documents larger than a message', () => {
         return { result: {} };
       }),
     ];
-    await fixture.node(1, { bus, localBodies, operations: handlers });
+    const direct = await fixture.node(1, { bus, operations: handlers });
     const isLocal = where === 'inside the process';
-    const client = await fixture.client(isLocal ? { bus, localBodies, node: nodeId(1) } : { bus });
+    const client = await fixture.client(isLocal ? { bus, node: nodeId(1), direct } : { bus });
     const got = await client.call('ListObjectsV2', { Bucket: 'b' }, { context: CONTEXT });
     expect(got.result).toEqual(listing);
     expect(got.body).toBeUndefined();
@@ -227,10 +227,9 @@ describe('failures', () => {
     async (where) => {
       fixture = new BusFixture(nats.urls);
       const bus = await fixture.bus('both');
-      const localBodies = fixture.localBodies();
-      await fixture.node(1, { bus, localBodies });
+      const direct = await fixture.node(1, { bus });
       const isLocal = where === 'inside the process';
-      const client = await fixture.client(isLocal ? { bus, localBodies, node: nodeId(1) } : { bus });
+      const client = await fixture.client(isLocal ? { bus, node: nodeId(1), direct } : { bus });
       async function* source(): AsyncGenerator<Uint8Array> {
         yield* once(Buffer.alloc(MIB));
         throw new S3Error('SignatureDoesNotMatch');
@@ -262,10 +261,9 @@ describe('failures', () => {
     async (where) => {
       fixture = new BusFixture(nats.urls);
       const bus = await fixture.bus('both');
-      const localBodies = fixture.localBodies();
-      await fixture.node(1, { bus, localBodies });
+      const direct = await fixture.node(1, { bus });
       const isLocal = where === 'inside the process';
-      const client = await fixture.client(isLocal ? { bus, localBodies, node: nodeId(1) } : { bus });
+      const client = await fixture.client(isLocal ? { bus, node: nodeId(1), direct } : { bus });
       fixture.store.objects.set('big', patternBytes(32 * MIB));
       const got = await client.call('GetObject', { Bucket: 'b', Key: 'big' }, { context: CONTEXT });
       for await (const piece of got.body!.bytes) {
@@ -370,14 +368,13 @@ describe('a direct call', () => {
   ): Promise<{ client: Client; seen: string[]; server: OperationServer }> {
     fixture = new BusFixture(nats.urls);
     const bus = await fixture.bus('both');
-    const localBodies = fixture.localBodies();
-    const server = await fixture.node(1, { bus, localBodies });
+    const server = await fixture.node(1, { bus });
     const seen: string[] = [];
     const plain = await fixture.plain();
     plain.subscribe('s3.node.1.>', { callback: (_, msg) => void seen.push(msg.subject) });
     await plain.flush();
     const calls = limit === undefined ? server : limit(server);
-    const options = { bus, localBodies, node: nodeId(1), direct: calls, silenceTimeoutMs: 1_000 };
+    const options = { bus, node: nodeId(1), direct: calls, silenceTimeoutMs: 1_000 };
     const client = await fixture.client(options);
     return { client, seen, server };
   }
