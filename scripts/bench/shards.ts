@@ -85,13 +85,13 @@ async function runCase(client: ShardClient, node: typeof SELF, { name, shardByte
   };
 }
 
-async function run(kind: 'quic' | 'tls' | 'pipe' | 'local'): Promise<object[]> {
+async function run(kind: 'quic' | 'tls' | 'local'): Promise<object[]> {
   const directory = mkdtempSync(join(tmpdir(), 'predastore-bench-'));
   const metrics = createMetrics();
   const store = await openSegmentStore({ directory, masterKey: Buffer.alloc(32, 1) });
   const server = createShardServer({ store, clock: systemClock, logger: silentLogger, metrics });
   const common = { clock: systemClock, logger: silentLogger, membership: () => true };
-  const wire = kind === 'local' ? 'pipe' : kind;
+  const wire = kind === 'local' ? 'tls' : kind;
   const near = createTransport({ ...common, kind: wire, nodeKey: generateNodeKey() });
   const far = createTransport({ ...common, kind: wire, nodeKey: generateNodeKey() });
   const listener = await far.listen({ host: '127.0.0.1', port: 0 }, server.onStream);
@@ -119,5 +119,5 @@ async function run(kind: 'quic' | 'tls' | 'pipe' | 'local'): Promise<object[]> {
 }
 
 const rows: object[] = [];
-for (const kind of ['local', 'pipe', 'quic', 'tls'] as const) rows.push(...(await run(kind)));
+for (const kind of ['local', 'quic', 'tls'] as const) rows.push(...(await run(kind)));
 console.table(rows);

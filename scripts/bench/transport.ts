@@ -2,7 +2,7 @@
 //
 // Usage: node dist/scripts/bench/transport.js [kind,kind…] [seconds per test]
 // `borrowed` is QUIC by the addon, where `quic` is the native core's. Name kinds twice to measure them in turns.
-// The two ends are separate processes (but for `pipe`), on loopback. One JSON line per figure. CPU is user + system of
+// The two ends are separate processes, on loopback. One JSON line per figure. CPU is user + system of
 // both processes; loopback flatters whoever sends large datagrams, so trust CPU per GiB over MiB/s.
 
 import { fork, type ChildProcess } from 'node:child_process';
@@ -29,7 +29,7 @@ interface Greeting {
   readonly peer: string;
 }
 
-type Kind = Transport['kind'] | 'borrowed';
+type Kind = 'quic' | 'tls' | 'borrowed';
 
 function newTransport(kind: Kind): Transport {
   const logger = createLogger('error');
@@ -122,8 +122,7 @@ async function repeat(
 
 const seconds = (usage: NodeJS.CpuUsage): number => (usage.user + usage.system) / 1e6;
 
-async function cpuOf(child: ChildProcess | undefined): Promise<number> {
-  if (child === undefined) return 0;
+async function cpuOf(child: ChildProcess): Promise<number> {
   child.send('cpu');
   const [usage] = (await once(child, 'message')) as [NodeJS.CpuUsage];
   return seconds(usage);
@@ -132,7 +131,7 @@ async function cpuOf(child: ChildProcess | undefined): Promise<number> {
 interface Bench {
   readonly kind: string;
   readonly connection: TransportConnection;
-  readonly child: ChildProcess | undefined;
+  readonly child: ChildProcess;
   readonly duration: number;
 }
 
@@ -196,21 +195,6 @@ async function withChild(kind: Kind, duration: number): Promise<void> {
   }
 }
 
-async function inProcess(duration: number): Promise<void> {
-  const transport = newTransport('pipe');
-  const { port } = await listen(transport);
-  const connection = await transport.connect({ host: HERE, port }, transport.self);
-  await measure({ kind: 'pipe', connection, child: undefined, duration });
-  await transport.close();
-}
-
-async function main(kinds: readonly string[], duration: number): Promise<void> {
-  for (const kind of kinds) {
-    if (kind === 'pipe') await inProcess(duration);
-    else await withChild(kind as Kind, duration);
-  }
-}
-
-const [first = 'quic,tls,pipe', second = '1.5'] = process.argv.slice(2);
+const [first = 'quic,tls', second = '1.5'] = process.argv.slice(2);
 if (first === '--child') await childMain(second as Kind);
-else await main(first.split(','), Number(second));
+else for (const kind of first.split(',')) await withChild(kind as Kind, Number(second));

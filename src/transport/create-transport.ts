@@ -1,15 +1,12 @@
-// Creates the transport of the requested kind: QUIC, TLS or in-process.
+// Creates the transport of the requested kind: QUIC or TLS.
 
-import { createPipeTransport, type PipeNetwork } from './pipe-transport.ts';
 import { createQuicTransport } from './quic/quic-transport.ts';
 import { createTlsTransport } from './tls/tls-transport.ts';
 import type { AdapterOptions } from './transport-options.ts';
 import type { Transport } from './transport.ts';
 
 export interface TransportOptions extends AdapterOptions {
-  readonly kind: Transport['kind'];
-  /** For `pipe`: who can reach whom; the whole process when left out. */
-  readonly network?: PipeNetwork;
+  readonly kind: 'quic' | 'tls';
 }
 
 /**
@@ -17,12 +14,5 @@ export interface TransportOptions extends AdapterOptions {
  * `connect`.
  */
 export function createTransport(options: TransportOptions): Transport {
-  switch (options.kind) {
-    case 'quic':
-      return createQuicTransport(options);
-    case 'tls':
-      return createTlsTransport(options);
-    case 'pipe':
-      return createPipeTransport(options, options.network);
-  }
+  return options.kind === 'quic' ? createQuicTransport(options) : createTlsTransport(options);
 }

@@ -1,8 +1,8 @@
-// The interface for streams between nodes, which the QUIC, TLS and in-process adapters implement.
+// The interface for streams between nodes, which the QUIC and TLS adapters implement.
 //
-// Code outside transport/ does not see which one it uses. All three share one stream implementation with
-// explicit end, abort and credit-based flow control (framed-stream.ts), and test/integration/transport runs
-// one conformance suite on all of them.
+// Code outside transport/ does not see which one it uses. Both share one stream implementation with
+// explicit end, abort and credit-based flow control (framed-stream.ts), as does the in-process adapter of the
+// tests. test/integration/transport runs one conformance suite on all three.
 //
 // Invariants:
 //   T1. A stream ends normally only when `read()` returns null. If it stops in any other way, `read()`
@@ -56,7 +56,6 @@ export interface TransportListener {
 }
 
 export interface Transport {
-  readonly kind: 'quic' | 'tls' | 'pipe';
   /** Our own identity. */
   readonly self: PeerId;
   listen(address: PeerAddress, onStream: StreamHandler): Promise<TransportListener>;

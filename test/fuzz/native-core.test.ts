@@ -14,7 +14,7 @@ import fc from 'fast-check';
 import { nativeCore } from '../../src/native/addon.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { openTlsFront } from '../../src/platform/tls-front.ts';
-import { PipeNetwork } from '../../src/transport/pipe-transport.ts';
+import { PipeNetwork } from '../support/pipe-transport.ts';
 import { inTemporaryDirectory } from '../support/segment-stores.ts';
 import { echo, newTransport, readAll } from '../support/transport-pair.ts';
 

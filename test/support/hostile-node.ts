@@ -8,9 +8,8 @@ import { systemClock } from '../../src/platform/clock.ts';
 import { createShardClient } from '../../src/shards/client/node-shard-client.ts';
 import type { ShardClient } from '../../src/shards/shard-client.ts';
 import { encodeGetReply, OK_REPLY } from '../../src/shards/wire-format.ts';
-import { createTransport } from '../../src/transport/create-transport.ts';
 import { generateNodeKey } from '../../src/transport/node-key.ts';
-import { PipeNetwork } from '../../src/transport/pipe-transport.ts';
+import { createPipeTransport, PipeNetwork } from './pipe-transport.ts';
 import type {
   PeerAddress,
   Transport,
@@ -69,9 +68,9 @@ export class HostileNode {
   constructor(play: Play) {
     this.play = play;
     const network = new PipeNetwork();
-    const shared = { clock: systemClock, logger: silentLogger, membership: () => true, network };
-    this.#server = createTransport({ ...shared, kind: 'pipe', nodeKey: generateNodeKey() });
-    this.#transport = createTransport({ ...shared, kind: 'pipe', nodeKey: generateNodeKey() });
+    const shared = { clock: systemClock, logger: silentLogger, membership: () => true };
+    this.#server = createPipeTransport({ ...shared, nodeKey: generateNodeKey() }, network);
+    this.#transport = createPipeTransport({ ...shared, nodeKey: generateNodeKey() }, network);
     this.client = createShardClient({
       onReturn: (listener) => {
         this.sayReturned = () => listener(HOSTILE);
@@ -125,7 +124,6 @@ export class HostileNode {
 
   #faulty(transport: Transport): Transport {
     return {
-      kind: 'pipe',
       self: transport.self,
       listen: (address, onStream) => transport.listen(address, onStream),
       close: () => transport.close(),

@@ -16,10 +16,10 @@ import type { SegmentStoreOptions } from '../../src/segments/store-options.ts';
 import { createShardClient, type NodeLocation } from '../../src/shards/client/node-shard-client.ts';
 import type { ShardClient } from '../../src/shards/shard-client.ts';
 import { createShardServer, type ShardServer } from '../../src/storage/shard-server.ts';
-import { PipeNetwork } from '../../src/transport/pipe-transport.ts';
+import { PipeNetwork } from './pipe-transport.ts';
 import type { StreamHandler, Transport } from '../../src/transport/transport.ts';
 import { bytesOf, hashOf, openStore, recordOf } from './segment-stores.ts';
-import { newTransport } from './transport-pair.ts';
+import { newTransport, type TransportKind } from './transport-pair.ts';
 
 /** The node of the client. */
 export const SELF = nodeId(1);
@@ -27,7 +27,7 @@ export const SELF = nodeId(1);
 export const REMOTE = nodeId(2);
 
 export interface ShardNodesOptions {
-  readonly kind?: Transport['kind'];
+  readonly kind?: TransportKind;
   readonly clientClock?: Clock;
   readonly serverClock?: Clock;
   readonly uploadsMax?: number;

@@ -6,9 +6,8 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import type { Transport } from '../../src/transport/transport.ts';
-import { PipeNetwork } from '../../src/transport/pipe-transport.ts';
-import { echo, newTransport, readAll } from './transport-pair.ts';
+import { PipeNetwork } from './pipe-transport.ts';
+import { echo, newTransport, readAll, type TransportKind } from './transport-pair.ts';
 
 const HERE = '127.0.0.1';
 const OWN_PATH = fileURLToPath(import.meta.url);
@@ -21,7 +20,7 @@ export interface TransportChild {
 }
 
 /** Starts an echo server in its own process. */
-export async function spawnEcho(kind: Transport['kind']): Promise<TransportChild> {
+export async function spawnEcho(kind: TransportKind): Promise<TransportChild> {
   const child = spawnChild('echo', kind);
   const lines = createInterface({ input: child.stdout! });
   const [line] = (await once(lines, 'line')) as [string];
@@ -29,7 +28,7 @@ export async function spawnEcho(kind: Transport['kind']): Promise<TransportChild
 }
 
 /** Starts a process that opens both ends, closes them, and reports how it ended. */
-export async function spawnVisit(kind: Transport['kind']): Promise<number | null> {
+export async function spawnVisit(kind: TransportKind): Promise<number | null> {
   const child = spawnChild('visit', kind);
   const deadline = setTimeout(() => child.kill('SIGKILL'), 15_000);
   const [code] = (await once(child, 'exit')) as [number | null];
@@ -42,13 +41,13 @@ function spawnChild(role: string, kind: string): ChildProcess {
   return spawn(process.execPath, options, { stdio: ['ignore', 'pipe', 'inherit'] });
 }
 
-async function serveEcho(kind: Transport['kind']): Promise<void> {
+async function serveEcho(kind: TransportKind): Promise<void> {
   const transport = newTransport(kind, () => true, new PipeNetwork());
   const listener = await transport.listen({ host: HERE, port: 0 }, echo);
   console.log(JSON.stringify({ port: listener.port, peer: transport.self }));
 }
 
-async function visit(kind: Transport['kind']): Promise<void> {
+async function visit(kind: TransportKind): Promise<void> {
   const network = new PipeNetwork();
   const server = newTransport(kind, () => true, network);
   const client = newTransport(kind, () => true, network);
@@ -63,7 +62,7 @@ async function visit(kind: Transport['kind']): Promise<void> {
 }
 
 if (process.argv[1] === OWN_PATH) {
-  const [role, kind] = process.argv.slice(2) as [string, Transport['kind']];
+  const [role, kind] = process.argv.slice(2) as [string, TransportKind];
   if (role === 'echo') await serveEcho(kind);
   else await visit(kind);
 }

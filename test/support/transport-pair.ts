@@ -5,7 +5,7 @@ import { silentLogger } from '../../src/platform/log.ts';
 import { systemClock } from '../../src/platform/clock.ts';
 import { createTransport } from '../../src/transport/create-transport.ts';
 import { generateNodeKey, type NodeKey } from '../../src/transport/node-key.ts';
-import { PipeNetwork } from '../../src/transport/pipe-transport.ts';
+import { createPipeTransport, PipeNetwork } from './pipe-transport.ts';
 import type {
   Membership,
   StreamHandler,
@@ -16,6 +16,7 @@ import type {
 } from '../../src/transport/transport.ts';
 
 export const TRANSPORT_KINDS = ['quic', 'tls', 'pipe'] as const;
+export type TransportKind = (typeof TRANSPORT_KINDS)[number];
 
 export interface TransportPair {
   readonly server: Transport;
@@ -27,18 +28,16 @@ export interface TransportPair {
 }
 
 export function newTransport(
-  kind: Transport['kind'],
+  kind: TransportKind,
   membership: Membership,
   network: PipeNetwork,
   nodeKey: NodeKey = generateNodeKey(),
 ): Transport {
-  return createTransport({ kind, nodeKey, membership, network, clock: systemClock, logger: silentLogger });
+  const options = { nodeKey, membership, clock: systemClock, logger: silentLogger };
+  return kind === 'pipe' ? createPipeTransport(options, network) : createTransport({ ...options, kind });
 }
 
-export async function transportPair(
-  kind: Transport['kind'],
-  onStream: StreamHandler,
-): Promise<TransportPair> {
+export async function transportPair(kind: TransportKind, onStream: StreamHandler): Promise<TransportPair> {
   const network = new PipeNetwork();
   const members = new Set<string>();
   const server = newTransport(kind, (peer) => members.has(peer), network);

@@ -74,7 +74,6 @@ export function createQuicTransport(options: AdapterOptions, core = nativeCore):
 }
 
 class QuicTransport implements Transport {
-  readonly kind = 'quic';
   readonly self: PeerId;
   readonly #library: QuicLibrary;
   readonly #options: AdapterOptions;

@@ -50,7 +50,6 @@ export function createTlsTransport(options: AdapterOptions): Transport {
 }
 
 class TlsTransport implements Transport {
-  readonly kind = 'tls';
   readonly self: PeerId;
   readonly #options: AdapterOptions;
   readonly #open = new OpenEndpoints();

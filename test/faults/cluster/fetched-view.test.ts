@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { ShardViewTransport } from '../../../src/host/start/start-view-transport.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { encodeRequest } from '../../../src/shards/wire-format.ts';
-import { PipeNetwork } from '../../../src/transport/pipe-transport.ts';
+import { PipeNetwork } from '../../support/pipe-transport.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { newTransport, readAll } from '../../support/transport-pair.ts';
 import { until } from '../../support/until.ts';

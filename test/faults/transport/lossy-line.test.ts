@@ -4,7 +4,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { expect, test } from '@jest/globals';
 import { nativeCore } from '../../../src/native/addon.ts';
-import { PipeNetwork } from '../../../src/transport/pipe-transport.ts';
+import { PipeNetwork } from '../../support/pipe-transport.ts';
 import { newTransport, readAll } from '../../support/transport-pair.ts';
 
 const HERE = '127.0.0.1';

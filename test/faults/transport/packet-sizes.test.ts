@@ -4,7 +4,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nativeCore } from '../../../src/native/addon.ts';
-import { PipeNetwork } from '../../../src/transport/pipe-transport.ts';
+import { PipeNetwork } from '../../support/pipe-transport.ts';
 import { underLoad } from '../../support/load.ts';
 import { newTransport, readAll } from '../../support/transport-pair.ts';
 

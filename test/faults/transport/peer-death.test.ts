@@ -4,7 +4,7 @@ import { describe, expect, test } from '@jest/globals';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
-import { PipeNetwork } from '../../../src/transport/pipe-transport.ts';
+import { PipeNetwork } from '../../support/pipe-transport.ts';
 import { generateNodeKey } from '../../../src/transport/node-key.ts';
 import type { TransportStream } from '../../../src/transport/transport.ts';
 import { newTransport } from '../../support/transport-pair.ts';

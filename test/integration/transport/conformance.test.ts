@@ -9,7 +9,7 @@ import {
   TRANSPORT_STREAMS_MAX,
 } from '../../../src/core/limits.ts';
 import { generateNodeKey } from '../../../src/transport/node-key.ts';
-import { PipeNetwork } from '../../../src/transport/pipe-transport.ts';
+import { PipeNetwork } from '../../support/pipe-transport.ts';
 import type { StreamHandler, TransportStream } from '../../../src/transport/transport.ts';
 import {
   echo,

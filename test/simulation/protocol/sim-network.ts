@@ -4,9 +4,8 @@
 // retransmission would, for as long as anybody waits. A dead machine is noticed at once or never.
 
 import { silentLogger } from '../../../src/platform/log.ts';
-import { createTransport } from '../../../src/transport/create-transport.ts';
 import { generateNodeKey, type NodeKey } from '../../../src/transport/node-key.ts';
-import { PipeNetwork } from '../../../src/transport/pipe-transport.ts';
+import { createPipeTransport, PipeNetwork } from '../../support/pipe-transport.ts';
 import type {
   PeerAddress,
   PeerId,
@@ -76,14 +75,15 @@ export class SimNetwork {
   }
 
   transport(life: Incarnation): { transport: Transport; break: () => void } {
-    const inner = createTransport({
-      kind: 'pipe',
-      nodeKey: KEYS[life.node]!,
-      membership: () => true,
-      clock: life.clock,
-      logger: silentLogger,
-      network: this.pipes,
-    });
+    const inner = createPipeTransport(
+      {
+        nodeKey: KEYS[life.node]!,
+        membership: () => true,
+        clock: life.clock,
+        logger: silentLogger,
+      },
+      this.pipes,
+    );
     return {
       transport: new SimTransport(this, inner, life),
       break: () => void inner.close().catch(() => undefined),
@@ -96,7 +96,6 @@ function nodeAt(port: number): number {
 }
 
 class SimTransport implements Transport {
-  readonly kind = 'pipe';
   readonly self: PeerId;
   readonly #network: SimNetwork;
   readonly #inner: Transport;

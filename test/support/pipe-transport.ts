@@ -1,15 +1,14 @@
 // An in-process transport with the same flow control, stream endings and membership checks as QUIC and TLS.
 //
-// It exists for tests; no configuration selects it. A PipeNetwork simulates the network: transports that
-// share one can connect to each other.
+// A PipeNetwork simulates the network: transports that share one can connect to each other.
 
-import { errorCodeOf, messageOf, PredastoreError, wrapError } from '../core/errors.ts';
-import { TRANSPORT_CREDIT_BYTES, TRANSPORT_STREAMS_MAX } from '../core/limits.ts';
-import { abortedByPeer } from './framing/frame.ts';
-import { FramedStream, type StreamCarrier } from './framing/framed-stream.ts';
-import { listenerClosed } from './framing/lane-acceptor.ts';
-import { OpenEndpoints } from './open-endpoints.ts';
-import { requireExpected, type AdapterOptions } from './transport-options.ts';
+import { errorCodeOf, messageOf, PredastoreError, wrapError } from '../../src/core/errors.ts';
+import { TRANSPORT_CREDIT_BYTES, TRANSPORT_STREAMS_MAX } from '../../src/core/limits.ts';
+import { abortedByPeer } from '../../src/transport/framing/frame.ts';
+import { FramedStream, type StreamCarrier } from '../../src/transport/framing/framed-stream.ts';
+import { listenerClosed } from '../../src/transport/framing/lane-acceptor.ts';
+import { OpenEndpoints } from '../../src/transport/open-endpoints.ts';
+import { requireExpected, type AdapterOptions } from '../../src/transport/transport-options.ts';
 import type {
   PeerAddress,
   PeerId,
@@ -17,7 +16,7 @@ import type {
   Transport,
   TransportConnection,
   TransportListener,
-} from './transport.ts';
+} from '../../src/transport/transport.ts';
 
 const FIRST_FREE_PORT = 49_152;
 
@@ -44,18 +43,11 @@ export class PipeNetwork {
   }
 }
 
-/** The network of transports that were given none. */
-const PROCESS_NETWORK = new PipeNetwork();
-
-export function createPipeTransport(
-  options: AdapterOptions,
-  network: PipeNetwork = PROCESS_NETWORK,
-): Transport {
+export function createPipeTransport(options: AdapterOptions, network: PipeNetwork): Transport {
   return new PipeTransport(options, network);
 }
 
 class PipeTransport implements Transport {
-  readonly kind = 'pipe';
   readonly self: PeerId;
   readonly #options: AdapterOptions;
   readonly #network: PipeNetwork;
