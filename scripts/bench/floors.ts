@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import type { WriteId } from '../../src/core/ids.ts';
 import { CELL_BYTES } from '../../src/core/limits.ts';
 import { FRAGMENT_BYTES, WINDOW_FRAGMENTS } from '../../src/segments/format/extent.ts';
-import { FragmentRuns } from '../../src/segments/sealing/fragment-runs.ts';
+import { FragmentRuns } from '../../src/segments/format/fragment-runs.ts';
 import { createErasureCode } from '../../src/shards/erasure/reed-solomon.ts';
 
 const MIB = 1024 * 1024;

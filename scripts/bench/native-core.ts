@@ -6,7 +6,7 @@ import { createCRC64 } from 'hash-wasm';
 import type { WriteId } from '../../src/core/ids.ts';
 import { nativeCore } from '../../src/native/addon.ts';
 import { FRAGMENT_BYTES, WINDOW_BYTES, WINDOW_FRAGMENTS } from '../../src/segments/format/extent.ts';
-import { FragmentRuns, OPEN, type FragmentTask } from '../../src/segments/sealing/fragment-runs.ts';
+import { FragmentRuns, OPEN, type FragmentTask } from '../../src/segments/format/fragment-runs.ts';
 
 const ROUNDS = 30;
 const CALLS = 40;

@@ -245,8 +245,6 @@ class SegmentStore implements ShardStore {
   readonly #space: FreeSpace;
   readonly #pageCacheBudget: PageCacheBudget;
   readonly #committer: Committer;
-  /** Large windows are sealed and opened on the thread pool. */
-  readonly #encryptsOffThread: boolean;
   readonly #metrics: StoreMetrics;
   readonly #access: ShardAccess;
   readonly #writers = new OpenWriters();
@@ -264,14 +262,7 @@ class SegmentStore implements ShardStore {
     this.#space = new FreeSpace(options);
     this.#pageCacheBudget = new PageCacheBudget(clock, options.cachedBurstBytes, options.cpuUtilization);
     this.#metrics = storeMetrics(metrics);
-    this.#encryptsOffThread = options.sealWorkers > 0;
-    const encryptsOffThread = this.#encryptsOffThread;
-    this.#access = new ShardAccess({
-      ...parts,
-      ...options,
-      encryptsOffThread,
-      metrics: this.#metrics,
-    });
+    this.#access = new ShardAccess({ ...parts, ...options, metrics: this.#metrics });
     const onBatch = (operations: number): void => this.#metrics.batch.observe(operations);
     const company = new BatchDelay(clock, options.cpuUtilization);
     this.#committer = new Committer({
@@ -294,7 +285,6 @@ class SegmentStore implements ShardStore {
       ...this.#parts,
       files: options.files,
       logger: options.logger,
-      encryptsOffThread: this.#encryptsOffThread,
       nonces: this.#nonces,
       access: this.#access,
       committer: this.#committer,
@@ -341,7 +331,6 @@ class SegmentStore implements ShardStore {
       reservation,
       nonces: this.#nonces,
       clock: this.#parts.options.clock,
-      encryptsOffThread: this.#encryptsOffThread,
       commit: (shard) => this.#commit({ expects, isSynced: false, ...shard }),
       release: (unused) => {
         this.#writers.remove(writer);

@@ -2,7 +2,7 @@
 
 import { assert } from '../core/assert.ts';
 import { PredastoreError } from '../core/errors.ts';
-import { SEAL_WORKERS_MAX, SEGMENT_BYTES_MAX } from '../core/limits.ts';
+import { SEGMENT_BYTES_MAX } from '../core/limits.ts';
 import { systemClock, type Clock } from '../platform/clock.ts';
 import { systemFiles, type Files } from '../platform/files.ts';
 import { silentLogger, type Logger } from '../platform/log.ts';
@@ -43,11 +43,6 @@ export interface SegmentStoreOptions {
    * never.
    */
   readonly blockingReadBytesMax?: number;
-  /**
-   * Above zero, large shards are encrypted and decrypted on Node's thread pool; the number itself is not used
-   * (decision 0008).
-   */
-  readonly sealWorkers?: number;
   /** Shards of at least this length use direct I/O where it is supported. Infinity disables it. */
   readonly directBytesMin?: number;
   /** How many bytes of such shards use the page cache anyway, per five minutes. Default: none. */
@@ -95,7 +90,6 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
     watermarks: DEFAULT_WATERMARKS,
     openFilesMax: OPEN_FILES_MAX,
     blockingReadBytesMax: BLOCKING_READ_BYTES_MAX,
-    sealWorkers: 0,
     directBytesMin: DIRECT_BYTES_MIN,
     cachedBurstBytes: 0,
     cpuUtilization: () => 0,
@@ -113,9 +107,6 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
       `watermarks must satisfy 0 ≤ full ≤ near full < 1, got ${full} and ${nearFull}`,
     );
   }
-  const { sealWorkers } = checked;
-  const isCount = Number.isInteger(sealWorkers) && sealWorkers >= 0 && sealWorkers <= SEAL_WORKERS_MAX;
-  assert(isCount, 'there are 0 to SEAL_WORKERS_MAX seal workers');
   assert(checked.segmentBytesMax > FILE_HEADER_BYTES, 'a segment holds more than its header');
   assert(checked.inlineBytesMax <= INLINE_BYTES_MAX, 'an inline shard fits a sidecar entry');
   return checked;

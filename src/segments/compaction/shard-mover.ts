@@ -33,7 +33,6 @@ export interface ShardMoverParts {
   readonly segments: SegmentSet;
   readonly keys: KeyRing;
   readonly access: ShardAccess;
-  readonly encryptsOffThread: boolean;
   readonly nonces: NonceSource;
   readonly committer: Committer;
   readonly logger: Logger;
@@ -151,7 +150,7 @@ export class ShardMover {
 
   /** `undefined` when the source does not give the shard back as it was committed. */
   async #copy(source: Segment, { entry, row }: Live): Promise<Copy | undefined> {
-    const { segments, committer, nonces, encryptsOffThread, logger } = this.#parts;
+    const { segments, committer, nonces, logger } = this.#parts;
     const { extent } = entry;
     const reservation = await segments.reserve(extent.lengthBytes, 'moved');
     const writer = new SegmentShardWriter({
@@ -161,7 +160,6 @@ export class ShardMover {
       lengthBytes: extent.lengthBytes,
       reservation,
       nonces,
-      encryptsOffThread,
       commit: (shard) => committer.commit({ expects: { kind: 'extent', extent }, isSynced: true, ...shard }),
       release: (unused) => {
         if (unused) segments.giveBack(reservation);

@@ -14,7 +14,7 @@ import type { KeyRing } from '../format/data-key.ts';
 import { diskError } from '../disk-errors.ts';
 import type { FileCache } from './file-cache.ts';
 import { SyncReadPolicy } from './sync-read-policy.ts';
-import { FragmentRuns } from '../sealing/fragment-runs.ts';
+import { FragmentRuns } from '../format/fragment-runs.ts';
 import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
 import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
@@ -28,7 +28,6 @@ export interface ShardAccessParts {
   readonly segments: SegmentSet;
   readonly keys: KeyRing;
   readonly cache: FileCache;
-  readonly encryptsOffThread: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: StoreMetrics;
@@ -97,7 +96,7 @@ export class ShardAccess {
   }
 
   #reader(entry: IndexEntry, range: ByteRange | undefined, pace: SyncReadPolicy): SegmentShardReader {
-    const { keys, segments, cache, encryptsOffThread } = this.#parts;
+    const { keys, segments, cache } = this.#parts;
     const { extent } = entry;
     const segment = segments.get(extent.segment);
     const runs = new FragmentRuns(keys.keyOf(extent), entry, extent);
@@ -112,7 +111,6 @@ export class ShardAccess {
       path: segment.pathOf(extent),
       runs,
       cache,
-      decryptsOffThread: encryptsOffThread,
       pace,
       onCorrupt: (error) => this.#tell(error, segment),
       release: () => segments.releaseReader(segment),

@@ -2,7 +2,7 @@
 // before returning any of its bytes.
 //
 // Fragments are read in batches called windows, with one window of read-ahead when another thread does the
-// I/O or the decryption. The reader pins its segment for its whole lifetime, so concurrent deletes do not
+// I/O. The reader pins its segment for its whole lifetime, so concurrent deletes do not
 // affect it. Window buffers are pooled, because allocating them outside the JavaScript heap triggers garbage
 // collection.
 
@@ -18,7 +18,7 @@ import { diskError } from '../disk-errors.ts';
 import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, runBytes, type Extent } from '../format/extent.ts';
 import type { FileCache } from './file-cache.ts';
 import type { SyncReadPolicy } from './sync-read-policy.ts';
-import { OPEN, type FragmentRuns } from '../sealing/fragment-runs.ts';
+import { OPEN, type FragmentRuns } from '../format/fragment-runs.ts';
 import type { ShardReader, ShardStat } from '../shard-store.ts';
 
 /** Twice the write window, because each window costs thread wake-ups regardless of its size. */
@@ -33,8 +33,6 @@ export interface ReaderParts {
   readonly path: string;
   readonly runs: FragmentRuns;
   readonly cache: FileCache;
-  /** Large runs are opened on the thread pool. */
-  readonly decryptsOffThread: boolean;
   readonly pace: SyncReadPolicy;
   /** Reports corruption to the operator where it is detected; the caller of the reader only repairs it. */
   readonly onCorrupt: (error: PredastoreError) => void;
@@ -77,7 +75,8 @@ export class SegmentShardReader implements ShardReader {
         const window = await (ahead ?? this.#readWindow(file, fragment, end));
         fragment += window.count;
         ahead = undefined;
-        if (fragment < end && this.#readsAhead) {
+        // Read-ahead helps only while the thread pool does the I/O.
+        if (fragment < end && this.#windowsAtOnce === 0) {
           ahead = this.#readWindow(file, fragment, end);
           settled(ahead, 'the next turn of the loop awaits it');
         }
@@ -108,11 +107,6 @@ export class SegmentShardReader implements ShardReader {
     if (this.#state === 'fresh') this.#release();
   }
 
-  /** Pays only where another thread does some of the work. */
-  get #readsAhead(): boolean {
-    return this.#windowsAtOnce === 0 || this.#parts.decryptsOffThread;
-  }
-
   #release(): void {
     this.#state = 'released';
     this.#parts.release();
@@ -130,12 +124,11 @@ export class SegmentShardReader implements ShardReader {
 
   /** A window whose reading failed is left to the collector. */
   async #readWindow(file: OpenFile, first: number, end: number): Promise<ReadWindow> {
-    const { runs, decryptsOffThread, extent } = this.#parts;
+    const { runs, extent } = this.#parts;
     const count = Math.min(READ_FRAGMENTS, end - first);
     const bytes = bodyBuffers.take(runBytes(extent, first, count));
     await this.#fill(bytes, file, extent.offset + first * FRAGMENT_BYTES);
-    if (decryptsOffThread) await runs.runBeside(OPEN, first, count, bytes);
-    else runs.run(OPEN, first, count, bytes);
+    runs.run(OPEN, first, count, bytes);
     return { first, count, bytes };
   }
 

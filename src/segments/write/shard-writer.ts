@@ -22,7 +22,7 @@ import {
   type Format2Extent,
   type ShardIdentity,
 } from '../format/extent.ts';
-import { FragmentRuns } from '../sealing/fragment-runs.ts';
+import { FragmentRuns } from '../format/fragment-runs.ts';
 import type { WatchedWriter } from './open-writers.ts';
 import type { Reservation } from './segment-set.ts';
 import { createWindowSink, type WindowSink } from './window-sink.ts';
@@ -41,8 +41,6 @@ export interface WriterParts<Receipt> {
   readonly nonces: NonceSource;
   /** Times the early flush of an idle window. Absent where the bytes do not come from a client. */
   readonly clock?: Pick<Clock, 'after'>;
-  /** Large runs are sealed on the thread pool. */
-  readonly encryptsOffThread: boolean;
   /** Hands the sealed shard to the committer, with what is still on its way to the disk. */
   readonly commit: (shard: SealedShard) => Promise<Receipt>;
   /** Called once, at the end: `unused` when the extent was never offered to a commit. */
@@ -251,11 +249,8 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   }
 
   async #writeWindow({ window, first, count }: FullWindow): Promise<void> {
-    const { nonces, encryptsOffThread } = this.#parts;
     try {
-      const task = { kind: 'seal', nonce: nonces() } as const;
-      if (encryptsOffThread) await this.#runs.runBeside(task, first, count, window);
-      else this.#runs.run(task, first, count, window);
+      this.#runs.run({ kind: 'seal', nonce: this.#parts.nonces() }, first, count, window);
       await this.#outlet.write(first, window);
     } catch (error) {
       this.#failure ??= error;

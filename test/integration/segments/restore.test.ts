@@ -97,7 +97,7 @@ test.each([[['state']], [['index']], [['state', 'index']]])(
       for (const name of names) await cp(join(backup, name), join(directory, name), { recursive: true });
       const config = {
         watermark: { nearFullFraction: 0, fullFraction: 0 },
-        segments: { sealWorkers: 0, directWrites: true },
+        segments: { directWrites: true },
       };
       const runtime = { clock: systemClock, log: silentLogger, metrics: noMetrics };
       const shards = await startStore({ config, directory, keys: { masterKey: MASTER_KEY } }, runtime);

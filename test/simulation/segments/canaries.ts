@@ -116,7 +116,7 @@ export const CANARIES: readonly Canary[] = [
   },
   {
     bug: 'the fragments of a run share one nonce',
-    file: 'sealing/fragment-runs.ts',
+    file: 'format/fragment-runs.ts',
     find: 'nonceAt(task.nonce, at)',
     replace: 'task.nonce',
     caughtBy: 'crash',

@@ -4,7 +4,7 @@ import { createSecretKey, randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import { nativeCore } from '../../../src/native/addon.ts';
 import { FRAGMENT_BYTES, FRAGMENT_HEADER_BYTES } from '../../../src/segments/format/extent.ts';
-import { FragmentRuns, OPEN } from '../../../src/segments/sealing/fragment-runs.ts';
+import { FragmentRuns, OPEN } from '../../../src/segments/format/fragment-runs.ts';
 import { bytesOf, keyOf } from '../../support/segment-stores.ts';
 
 const BODY = 8192;
@@ -37,14 +37,11 @@ function bareWindow() {
 const sealed = bareWindow();
 twin.run(SEAL, FIRST, COUNT, sealed);
 
-const WAYS = nativeCore === null ? ['the twin'] : ['the twin', 'the core', 'the core, on the pool'];
+const WAYS = nativeCore === null ? ['the twin'] : ['the twin', 'the core'];
 
 describe.each(WAYS)('%s', (way) => {
   const codec = runs(way === 'the twin' ? null : nativeCore);
-  const run = async (task, window, first = FIRST, count = COUNT) =>
-    way.endsWith('pool')
-      ? codec.runBeside(task, first, count, window)
-      : codec.run(task, first, count, window);
+  const run = async (task, window, first = FIRST, count = COUNT) => codec.run(task, first, count, window);
 
   test('seals and opens in place, and touches nothing behind the run', async () => {
     const window = bareWindow();

@@ -9,7 +9,7 @@ import { systemFiles } from '../../../src/platform/files.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { createKeySlot, unwrapWith } from '../../../src/segments/format/data-key.ts';
 import { decodeFileHeader, encodeFileHeader } from '../../../src/segments/format/file-header.ts';
-import { FragmentRuns } from '../../../src/segments/sealing/fragment-runs.ts';
+import { FragmentRuns } from '../../../src/segments/format/fragment-runs.ts';
 import { openLmdbTables } from '../../../src/segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../../../src/segments/index/rebuild-index.ts';
 import { decodeRow, encodeEntry, entryBytes } from '../../../src/segments/format/sidecar-row.ts';

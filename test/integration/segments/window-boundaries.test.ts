@@ -1,4 +1,4 @@
-// A store whose large shards are sealed and opened on the thread pool: the same bytes on the disk, the same answers.
+// Shards of lengths around the window boundaries survive restarts and compaction, and corruption is detected.
 
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ const LENGTHS = [
 ];
 const NUMBERS = LENGTHS.map((_, number) => number);
 
-const open = (directory, sealWorkers) => openStore(directory, { segmentBytesMax: 6 * MIB, sealWorkers });
+const open = (directory) => openStore(directory, { segmentBytesMax: 6 * MIB });
 
 async function expectAll(shards, numbers) {
   await Promise.all(
@@ -44,18 +44,18 @@ async function expectAll(shards, numbers) {
   );
 }
 
-test('what the pool seals this thread opens, and the other way round; compaction seals again on the pool', () =>
+test('shards of every length are read back after restarts and after compaction', () =>
   inTemporaryDirectory(async (directory) => {
-    let shards = await open(directory, 2);
+    let shards = await open(directory);
     await Promise.all(NUMBERS.map((number) => store(shards, keyOf(number), LENGTHS[number])));
     await expectAll(shards, NUMBERS);
     await shards.close();
-    shards = await open(directory, 0);
+    shards = await open(directory);
     await expectAll(shards, NUMBERS);
     const more = NUMBERS.map((number) => number + LENGTHS.length);
     await Promise.all(more.map((number) => store(shards, keyOf(number), LENGTHS[number % LENGTHS.length])));
     await shards.close();
-    shards = await open(directory, 2);
+    shards = await open(directory);
     await expectAll(shards, more);
     const gone = [8, 18, 19];
     await shards.delete(gone.map((number) => keyOf(number)));
@@ -67,16 +67,16 @@ test('what the pool seals this thread opens, and the other way round; compaction
     await shards.close();
   }));
 
-test('a flipped bit is found on the pool as on this thread', () =>
+test('a flipped bit in a late window fails the read, and earlier ranges stay readable', () =>
   inTemporaryDirectory(async (directory) => {
-    let shards = await open(directory, 1);
+    let shards = await open(directory);
     await store(shards, keyOf(9), LENGTHS[9]);
     await shards.close();
     const path = join(directory, 'segments/0000000000000001.seg');
     const bytes = await readFile(path);
     bytes[2 * MIB] ^= 1;
     await writeFile(path, bytes);
-    shards = await open(directory, 1);
+    shards = await open(directory);
     await expect(load(shards, keyOf(9))).rejects.toMatchObject({ code: 'shard-corrupt' });
     expect((await shards.verify(keyOf(9))).kind).toBe('damaged');
     expect((await load(shards, keyOf(9), { start: 0, end: MIB }))?.equals(bytesOf(keyOf(9), MIB))).toBe(true);

@@ -8,10 +8,10 @@ import { zeros } from '../../core/buffer-pool.ts';
 import { writeIdBytes } from '../../core/ids.ts';
 import { FRAGMENT_BODY_BYTES } from '../../core/limits.ts';
 import { FRAGMENT_TASKS, nativeCore, type NativeCore, type SealKey } from '../../native/addon.ts';
-import { writeUint64 } from '../format/big-endian.ts';
-import { NONCE_BYTES, writeCounterNonce, type DataKey } from '../format/data-key.ts';
-import { FRAGMENT_BYTES, type Extent, type ShardIdentity } from '../format/extent.ts';
-import { FragmentCodec, corruptFragment } from '../format/fragment.ts';
+import { writeUint64 } from './big-endian.ts';
+import { NONCE_BYTES, writeCounterNonce, type DataKey } from './data-key.ts';
+import { FRAGMENT_BYTES, type Extent, type ShardIdentity } from './extent.ts';
+import { FragmentCodec, corruptFragment } from './fragment.ts';
 
 /**
  * `seal`: the data lies where the fragments will have it, and is sealed in place. The first fragment of the
@@ -22,8 +22,6 @@ export type FragmentTask = { readonly kind: 'seal'; readonly nonce: Buffer } | {
 
 export const OPEN: FragmentTask = { kind: 'open' };
 
-/** Shorter runs are done before a thread of the pool would have begun. */
-const OFF_THREAD_FRAGMENTS_MIN = 9;
 /**
  * What the core must know of a shard: identity, format, key epoch, shard number, length, and then the base of
  * the nonces.
@@ -49,33 +47,19 @@ export class FragmentRuns {
 
   /** Does a task on fragments `first` … `first + count - 1`. Throws `shard-corrupt`. */
   run(task: FragmentTask, first: number, count: number, window: Buffer): void {
-    if (this.#core === null) this.#runFallback(task, first, count, window);
-    else this.#judge(first, this.#core.fragments(...this.#arguments(this.#core, task), first, count, window));
-  }
-
-  /**
-   * The same on a thread of the pool, where that is worth it: nobody touches the window until it has ended.
-   */
-  async runBeside(task: FragmentTask, first: number, count: number, window: Buffer): Promise<void> {
     const core = this.#core;
-    if (core === null || count < OFF_THREAD_FRAGMENTS_MIN) this.run(task, first, count, window);
-    else {
-      const shard = this.#arguments(core, task);
-      this.#judge(first, await core.fragmentsBeside(...shard, first, count, window));
+    if (core === null) {
+      this.#runFallback(task, first, count, window);
+      return;
     }
-  }
-
-  #judge(first: number, result: number): void {
+    const shard = (this.#shard ??= shardBytes(this.#key, this.#identity, this.#extent));
+    if (task.kind === 'seal') task.nonce.copy(shard, NONCE_BASE_AT);
+    const key = keyInCore(core, this.#key);
+    const result = core.fragments(FRAGMENT_TASKS.indexOf(task.kind), key, shard, first, count, window);
     if (result === -1) return;
     assert(result >= 0, 'the native core does what it is asked');
     const how = result % 2 === 0 ? 'header' : 'seal';
     throw corruptFragment(this.#identity, first + Math.floor(result / 2), how);
-  }
-
-  #arguments(core: NativeCore, task: FragmentTask): [number, SealKey, Buffer] {
-    this.#shard ??= shardBytes(this.#key, this.#identity, this.#extent);
-    if (task.kind === 'seal') task.nonce.copy(this.#shard, NONCE_BASE_AT);
-    return [FRAGMENT_TASKS.indexOf(task.kind), keyInCore(core, this.#key), this.#shard];
   }
 
   #runFallback(task: FragmentTask, first: number, count: number, window: Buffer): void {
