@@ -12,7 +12,7 @@ const MAY_IMPORT = {
   admission: ['core', 'platform'],
   bus: [...GROUND, 'admission'],
   metadata: [...GROUND, 'bus'],
-  shards: [...GROUND, 'transport', 'native'],
+  shards: [...GROUND, 'transport'],
   client: [...GROUND, 'bus', 'auth', 'transport'],
   auth: GROUND,
   objects: [...GROUND, 'metadata', 'shards'],

@@ -4,8 +4,7 @@
 
 import { CELL_BYTES } from '../../src/core/limits.ts';
 import {
-  createJavascriptKernel,
-  createNativeKernel,
+  javascriptKernel,
   createWasmKernel,
   type ErasureKernel,
 } from '../../src/shards/erasure/erasure-kernel.ts';
@@ -50,9 +49,7 @@ function measureCode(kernel: ErasureKernel, k: number, m: number): Record<string
   };
 }
 
-const kernels = [createNativeKernel(), createWasmKernel(), createJavascriptKernel()].filter(
-  (kernel) => kernel !== undefined,
-);
+const kernels = [createWasmKernel(), javascriptKernel].filter((kernel) => kernel !== undefined);
 const shapes: readonly (readonly [number, number])[] = [
   [2, 1],
   [4, 2],

@@ -1,16 +1,14 @@
-// The inner loop of the erasure code, which multiplies a matrix by cells in GF(2^8). There are three kernels,
-// in order of preference: the native core, WASM SIMD, and plain JavaScript. reed-solomon.ts supplies the
-// matrices.
+// The inner loop of the erasure code, which multiplies a matrix by cells in GF(2^8). It runs in WASM SIMD,
+// or in plain JavaScript on engines without that. reed-solomon.ts supplies the matrices.
 //
 // Invariants:
-//   E1. All kernels produce the same bytes (test/property/shards).
+//   E1. Both kernels produce the same bytes (test/property/shards).
 //   E2. Memory use is constant: the WASM kernel processes cells of any length in slices of SLICE_BYTES.
 //   E3. Calls are synchronous. No call relies on what an earlier one left in WASM memory, except for the
 //       tables of `#loaded`.
 
 import { assert, present } from '../../core/assert.ts';
 import { SHARDS_MAX } from '../../core/limits.ts';
-import { nativeCore } from '../../native/addon.ts';
 import { ERASURE_KERNEL_BASE64 } from './erasure-kernel-wasm.ts';
 import { multiply, type Matrix } from './galois-field.ts';
 
@@ -25,7 +23,7 @@ export interface PreparedMatrix {
 }
 
 export interface ErasureKernel {
-  readonly name: 'native' | 'wasm-simd' | 'javascript';
+  readonly name: 'wasm-simd' | 'javascript';
   /**
    * Fills `results`, one buffer per row and all of one length. Sources are read as if zero-padded to that
    * length.
@@ -156,38 +154,6 @@ class WasmKernel implements ErasureKernel {
   }
 }
 
-/** By coefficient, as `writeProducts` has them. */
-const NIBBLE_PRODUCTS: (Uint8Array | undefined)[] = [];
-
-function nibbleProductsOf(coefficient: number): Uint8Array {
-  let products = NIBBLE_PRODUCTS[coefficient];
-  if (products === undefined) {
-    products = NIBBLE_PRODUCTS[coefficient] = new Uint8Array(COEFFICIENT_BYTES);
-    writeProducts(products, coefficient);
-  }
-  return products;
-}
-
-/**
- * The kernel that copies nothing, or `undefined` where there is no core or it has no wide loop for this
- * processor.
- */
-export function createNativeKernel(): ErasureKernel | undefined {
-  const core = nativeCore;
-  if (core?.multipliesWell() !== 1) return undefined;
-  return {
-    name: 'native',
-    multiply(matrix, sources, results) {
-      matrix.rows.forEach((row, at) => {
-        const result = present(results[at], 'result');
-        sources.forEach((source, i) =>
-          core.multiply(result, source, nibbleProductsOf(present(row[i], 'coefficient')), i === 0 ? 0 : 1),
-        );
-      });
-    },
-  };
-}
-
 /** 256 products per coefficient, shared by every matrix: 64 KiB at most, filled as coefficients are met. */
 const PRODUCTS: (Uint8Array | undefined)[] = [];
 
@@ -197,7 +163,8 @@ function productsOf(coefficient: number): Uint8Array {
   ));
 }
 
-const javascriptKernel: ErasureKernel = {
+/** The kernel for engines without WASM-SIMD. */
+export const javascriptKernel: ErasureKernel = {
   name: 'javascript',
   multiply(matrix, sources, results) {
     matrix.rows.forEach((row, at) => {
@@ -213,11 +180,6 @@ function addProducts(result: Uint8Array, source: Uint8Array, coefficient: number
   for (let i = 0; i < source.length; i += 1) {
     result[i] = (result[i] ?? 0) ^ (products[source[i] ?? 0] ?? 0);
   }
-}
-
-/** The kernel for engines without WASM-SIMD. */
-export function createJavascriptKernel(): ErasureKernel {
-  return javascriptKernel;
 }
 
 /** The WASM-SIMD kernel, or `undefined` where the engine does not validate it. */

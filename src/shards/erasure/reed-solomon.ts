@@ -10,8 +10,7 @@ import { assert, present } from '../../core/assert.ts';
 import { SHARDS_MAX } from '../../core/limits.ts';
 import { codeMatrix, rebuildMatrix } from './code-matrix.ts';
 import {
-  createJavascriptKernel,
-  createNativeKernel,
+  javascriptKernel,
   createWasmKernel,
   prepareMatrix,
   type ErasureKernel,
@@ -107,7 +106,7 @@ export function createErasureCode(k: number, m: number): ErasureCode {
   const name = `${k}+${m}`;
   let code = codes.get(name);
   if (code === undefined) {
-    sharedKernel ??= createNativeKernel() ?? createWasmKernel() ?? createJavascriptKernel();
+    sharedKernel ??= createWasmKernel() ?? javascriptKernel;
     code = createErasureCodeOn(sharedKernel, k, m);
     codes.set(name, code);
   }

@@ -1,14 +1,10 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import {
-  createJavascriptKernel,
-  createNativeKernel,
-  createWasmKernel,
-} from '../../../src/shards/erasure/erasure-kernel.ts';
+import { javascriptKernel, createWasmKernel } from '../../../src/shards/erasure/erasure-kernel.ts';
 import { createErasureCodeOn } from '../../../src/shards/erasure/reed-solomon.ts';
 
-const javascript = createJavascriptKernel();
-const kernels = [createWasmKernel()!, createNativeKernel()].filter((kernel) => kernel !== undefined);
+const javascript = javascriptKernel;
+const kernels = [createWasmKernel()!];
 
 const shape = fc
   .record({ k: fc.integer({ min: 1, max: 20 }), m: fc.integer({ min: 1, max: 12 }) })
