@@ -23,7 +23,7 @@ import { encodeObject } from '../../src/metadata/records/record-codec.ts';
 import { METADATA_STREAM, objectSubject } from '../../src/metadata/subjects.ts';
 import { ViewBatch } from '../../src/metadata/view/view-batch.ts';
 import { VIEW_FILE } from '../../src/metadata/view/view-file.ts';
-import { warmView } from '../../src/metadata/view/view-warming.ts';
+import { warmView } from '../../src/metadata/view/view-maintenance.ts';
 import { View } from '../../src/metadata/view/view.ts';
 import { systemClock as clock } from '../../src/platform/clock.ts';
 import { silentLogger as logger } from '../../src/platform/log.ts';

@@ -29,7 +29,7 @@ import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata } from '../../src/metadata/open-metadata.ts';
 import { encodeObject } from '../../src/metadata/records/record-codec.ts';
 import { objectSubject } from '../../src/metadata/subjects.ts';
-import { warmView } from '../../src/metadata/view/view-warming.ts';
+import { warmView } from '../../src/metadata/view/view-maintenance.ts';
 import { VIEW_FILE } from '../../src/metadata/view/view-file.ts';
 import { systemClock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';

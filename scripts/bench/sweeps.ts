@@ -29,7 +29,7 @@ import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata } from '../../src/metadata/open-metadata.ts';
 import { decodeObject, encodeObject } from '../../src/metadata/records/record-codec.ts';
 import { objectSubject, versionSubject } from '../../src/metadata/subjects.ts';
-import type { BlobContext } from '../../src/objects/blob-context.ts';
+import type { BlobContext } from '../../src/objects/object-context.ts';
 import { AWS_CALENDAR } from '../../src/objects/expiry.ts';
 import { nextTurn, systemClock, type Clock } from '../../src/platform/clock.ts';
 import { systemFiles } from '../../src/platform/files.ts';

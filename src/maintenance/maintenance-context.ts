@@ -5,7 +5,7 @@
 
 import type { NodeId } from '../core/ids.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
-import type { BlobContext } from '../objects/blob-context.ts';
+import type { BlobContext } from '../objects/object-context.ts';
 import type { MoveRing } from '../objects/repair/shard-moves.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';

@@ -21,6 +21,7 @@ import {
   METADATA_HISTORY,
   METADATA_HISTORY_UNTRUNCATED,
   METADATA_RECORD_BYTES_MAX,
+  METADATA_REQUEST_TIMEOUT_MS,
 } from '../core/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
@@ -30,7 +31,6 @@ import { withStartupRetry, classifyStartupFailure } from '../platform/startup-re
 import { supervise } from '../platform/supervise.ts';
 import { repairStreamSettings } from './blobs/repair-journal.ts';
 import { MetadataLog } from './log/metadata-log.ts';
-import { answerPeers, askPeers, type Peer, type PeerAnswer } from './recovery/peer-data.ts';
 import {
   follow,
   isBeingRestored,
@@ -38,9 +38,11 @@ import {
   restore,
   type Standing,
   type SuccessionParts,
+  type ViewOrigin,
 } from './recovery/stream-succession.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import type { View } from './view/view.ts';
+import { checked, count, fields, flag, text } from '../contracts/stored-fields.ts';
 
 /**
  * Longer than any operation goes on trying (METADATA_RETRY_TIMEOUT_MS); the server keeps the ids of this long
@@ -296,5 +298,52 @@ async function patiently<T>(options: StreamsOptions, work: () => Promise<T>): Pr
     });
   } catch (error) {
     throw wrapError('metadata-unavailable', 'JetStream is not ready', error);
+  }
+}
+
+const storedData = fields({ stream: text, applied: count, holdsShards: flag, isDamaged: flag }, {});
+const subjectOf = (node: NodeId): string => `s3.stored.${node}`;
+
+export interface Peer {
+  readonly id: NodeId;
+  /** A new cluster is not created before this node has answered. */
+  readonly isRequired: boolean;
+}
+
+interface StoredData extends ViewOrigin {
+  readonly holdsShards: boolean;
+  /** Corruption was found in its view, so no other node can fetch that view. */
+  readonly isDamaged: boolean;
+}
+
+interface PeerAnswer extends Peer {
+  /** Undefined if the node did not answer. */
+  readonly stored: StoredData | undefined;
+}
+
+/**
+ * Lets a node ask the other nodes what they have stored before it creates the metadata stream.
+ *
+ * A missing stream does not prove that a cluster is new. Every node answers on `s3.stored.<node id>` from the
+ * moment its view is open, also while it waits for the stream. Answers the other nodes until the connection
+ * closes.
+ */
+function answerPeers(connection: BusConnection, self: NodeId, stored: () => StoredData): void {
+  connection.subscribe(subjectOf(self), {
+    onMessage: (message) => message.respond(JSON.stringify(stored())),
+  });
+}
+
+function askPeers(connection: BusConnection, peers: readonly Peer[]): Promise<readonly PeerAnswer[]> {
+  return Promise.all(peers.map(async (peer) => ({ ...peer, stored: await askPeer(connection, peer.id) })));
+}
+
+async function askPeer(connection: BusConnection, node: NodeId): Promise<StoredData | undefined> {
+  try {
+    const answer = await connection.ask(subjectOf(node), '', METADATA_REQUEST_TIMEOUT_MS);
+    return checked(storedData, JSON.parse(answer.toString('utf8')), `answer of node ${node}`);
+  } catch (error) {
+    if (isPredastoreError(error) && error.code === 'peer-unreachable') return undefined;
+    throw error;
   }
 }

@@ -18,8 +18,7 @@ import type { Metrics } from '../platform/metrics.ts';
 import type { Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
 import { BlobLedger } from './blobs/blob-ledger.ts';
-import { ReclaimClock } from './blobs/reclaim-clock.ts';
-import { releasedAt, type ReclaimEntry } from './blobs/reclaim-queue.ts';
+import { ReclaimClock, releasedAt, type ReclaimEntry } from './blobs/reclaim-queue.ts';
 import type { QueuedRepair, RepairEntry, RepairJournal } from './blobs/repair-journal.ts';
 import type { Versioned } from './log/commits.ts';
 import type { MetadataLog } from './log/metadata-log.ts';
@@ -39,14 +38,18 @@ import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import { bucketTable, type BucketTable } from './tables/bucket-table.ts';
 import { accessKeyTable, kmsKeyTable, type AccessKeyTable, type KmsKeyTable } from './tables/key-tables.ts';
 import { memberTable, type MemberTable } from './tables/member-table.ts';
-import { lifecycleTable, rateLimitTable, usageTable, type LifecycleTable } from './tables/note-tables.ts';
+import {
+  lifecycleTable,
+  rateLimitTable,
+  siteTable,
+  usageTable,
+  type LifecycleTable,
+} from './tables/note-tables.ts';
 import { objectTable, type ObjectTable } from './tables/object-table.ts';
-import { siteTable } from './tables/site-table.ts';
 import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
 import { versionTable, type VersionTable } from './tables/version-table.ts';
-import type { ViewMaintenance } from './view/view-maintenance.ts';
-import { warmView } from './view/view-warming.ts';
+import { warmView, type ViewMaintenance } from './view/view-maintenance.ts';
 import type { View, ViewSnapshot } from './view/view.ts';
 
 /** Each waits for a barrier. */

@@ -1,12 +1,50 @@
-// The dependencies of object operations: those of blobs (blob-context.ts), plus the metadata store.
+// The dependencies that object operations receive from their process. Reading and writing blobs needs only
+// the `BlobContext`.
 
-import type { BlobContext } from './blob-context.ts';
 import type { CommitQueue } from './commit/commit-queue.ts';
 import type { KmsSecrets } from './customer-key.ts';
 import type { MetadataStore } from '../metadata/metadata-store.ts';
+import type { NodeId } from '../core/ids.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import type { Random } from '../platform/random.ts';
+import type { ErasureCode } from '../shards/erasure/erasure-code.ts';
+import type { ShardClient } from '../shards/shard-client.ts';
+import type { BodyScheduler } from './body-scheduler.ts';
+import type { DamageReporter } from './repair/damage-reports.ts';
 
 export interface ObjectContext extends BlobContext {
   readonly metadata: MetadataStore;
   readonly turns: CommitQueue;
   readonly kmsSecrets: KmsSecrets;
+}
+
+/** How new blobs are coded. */
+interface Coding {
+  readonly k: number;
+  readonly m: number;
+  /** Shards that must be durable before a write is acknowledged: K … K+M. */
+  readonly floor: number;
+}
+
+/** The ring of the current epoch, as far as placement needs it. */
+export interface PlacementRing {
+  readonly epoch: number;
+  /** Every node once, in this object's order of preference. */
+  order(objectHash: Uint8Array): readonly NodeId[];
+}
+
+export interface BlobContext {
+  readonly self: NodeId;
+  readonly coding: Coding;
+  readonly ring: () => PlacementRing;
+  readonly erasureCode: (k: number, m: number) => ErasureCode;
+  readonly shards: ShardClient;
+  /** One for the process. */
+  readonly bodyTurns: BodyScheduler;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Told of shards that their node does not have or cannot read. */
+  readonly damage?: DamageReporter;
 }

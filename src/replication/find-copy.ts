@@ -1,7 +1,7 @@
 // Asks a destination whether it has the copy of a version.
 
 import { NULL_VERSION } from '../core/ids.ts';
-import { versionsOfKey } from '../objects/key-versions.ts';
+import { versionsOfKey } from '../objects/read/find-record.ts';
 import type { SiteAnswer } from './remote-site.ts';
 import { copyAt, type AddressedVersion, type CopyParts } from './version-to-copy.ts';
 

@@ -8,7 +8,7 @@ import type { BucketRecord } from '../contracts/records.ts';
 import { messageOf } from '../core/errors.ts';
 import type { ListedVersion } from '../metadata/metadata-store.ts';
 import { NO_COPIES, owedTo, withDeliveredCopies } from '../objects/copy-state.ts';
-import { versionsOfKey } from '../objects/key-versions.ts';
+import { versionsOfKey } from '../objects/read/find-record.ts';
 import { replicationRules } from '../objects/replication-rules.ts';
 import type { Logger } from '../platform/log.ts';
 import { backoffMs, type Random } from '../platform/random.ts';

@@ -1,6 +1,6 @@
 // The placement ring, which gives each object an order of preferred nodes. It uses consistent hashing with
-// virtual nodes and spreads shards over failure domains. objects/write/placement.ts skips the nodes that are
-// down. Readers find shards through the object record, never through the ring.
+// virtual nodes and spreads shards over failure domains. objects/write/write-blob.ts skips the nodes that
+// are down. Readers find shards through the object record, never through the ring.
 //
 // Invariants:
 //   R1. The order depends only on node ids, weights, domains and the hash of the object, not on the epoch.

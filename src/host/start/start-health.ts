@@ -8,7 +8,7 @@ import { lateWriteWatcher } from '../../maintenance/late-writes.ts';
 import type { Maintenance } from '../../maintenance/maintenance.ts';
 import { SweepCoverage } from '../../maintenance/repair-coverage.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { BlobContext } from '../../objects/blob-context.ts';
+import type { BlobContext } from '../../objects/object-context.ts';
 import type { ClusterRing } from '../../cluster/cluster-ring.ts';
 import type { ClusterMembership } from '../../cluster/membership.ts';
 import { describeMembers } from '../../cluster/ring-changes.ts';

@@ -11,7 +11,7 @@ import { Throttle } from '../../platform/throttle.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { cpuUtilization } from '../../platform/process-usage.ts';
-import type { BlobContext } from '../../objects/blob-context.ts';
+import type { BlobContext } from '../../objects/object-context.ts';
 import type { MoveRing } from '../../objects/repair/shard-moves.ts';
 import type { ShardStore } from '../../segments/shard-store.ts';
 import type { Runtime } from '../../config/node-settings.ts';

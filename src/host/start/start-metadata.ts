@@ -11,7 +11,7 @@ import { VIEW_RESERVE_BYTES } from '../../core/limits.ts';
 import { publishedSequence, resumePublisherAt } from '../../events/publisher-lease.ts';
 import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
 import { openMetadata } from '../../metadata/open-metadata.ts';
-import type { Peer } from '../../metadata/recovery/peer-data.ts';
+import type { Peer } from '../../metadata/open-streams.ts';
 import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';

@@ -86,7 +86,7 @@ function writtenRecords<Kept extends AccessKeyRecord | KmsKeyRecord>(
   subjectOf: (id: string) => string,
   decode: (bytes: Uint8Array) => Kept,
 ) {
-  /** False: somebody else was faster. */
+  /** Returns false if a concurrent write came first. */
   const write = async (id: string, kept: Kept | undefined, expected: Expectation): Promise<boolean> => {
     const record = kept && encodeRecord(kept);
     return (

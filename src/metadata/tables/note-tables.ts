@@ -1,17 +1,21 @@
-// Provides the tables for the cluster's own records ("notes"): the lease for running lifecycle rules, and the
-// quotas and rate limits of accounts. The usage table also reports the usage of buckets.
+// Provides the tables for the cluster's own records ("notes"): the lease for running lifecycle rules,
+// replication sites, and the quotas and rate limits of accounts. The usage table also reports the usage of
+// buckets.
 
 import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
-import { decoded, decodeLifecycle, encodeRecord } from '../records/record-codec.ts';
-import { LIFECYCLE_SUBJECT, quotaSubject, rateLimitSubject } from '../subjects.ts';
+import { decoded, decodeLifecycle, decodeSite, encodeRecord } from '../records/record-codec.ts';
+import { LIFECYCLE_SUBJECT, quotaSubject, rateLimitSubject, siteSubject } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
+import type { SiteTable } from '../../contracts/sites.ts';
+import { PredastoreError } from '../../core/errors.ts';
 
 /** How long a report waits for the stream before it answers from the view as it is. */
 const USAGE_CATCH_UP_TIMEOUT_MS = 2_000;
+const CHANGE_TRIES_MAX = 5;
 
 export interface StoredLifecycle extends Versioned<LifecycleRecord> {
   /**
@@ -26,7 +30,7 @@ export type LifecycleTable = ReturnType<typeof lifecycleTable>;
 /** Who carries out lifecycle rules. maintenance/lifecycle-lease.ts interprets the record. */
 export function lifecycleTable({ log, read }: TableParts) {
   return {
-    /** Undefined: nobody has had the lease yet. */
+    /** Undefined if no node has held the lease yet. */
     get: async (): Promise<StoredLifecycle | undefined> => {
       // From the leader, which knows when it was written; the compare-and-set decides.
       const last = await log.last(LIFECYCLE_SUBJECT);
@@ -79,6 +83,33 @@ export function rateLimitTable(parts: TableParts): RateLimitTable {
     setOfAccount: async (account, rateLimit) => {
       const record = rateLimit && encodeRecord({ v: 1, rateLimit });
       await commitAndAwaitView(parts, { subject: rateLimitSubject(account), record, expected: 'any' });
+    },
+  };
+}
+
+/** Replication sites that operators manage at run time. Older nodes keep these notes without reading them. */
+export function siteTable(parts: TableParts): SiteTable {
+  const { view } = parts;
+  return {
+    get: (name) => view.notes.sites.get(name)?.record,
+    list: () => [...view.notes.sites.records().values()],
+    buckets: () => [...view.buckets.records().values()],
+    catchUp: parts.catchUp,
+    change: async (name, changed) => {
+      const subject = siteSubject(name);
+      for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
+        const before = decoded(await parts.read(subject), decodeSite);
+        const after = changed(before?.record);
+        if (after === before?.record) return;
+        const expected = before === undefined ? 'absent' : { revision: before.revision };
+        const outcome = await commitAndAwaitView(parts, {
+          subject,
+          record: after && encodeRecord(after),
+          expected,
+        });
+        if (outcome.kind === 'committed') return;
+      }
+      throw new PredastoreError('metadata-unavailable', `site ${name} keeps changing`);
     },
   };
 }

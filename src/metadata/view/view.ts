@@ -49,7 +49,7 @@ import { ViewImage } from './view-image.ts';
 import { LEGACY_FORMATS } from './legacy-view.ts';
 import { recordsOf, smallTableLocation, storedRow, type ViewRecord } from './stored-row.ts';
 import { usageIn } from './usage-rows.ts';
-import { applyBatch, type ViewChanges } from './view-apply.ts';
+import { applyBatch, prefetchFor, type ViewChanges } from './view-apply.ts';
 import { rowOf } from './view-batch.ts';
 import { checkView, type ViewDamage } from './view-check.ts';
 import { compactRunningView } from './view-compaction.ts';
@@ -64,7 +64,6 @@ import {
 } from './view-directory.ts';
 import { VIEW_FILE } from './view-file.ts';
 import { ViewNotes } from './view-notes.ts';
-import { prefetchFor } from './view-prefetch.ts';
 import { rebuildView } from './view-rebuild.ts';
 import { CorruptRowError, decodedRow, RING_ROW, isViewCorruption } from './view-rows.ts';
 import { BLANK_STATE, readState, VIEW_FORMAT, type ViewState } from './view-state.ts';

@@ -10,22 +10,21 @@
 // (bucket-condition.ts), and the shards that it names cannot have been deleted (`CommitTarget.condition`).
 // Otherwise the result is `raced`.
 
-import { bucketSurvivedCommit } from './bucket-check.ts';
-import { bucketUnchanged, enforceVersioning } from './bucket-condition.ts';
-import { evaluateWriteConditions, unconditional, type WriteVerdict } from '../read/conditions.ts';
+import { bucketSurvivedCommit, bucketUnchanged, enforceVersioning } from './bucket-condition.ts';
+import { evaluateWriteConditions, unconditional, type WriteVerdict } from '../conditions.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
-import { isLive, nextVersion, versioningOf } from './next-version.ts';
-import { placeReplica } from './place-replica.ts';
-import { repairPartialBatch } from './repair-partial-batch.ts';
+import { isLive, nextVersion, versioningOf, type NextVersion } from './next-version.ts';
+import { repairPartialBatch, withdrawVersion } from './withdraw-version.ts';
 import { retryCommit } from './retry-commit.ts';
-import { withdrawVersion } from './withdraw-version.ts';
 import { commitObjectWithinQuota, type QuotaTarget } from './within-quota.ts';
 import { versionName } from '../../metadata/subjects.ts';
-import type { EventNote } from '../../metadata/log/event-note.ts';
+import { REVISED, type EventNote } from '../../metadata/log/event-note.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { Expectation, ObjectAddress, Versioned, ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { Conditions, ObjectLocator } from '../object-store.ts';
+import { compareVersionIds, NULL_VERSION } from '../../core/ids.ts';
+import { withVersionId } from './null-version-id.ts';
 
 export interface CommitTarget extends QuotaTarget {
   readonly conditions: Conditions;
@@ -187,4 +186,51 @@ export function runSerialized<T>(
 ): Promise<T> {
   if (versioningOf(context, bucket) === undefined) return commit();
   return context.turns.run(`${bucket.id}\0${key}`, commit);
+}
+
+type ReplicaPlace =
+  | { readonly kind: 'new'; readonly change: NextVersion }
+  /** The key already has this version. */
+  | { readonly kind: 'committed'; readonly record: ObjectRecord }
+  | { readonly kind: 'raced' };
+
+/**
+ * Decides where a replica goes among the versions of its key. Its id alone decides, so all sites end with the
+ * same order, in whatever order the versions arrive. A replica never replaces a version.
+ */
+async function placeReplica(
+  context: ObjectContext,
+  address: ObjectAddress,
+  replica: ObjectRecord,
+  current: Versioned<ObjectRecord> | undefined,
+): Promise<ReplicaPlace> {
+  if (current === undefined) return { kind: 'new', change: { head: replica, expected: 'absent' } };
+  const head = await withVersionId(context, address, { ...current, isCurrent: true });
+  const expected = { revision: current.revision };
+  const order = compareVersionIds(replica.versionId ?? '', head.versionId);
+  if (order === 0) return { kind: 'committed', record: head };
+  if (order > 0) return { kind: 'new', change: { head: replica, expected, archived: head } };
+  // The current record is written again, so that the commit fails unless it is still current.
+  const change = { head, expected, archived: replica, note: REVISED };
+  return (await checkArchive(context, address, replica)) ?? { kind: 'new', change };
+}
+
+/** Resolves with undefined if the replica can be archived. */
+async function checkArchive(
+  context: ObjectContext,
+  address: ObjectAddress,
+  replica: ObjectRecord,
+): Promise<ReplicaPlace | undefined> {
+  const { versions } = context.metadata;
+  const known = await versions.get({ ...address, version: versionName(replica) });
+  if (known !== undefined) return { kind: 'committed', record: known.record };
+  const nullAddress = { ...address, version: NULL_VERSION };
+  const found = await versions.get(nullAddress);
+  if (found === undefined) return undefined;
+  const record = await withVersionId(context, address, { ...found, isCurrent: false });
+  if (record !== found.record) {
+    const outcome = await versions.put(nullAddress, record, { revision: found.revision });
+    if (outcome.kind === 'conflict') return { kind: 'raced' };
+  }
+  return record.versionId === replica.versionId ? { kind: 'committed', record } : undefined;
 }

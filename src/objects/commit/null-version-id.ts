@@ -9,9 +9,8 @@ import { createHash } from 'node:crypto';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { composeEarlierVersionId } from '../../core/ids.ts';
 import type { ObjectAddress } from '../../metadata/metadata-store.ts';
-import { versionsOfKey } from '../key-versions.ts';
+import { versionsOfKey, type FoundRecord } from '../read/find-record.ts';
 import type { ObjectContext } from '../object-context.ts';
-import type { FoundRecord } from '../read/find-record.ts';
 
 /**
  * The record with an id that keeps its position among the versions here. Commit it only if the record is

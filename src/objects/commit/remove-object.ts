@@ -12,7 +12,7 @@ import {
   evaluateCommit,
   type CommitDecision,
 } from './commit-object.ts';
-import { evaluateWriteConditions, unconditional } from '../read/conditions.ts';
+import { evaluateWriteConditions, unconditional } from '../conditions.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
 import { isLive, replicaOf, versioningOf } from './next-version.ts';
 import { lockVerdict } from '../object-lock.ts';

@@ -2,12 +2,12 @@
 // version becomes current in the same step.
 
 import { versionName } from '../../metadata/subjects.ts';
-import { repairPartialBatch } from './repair-partial-batch.ts';
-import type { EventNote } from '../../metadata/log/event-note.ts';
-import type { CommitOutcome, ObjectAddress } from '../../metadata/metadata-store.ts';
+import { REVISED, type EventNote } from '../../metadata/log/event-note.ts';
+import type { CommitOutcome, ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
 import type { FoundRecord } from '../read/find-record.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { Expiry } from '../object-store.ts';
+import type { ObjectRecord } from '../../contracts/records.ts';
 
 /** A `conflict` changed nothing: the version moved or was changed since it was found. */
 export async function withdrawVersion(
@@ -31,4 +31,30 @@ export async function withdrawVersion(
   }
   const dropped = { version: versionName(next.record), revision: next.revision };
   return objects.change(address, { head: next.record, expected, dropped, note, condition });
+}
+
+/**
+ * Repairs a version that is both current and archived after a partly written batch.
+ *
+ * One atomic batch of the stream moves a version. A stream with one replica has no Raft log, so nats-server
+ * writes the messages of a batch one by one, and a power loss may keep only the first. The order within the
+ * batch ensures that nothing is lost: the current version stays current, and a version that was to leave the
+ * archive is still there. Without this repair, the duplicate would make every later attempt to archive the
+ * version fail. Does nothing unless `current` is still current.
+ */
+export async function repairPartialBatch(
+  { metadata: { objects, versions } }: ObjectContext,
+  address: ObjectAddress,
+  current: Versioned<ObjectRecord>,
+): Promise<void> {
+  const version = versionName(current.record);
+  const copy = await versions.get({ ...address, version });
+  if (copy === undefined) return;
+  // Conditional on what is current: a version that was archived properly in between is left alone.
+  await objects.change(address, {
+    head: current.record,
+    expected: { revision: current.revision },
+    dropped: { version, revision: copy.revision },
+    note: REVISED,
+  });
 }

@@ -1,29 +1,31 @@
-// CopyObject by reference: the new record names the blobs of the source, no byte is moved.
+// Implements CopyObject. Unless encryption requires `copyThrough`, the copy is by reference: the new record
+// names the blobs of the source, and no data moves.
 //
 // The commit has the condition that the source is unchanged, so its blobs cannot have been reclaimed or
 // moved. An object copied onto itself is committed by compare-and-set on what was read, so that a PUT in
 // between is not undone.
 
 import { createDigest } from '../../platform/digests.ts';
-import { hasFullChecksum, inheritedChecksums, partsOfCopy } from './copy-checksums.ts';
-import { copyThrough } from './copy-through.ts';
 import { journalMissing, missingShardsOf } from '../write/after-write.ts';
 import { commitOnce, decideCommit, evaluateCommit, type CommitDecision } from '../commit/commit-object.ts';
 import { addressOf, type FoundRecord } from '../read/find-record.ts';
 import { versioningOf } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
-import { findSource, openSource } from '../read/read-source.ts';
+import { findSource, letGo, openSource } from '../read/read-source.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm } from '../../core/body.ts';
 import type { CopyOutcome, CopyRequest, CopySource, SourceRefusal } from '../multipart/multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
+import { putObject } from '../write/put-object.ts';
+import type { PutRequest } from '../object-store.ts';
+import { CrcCombination, isCrcAlgorithm } from '../multipart/crc-combine.ts';
 
 /** The checksums of the copy, and the source they belong to. */
-interface Checksums {
+interface ComputedChecksums {
   readonly etag: string;
   readonly blobs: string;
-  readonly checksums: ObjectRecord['checksums'];
+  readonly checksums: Checksums;
 }
 
 type Attempt = CopyOutcome | { readonly kind: 'raced' };
@@ -34,7 +36,7 @@ export async function copyObject(
   signal: AbortSignal,
 ): Promise<CopyOutcome> {
   if (isPointless(context, request)) return { kind: 'pointless' };
-  let computed: Checksums | undefined;
+  let computed: ComputedChecksums | undefined;
   return retryCommit<CopyOutcome>(context, request.conditions, async () => {
     const source = await findSource(context, request.source);
     if ('kind' in source) return source;
@@ -55,7 +57,7 @@ async function tryToCopy(
   context: ObjectContext,
   request: CopyRequest,
   source: FoundRecord,
-  computed: Checksums | undefined,
+  computed: ComputedChecksums | undefined,
 ): Promise<Attempt> {
   const decision = await decide(context, request, source);
   if (decision.kind === 'refused') return { kind: decision.verdict };
@@ -98,7 +100,7 @@ function copyOf(
   context: ObjectContext,
   request: CopyRequest,
   source: ObjectRecord,
-  computed: Checksums | undefined,
+  computed: ComputedChecksums | undefined,
 ): ObjectRecord {
   // Not the upload (repeating its completion must not find the copy), and nothing that is of the source
   // alone.
@@ -128,7 +130,7 @@ function lacks(record: ObjectRecord, asked: DigestAlgorithm | undefined): asked 
   return asked !== undefined && !hasFullChecksum(inheritedChecksums(record), asked);
 }
 
-function belongsTo(computed: Checksums | undefined, record: ObjectRecord): boolean {
+function belongsTo(computed: ComputedChecksums | undefined, record: ObjectRecord): boolean {
   return computed?.etag === record.etag && computed.blobs === writesOf(record);
 }
 
@@ -143,7 +145,7 @@ async function computeChecksum(
   source: CopySource,
   algorithm: DigestAlgorithm,
   signal: AbortSignal,
-): Promise<Checksums | SourceRefusal> {
+): Promise<ComputedChecksums | SourceRefusal> {
   const opened = await openSource<never>(context, source, () => undefined);
   if (opened.kind !== 'open') return opened;
   const digest = await createDigest(algorithm);
@@ -154,4 +156,77 @@ async function computeChecksum(
   const { record } = opened;
   const checksums = { [algorithm]: digest.finish().toString('base64') };
   return { etag: record.etag, blobs: writesOf(record), checksums };
+}
+
+/**
+ * Copies when a customer key is involved or the source uses a KMS key: the data is read, decrypted, encrypted
+ * as requested and stored. A copy by reference would keep the key of the source.
+ */
+export async function copyThrough(
+  context: ObjectContext,
+  request: CopyRequest,
+  signal: AbortSignal,
+): Promise<CopyOutcome> {
+  const opened = await openSource<never>(context, request.source, () => undefined);
+  if (opened.kind !== 'open') return opened;
+  const body = { ...opened.body, announced: [], claims: () => [] };
+  const put = putObject(context, putOf(request, opened.record), body, signal);
+  const outcome = await put.finally(() => letGo(opened));
+  if (outcome.kind !== 'stored') return outcome;
+  const { record, missingShards } = outcome;
+  return { kind: 'copied', record, source: opened.record, missingShards };
+}
+
+function putOf(request: CopyRequest, source: ObjectRecord): PutRequest {
+  const { bucket, key, conditions, requestId, customerKey } = request;
+  const { headers, meta } = request.replace ?? source;
+  const tags = request.tags ?? source.tags;
+  const checksum = request.checksum ?? algorithmOf(source.checksums);
+  return {
+    bucket,
+    key,
+    conditions,
+    headers,
+    meta,
+    properties: { ...request.properties, ...(tags && { tags }) },
+    ...(customerKey && { customerKey }),
+    ...(checksum && { checksum }),
+    note: { kind: 'copied' },
+    requestId,
+  };
+}
+
+type Checksums = ObjectRecord['checksums'];
+
+/**
+ * The checksums of a copy that shares the blobs of its source.
+ *
+ * AWS gives every copy a full-object checksum. For a CRC it follows from the CRCs of the parts. Any other
+ * algorithm needs all bytes, so the copy keeps a composite checksum unless the request names an algorithm.
+ */
+function inheritedChecksums({ checksums, parts }: ObjectRecord): Checksums {
+  const algorithm = algorithmOf(checksums);
+  if (algorithm === undefined || parts === undefined) return checksums;
+  if (!isCrcAlgorithm(algorithm) || hasFullChecksum(checksums, algorithm)) return checksums;
+  const whole = new CrcCombination(algorithm);
+  for (const { checksum, size } of parts) {
+    if (checksum === undefined) return checksums;
+    whole.append(Buffer.from(checksum, 'base64'), size);
+  }
+  return { [algorithm]: whole.finish().toString('base64') };
+}
+
+/** A composite checksum ends in a hyphen and the number of parts. */
+function hasFullChecksum(checksums: Checksums, algorithm: DigestAlgorithm): boolean {
+  return checksums?.[algorithm]?.includes('-') === false;
+}
+
+/** The parts of a copy with `checksums`. A part's checksum is always of the object's algorithm. */
+function partsOfCopy(source: ObjectRecord, checksums: Checksums): ObjectRecord['parts'] {
+  if (algorithmOf(checksums) === algorithmOf(source.checksums)) return source.parts;
+  return source.parts?.map(({ number, size }) => ({ number, size }));
+}
+
+function algorithmOf(checksums: Checksums): DigestAlgorithm | undefined {
+  return (Object.keys(checksums ?? {}) as DigestAlgorithm[])[0];
 }

@@ -8,13 +8,12 @@
 //
 // A concurrent completion and abort may both succeed. The object then exists.
 
-import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX } from '../../core/limits.ts';
+import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX, PART_BYTES_MIN } from '../../core/limits.ts';
 import { nextTurn } from '../../platform/clock.ts';
 import { assembledObject } from './assembled-object.ts';
 import { journalMissing } from '../write/after-write.ts';
 import { commitOnce, evaluateCommit, type CommitDecision } from '../commit/commit-object.ts';
-import { chooseParts, type ChosenParts, type PartsRefusal } from './completed-parts.ts';
-import { unconditional } from '../read/conditions.ts';
+import { unconditional } from '../conditions.ts';
 import { isKeyRefusal, unlockObject, type KeyRefusal } from '../customer-key.ts';
 import { addressOf, findRecord } from '../read/find-record.ts';
 import { checksumOfParts, sameChecksum, type ChecksumPlan } from './part-checksums.ts';
@@ -23,7 +22,7 @@ import { retryCommit } from '../commit/retry-commit.ts';
 import { uploadAddressOf } from './upload-part.ts';
 import type { ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
-import type { CompleteUploadOutcome, CompleteUploadRequest } from './multipart-store.ts';
+import type { CompletedPart, CompleteUploadOutcome, CompleteUploadRequest } from './multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 
 type Refusal = Exclude<CompleteUploadOutcome, { readonly kind: 'completed' }>;
@@ -82,7 +81,7 @@ async function yieldIfMany(parts: readonly unknown[]): Promise<void> {
   if (parts.length > LIST_PARTS_MAX) await nextTurn();
 }
 
-/** The upload is gone: either this very completion has happened already, or somebody ended it otherwise. */
+/** The upload is gone: either this very completion has happened already, or another request ended it. */
 async function completedBefore(
   context: ObjectContext,
   request: CompleteUploadRequest,
@@ -102,7 +101,7 @@ async function assemble(
 ): Promise<ObjectRecord | Refusal> {
   const refusal = await keyRefusalOf(context, upload, request);
   if (refusal !== undefined) return refusal;
-  const chosen: ChosenParts | PartsRefusal = chooseParts(
+  const chosen = chooseParts(
     request.parts,
     uploaded.map(({ record }) => record),
     upload.checksum,
@@ -164,4 +163,72 @@ function planOf(
   if (checksum !== undefined && checksum.algorithm !== expected)
     return { kind: 'checksum-differs', expected, actual: checksum.algorithm };
   return upload.checksum;
+}
+
+type PartsRefusal = Extract<
+  CompleteUploadOutcome,
+  {
+    readonly kind:
+      | 'no-parts'
+      | 'invalid-part-order'
+      | 'invalid-part'
+      | 'part-checksum-missing'
+      | 'part-checksum-foreign'
+      | 'too-small';
+  }
+>;
+
+interface ChosenParts {
+  readonly kind: 'chosen';
+  readonly parts: readonly PartRecord[];
+  readonly sizeBytes: number;
+}
+
+/** Validates the client's list against the uploaded parts. An empty list selects all of them. */
+function chooseParts(
+  listed: readonly CompletedPart[],
+  uploaded: readonly PartRecord[],
+  plan?: ChecksumPlan,
+): ChosenParts | PartsRefusal {
+  if (listed.some((part, index) => index > 0 && part.number <= (listed[index - 1]?.number ?? 0)))
+    return { kind: 'invalid-part-order' };
+  const parts = listed.length === 0 ? uploaded : matchParts(listed, uploaded, plan);
+  if ('kind' in parts) return parts;
+  if (parts.length === 0) return { kind: 'no-parts' };
+  const small = parts.slice(0, -1).find((part) => part.size < PART_BYTES_MIN);
+  if (small !== undefined)
+    return { kind: 'too-small', number: small.number, sizeBytes: small.size, etag: small.etag };
+  return { kind: 'chosen', parts, sizeBytes: parts.reduce((sum, part) => sum + part.size, 0) };
+}
+
+function matchParts(
+  listed: readonly CompletedPart[],
+  uploaded: readonly PartRecord[],
+  plan: ChecksumPlan | undefined,
+): readonly PartRecord[] | PartsRefusal {
+  const byNumber = new Map(uploaded.map((part) => [part.number, part]));
+  const parts: PartRecord[] = [];
+  for (const claim of listed) {
+    const refusal = plan && judgeChecksum(claim, plan);
+    if (refusal !== undefined) return refusal;
+    const part = byNumber.get(claim.number);
+    if (part === undefined || !matches(claim, part)) return { kind: 'invalid-part', number: claim.number };
+    parts.push(part);
+  }
+  return parts;
+}
+
+/** The parts of a composite checksum have to be listed with theirs. */
+function judgeChecksum({ number, checksum }: CompletedPart, plan: ChecksumPlan): PartsRefusal | undefined {
+  if (checksum === undefined)
+    return plan.type === 'COMPOSITE'
+      ? { kind: 'part-checksum-missing', number, algorithm: plan.algorithm }
+      : undefined;
+  if (checksum.algorithm === plan.algorithm) return undefined;
+  return { kind: 'part-checksum-foreign', number, algorithm: checksum.algorithm };
+}
+
+function matches({ etag, checksum }: CompletedPart, part: PartRecord): boolean {
+  if (etag.toLowerCase() !== part.etag) return false;
+  return checksum === undefined || part.checksums?.[checksum.algorithm] === checksum.digest;
 }

@@ -1,17 +1,29 @@
-// Builds the MultipartStore by binding each operation to the module that implements it.
+// Builds the MultipartStore. The operations that only touch the upload record (create, abort and the
+// listings) are implemented here, and the others in modules of their own.
 
-import { abortUpload } from './abort-upload.ts';
 import { completeUpload } from './complete-upload.ts';
-import { copyObject } from '../copy/copy-object.ts';
-import { copyThrough } from '../copy/copy-through.ts';
+import { copyObject, copyThrough } from '../copy/copy-object.ts';
 import { reencryptObject } from '../copy/reencrypt-object.ts';
-import { createUpload } from './create-upload.ts';
-import { listParts } from './list-parts.ts';
-import { listUploads } from './list-uploads.ts';
-import { uploadPartCopy } from './upload-part-copy.ts';
-import { uploadPart } from './upload-part.ts';
-import type { MultipartStore } from './multipart-store.ts';
+import { uploadAddressOf, uploadPart, uploadPartCopy } from './upload-part.ts';
+import type {
+  AbortUploadOutcome,
+  AbortUploadRequest,
+  CreateUploadOutcome,
+  CreateUploadRequest,
+  ListPartsOutcome,
+  ListUploadsOutcome,
+  ListUploadsRequest,
+  MultipartStore,
+  UploadLocator,
+} from './multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
+import { composeWriteId } from '../../core/ids.ts';
+import { newKeyRecord } from '../customer-key.ts';
+import { bucketSurvivedCommit } from '../commit/bucket-condition.ts';
+import { commitUploadWithinQuota } from '../commit/within-quota.ts';
+import type { UploadRecord } from '../../contracts/records.ts';
+
+const CHANCE_BYTES = 8;
 
 export function createMultipartStore(context: ObjectContext): MultipartStore {
   return {
@@ -28,4 +40,94 @@ export function createMultipartStore(context: ObjectContext): MultipartStore {
         : copyThrough(context, request, signal),
     reencrypt: (request, signal) => reencryptObject(context, request, signal),
   };
+}
+
+/** Commits the upload record that parts refer to. */
+async function createUpload(
+  context: ObjectContext,
+  request: CreateUploadRequest,
+): Promise<CreateUploadOutcome> {
+  const { clock, random, self } = context;
+  const { key, headers, meta, account, checksum, requestId } = request;
+  const nowMs = clock.nowMs();
+  // Time-ordered and unique, like a write.
+  const id: string = composeWriteId(nowMs, self, random.bytes(CHANCE_BYTES));
+  const record: UploadRecord = {
+    v: 1,
+    id,
+    key,
+    initiated: new Date(nowMs).toISOString(),
+    headers,
+    meta,
+    account,
+    ...request.properties,
+    ...(request.customerKey && { customerKey: newKeyRecord(random, request.customerKey) }),
+    ...(checksum === undefined ? {} : { checksum }),
+    request: requestId,
+  };
+  return commitUploadWithinQuota(context, request, id, () => commitUpload(context, request, record));
+}
+
+async function commitUpload(
+  { metadata }: ObjectContext,
+  { bucket, key }: CreateUploadRequest,
+  record: UploadRecord,
+): Promise<CreateUploadOutcome> {
+  const { id } = record;
+  const outcome = await metadata.uploads.create(bucket.id, record);
+  if (outcome.kind === 'conflict') return { kind: 'no-such-bucket' };
+  const { revision } = outcome;
+  if (await bucketSurvivedCommit(metadata, bucket, revision))
+    return { kind: 'created', uploadId: id, initiated: record.initiated };
+  await metadata.uploads.remove({ bucketId: bucket.id, key, uploadId: id }, { revision });
+  return { kind: 'no-such-bucket' };
+}
+
+/** Removes the upload record. Every view then drops the parts and queues their blobs for reclamation. */
+async function abortUpload(context: ObjectContext, request: AbortUploadRequest): Promise<AbortUploadOutcome> {
+  const { uploads } = context.metadata;
+  const address = uploadAddressOf(request);
+  const upload = await uploads.get(address);
+  if (upload === undefined) return { kind: 'no-such-upload' };
+  if (
+    request.initiatedMs !== undefined &&
+    secondOf(request.initiatedMs) !== secondOf(Date.parse(upload.record.initiated))
+  )
+    return { kind: 'precondition-failed' };
+  const outcome = await uploads.remove(address, { revision: upload.revision });
+  return { kind: outcome.kind === 'committed' ? 'aborted' : 'no-such-upload' };
+}
+
+/** Clients know the time of a listing to the second. */
+function secondOf(timeMs: number): number {
+  return Math.floor(timeMs / 1000);
+}
+
+/**
+ * The upload is looked up after the page is read, so an upload that ended meanwhile is never reported as an
+ * upload without parts.
+ */
+async function listParts(
+  context: ObjectContext,
+  request: UploadLocator,
+  after: number,
+  limit: number,
+): Promise<ListPartsOutcome> {
+  const { uploads } = context.metadata;
+  const address = uploadAddressOf(request);
+  const page = await uploads.parts(address, after, limit);
+  const upload = await uploads.get(address);
+  if (upload === undefined) return { kind: 'no-such-upload' };
+  return { kind: 'page', upload: upload.record, page };
+}
+
+export async function listUploads(
+  context: ObjectContext,
+  request: ListUploadsRequest,
+): Promise<ListUploadsOutcome> {
+  const { bucket, ...query } = request;
+  const page = await context.metadata.uploads.list({ bucketId: bucket.id, ...query });
+  // The listing's barrier has passed, so the view knows of a deletion of the bucket that came before it.
+  const viewed = context.metadata.viewedBucket(bucket.name);
+  return viewed?.record.id === bucket.id ? { kind: 'page', page } : { kind: 'no-such-bucket' };
 }

@@ -1,4 +1,4 @@
-// Implements UploadPart: stores the body as a blob and commits the blob as a part.
+// Implements UploadPart and UploadPartCopy: stores the body as a blob and commits the blob as a part.
 //
 // The metadata stream orders the part against the end of its upload, and every view queues a late part for
 // reclamation. The writer never deletes the shards of a part that it committed.
@@ -13,12 +13,16 @@ import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
 import type { UploadAddress } from '../../metadata/metadata-store.ts';
 import type {
   ChecksumDiffers,
+  CopySource,
   DigestMissing,
   UploadLocator,
+  UploadPartCopyOutcome,
   UploadPartOutcome,
   UploadPartRequest,
 } from './multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
+import { PART_BYTES_MAX } from '../../core/limits.ts';
+import { letGo, openSource } from '../read/read-source.ts';
 
 export async function uploadPart(
   context: ObjectContext,
@@ -61,7 +65,7 @@ export interface PartToStore {
 type StoredPart = Exclude<UploadPartOutcome, ChecksumDiffers | DigestMissing>;
 
 /** Stores a part of an upload that was open a moment ago. */
-export function storePart(context: ObjectContext, work: PartToStore): Promise<StoredPart> {
+function storePart(context: ObjectContext, work: PartToStore): Promise<StoredPart> {
   return withRoomForPart<StoredPart>(context, work.request, work.body.lengthBytes, (withinQuota) =>
     withPendingWrite(context.metadata, async (pending) => {
       const stored = await store(context, work, pending);
@@ -122,4 +126,27 @@ async function commit(
 
 export function uploadAddressOf({ bucket, key, uploadId }: UploadLocator): UploadAddress {
   return { bucketId: bucket.id, key, uploadId };
+}
+
+type TooLarge = Extract<UploadPartCopyOutcome, { readonly kind: 'too-large' }>;
+
+/** Reads a range of an object and stores it as a part, in a blob of its own. */
+export async function uploadPartCopy(
+  context: ObjectContext,
+  request: UploadPartRequest,
+  source: CopySource,
+  signal: AbortSignal,
+): Promise<UploadPartCopyOutcome> {
+  const upload = await context.metadata.uploads.get(uploadAddressOf(request));
+  if (upload === undefined) return { kind: 'no-such-upload' };
+  const cipher = await unlockObject(context.kmsSecrets, upload.record, request);
+  if (isKeyRefusal(cipher)) return cipher;
+  const opened = await openSource<TooLarge>(context, source, (sizeBytes) =>
+    sizeBytes > PART_BYTES_MAX ? { kind: 'too-large', sizeBytes } : undefined,
+  );
+  if (opened.kind !== 'open') return opened;
+  const body = { ...opened.body, announced: [], claims: () => [] };
+  const part = { request, upload: upload.record, body, signal, ...(cipher && { cipher }) };
+  const stored = await storePart(context, part).finally(() => letGo(opened));
+  return stored.kind === 'stored' ? { ...stored, source: opened.record } : stored;
 }

@@ -24,7 +24,7 @@ import {
 } from '../transfer-memory.ts';
 import { openRange, type FillingBody, type OpenRange } from './open-range.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { BlobContext } from '../blob-context.ts';
+import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 
 export interface DownloadPlan {

@@ -4,11 +4,18 @@ import { isLive } from '../commit/next-version.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
+import type {
+  ListedVersion,
+  MetadataStore,
+  ObjectAddress,
+  Versioned,
+} from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { DeleteMarkerFound, NotFound, ObjectLocator, VersionLocator } from '../object-store.ts';
 
 const LOOKS_MAX = 16;
+/** Most keys have few versions, and a page also has those of keys that begin with this one. */
+const PAGE_VERSIONS = 32;
 
 export interface FoundRecord extends Versioned<ObjectRecord> {
   /** False for an archived version. */
@@ -36,7 +43,7 @@ export async function findVersion(
   const current = await context.metadata.buckets.get(object.bucket.name);
   if (current === undefined) return { kind: 'no-such-bucket' };
   if (current.record.id === object.bucket.id) return absent;
-  // The bucket was deleted and made anew since the caller looked it up.
+  // The bucket was deleted and created again since the caller looked it up.
   const renewed = { bucketId: current.record.id, key: object.key };
   return (await lookUpVersion(context, renewed, object.versionId)) ?? absent;
 }
@@ -69,4 +76,23 @@ export async function lookUpVersion(
 
 export function addressOf({ bucket, key }: ObjectLocator): ObjectAddress {
   return { bucketId: bucket.id, key };
+}
+
+/** Lists the versions of one key. Newest first. */
+export async function* versionsOfKey(
+  { versions }: Pick<MetadataStore, 'versions'>,
+  bucketId: string,
+  key: string,
+): AsyncGenerator<ListedVersion> {
+  const query = { bucketId, prefix: key, delimiter: '', limit: PAGE_VERSIONS };
+  let markers = { keyMarker: '', versionMarker: '' };
+  for (;;) {
+    const { entries, truncated } = await versions.list({ ...query, ...markers });
+    for (const entry of entries) {
+      if (entry.kind !== 'version' || entry.version.key !== key) return;
+      yield entry.version;
+      markers = { keyMarker: key, versionMarker: versionName(entry.version.record) };
+    }
+    if (!truncated) return;
+  }
 }

@@ -2,23 +2,35 @@
 //
 // The record may be replaced, and its shards deleted, between the lookup and the opening of the shards. No
 // data has been sent by then, so the read restarts with the new record.
+//
+// Speculative reads: opens the shards of an object while the read barrier is still in progress.
+//
+// The barrier asks the stream leader for its position and waits until the local view has reached it. It
+// rarely changes the record that the view already has. A small GET spends its time on the barrier and on
+// opening the shards; if both run concurrently, it waits only for the slower one.
+//
+// Invariants:
+//   E1. The opened shards are used only if the record after the barrier is the one that they were opened for
+//       (same revision and request).
+//   E2. At most EARLY_READS_MAX GETs of a process read speculatively at once.
+//   E3. Shards that are not used are closed, and an error in opening them is ignored.
 
 import { PredastoreError } from '../../core/errors.ts';
-import { evaluateReadConditions } from './conditions.ts';
+import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlock, unlockObject } from '../customer-key.ts';
-import { EarlyRead } from './early-read.ts';
 import { addressOf, findRecord } from './find-record.ts';
 import { isLive } from '../commit/next-version.ts';
 import { openDownload } from './download.ts';
 import type { OpenRange } from './open-range.ts';
-import { rangeOfPart } from './part-range.ts';
-import { applyRange } from './range-header.ts';
+import { applyRange, rangeOfPart } from './range-header.ts';
 import { mayLoseShards } from './shard-references.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { FoundObject, GetOutcome, GetRequest, HeadOutcome, ReadRefusal } from '../object-store.ts';
+import { EARLY_READS_MAX } from '../../core/limits.ts';
+import { settled } from '../../platform/supervise.ts';
 
 /** How often a read starts again because the object was replaced under it. */
 export const READ_TRIES_MAX = 8;
@@ -106,4 +118,57 @@ function judge(request: GetRequest, found: Versioned<ObjectRecord>): FoundObject
   if (range.kind === 'unsatisfiable') return { kind: 'invalid-range', sizeBytes: record.size };
   if (range.kind === 'whole') return { kind: 'found', record, revision };
   return { kind: 'found', record, revision, range: range.range };
+}
+
+/** Counts the GETs of a process that are in progress, to limit speculative reads. */
+export class EarlyReads {
+  #waiting = 0;
+
+  /** Runs a GET; `begin` says whether it may read early, called at once. */
+  async during<T>(get: (begin: boolean) => Promise<T>): Promise<T> {
+    this.#waiting += 1;
+    try {
+      return await get(this.#waiting <= EARLY_READS_MAX);
+    } finally {
+      this.#waiting -= 1;
+    }
+  }
+}
+
+class EarlyRead {
+  readonly #guess: Versioned<ObjectRecord>;
+  readonly #opening: Promise<OpenRange>;
+  #taken = false;
+
+  /** `opening` is that of `guess`, the record that the local view has. */
+  constructor(guess: Versioned<ObjectRecord>, opening: Promise<OpenRange>) {
+    this.#guess = guess;
+    this.#opening = opening;
+    settled(opening, 'it may fail long before it is taken, while the leader is still silent');
+  }
+
+  /**
+   * The opening, when it is of the record that was found; undefined when it is not, or when it failed. Once.
+   */
+  async take(found: Versioned<ObjectRecord>): Promise<OpenRange | undefined> {
+    const { record, revision } = this.#guess;
+    if (this.#taken || found.revision !== revision || found.record.request !== record.request)
+      return undefined;
+    this.#taken = true;
+    try {
+      return await this.#opening;
+    } catch {
+      return undefined; // the reader opens the shards again and reports what is wrong with them
+    }
+  }
+
+  /** Closes the opening unless it was taken. */
+  end(): void {
+    if (this.#taken) return;
+    this.#taken = true;
+    const closed = this.#opening.then((opened) => {
+      if (opened.kind === 'open') opened.close();
+    });
+    settled(closed, 'an unused opening may fail');
+  }
 }

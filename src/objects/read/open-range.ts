@@ -5,7 +5,7 @@ import { PredastoreError } from '../../core/errors.ts';
 import { BorrowedBufferBody, once, releasing, type ByteRange, type OutgoingBody } from '../../core/body.ts';
 import { openBlob } from './read-blob.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { BlobContext } from '../blob-context.ts';
+import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 
 export type FillingBody = OutgoingBody & Required<Pick<OutgoingBody, 'fill'>>;

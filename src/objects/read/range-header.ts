@@ -1,6 +1,8 @@
-// Parses the Range header (RFC 9110 section 14.2) as AWS S3 does: anything but one byte range is ignored.
+// Resolves the Range header or the part number of a read to a byte range. The header (RFC 9110 section 14.2)
+// is parsed as AWS S3 does: anything but one byte range is ignored.
 
 import type { ByteRange } from '../../core/body.ts';
+import type { ObjectRecord } from '../../contracts/records.ts';
 
 export type RangeOutcome =
   | { readonly kind: 'whole' }
@@ -28,4 +30,32 @@ function suffix(lengthBytes: number, sizeBytes: number): RangeOutcome {
   // The end of nothing is all of it, which no Content-Range can say (RFC 9110, 14.1.2).
   if (sizeBytes === 0) return { kind: 'whole' };
   return { kind: 'part', range: { start: Math.max(0, sizeBytes - lengthBytes), end: sizeBytes } };
+}
+
+type Part = NonNullable<ObjectRecord['parts']>[number];
+
+/**
+ * Which bytes of an object a part number means. An object that was not uploaded in parts is its own part 1.
+ *
+ * A part keeps the number that it was uploaded with. Downloaders know only the count of parts and ask for 1
+ * to that count, so a number in a gap means the part at that position, provided that such a walk reads each
+ * part exactly once.
+ */
+export function partOf({ parts = [] }: ObjectRecord, number: number): Part | undefined {
+  const uploaded = parts.find((part) => part.number === number);
+  if (uploaded !== undefined) return uploaded;
+  const isWalkable = parts.every((part, index) => part.number === index + 1 || part.number > parts.length);
+  return isWalkable ? parts[number - 1] : undefined;
+}
+
+/** `undefined` when the object has no such part; an empty range when that part is empty. */
+export function rangeOfPart(record: ObjectRecord, number: number): ByteRange | undefined {
+  if (record.parts === undefined) return number === 1 ? { start: 0, end: record.size } : undefined;
+  const wanted = partOf(record, number);
+  let start = 0;
+  for (const part of record.parts) {
+    if (part === wanted) return { start, end: start + part.size };
+    start += part.size;
+  }
+  return undefined;
 }

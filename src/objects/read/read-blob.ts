@@ -8,9 +8,9 @@
 
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError, errorCodeOf, messageOf } from '../../core/errors.ts';
-import { SHARD_IDLE_TIMEOUT_MS } from '../../core/limits.ts';
+import { SHARD_IDLE_TIMEOUT_MS, SHARD_READ_STALL_MS } from '../../core/limits.ts';
 import { present } from '../../core/assert.ts';
-import { lagFree } from '../../platform/clock.ts';
+import { lagFree, settledWithin, type Clock } from '../../platform/clock.ts';
 import { ShardSource } from './shard-source.ts';
 import {
   cellColumns,
@@ -21,9 +21,8 @@ import {
   type BlobShape,
   type Stripe,
 } from '../layout.ts';
-import { firstSession, PlanOpening, stallOf, type Session } from './plan-opening.ts';
 import { planRead, shapeOf, type ReadPlan, type ShardAvailability, type SourcePlan } from './read-plan.ts';
-import type { BlobContext } from '../blob-context.ts';
+import type { BlobContext } from '../object-context.ts';
 import type { Progress } from '../body-scheduler.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../core/body.ts';
@@ -281,7 +280,7 @@ class BlobReading {
     try {
       const key = { writeId: this.#blob.write, index: plan.index };
       const outcome = await shards.get(node, key, plan.range);
-      // Also when nobody waits for it any more: so it is known how slow the node is.
+      // Measured even if the read was abandoned, so that a slow node is known to be slow.
       pace.answered(lagFree(clock).monotonicMs() - startedMs, clock.monotonicMs());
       if (outcome.kind === 'found') return new ShardSource(plan.index, outcome.download, { clock, stallMs });
       this.#absent.add(plan.index);
@@ -345,4 +344,93 @@ class BlobReading {
     }
     return false;
   }
+}
+
+interface Session {
+  readonly plan: ReadPlan;
+  readonly sources: readonly ShardSource[];
+}
+
+/**
+ * A portion in the middle of a shard has this many times the hedge delay: it waits for a disk, not only for
+ * an answer.
+ */
+const STALL_FACTOR = 4;
+const STALL_MIN_MS = 200;
+
+/** How long the next bytes of an open shard may take before another shard is read instead. */
+function stallOf(pace: PeerLatency): number {
+  return Math.min(SHARD_READ_STALL_MS, Math.max(STALL_MIN_MS, pace.hedgeDelayMs * STALL_FACTOR));
+}
+
+interface OpeningSource {
+  readonly index: number;
+  readonly pace: PeerLatency;
+  /** `undefined`: it cannot be opened. Never rejects. */
+  readonly opening: Promise<ShardSource | undefined>;
+}
+
+/**
+ * Opens the shards of one read plan.
+ *
+ * A session exists once every shard of the plan is open. If one fails to open, the others are
+ * released. An abandoned shard is cancelled as soon as it opens, so no download runs without a reader.
+ */
+class PlanOpening {
+  /** `undefined` when a shard of the plan could not be opened. */
+  readonly session: Promise<Session | undefined>;
+  readonly #sources: readonly OpeningSource[];
+  readonly #clock: Clock;
+  readonly #waiting: Set<number>;
+
+  constructor(plan: ReadPlan, sources: readonly OpeningSource[], clock: Clock) {
+    this.#sources = sources;
+    this.#clock = clock;
+    this.#waiting = new Set(sources.map(({ index }) => index));
+    this.session = this.#open(plan);
+  }
+
+  /** Waits until the plan is decided or its hedge delay is over; the shards that are not open by then. */
+  async lateOnes(): Promise<readonly number[]> {
+    const delayMs = Math.max(0, ...this.#sources.map(({ pace }) => pace.hedgeDelayMs));
+    await settledWithin(this.#clock, delayMs, this.session);
+    return [...this.#waiting];
+  }
+
+  /** Releases all shards, unless this opening became the active session. */
+  giveUpUnless(winner: Session): void {
+    void this.session.then((session) => {
+      if (session !== winner) session?.sources.forEach((source) => source.cancel());
+    });
+  }
+
+  async #open(plan: ReadPlan): Promise<Session | undefined> {
+    const opened = await Promise.all(
+      this.#sources.map(async ({ index, opening }) => {
+        const source = await opening;
+        this.#waiting.delete(index);
+        return source;
+      }),
+    );
+    const sources = opened.filter((source) => source !== undefined);
+    if (sources.length === plan.sources.length) return { plan, sources };
+    sources.forEach((source) => source.cancel());
+    return undefined;
+  }
+}
+
+/** The first of two that is complete; `undefined` when neither will be. */
+function firstSession(
+  first: Promise<Session | undefined>,
+  second: Promise<Session | undefined>,
+): Promise<Session | undefined> {
+  return new Promise((resolve) => {
+    let left = 2;
+    const settle = (session: Session | undefined): void => {
+      left -= 1;
+      if (session !== undefined || left === 0) resolve(session);
+    };
+    void first.then(settle);
+    void second.then(settle);
+  });
 }

@@ -1,7 +1,7 @@
 // Looks up the source of a copy, evaluates its preconditions and opens it.
 
 import { PredastoreError } from '../../core/errors.ts';
-import { evaluateReadConditions } from './conditions.ts';
+import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlockObject } from '../customer-key.ts';
 import { findRecord, type FoundRecord } from './find-record.ts';
 import { READ_TRIES_MAX } from './get-object.ts';

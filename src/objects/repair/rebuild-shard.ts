@@ -14,11 +14,11 @@ import { errorOf, PredastoreError } from '../../core/errors.ts';
 import { openBlob } from '../read/read-blob.ts';
 import { shapeOf } from '../read/read-plan.ts';
 import { shardBytes } from '../layout.ts';
-import { readStripes, type StripeRun } from '../read/stripe-reader.ts';
+import { readStripes, type StripeRun } from '../stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { ShardDescription, ShardUpload } from '../../shards/shard-client.ts';
-import type { BlobContext } from '../blob-context.ts';
+import type { BlobContext } from '../object-context.ts';
 
 export interface ShardRebuild {
   /** As a record names it: where the other shards lie. */

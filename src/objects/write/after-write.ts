@@ -4,8 +4,7 @@ import { errorCodeOf } from '../../core/errors.ts';
 import { settled } from '../../platform/supervise.ts';
 import { addressOf } from '../read/find-record.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { BlobContext } from '../blob-context.ts';
-import type { ObjectContext } from '../object-context.ts';
+import type { BlobContext, ObjectContext } from '../object-context.ts';
 import type { ObjectLocator } from '../object-store.ts';
 
 /**

@@ -9,7 +9,7 @@ import type { IncomingBody } from '../../core/body.ts';
 import { lagFree, type TimeoutClock, type Timer } from '../../platform/clock.ts';
 import { settled } from '../../platform/supervise.ts';
 import { slowUploadBytes, uploadBytes } from '../transfer-memory.ts';
-import type { BlobContext } from '../blob-context.ts';
+import type { BlobContext } from '../object-context.ts';
 
 /** A client is slow if the upload waits SLOW_MS for this many bytes, and fast again below FAST_MS. */
 const MEASURED_BYTES = 256 * 1024;

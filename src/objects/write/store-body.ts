@@ -7,7 +7,7 @@ import { writeBlob } from './write-blob.ts';
 import { encodeEmbeddedRecord, embeddedBucketOf, type EmbeddedRecord } from './embedded-record.ts';
 import type { BlobRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
-import type { BlobContext } from '../blob-context.ts';
+import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 import type { ObjectLocator } from '../object-store.ts';
 

@@ -19,12 +19,11 @@ import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
 import { shardBytes, type BlobShape } from '../layout.ts';
 import { uploadBytes } from '../transfer-memory.ts';
 import { MeteredUpload } from './metered-upload.ts';
-import { place } from './placement.ts';
 import { ShardUploadQueue } from './shard-upload-queue.ts';
-import { readStripes, type StripeRun } from '../read/stripe-reader.ts';
+import { readStripes, type StripeRun } from '../stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
-import type { BlobContext } from '../blob-context.ts';
+import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 import type { ErasureCode } from '../../shards/erasure/erasure-code.ts';
 
@@ -79,7 +78,7 @@ export async function writeBlob(
 }
 
 /** SHA-256 of `bucket/key`: binds fragments to their object and places it on the ring. */
-export function objectHashOf(bucket: string, key: string): Buffer {
+function objectHashOf(bucket: string, key: string): Buffer {
   return Buffer.from(hash('sha256', `${bucket}/${key}`), 'hex');
 }
 
@@ -319,4 +318,39 @@ function countResolved(promises: readonly Promise<unknown>[], count: number): Pr
       );
     }
   });
+}
+
+interface Placement {
+  /** Node of shard 0 … K+M-1. */
+  readonly nodes: readonly NodeId[];
+  /** Nodes that are up and were not needed, to replace one that fails at once. */
+  readonly spares: readonly NodeId[];
+}
+
+/**
+ * Assigns the shards of a new blob to nodes.
+ *
+ * The ring gives an order of preference. Nodes that are up come first, in that order, and the others fill the
+ * remaining places. Non-empty shards are assigned before empty ones and data before parity, so an unavailable
+ * node costs a parity shard rather than a data shard. `order` names every node once; it has at least K+M
+ * entries (checked when the configuration is read).
+ */
+export function place(
+  shape: BlobShape,
+  order: readonly NodeId[],
+  isUp: (node: NodeId) => boolean,
+): Placement {
+  const width = shape.k + shape.m;
+  const candidates = [...order.filter(isUp), ...order.filter((node) => !isUp(node))];
+  const indices = Array.from({ length: width }, (_, index) => index);
+  const byNeed = [
+    ...indices.filter((index) => shardBytes(shape, index) > 0),
+    ...indices.filter((index) => shardBytes(shape, index) === 0),
+  ];
+  const nodes = new Array<NodeId>(width);
+  byNeed.forEach((index, position) => {
+    const node = candidates[position];
+    if (node !== undefined) nodes[index] = node;
+  });
+  return { nodes, spares: candidates.slice(width).filter(isUp) };
 }

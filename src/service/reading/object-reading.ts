@@ -1,7 +1,7 @@
 // Holds the steps that GetObject and HeadObject share: it authorizes and builds the read request, describes
 // the object found, and maps failures to S3 errors.
 
-import { partOf } from '../../objects/read/part-range.ts';
+import { partOf } from '../../objects/read/range-header.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';

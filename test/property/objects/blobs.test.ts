@@ -11,7 +11,7 @@ import {
 import { errorCodeOf } from '../../../src/core/errors.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
-import type { BlobContext } from '../../../src/objects/blob-context.ts';
+import type { BlobContext } from '../../../src/objects/object-context.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
 import { writeBlob, type WrittenBlob } from '../../../src/objects/write/write-blob.ts';
 import { silentLogger } from '../../../src/platform/log.ts';

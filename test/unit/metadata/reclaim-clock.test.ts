@@ -1,7 +1,7 @@
 // A grace is a grace, whatever is done to the wall clock.
 
 import { expect, test } from '@jest/globals';
-import { ReclaimClock } from '../../../src/metadata/blobs/reclaim-clock.ts';
+import { ReclaimClock } from '../../../src/metadata/blobs/reclaim-queue.ts';
 import { systemClock, type Clock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 

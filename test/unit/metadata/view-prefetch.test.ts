@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { expect, test } from '@jest/globals';
 import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { objectSubject } from '../../../src/metadata/subjects.ts';
-import { prefetchFor } from '../../../src/metadata/view/view-prefetch.ts';
+import { prefetchFor } from '../../../src/metadata/view/view-apply.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { warmView } from '../../../src/metadata/view/view-warming.ts';
+import { warmView } from '../../../src/metadata/view/view-maintenance.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 
 const BYTES = 2_500_000;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { ObjectRecord } from '../../../src/contracts/records.ts';
-import { evaluateReadConditions, evaluateWriteConditions } from '../../../src/objects/read/conditions.ts';
+import { evaluateReadConditions, evaluateWriteConditions } from '../../../src/objects/conditions.ts';
 
 const record: ObjectRecord = {
   v: 1,

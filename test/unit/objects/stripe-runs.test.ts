@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { readStripes } from '../../../src/objects/read/stripe-reader.ts';
+import { readStripes } from '../../../src/objects/stripe-reader.ts';
 import { shardBytes, stripeAt, stripeCount } from '../../../src/objects/layout.ts';
 import { HandClock } from '../../support/hand-clock.ts';
 

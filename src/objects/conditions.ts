@@ -1,7 +1,7 @@
 // Evaluates the preconditions of a request against an object record, as in RFC 9110 section 13.2.2.
 
-import type { ObjectRecord } from '../../contracts/records.ts';
-import type { Conditions } from '../object-store.ts';
+import type { ObjectRecord } from '../contracts/records.ts';
+import type { Conditions } from './object-store.ts';
 
 export type ReadVerdict = 'proceed' | 'not-modified' | 'precondition-failed';
 export type WriteVerdict = 'proceed' | 'precondition-failed' | 'no-such-key';
