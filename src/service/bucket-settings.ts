@@ -2,7 +2,7 @@
 // failures to S3 errors.
 
 import type { BucketSettings } from '../contracts/bucket-settings.ts';
-import type { OperationHandler } from '../bus/rpc/operation.ts';
+import type { OperationHandler, OperationCall } from '../bus/rpc/operation.ts';
 import type { Revision } from '../buckets/bucket-store.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import { operations, type OperationName, type RequestOf } from '../contracts/operations.ts';
@@ -10,23 +10,52 @@ import { S3Error, type S3ErrorCode } from '../contracts/s3-errors.ts';
 import { present } from '../core/assert.ts';
 import { BUCKET_SETTINGS_BYTES_MAX } from '../core/limits.ts';
 import { authorizeCurrentBucket, noSuchBucket, type BucketRequest } from './access/access.ts';
-import { untyped, type Result, type ServiceParts } from './handler.ts';
+import { untyped, type Result, type ServiceParts, mapHandlers } from './handler.ts';
 
 type OnBucket = {
   [Name in OperationName]: RequestOf<Name> extends BucketRequest ? Name : never;
 }[OperationName];
 
-/** An operation on a bucket: `answer` is asked once the caller may do what the declaration names. */
-export function onBucket<Name extends OnBucket>(
+type BucketHandler<Name extends OnBucket> = (
+  bucket: BucketRecord,
+  request: Readonly<RequestOf<Name>>,
+  call: OperationCall,
+) => Result<Name> | Promise<Result<Name>>;
+
+/** Builds handlers that first authorize the declared action of their operation on the current bucket. */
+export function onBucket<Names extends OnBucket>(
   parts: ServiceParts,
-  name: Name,
-  answer: (bucket: BucketRecord, request: Readonly<RequestOf<Name>>) => Result<Name> | Promise<Result<Name>>,
-): OperationHandler {
-  const { action } = operations[name];
-  return untyped<Name>(async (request, call) => {
-    const bucket = await authorizeCurrentBucket(parts, call, request, present(action, 'its action'));
-    return { result: await answer(bucket, request) };
+  handlers: { readonly [Name in Names]: BucketHandler<Name> },
+  authorize = authorizeCurrentBucket,
+): Record<Names, OperationHandler> {
+  return mapHandlers<Names, unknown>(handlers, (_, name) => {
+    const action = present(operations[name].action, 'an operation on a bucket declares its action');
+    return untyped<Names>(async (request, call) => {
+      const bucket = await authorize(parts, call, request, action);
+      return { result: await handlers[name](bucket, request, call) };
+    });
   });
+}
+
+/** Reads the current record of a bucket without authorizing anything. */
+export async function currentBucket(
+  { buckets }: Pick<ServiceParts, 'buckets'>,
+  name: string,
+): Promise<BucketRecord> {
+  const bucket = await buckets.head(name);
+  if (bucket === undefined) throw noSuchBucket(name);
+  return bucket;
+}
+
+/** Returns a setting, or throws `code` if the bucket does not have it. */
+export function requiredSetting<Name extends keyof BucketSettings>(
+  bucket: BucketRecord,
+  name: Name,
+  code: S3ErrorCode,
+): NonNullable<BucketSettings[Name]> {
+  const value = bucket.settings?.[name];
+  if (value === undefined) throw notConfigured(code, bucket);
+  return value;
 }
 
 /** What a bucket says that was never configured so. */

@@ -165,6 +165,32 @@ export function untyped<Name extends OperationName>(handler: TypedHandler<Name>)
   };
 }
 
+/** Every operation of the contract has its handler: a missing one does not compile. */
+export type OperationTable = Readonly<Record<OperationName, OperationHandler>>;
+
+/** Returns a table in which `wrap` has replaced each handler. */
+export function mapHandlers<Name extends OperationName, Handler>(
+  table: Readonly<Record<Name, Handler>>,
+  wrap: (handler: Handler, name: Name) => OperationHandler,
+): Record<Name, OperationHandler> {
+  const entries = (Object.keys(table) as Name[]).map((name) => [name, wrap(table[name], name)]);
+  return Object.fromEntries(entries) as Record<Name, OperationHandler>;
+}
+
+type ResultHandler<Name extends OperationName> = (
+  request: Readonly<RequestOf<Name>>,
+  call: OperationCall,
+) => Result<Name> | Promise<Result<Name>>;
+
+/** Builds the handlers of operations whose reply has neither headers nor a body. */
+export function resultHandlers<Names extends OperationName>(handlers: {
+  readonly [Name in Names]: ResultHandler<Name>;
+}): Record<Names, OperationHandler> {
+  return mapHandlers<Names, unknown>(handlers, (_, name) =>
+    untyped<Names>(async (request, call) => ({ result: await handlers[name](request, call) })),
+  );
+}
+
 /** An object without the fields that are undefined. */
 export function definedFields<T extends object>(fields: { [Field in keyof T]: T[Field] | undefined }): T {
   for (const name in fields) {

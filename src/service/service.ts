@@ -2,8 +2,7 @@
 //
 // Handlers translate between the S3 API and the modules below, such as objects/ and buckets/. Subscriptions
 // and message envelopes belong to bus/.
-import type { OperationHandler } from '../bus/rpc/operation.ts';
-import type { OperationName } from '../contracts/operations.ts';
+
 import { guarded } from './access/guards.ts';
 import { aclOperations } from './acl/operations.ts';
 import { adminOperations } from './admin/operations.ts';
@@ -25,26 +24,20 @@ import { replicationStatusOperations } from './replication-status/operations.ts'
 import { taggingOperations } from './tagging/operations.ts';
 import { versioningOperations } from './versioning/operations.ts';
 import { websiteOperations } from './website/operations.ts';
-import { abortMultipartUpload } from './multipart/abort-multipart-upload.ts';
-import { completeMultipartUpload } from './multipart/complete-multipart-upload.ts';
+import { abortMultipartUpload, completeMultipartUpload } from './multipart/end-upload.ts';
 import { copyObject } from './objects/copy-object.ts';
 import { createMultipartUpload } from './multipart/create-multipart-upload.ts';
 import { deleteObject, deleteObjects } from './objects/delete-objects.ts';
-import { getObject, headObject } from './reading/get-object.ts';
+import { getObject, headObject } from './reading/object-reading.ts';
 import { getObjectAttributes } from './reading/get-object-attributes.ts';
 import { listMultipartUploads, listParts } from './multipart/list-uploads.ts';
-import { listObjects, listObjectsV2 } from './listing/listing.ts';
-import { listObjectVersions } from './listing/list-object-versions.ts';
-import { optionsObject } from './cors/options-object.ts';
+import { listObjects, listObjectsV2, listObjectVersions } from './listing/listing.ts';
 import { putObject } from './objects/put-object.ts';
 import { restoreObject } from './objects/restore-object.ts';
 import { uploadPart, uploadPartCopy } from './multipart/upload-part.ts';
-import { untyped, type ServiceParts } from './handler.ts';
+import { untyped, type ServiceParts, type OperationTable } from './handler.ts';
 
-export type { ServiceParts } from './handler.ts';
-
-/** Every operation of the contract has its handler: a missing one does not compile. */
-export type OperationTable = Readonly<Record<OperationName, OperationHandler>>;
+export type { OperationTable, ServiceParts } from './handler.ts';
 
 export function createService(parts: ServiceParts): OperationTable {
   const table: OperationTable = {
@@ -82,7 +75,6 @@ export function createService(parts: ServiceParts): OperationTable {
     ListObjectsV2: untyped(listObjectsV2(parts)),
     ListObjectVersions: untyped(listObjectVersions(parts)),
     ListParts: untyped(listParts(parts)),
-    OptionsObject: untyped(optionsObject(parts)),
     PutObject: untyped(putObject(parts)),
     RestoreObject: untyped(restoreObject(parts)),
     UploadPart: untyped(uploadPart(parts)),

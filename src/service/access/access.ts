@@ -22,10 +22,9 @@ import {
 import { compileBucketAccess, type BucketAccess } from '../../auth/bucket-access.ts';
 import { accountOfArn, isRootArn, type Identity } from '../../auth/identity.ts';
 import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../auth/policy/principal.ts';
-import { accessDenied } from './access-denied.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
-import { requestValuesOf, type KeyUse } from './request-values.ts';
-import { encryptionOfUpload, kmsKeyOfWrite } from './written-encryption.ts';
+import { accessDenied } from './access-denied.ts';
+import { requestValuesOf, type KeyUse, encryptionOfUpload, kmsKeyOfWrite } from './request-values.ts';
 import { isAclWaived, requiredActions } from './required-actions.ts';
 
 const ACCOUNT_ID_PATTERN = /^[0-9]{12}$/;

@@ -7,7 +7,8 @@ import { mayAllowAnonymous } from '../../auth/policy/statement.ts';
 import { operations, type OperationName } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { ServiceParts } from '../handler.ts';
-import { accessOf, noSuchBucket } from './access.ts';
+import { currentBucket } from '../bucket-settings.ts';
+import { accessOf } from './access.ts';
 import { NEEDS_ACCOUNT } from './guards.ts';
 
 export async function admitAnonymousDocument(
@@ -18,9 +19,7 @@ export async function admitAnonymousDocument(
   const words = NEEDS_ACCOUNT.get(operation);
   if (words !== undefined) throw new S3Error('AccessDenied', words);
   // Not `resolve`: the policy may have been set a moment ago, through another node.
-  const bucket = await parts.buckets.head(bucketName);
-  if (bucket === undefined) throw noSuchBucket(bucketName);
-  const access = accessOf(parts, bucket);
+  const access = accessOf(parts, await currentBucket(parts, bucketName));
   const action = (operations[operation].action ?? '').toLowerCase();
   // A request for one version needs an action of its own.
   const actions = [action, action.replace('object', 'objectversion')];

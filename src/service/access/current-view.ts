@@ -9,26 +9,23 @@
 //     (../objects/put-object.ts).
 
 import type { OperationCall, OperationHandler, OperationReply } from '../../bus/rpc/operation.ts';
-import { operations, type OperationName } from '../../contracts/operations.ts';
+import { operations } from '../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
-import type { LocalView, ServiceParts } from '../handler.ts';
+import { type LocalView, type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
 import { isOperator } from './operators.ts';
-
-type Table = Readonly<Record<OperationName, OperationHandler>>;
 
 /** Beside a larger body the cost of a barrier is negligible, and a refusal should come before the upload. */
 const SMALL_PUT_BYTES_MAX = 512 * 1024;
 
-export function withCurrentView(parts: ServiceParts, table: Table): Table {
+export function withCurrentView(parts: ServiceParts, table: OperationTable): OperationTable {
   const { view } = parts;
   if (view === undefined) return table;
-  const wrapped = Object.entries(table).map(([name, handler]): [string, OperationHandler] => {
-    const { readOnly, queueGroup } = operations[name as OperationName];
-    if (!name.startsWith('Admin')) return [name, readOnly ? reading(view, handler) : writing(view, handler)];
+  return mapHandlers(table, (handler, name) => {
+    const { readOnly, queueGroup } = operations[name];
+    if (!name.startsWith('Admin')) return readOnly ? reading(view, handler) : writing(view, handler);
     // Reports, and what is asked of every node, must also work while the metadata is unavailable.
-    return [name, readOnly || queueGroup === undefined ? handler : operating(parts, view, handler)];
+    return readOnly || queueGroup === undefined ? handler : operating(parts, view, handler);
   });
-  return Object.fromEntries(wrapped) as Table;
 }
 
 /**

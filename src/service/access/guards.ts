@@ -2,19 +2,17 @@
 // consent, a missing key is hidden from callers who may not list the bucket, and new records require free
 // metadata capacity.
 
-import type { OperationCall, OperationHandler } from '../../bus/rpc/operation.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
 import { parseCopySource } from '../../contracts/copy-source.ts';
 import { type OperationName, operations } from '../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import { isBucketName } from '../../core/bucket-name.ts';
+import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
 import { concealed, type Hidden } from './access.ts';
 import { withCurrentView } from './current-view.ts';
-import type { ServiceParts } from '../handler.ts';
-
-type Table = Readonly<Record<OperationName, OperationHandler>>;
 
 /** The same operations behind every guard; the outermost judges first. */
-export function guarded(parts: ServiceParts, table: Table): Table {
+export function guarded(parts: ServiceParts, table: OperationTable): OperationTable {
   return requireCallers(withCurrentView(parts, requirePayers(parts, concealKeys(parts, table))));
 }
 
@@ -27,55 +25,44 @@ export const NEEDS_ACCOUNT: ReadonlyMap<string, string> = new Map<OperationName,
   ['CopyObject', 'Anonymous users cannot copy objects. Please authenticate.'],
   ['CreateBucket', NO_API],
   ['CreateMultipartUpload', 'Anonymous users cannot initiate multipart uploads. Please authenticate.'],
-  ['DeleteBucketOwnershipControls', ownershipWords('Put')],
-  ['GetBucketOwnershipControls', ownershipWords('Get')],
+  ['DeleteBucketOwnershipControls', ownershipMessage('Put')],
+  ['GetBucketOwnershipControls', ownershipMessage('Get')],
   ['PutBucketAcl', NO_API],
-  ['PutBucketOwnershipControls', ownershipWords('Put')],
+  ['PutBucketOwnershipControls', ownershipMessage('Put')],
   ['PutObjectAcl', NO_API],
 ]);
 
-function ownershipWords(verb: 'Get' | 'Put'): string {
+function ownershipMessage(verb: 'Get' | 'Put'): string {
   return `s3:${verb}BucketOwnershipControls does not support Anonymous requests!`;
 }
 
 /** The same operations, closed to callers without an account where AWS closes them. */
-function requireCallers(table: Table): Table {
-  const guarded = Object.entries(table).map(([name, handler]): [string, OperationHandler] => {
-    const words = NEEDS_ACCOUNT.get(name);
-    return [name, words === undefined ? handler : (call) => forKnown(call, handler, words)];
+function requireCallers(table: OperationTable): OperationTable {
+  return mapHandlers(table, (handler, name) => {
+    const message = NEEDS_ACCOUNT.get(name);
+    if (message === undefined) return handler;
+    return async (call) => {
+      if ((call.context.accountId ?? '') === '') throw new S3Error('AccessDenied', message);
+      return handler(call);
+    };
   });
-  return Object.fromEntries(guarded) as Table;
-}
-
-async function forKnown(
-  call: OperationCall,
-  handler: OperationHandler,
-  words: string,
-): ReturnType<OperationHandler> {
-  const { accountId } = call.context;
-  if (accountId === undefined || accountId === '') throw new S3Error('AccessDenied', words);
-  return handler(call);
 }
 
 /**
  * In a bucket whose requesters pay, callers of other accounts have to say so: `RequestPayer`. Who has no
  * account cannot.
  */
-function requirePayers(parts: ServiceParts, table: Table): Table {
-  const guarded = Object.entries(table).map(([name, handler]): [string, OperationHandler] => {
-    const { request, reply } = operations[name as OperationName];
-    if (request.parts.members?.['RequestPayer'] === undefined) return [name, handler];
-    const tells = reply.parts.members?.['RequestCharged'] !== undefined;
-    return [
-      name,
-      async (call) => {
-        if (!(await requirePayer(parts, call))) return handler(call);
-        const answer = await handler(call);
-        return tells ? { ...answer, result: { ...answer.result, RequestCharged: 'requester' } } : answer;
-      },
-    ];
+function requirePayers(parts: ServiceParts, table: OperationTable): OperationTable {
+  return mapHandlers(table, (handler, name) => {
+    const { request, reply } = operations[name];
+    if (request.parts.members?.['RequestPayer'] === undefined) return handler;
+    const reportsCharge = reply.parts.members?.['RequestCharged'] !== undefined;
+    return async (call) => {
+      if (!(await requirePayer(parts, call)) || !reportsCharge) return handler(call);
+      const answer = await handler(call);
+      return { ...answer, result: { ...answer.result, RequestCharged: 'requester' } };
+    };
   });
-  return Object.fromEntries(guarded) as Table;
 }
 
 /** Returns whether the caller is charged. Refuses a caller who would be, and has not agreed to it. */
@@ -102,7 +89,7 @@ async function isCharged(parts: ServiceParts, { context, parameters }: Operation
   return false;
 }
 
-const TELLING: ReadonlySet<string> = new Set(['NoSuchKey', 'NoSuchVersion']);
+const REVEALING_CODES: ReadonlySet<string> = new Set(['NoSuchKey', 'NoSuchVersion']);
 
 /** The key whose existence the operation's error could reveal. */
 function keyToConceal({ parameters }: OperationCall): Hidden | undefined {
@@ -116,20 +103,16 @@ function keyToConceal({ parameters }: OperationCall): Hidden | undefined {
  * Whether a key exists is told only to those who may list its bucket: for others a 404 becomes a 403, as at
  * AWS.
  */
-function concealKeys(parts: ServiceParts, table: Table): Table {
-  const guarded = Object.entries(table).map(([name, handler]): [string, OperationHandler] => [
-    name,
-    async (call) => {
-      try {
-        return await handler(call);
-      } catch (error) {
-        if (!isS3Error(error) || !TELLING.has(error.code)) throw error;
-        const hidden = keyToConceal(call);
-        throw hidden === undefined ? error : await concealed(parts, call, hidden, error);
-      }
-    },
-  ]);
-  return Object.fromEntries(guarded) as Table;
+function concealKeys(parts: ServiceParts, table: OperationTable): OperationTable {
+  return mapHandlers(table, (handler) => async (call) => {
+    try {
+      return await handler(call);
+    } catch (error) {
+      if (!isS3Error(error) || !REVEALING_CODES.has(error.code)) throw error;
+      const hidden = keyToConceal(call);
+      throw hidden === undefined ? error : await concealed(parts, call, hidden, error);
+    }
+  });
 }
 
 // While the metadata store is full, requests that would add records fail with 507 before their body is sent.
@@ -151,21 +134,13 @@ const ADDING: ReadonlySet<OperationName> = new Set<OperationName>([
   'UploadPartCopy',
 ]);
 
-/** The same table, where operations that add records ask for room first. */
-export function withCapacityCheck<Table extends Readonly<Record<OperationName, OperationHandler>>>(
-  table: Table,
-  room: RecordCapacity,
-): Table {
-  const guarded = Object.entries(table).map(([name, handler]) => [
-    name,
-    ADDING.has(name as OperationName) ? guard(handler, room) : handler,
-  ]);
-  return Object.fromEntries(guarded) as Table;
-}
-
-function guard(handler: OperationHandler, room: RecordCapacity): OperationHandler {
-  return async (call) => {
-    room.require('object');
-    return handler(call);
-  };
+/** Makes the operations that add records check the capacity first. */
+export function withCapacityCheck(table: OperationTable, capacity: RecordCapacity): OperationTable {
+  return mapHandlers(table, (handler, name) => {
+    if (!ADDING.has(name)) return handler;
+    return async (call) => {
+      capacity.require('object');
+      return handler(call);
+    };
+  });
 }

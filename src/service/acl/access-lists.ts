@@ -19,18 +19,11 @@ import type { ServiceParts } from '../handler.ts';
 
 /** How a request may ask for a list. */
 export type AclRequest = Readonly<
-  Pick<
-    RequestOf<'PutBucketAcl'>,
-    | 'ACL'
-    | 'AccessControlPolicy'
-    | 'GrantFullControl'
-    | 'GrantRead'
-    | 'GrantReadACP'
-    | 'GrantWrite'
-    | 'GrantWriteACP'
-  >
+  Pick<RequestOf<'PutBucketAcl'>, 'ACL' | 'AccessControlPolicy' | `Grant${GrantSuffix}`>
 >;
+type GrantSuffix = 'FullControl' | 'Read' | 'ReadACP' | 'Write' | 'WriteACP';
 
+type Accounts = Pick<ServiceParts, 'accounts'>;
 type Policy = NonNullable<AclRequest['AccessControlPolicy']>;
 type Grantee = NonNullable<Policy['Grants']>[number]['Grantee'];
 
@@ -60,7 +53,7 @@ const URIS = new Map([...GROUP_URIS].map(([uri, group]) => [group, uri]));
 
 /** The list that a request asks for; undefined when it asks for none. */
 export function requestedAcl(
-  parts: Pick<ServiceParts, 'accounts'>,
+  parts: Accounts,
   request: AclRequest,
   subject: AclSubject,
 ): AclRecord | undefined {
@@ -82,7 +75,7 @@ export function requestedAcl(
 
 /** For PutBucketAcl and PutObjectAcl: the list to keep in place of the one before. */
 export function requiredAcl(
-  parts: Pick<ServiceParts, 'accounts'>,
+  parts: Accounts,
   bucket: BucketRecord,
   request: AclRequest,
   subject: AclSubject,
@@ -101,7 +94,7 @@ export function requiredAcl(
  * nothing to others.
  */
 export function newObjectAcl(
-  parts: Pick<ServiceParts, 'accounts'>,
+  parts: Accounts,
   { context }: OperationCall,
   bucket: BucketRecord,
   request: AclRequest,
@@ -142,7 +135,7 @@ function aclOfName(name: string, { of, owner, bucketOwner }: AclSubject): AclRec
 }
 
 function aclOfPolicy(
-  parts: Pick<ServiceParts, 'accounts'>,
+  parts: Accounts,
   { Owner: owner, Grants: grants = [] }: Policy,
   subject: AclSubject,
 ): AclRecord {
@@ -158,7 +151,7 @@ function aclOfPolicy(
   return bounded({ owner: subject.owner, grants: kept });
 }
 
-function granteeOf(parts: Pick<ServiceParts, 'accounts'>, grantee: Grantee, subject: AclSubject): string {
+function granteeOf(parts: Accounts, grantee: Grantee, subject: AclSubject): string {
   const value = {
     CanonicalUser: grantee.ID,
     Group: grantee.URI,
@@ -176,7 +169,7 @@ function granteeOf(parts: Pick<ServiceParts, 'accounts'>, grantee: Grantee, subj
   }
 }
 
-function accountNamed(parts: Pick<ServiceParts, 'accounts'>, id: string, subject?: AclSubject): string {
+function accountNamed(parts: Accounts, id: string, subject?: AclSubject): string {
   if (subject !== undefined && (id === subject.owner || id === subject.bucketOwner)) return id;
   const account = parts.accounts.accountOf(id);
   if (account !== undefined) return account;
@@ -189,7 +182,7 @@ function groupNamed(uri: string): string {
   throw invalidArgument('Invalid group uri', 'Group/URI', uri);
 }
 
-function accountOfEmail(parts: Pick<ServiceParts, 'accounts'>, email: string): string {
+function accountOfEmail(parts: Accounts, email: string): string {
   const account = email.includes('@') ? parts.accounts.accountOf(email) : undefined;
   if (account === undefined) throw new S3Error('UnresolvableGrantByEmailAddress');
   return account;
@@ -198,11 +191,7 @@ function accountOfEmail(parts: Pick<ServiceParts, 'accounts'>, email: string): s
 const HEADER_GRANTEE = /^(id|uri|emailAddress)\s*=\s*"?([^"]*)"?$/i;
 
 /** `id="…", uri="…"` */
-function headerGrants(
-  parts: Pick<ServiceParts, 'accounts'>,
-  text: string,
-  may: AclPermission,
-): readonly AclGrant[] {
+function headerGrants(parts: Accounts, text: string, may: AclPermission): readonly AclGrant[] {
   return text.split(',').map((part) => {
     const [, kind, name] = HEADER_GRANTEE.exec(part.trim()) ?? [];
     if (kind === undefined || name === undefined || name === '') {
@@ -225,10 +214,7 @@ function bounded(acl: AclRecord): AclRecord {
 }
 
 /** A list as GetBucketAcl and GetObjectAcl answer it. */
-export function describeAcl(
-  parts: Pick<ServiceParts, 'accounts'>,
-  { owner, grants }: AclRecord,
-): ReplyOf<'GetBucketAcl'> {
+export function describeAcl(parts: Accounts, { owner, grants }: AclRecord): ReplyOf<'GetBucketAcl'> {
   return {
     Owner: describeAccount(parts, owner),
     Grants: grants.map(({ to, may }) => {
@@ -245,11 +231,7 @@ export function describeAcl(
 }
 
 /** The list that counts: that of the owner alone where lists are disabled or none was ever given. */
-export function effectiveAcl(
-  parts: Pick<ServiceParts, 'accounts'>,
-  bucket: BucketRecord,
-  acl: AclRecord | undefined,
-): AclRecord {
+export function effectiveAcl(parts: Accounts, bucket: BucketRecord, acl: AclRecord | undefined): AclRecord {
   const counts = accessOf(parts, bucket).aclsEnabled ? acl : undefined;
   return counts ?? cannedAcl('private', bucket.account, bucket.account);
 }

@@ -3,50 +3,41 @@
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { untyped, type ServiceParts } from '../handler.ts';
+import { type ServiceParts, resultHandlers, type KeyService } from '../handler.ts';
 
 export interface HealthSource {
   /** The verdict for `s3.admin.health`; absent in a service that is not part of a cluster. */
   readonly adminHealth?: () => Promise<ReplyOf<'AdminHealth'>>;
 }
 
-export const adminOperations = (parts: ServiceParts & HealthSource) => {
-  const { adminKeys } = parts;
-  return {
-    AdminStatus: untyped<'AdminStatus'>(async () => ({ result: await parts.adminStatus() })),
-    AdminHealth: untyped<'AdminHealth'>(async () => {
+export const adminOperations = (parts: ServiceParts & HealthSource) =>
+  resultHandlers({
+    AdminStatus: () => parts.adminStatus(),
+    AdminHealth: () => {
       if (parts.adminHealth === undefined)
         throw new S3Error('ServiceUnavailable', 'This service does not monitor a cluster.');
-      return { result: await parts.adminHealth() };
-    }),
-    AdminTraffic: untyped<'AdminTraffic'>(() => Promise.resolve({ result: parts.adminTraffic() })),
-    AdminMaintenance: untyped<'AdminMaintenance'>(async (request) => ({
-      result: await parts.adminMaintenance(request),
-    })),
-    AdminMembership: untyped<'AdminMembership'>(async (request) => ({
-      result: await parts.adminMembership(request),
-    })),
-    AdminCreateKey: untyped<'AdminCreateKey'>(async (request, { context }) => {
+      return parts.adminHealth();
+    },
+    AdminTraffic: () => parts.adminTraffic(),
+    AdminMaintenance: (request) => parts.adminMaintenance(request),
+    AdminMembership: (request) => parts.adminMembership(request),
+    AdminCreateKey: (request, { context }) => {
       // Replies to idempotent requests are stored in a stream, and a secret must not be.
       if (context.idempotencyKey !== undefined)
         throw new S3Error(
           'InvalidRequest',
           'Creating an access key does not accept an idempotency key. Give the id and secret instead.',
         );
-      return { result: await adminKeys.create(request) };
-    }),
-    AdminKms: untyped<'AdminKms'>(async (request) => {
-      if (parts.keyService === undefined) throw new S3Error('NotImplemented');
-      return { result: await parts.keyService.answer(request) };
-    }),
-    AdminKmsUse: untyped<'AdminKmsUse'>(async (request) => {
-      if (parts.keyService === undefined) throw new S3Error('NotImplemented');
-      return { result: await parts.keyService.use(request) };
-    }),
-    AdminListKeys: untyped<'AdminListKeys'>(async (request) => ({ result: await adminKeys.list(request) })),
-    AdminLimitKey: untyped<'AdminLimitKey'>(async (request) => ({ result: await adminKeys.limit(request) })),
-    AdminRevokeKey: untyped<'AdminRevokeKey'>(async (request) => ({
-      result: await adminKeys.revoke(request),
-    })),
-  };
-};
+      return parts.adminKeys.create(request);
+    },
+    AdminKms: (request) => keyServiceOf(parts).answer(request),
+    AdminKmsUse: (request) => keyServiceOf(parts).use(request),
+    AdminListKeys: (request) => parts.adminKeys.list(request),
+    AdminLimitKey: (request) => parts.adminKeys.limit(request),
+    AdminRevokeKey: (request) => parts.adminKeys.revoke(request),
+  });
+
+function keyServiceOf({ keyService }: ServiceParts): KeyService {
+  if (keyService === undefined) throw new S3Error('NotImplemented');
+  return keyService;
+}

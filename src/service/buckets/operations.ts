@@ -1,28 +1,36 @@
 // Handles the operations that create, inspect, list and delete buckets.
 
-import type { ReplyOf } from '../../contracts/operations.ts';
+import { isDeepStrictEqual } from 'node:util';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { BUCKETS_PER_PAGE_MAX } from '../../core/limits.ts';
 import {
   accountAskedFor,
   authorizeBucket,
-  authorizeCurrentBucket,
   noSuchBucket,
   requireAccount,
+  requireBucketName,
 } from '../access/access.ts';
 import { describeAccount } from '../account-fields.ts';
 import { onBucket } from '../bucket-settings.ts';
-import { createBucket } from './create-bucket.ts';
 import { definedFields, type ServiceParts, type TypedHandler, untyped } from '../handler.ts';
 import { decodeToken, encodeToken } from '../listing/listing.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import type { BucketSettings } from '../../contracts/bucket-settings.ts';
+import { OWNERSHIP_DEFAULT } from '../../auth/bucket-access.ts';
+import { requestedAcl } from '../acl/access-lists.ts';
+import { checkedBucketTags } from '../tagging/tags.ts';
+import { ENCRYPTION_DEFAULT, ENCRYPTION_WITHOUT_CUSTOMER_KEYS } from '../encryption/rules.ts';
 
 /** The region that S3 does not name. */
 const UNNAMED_REGION = 'us-east-1';
 
 export const bucketOperations = (parts: ServiceParts) => ({
   CreateBucket: untyped(createBucket(parts)),
-  DeleteBucket: untyped(deleteBucket(parts)),
-  HeadBucket: onBucket(parts, 'HeadBucket', ({ region }) => ({ BucketRegion: region })),
+  ...onBucket(parts, {
+    DeleteBucket: (bucket) => deleteBucket(parts, bucket),
+    HeadBucket: ({ region }) => ({ BucketRegion: region }),
+  }),
   GetBucketLocation: untyped<'GetBucketLocation'>(async (request, call) => {
     const { region } = await authorizeBucket(parts, call, request, 's3:GetBucketLocation');
     return { result: region === UNNAMED_REGION ? {} : { LocationConstraint: region } };
@@ -35,30 +43,30 @@ export const bucketOperations = (parts: ServiceParts) => ({
 const VERSIONS_LEFT =
   'The bucket you tried to delete is not empty. You must delete all versions in the bucket.';
 
-export function deleteBucket(parts: ServiceParts): TypedHandler<'DeleteBucket'> {
-  return async (request, call) => {
-    const { name, versioning } = await authorizeCurrentBucket(parts, call, request, 's3:DeleteBucket');
-    const outcome = await parts.buckets.remove(name);
-    switch (outcome.kind) {
-      case 'removed':
-        return { result: {} };
-      case 'not-empty':
-        throw new S3Error('BucketNotEmpty', versioning === undefined ? undefined : VERSIONS_LEFT, {
-          fields: { BucketName: name },
-        });
-      case 'absent':
-        throw noSuchBucket(name);
-      case 'declared':
-        throw new S3Error('AccessDenied', 'The bucket is part of the configuration of this store.');
-      case 'conflict':
-        throw new S3Error('OperationAborted');
-    }
-  };
+async function deleteBucket(
+  parts: ServiceParts,
+  { name, versioning }: BucketRecord,
+): Promise<Record<string, never>> {
+  const outcome = await parts.buckets.remove(name);
+  switch (outcome.kind) {
+    case 'removed':
+      return {};
+    case 'not-empty':
+      throw new S3Error('BucketNotEmpty', versioning === undefined ? undefined : VERSIONS_LEFT, {
+        fields: { BucketName: name },
+      });
+    case 'absent':
+      throw noSuchBucket(name);
+    case 'declared':
+      throw new S3Error('AccessDenied', 'The bucket is part of the configuration of this store.');
+    case 'conflict':
+      throw new S3Error('OperationAborted');
+  }
 }
 
 // ListBuckets lists the caller's buckets. An `every_account` credential may name another account.
 
-export function listBuckets(parts: ServiceParts): TypedHandler<'ListBuckets'> {
+function listBuckets(parts: ServiceParts): TypedHandler<'ListBuckets'> {
   return async (request, call) => {
     const own = await requireAccount(parts, call, 's3:ListAllMyBuckets');
     const account = accountAskedFor(parts, call, own, request.OwnerAccountId);
@@ -85,3 +93,101 @@ export function listBuckets(parts: ServiceParts): TypedHandler<'ListBuckets'> {
     return { result };
   };
 }
+
+function createBucket(parts: ServiceParts): TypedHandler<'CreateBucket'> {
+  return async (request, call) => {
+    const { Bucket: name } = request;
+    const account = await requireAccount(parts, call, 's3:CreateBucket', name);
+    requireBucketName(name);
+    requireRegion(parts.region, request.CreateBucketConfiguration?.LocationConstraint ?? '');
+    const settings = initialSettings(parts, account, request);
+    const outcome = await parts.buckets.create({
+      name,
+      account,
+      region: parts.region,
+      ...(request.ObjectLockEnabledForBucket === true && { versioning: 'Enabled' }),
+      settings,
+    });
+    switch (outcome.kind) {
+      case 'created':
+        return { result: bucketFields(name) };
+      case 'too-many':
+        throw new S3Error('TooManyBuckets');
+      case 'exists':
+        return { result: existingBucketReply(parts, outcome.record, { account, settings }) };
+    }
+  };
+}
+
+/** Handles an existing bucket. As on AWS, a repeated creation by the owner succeeds only in us-east-1. */
+function existingBucketReply(
+  { region }: ServiceParts,
+  record: BucketRecord,
+  asked: { readonly account: string; readonly settings: BucketSettings },
+): ReplyOf<'CreateBucket'> {
+  const { name } = record;
+  const fields = { BucketName: name };
+  if (record.account !== asked.account) throw new S3Error('BucketAlreadyExists', undefined, { fields });
+  // AWS resets the list; here a creation that would do so is refused.
+  const isSame = isDeepStrictEqual(asked.settings.acl, record.settings?.acl);
+  if (region === UNNAMED_REGION && isSame) return bucketFields(name);
+  throw new S3Error('BucketAlreadyOwnedByYou', undefined, { fields });
+}
+
+function bucketFields(name: string): ReplyOf<'CreateBucket'> {
+  return { Location: `/${name}`, BucketArn: `arn:aws:s3:::${name}` };
+}
+
+function requireRegion(region: string, asked: string): void {
+  // AWS: the first region is where a bucket goes that names none, and cannot be named.
+  if (asked === '' || (asked === region && region !== UNNAMED_REGION)) return;
+  throw new S3Error('InvalidLocationConstraint', undefined, { fields: { LocationConstraint: asked } });
+}
+
+/**
+ * What the client wants, else what the operator does; undefined for the default, which need not be written
+ * down.
+ */
+function ownershipOf(
+  { objectOwnership: wanted }: ServiceParts,
+  { ObjectOwnership: asked }: Readonly<RequestOf<'CreateBucket'>>,
+): ServiceParts['objectOwnership'] {
+  return asked ?? (wanted === OWNERSHIP_DEFAULT ? undefined : wanted);
+}
+
+/** The settings that every new bucket begins with. */
+function settingsOfOperator({ blockPublicAccess, blockCustomerKeys }: ServiceParts): BucketSettings {
+  return {
+    ...(blockPublicAccess === true && { publicAccessBlock: BLOCKED }),
+    encryption: blockCustomerKeys === true ? ENCRYPTION_WITHOUT_CUSTOMER_KEYS : ENCRYPTION_DEFAULT,
+  };
+}
+
+/** What a bucket has configured from its creation on. */
+function initialSettings(
+  parts: ServiceParts,
+  account: string,
+  request: Readonly<RequestOf<'CreateBucket'>>,
+): BucketSettings {
+  const ownership = ownershipOf(parts, request);
+  const acl = requestedAcl(parts, request, { of: 'bucket', owner: account, bucketOwner: account });
+  const grants = acl?.grants.some(({ to }) => to !== account) === true;
+  if (grants && (ownership ?? OWNERSHIP_DEFAULT) === OWNERSHIP_DEFAULT) {
+    throw new S3Error('InvalidBucketAclWithObjectOwnership');
+  }
+  const { Tags: tags = [] } = request.CreateBucketConfiguration ?? {};
+  return definedFields<BucketSettings>({
+    ...settingsOfOperator(parts),
+    ownership,
+    acl: grants ? acl : undefined,
+    objectLock: request.ObjectLockEnabledForBucket === true ? { ObjectLockEnabled: 'Enabled' } : undefined,
+    tags: tags.length === 0 ? undefined : checkedBucketTags(tags),
+  });
+}
+
+const BLOCKED = {
+  BlockPublicAcls: true,
+  IgnorePublicAcls: true,
+  BlockPublicPolicy: true,
+  RestrictPublicBuckets: true,
+} as const;

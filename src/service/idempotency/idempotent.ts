@@ -12,32 +12,28 @@ import type {
   OperationHandler,
   OperationReply,
 } from '../../bus/rpc/operation.ts';
-import { operations, type OperationName } from '../../contracts/operations.ts';
+import { operations } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../../core/limits.ts';
+import { mapHandlers, type OperationTable } from '../handler.ts';
+import type { IncomingBody } from '../../core/body.ts';
 import type { IdempotencyStore } from './idempotency-store.ts';
 import type { DoneRecord } from './idempotency-record.ts';
 import type { Claim } from './claim.ts';
-import { hashedBody, sha256Of } from './hashed-body.ts';
 
-/** The same table, where every operation that changes something remembers its answers in `book`. */
-export function withIdempotency<Table extends Readonly<Record<OperationName, OperationHandler>>>(
-  table: Table,
-  book: IdempotencyStore,
-): Table {
-  const wrapped = Object.entries(table).map(([name, handler]) => {
-    const { readOnly } = operations[name as OperationName];
-    return [name, readOnly ? handler : idempotent(handler, book)];
-  });
-  return Object.fromEntries(wrapped) as Table;
+/** Makes every mutating operation store its replies in `store`. */
+export function withIdempotency(table: OperationTable, store: IdempotencyStore): OperationTable {
+  return mapHandlers(table, (handler, name) =>
+    operations[name].readOnly ? handler : idempotent(handler, store),
+  );
 }
 
-function idempotent(handler: OperationHandler, book: IdempotencyStore): OperationHandler {
+function idempotent(handler: OperationHandler, store: IdempotencyStore): OperationHandler {
   return async (call) => {
     const { idempotencyKey } = call.context;
     if (idempotencyKey === undefined) return handler(call);
     requireUsable(call.context, idempotencyKey);
-    const standing = await book.enter(scopeOf(call, idempotencyKey), fingerprintOfCall(call));
+    const standing = await store.enter(scopeOf(call, idempotencyKey), fingerprintOfCall(call));
     return standing.kind === 'done' ? replay(standing.record, call) : perform(handler, call, standing.claim);
   };
 }
@@ -112,4 +108,34 @@ function canonical(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
   const entries = Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1));
   return entries.map(([name, member]) => [name, canonical(member)]);
+}
+
+// The digest of the body distinguishes a retry from a different request with the same idempotency key.
+
+export interface HashedBody {
+  readonly body: IncomingBody;
+  /** SHA-256 in base64 of the whole body; undefined before its end. */
+  sha256(): string | undefined;
+}
+
+function hashedBody(body: IncomingBody): HashedBody {
+  const hash = createHash('sha256');
+  let digest: string | undefined;
+  async function* pass(): AsyncGenerator<Uint8Array> {
+    for await (const piece of body.bytes) {
+      hash.update(piece);
+      yield piece;
+    }
+    digest = hash.digest('base64');
+  }
+  const { lengthBytes, announced } = body;
+  const hashed = { lengthBytes, announced, bytes: pass(), claims: () => body.claims() };
+  return { body: hashed, sha256: () => digest };
+}
+
+/** Reads a body to its end. */
+async function sha256Of(body: IncomingBody): Promise<string> {
+  const hash = createHash('sha256');
+  for await (const piece of body.bytes) hash.update(piece);
+  return hash.digest('base64');
 }

@@ -1,30 +1,31 @@
-// Handles ListObjects and ListObjectsV2.
+// Handles ListObjects, ListObjectsV2 and ListObjectVersions.
 //
 // A page is limited by MaxKeys and by its size in bytes, because the reply is one NATS message and S3 allows
 // short pages. Callers with unlimited listing are the exception. They never request a second page, so a page
 // cut short for its size would mislead them: theirs is returned whole or the request fails.
 
 import type { OperationCall } from '../../bus/rpc/operation.ts';
-import type { ReplyOf } from '../../contracts/operations.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
-import { invalidArgument } from '../../contracts/s3-errors.ts';
+import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { LIST_KEYS_MAX, LIST_KEYS_UNLIMITED_MAX, LIST_PAGE_BYTES_MAX } from '../../core/limits.ts';
-import type { ListEntry, ListPage } from '../../objects/object-store.ts';
+import {
+  type ListEntry,
+  type ListPage,
+  versionName,
+  type VersionEntry,
+  type VersionPage,
+  type VersionQuery,
+} from '../../objects/object-store.ts';
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { type AccountFields, describeOwner } from '../account-fields.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { listedChecksumsOf } from '../objects/checksums.ts';
 import { storageClassOf } from '../objects/object-headers.ts';
 import { quoted } from '../reading/object-reading.ts';
+import { versionOf } from '../versioning/version-id.ts';
 
-export interface ListingRequest {
-  readonly Bucket: string;
-  readonly ExpectedBucketOwner?: string;
-  readonly Prefix?: string;
-  readonly Delimiter?: string;
-  readonly EncodingType?: 'url';
-  readonly MaxKeys?: number;
-}
+type ListingRequest = Readonly<Omit<RequestOf<'ListObjects'>, 'Marker'>>;
 
 /** The fields both versions answer. */
 type ListingFields = Pick<
@@ -46,7 +47,7 @@ type OwnerOf = (record: Pick<ObjectRecord, 'acl'>) => AccountFields;
 const ENTRY_BYTES = 300;
 
 /** Lists what comes after `after`. */
-export async function listPage(
+async function listPage(
   parts: ServiceParts,
   call: OperationCall,
   request: ListingRequest,
@@ -60,7 +61,7 @@ export async function listPage(
     const { after } = view;
     const outcome = await parts.objects.list({ bucket, prefix, delimiter, after, limit: size.keys });
     if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
-    page = size.whole ? outcome.page : fitting(outcome.page);
+    page = size.whole ? outcome.page : fitting(outcome.page, nameOf);
     if (page.entries.length > LIST_KEYS_MAX) parts.unlimitedPages?.add(1);
   }
   const last = page.entries.at(-1);
@@ -78,7 +79,7 @@ export interface PageSize {
 }
 
 /** How much a page may hold. */
-export function pageSize(parts: ServiceParts, call: OperationCall, asked: number | undefined): PageSize {
+function pageSize(parts: ServiceParts, call: OperationCall, asked: number | undefined): PageSize {
   if (asked === undefined) {
     const whole = isUnlimited(parts, call);
     return { keys: whole ? LIST_KEYS_UNLIMITED_MAX : LIST_KEYS_MAX, whole };
@@ -93,20 +94,19 @@ function isUnlimited(parts: ServiceParts, { context }: OperationCall): boolean {
   return principalArn !== undefined && parts.unlimitedListPrincipals?.has(principalArn) === true;
 }
 
-/** The page up to the entry that no longer fits one message. */
-function fitting(page: ListPage): ListPage {
-  const count = entriesThatFit(page.entries.map(nameOf));
-  return count === page.entries.length ? page : { entries: page.entries.slice(0, count), truncated: true };
+interface Page<Entry> {
+  readonly entries: readonly Entry[];
+  readonly truncated: boolean;
 }
 
-/** How many entries of these names fit one message. */
-export function entriesThatFit(names: readonly string[]): number {
+/** Cuts a page before the first entry that does not fit into one message. */
+export function fitting<Entry>(page: Page<Entry>, name: (entry: Entry) => string): Page<Entry> {
   let sizeBytes = 0;
-  const end = names.findIndex((name) => {
-    sizeBytes += ENTRY_BYTES + Buffer.byteLength(JSON.stringify(name));
+  const end = page.entries.findIndex((entry) => {
+    sizeBytes += ENTRY_BYTES + Buffer.byteLength(JSON.stringify(name(entry)));
     return sizeBytes > LIST_PAGE_BYTES_MAX;
   });
-  return end < 0 ? names.length : end;
+  return end < 0 ? page : { entries: page.entries.slice(0, end), truncated: true };
 }
 
 function fieldsOf(
@@ -206,4 +206,118 @@ export function decodeToken(token: string): string {
     throw invalidArgument('The continuation token provided is incorrect', 'continuation-token');
   }
   return name;
+}
+
+// ListObjectVersions lists versions and delete markers by key, newest first.
+
+type Listed = VersionEntry & { readonly kind: 'version' };
+type Versions = NonNullable<ReplyOf<'ListObjectVersions'>['Versions']>;
+type Markers = NonNullable<ReplyOf<'ListObjectVersions'>['DeleteMarkers']>;
+
+const ID_MARKER = 'version-id-marker';
+
+export function listObjectVersions(parts: ServiceParts): TypedHandler<'ListObjectVersions'> {
+  return async (request, call) => {
+    const range = rangeOf(request);
+    // Pages of versions are never unlimited: clean-up tools delete a page in one request of at most 1000.
+    const size = pageSize(parts, call, request.MaxKeys ?? LIST_KEYS_MAX);
+    const bucket = await authorizeBucket(parts, call, request, 's3:ListBucketVersions');
+    const query = { bucket, ...range, limit: size.keys };
+    let page: VersionPage = { entries: [], truncated: false };
+    if (size.keys > 0) {
+      const outcome = await parts.objects.listVersions(query);
+      if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
+      page = fitting(outcome.page, (entry) => (entry.kind === 'prefix' ? entry.prefix : entry.version.key));
+    }
+    return {
+      result: {
+        ...echoOf(request, range),
+        MaxKeys: size.keys,
+        IsTruncated: page.truncated,
+        ...(page.truncated ? nextMarkersOf(page.entries.at(-1)) : {}),
+        ...contentsOf(page.entries, ownerIn(parts, bucket)),
+      },
+    };
+  };
+}
+
+type Range = Pick<VersionQuery, 'prefix' | 'delimiter' | 'keyMarker' | 'versionMarker'>;
+
+function rangeOf(request: RequestOf<'ListObjectVersions'>): Range {
+  const { Prefix: prefix = '', Delimiter: delimiter = '', KeyMarker: keyMarker = '' } = request;
+  const { VersionIdMarker: versionMarker = '' } = request;
+  if (versionMarker !== '' && keyMarker === '')
+    throw invalidArgument(
+      'A version-id marker cannot be specified without a key marker.',
+      ID_MARKER,
+      versionMarker,
+    );
+  const marked = versionMarker === '' ? undefined : versionOf(versionMarker, ID_MARKER).versionId;
+  return { prefix, delimiter, keyMarker, versionMarker: marked ?? '' };
+}
+
+function echoOf(
+  { Bucket, EncodingType, VersionIdMarker = '' }: RequestOf<'ListObjectVersions'>,
+  { prefix, delimiter, keyMarker }: Range,
+): Pick<
+  ReplyOf<'ListObjectVersions'>,
+  'Name' | 'Prefix' | 'Delimiter' | 'KeyMarker' | 'VersionIdMarker' | 'EncodingType'
+> {
+  return {
+    Name: Bucket,
+    Prefix: prefix,
+    ...(delimiter === '' ? {} : { Delimiter: delimiter }),
+    KeyMarker: keyMarker,
+    VersionIdMarker,
+    ...(EncodingType === undefined ? {} : { EncodingType }),
+  };
+}
+
+function nextMarkersOf(last: VersionEntry | undefined): Partial<ReplyOf<'ListObjectVersions'>> {
+  if (last === undefined) throw new S3Error('InternalError');
+  if (last.kind === 'prefix') return { NextKeyMarker: last.prefix };
+  const { key, record } = last.version;
+  return { NextKeyMarker: key, NextVersionIdMarker: versionName(record) };
+}
+
+function contentsOf(
+  entries: readonly VersionEntry[],
+  ownerOf: OwnerOf,
+): Partial<ReplyOf<'ListObjectVersions'>> {
+  const versions: Versions = [];
+  const markers: Markers = [];
+  const prefixes: { Prefix: string }[] = [];
+  for (const entry of entries) {
+    if (entry.kind === 'prefix') prefixes.push({ Prefix: entry.prefix });
+    else if (entry.version.record.deleteMarker === true) markers.push(markerOf(entry, ownerOf));
+    else versions.push(versionContentOf(entry, ownerOf));
+  }
+  return {
+    ...(versions.length === 0 ? {} : { Versions: versions }),
+    ...(markers.length === 0 ? {} : { DeleteMarkers: markers }),
+    ...(prefixes.length === 0 ? {} : { CommonPrefixes: prefixes }),
+  };
+}
+
+function markerOf({ version }: Listed, ownerOf: OwnerOf): Markers[number] {
+  const { key, record, isLatest } = version;
+  return {
+    Key: key,
+    VersionId: versionName(record),
+    IsLatest: isLatest,
+    LastModified: record.modified,
+    Owner: ownerOf(record),
+  };
+}
+
+function versionContentOf(entry: Listed, ownerOf: OwnerOf): Versions[number] {
+  const { record } = entry.version;
+  const content: Versions[number] = {
+    ...markerOf(entry, ownerOf),
+    ETag: quoted(record.etag),
+    Size: record.size,
+    StorageClass: storageClassOf(record),
+  };
+  Object.assign(content, listedChecksumsOf(record));
+  return content;
 }

@@ -7,10 +7,10 @@ import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { OBJECT_KEY_BYTES_MAX } from '../../core/limits.ts';
-import { authorizeCurrentBucket, isAllowedOnKey, requireKmsKey } from '../access/access.ts';
+import { isAllowedOnKey, requireKmsKey } from '../access/access.ts';
 import { onBucket, storeSetting } from '../bucket-settings.ts';
 import { requestedKmsKey } from '../encryption/requested-key.ts';
-import { untyped, type ServiceParts } from '../handler.ts';
+import type { ServiceParts } from '../handler.ts';
 import { logKeyOf } from './delivery.ts';
 
 type Wanted = NonNullable<RequestOf<'PutBucketLogging'>['BucketLoggingStatus']['LoggingEnabled']>;
@@ -18,18 +18,17 @@ type Wanted = NonNullable<RequestOf<'PutBucketLogging'>['BucketLoggingStatus']['
 /** As long as the random part of a log's key. */
 const SAMPLE_UNIQUE = '0123456789ABCDEF';
 
-export const loggingOperations = (parts: ServiceParts) => ({
-  GetBucketLogging: onBucket(parts, 'GetBucketLogging', ({ settings }) =>
-    settings?.logging === undefined ? {} : { LoggingEnabled: settings.logging },
-  ),
-  PutBucketLogging: untyped<'PutBucketLogging'>(async (request, call) => {
-    const bucket = await authorizeCurrentBucket(parts, call, request, 's3:PutBucketLogging');
-    const { LoggingEnabled: wanted } = request.BucketLoggingStatus;
-    const logging = wanted && settingsOf(wanted);
-    if (logging !== undefined) await requireWritableTarget(parts, call, bucket, logging);
-    return { result: await storeSetting(parts, bucket, 'logging', logging) };
-  }),
-});
+export const loggingOperations = (parts: ServiceParts) =>
+  onBucket(parts, {
+    GetBucketLogging: ({ settings }) =>
+      settings?.logging === undefined ? {} : { LoggingEnabled: settings.logging },
+    PutBucketLogging: async (bucket, request, call) => {
+      const { LoggingEnabled: wanted } = request.BucketLoggingStatus;
+      const logging = wanted && settingsOf(wanted);
+      if (logging !== undefined) await requireWritableTarget(parts, call, bucket, logging);
+      return storeSetting(parts, bucket, 'logging', logging);
+    },
+  });
 
 function settingsOf({ TargetBucket, TargetPrefix, TargetObjectKeyFormat: format }: Wanted): LoggingSettings {
   if (format?.SimplePrefix !== undefined && format.PartitionedPrefix !== undefined)

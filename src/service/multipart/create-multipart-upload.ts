@@ -12,8 +12,7 @@ import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { abortFieldsOf } from '../lifecycle/expiration.ts';
-import { requestedLock } from '../object-lock/object-lock.ts';
-import { requireLockable } from '../object-lock/lock-access.ts';
+import { requestedLock, requireLockable } from '../object-lock/object-lock.ts';
 import {
   contentHeadersOf,
   requestedProperties,
@@ -21,7 +20,7 @@ import {
   userMetadataOf,
 } from '../objects/object-headers.ts';
 import { changeOfReplica, earliestRetentionMs } from '../replication/replica.ts';
-import { taggingOf } from '../tagging/object-tags.ts';
+import { taggingOf } from '../tagging/tags.ts';
 
 export function createMultipartUpload(parts: ServiceParts): TypedHandler<'CreateMultipartUpload'> {
   return async (request, call) => {

@@ -9,7 +9,7 @@ import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { type AccountFields, describeAccount, describeOwner } from '../account-fields.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { abortFieldsOf } from '../lifecycle/expiration.ts';
-import { entriesThatFit } from '../listing/listing.ts';
+import { fitting } from '../listing/listing.ts';
 import { isUploadId, locateUpload, noSuchUpload, pageLimit, partPagingOf } from './upload-locator.ts';
 import {
   algorithmOf,
@@ -68,7 +68,7 @@ export function listMultipartUploads(parts: ServiceParts): TypedHandler<'ListMul
       const query = { bucket, prefix, delimiter, keyMarker, uploadIdMarker, limit };
       const outcome = await parts.multipart.listUploads(query);
       if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
-      page = fitting(outcome.page);
+      page = fitting(outcome.page, nameOf);
     }
     const result = definedFields<ReplyOf<'ListMultipartUploads'>>({
       Bucket: request.Bucket,
@@ -84,11 +84,6 @@ export function listMultipartUploads(parts: ServiceParts): TypedHandler<'ListMul
     });
     return { result };
   };
-}
-
-function fitting(page: UploadPage): UploadPage {
-  const count = entriesThatFit(page.entries.map(nameOf));
-  return count === page.entries.length ? page : { entries: page.entries.slice(0, count), truncated: true };
 }
 
 function nameOf(entry: UploadEntry): string {
@@ -137,7 +132,7 @@ export interface UploadFields {
   ChecksumType?: ChecksumType;
 }
 
-export function describeUpload(
+function describeUpload(
   parts: Pick<ServiceParts, 'accounts'>,
   upload: UploadRecord,
   bucket: BucketRecord,

@@ -3,17 +3,17 @@
 // The codes travel in a reply header, over HTTP and NATS alike. The JSON of a reply stays as it is, because
 // its published schema allows no further members.
 
-import type { OperationCall, OperationHandler } from '../../bus/rpc/operation.ts';
-import { operationNames, operations, type OperationName } from '../../contracts/operations.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
+import { operations, type OperationName } from '../../contracts/operations.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
+import { mapHandlers, type OperationTable } from '../handler.ts';
 import { NO_EFFECT, RULES, type NoEffectCode, type NoEffectContext, type Rule } from './rules.ts';
 
 const NO_EFFECT_HEADER = 'X-Predastore-No-Effect';
 /** Each code is logged at most this often, however many requests have it. */
 const LOG_INTERVAL_MS = 600_000;
 
-type Table = Readonly<Record<OperationName, OperationHandler>>;
 type Message = Readonly<Record<string, unknown>>;
 
 interface WarningParts extends NoEffectContext {
@@ -22,9 +22,11 @@ interface WarningParts extends NoEffectContext {
 }
 
 /** The same operations, whose replies name what had no effect. */
-export function withNoEffectWarnings(table: Table, parts: WarningParts): Table {
+export function withNoEffectWarnings(table: OperationTable, parts: WarningParts): OperationTable {
   const log = new NoEffectLog(parts);
-  const warning = (handler: OperationHandler, rule: Rule<Message, Message>): OperationHandler => {
+  return mapHandlers(table, (handler, name) => {
+    const rule = ruleOf(name);
+    if (rule === undefined) return handler;
     return async (call) => {
       const reply = await handler(call);
       const found = rule(call.parameters, reply.result, parts);
@@ -33,12 +35,7 @@ export function withNoEffectWarnings(table: Table, parts: WarningParts): Table {
       for (const code of codes) log.note(code, call);
       return { ...reply, headers: { ...reply.headers, [NO_EFFECT_HEADER]: codes.join(', ') } };
     };
-  };
-  const entries = operationNames.map((name) => {
-    const rule = ruleOf(name);
-    return [name, rule === undefined ? table[name] : warning(table[name], rule)];
   });
-  return Object.fromEntries(entries) as Table;
 }
 
 function ruleOf(name: OperationName): Rule<Message, Message> | undefined {

@@ -1,10 +1,13 @@
-// Validates the Object Lock fields of requests, and builds the matching reply fields and errors.
+// Validates and authorizes the Object Lock fields of requests, and builds the matching reply fields and
+// errors.
 
 import type { BucketRecord, ObjectProperties, RetentionRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../core/body.ts';
 import { carriesDigest, type BodyClaims } from '../objects/checksums.ts';
-import { definedFields } from '../handler.ts';
+import { definedFields, type ServiceParts } from '../handler.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
+import { isAllowedOnKey, type KeyRequest } from '../access/access.ts';
 
 export type Lock = Pick<ObjectProperties, 'retention' | 'legalHold'>;
 
@@ -73,7 +76,7 @@ function momentOf(text: string): Date | undefined {
   return Number.isNaN(moment.getTime()) ? undefined : moment;
 }
 
-export function isLock({ retention, legalHold }: Lock): boolean {
+function isLock({ retention, legalHold }: Lock): boolean {
   return retention !== undefined || legalHold !== undefined;
 }
 
@@ -102,10 +105,6 @@ export function objectLocked(): S3Error {
   return new S3Error('AccessDenied', 'Access Denied because object protected by object lock.');
 }
 
-export function noObjectLock(): S3Error {
-  return new S3Error('NoSuchObjectLockConfiguration');
-}
-
 interface LockReply {
   ObjectLockMode?: RetentionRecord['mode'];
   ObjectLockRetainUntilDate?: string;
@@ -124,4 +123,63 @@ export function lockFieldsOf({ retention, legalHold }: Lock, sight: LockVisibili
   }
   if (legalHold !== undefined && sight.legalHold) reply.ObjectLockLegalHoldStatus = legalHold;
   return reply;
+}
+
+/**
+ * For a write that may bring a lock: refuses it where the bucket has no locks, and from anonymous callers.
+ */
+export async function requireLockable(
+  parts: ServiceParts,
+  { context }: OperationCall,
+  bucket: BucketRecord,
+  lock: Lock,
+): Promise<void> {
+  if (!isLock(lock)) return;
+  await requireLocks(parts, bucket, 'Bucket is missing ObjectLockConfiguration');
+  if (context.accountId !== undefined) return;
+  throw invalidArgument(
+    'Put Object requests with Object Lock parameters require AWS Signature Version 4',
+    'Authorization',
+  );
+}
+
+export async function requireLocks(
+  { buckets }: ServiceParts,
+  bucket: BucketRecord,
+  words: string,
+): Promise<void> {
+  if (bucket.settings?.objectLock !== undefined) return;
+  // Perhaps this node has not seen yet that there are.
+  const current = await buckets.head(bucket.name);
+  if (current?.id === bucket.id && current.settings?.objectLock !== undefined) return;
+  throw new S3Error('InvalidRequest', words);
+}
+
+/** Whether the caller asked to bypass GOVERNANCE retention and is allowed to. */
+export async function bypassesGovernance(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  request: KeyRequest & { readonly BypassGovernanceRetention?: boolean },
+): Promise<boolean> {
+  const { BypassGovernanceRetention: asks = false, Key, VersionId } = request;
+  if (!asks) return false;
+  return isAllowedOnKey(parts, call, bucket, { action: 's3:BypassGovernanceRetention', Key, VersionId });
+}
+
+const BLIND: LockVisibility = { retention: false, legalHold: false };
+
+/** The lock fields that a reader may see: those that it is allowed to request separately. */
+export function lockVisibilityOf(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  { Key, VersionId }: KeyRequest,
+): LockVisibility | Promise<LockVisibility> {
+  if (bucket.settings?.objectLock === undefined) return BLIND;
+  const may = (action: string): Promise<boolean> =>
+    isAllowedOnKey(parts, call, bucket, { action, Key, VersionId });
+  return Promise.all([may('s3:GetObjectRetention'), may('s3:GetObjectLegalHold')]).then(
+    ([retention, legalHold]) => ({ retention, legalHold }),
+  );
 }

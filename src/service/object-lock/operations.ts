@@ -2,69 +2,96 @@
 // version.
 
 import type { DefaultRetention, ObjectLockSettings } from '../../contracts/bucket-settings.ts';
-import type { ObjectProperties, RetentionRecord } from '../../contracts/records.ts';
+import type { ObjectProperties, RetentionRecord, BucketRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { RETENTION_DAYS_MAX, RETENTION_YEARS_MAX } from '../../core/limits.ts';
 import { coversRetention, mayRetain } from '../../objects/object-lock.ts';
-import { changeBucket, notConfigured, onBucket, withSetting } from '../bucket-settings.ts';
-import { type ServiceParts, untyped } from '../handler.ts';
-import { readVersionLock, bypassesGovernance, authorizeLockedBucket } from './lock-access.ts';
-import { noObjectLock, requestedRetention } from './object-lock.ts';
-import { reviseVersion } from '../objects/object-revision.ts';
+import { changeBucket, onBucket, withSetting, requiredSetting } from '../bucket-settings.ts';
+import { type ServiceParts, resultHandlers } from '../handler.ts';
+import { reviseVersion, findVersion, type VersionRequest } from '../objects/object-version.ts';
 import { earliestRetentionMs } from '../replication/replica.ts';
+import { requireKey } from '../objects/object-headers.ts';
+import { authorizeBucket } from '../access/access.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
+import { bypassesGovernance, requireLocks, requestedRetention, type Lock } from './object-lock.ts';
 
+const NO_LOCKS = 'Bucket is missing Object Lock Configuration';
 const UNVERSIONED = "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration";
 
 export const objectLockOperations = (parts: ServiceParts) => ({
-  GetObjectLockConfiguration: onBucket(parts, 'GetObjectLockConfiguration', (bucket) => {
-    const { objectLock } = bucket.settings ?? {};
-    if (objectLock === undefined) throw notConfigured('ObjectLockConfigurationNotFoundError', bucket);
-    return { ObjectLockConfiguration: objectLock };
+  ...onBucket(parts, {
+    GetObjectLockConfiguration: (bucket) => ({
+      ObjectLockConfiguration: requiredSetting(bucket, 'objectLock', 'ObjectLockConfigurationNotFoundError'),
+    }),
+    PutObjectLockConfiguration: async (bucket, request) => {
+      const objectLock = checkedObjectLock(request.ObjectLockConfiguration);
+      const outcome = await changeBucket(parts, bucket, (current) =>
+        current.versioning === 'Enabled' ? withSetting(current, 'objectLock', objectLock) : undefined,
+      );
+      if (outcome === 'refused') throw new S3Error('InvalidBucketState', UNVERSIONED);
+      return {};
+    },
   }),
-  PutObjectLockConfiguration: onBucket(parts, 'PutObjectLockConfiguration', async (bucket, request) => {
-    const objectLock = checkedObjectLock(request.ObjectLockConfiguration);
-    const outcome = await changeBucket(parts, bucket, (current) =>
-      current.versioning === 'Enabled' ? withSetting(current, 'objectLock', objectLock) : undefined,
-    );
-    if (outcome === 'refused') throw new S3Error('InvalidBucketState', UNVERSIONED);
-    return {};
-  }),
-
-  GetObjectRetention: untyped<'GetObjectRetention'>(async (request, call) => {
-    const { retention } = await readVersionLock(parts, call, request, 's3:GetObjectRetention');
-    if (retention === undefined) throw noObjectLock();
-    return { result: { Retention: { Mode: retention.mode, RetainUntilDate: retention.until } } };
-  }),
-  PutObjectRetention: untyped<'PutObjectRetention'>(async (request, call) => {
-    const action = 's3:PutObjectRetention';
-    const bucket = await authorizeLockedBucket(parts, call, request, action);
-    const retention = requestedRetention(
-      request.Retention,
-      earliestRetentionMs(parts, request.ReplicaModified),
-    );
-    const bypass = await bypassesGovernance(parts, call, bucket, request);
-    await reviseVersion(parts, call, { request, action, bucket }, (now) => {
-      if (!mayRetain(now, retention, { nowMs: parts.nowMs(), bypass }))
-        return isSupersededReplicaChange(now, retention, request) ? now : undefined;
-      const { retention: _replaced, ...others } = now;
-      return retention === undefined ? others : { ...others, retention };
-    });
-    return { result: {} };
-  }),
-
-  GetObjectLegalHold: untyped<'GetObjectLegalHold'>(async (request, call) => {
-    const { legalHold } = await readVersionLock(parts, call, request, 's3:GetObjectLegalHold');
-    if (legalHold === undefined) throw noObjectLock();
-    return { result: { LegalHold: { Status: legalHold } } };
-  }),
-  PutObjectLegalHold: untyped<'PutObjectLegalHold'>(async (request, call) => {
-    const action = 's3:PutObjectLegalHold';
-    const bucket = await authorizeLockedBucket(parts, call, request, action);
-    const { Status: legalHold } = request.LegalHold;
-    await reviseVersion(parts, call, { request, action, bucket }, (now) => ({ ...now, legalHold }));
-    return { result: {} };
+  ...resultHandlers({
+    GetObjectRetention: async (request, call) => {
+      const { retention } = await readVersionLock(parts, call, request, 's3:GetObjectRetention');
+      if (retention === undefined) throw new S3Error('NoSuchObjectLockConfiguration');
+      return { Retention: { Mode: retention.mode, RetainUntilDate: retention.until } };
+    },
+    PutObjectRetention: async (request, call) => {
+      const action = 's3:PutObjectRetention';
+      const bucket = await authorizeLockedBucket(parts, call, request, action);
+      const retention = requestedRetention(
+        request.Retention,
+        earliestRetentionMs(parts, request.ReplicaModified),
+      );
+      const bypass = await bypassesGovernance(parts, call, bucket, request);
+      await reviseVersion(parts, call, { request, action, bucket }, (now) => {
+        if (!mayRetain(now, retention, { nowMs: parts.nowMs(), bypass }))
+          return isSupersededReplicaChange(now, retention, request) ? now : undefined;
+        const { retention: _replaced, ...others } = now;
+        return retention === undefined ? others : { ...others, retention };
+      });
+      return {};
+    },
+    GetObjectLegalHold: async (request, call) => {
+      const { legalHold } = await readVersionLock(parts, call, request, 's3:GetObjectLegalHold');
+      if (legalHold === undefined) throw new S3Error('NoSuchObjectLockConfiguration');
+      return { LegalHold: { Status: legalHold } };
+    },
+    PutObjectLegalHold: async (request, call) => {
+      const action = 's3:PutObjectLegalHold';
+      const bucket = await authorizeLockedBucket(parts, call, request, action);
+      const { Status: legalHold } = request.LegalHold;
+      await reviseVersion(parts, call, { request, action, bucket }, (now) => ({ ...now, legalHold }));
+      return {};
+    },
   }),
 });
+
+/** Authorizes a change of a version's lock, and requires that the bucket has Object Lock enabled. */
+async function authorizeLockedBucket(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: VersionRequest,
+  action: string,
+): Promise<BucketRecord> {
+  requireKey(request.Key);
+  const bucket = await authorizeBucket(parts, call, request, action);
+  await requireLocks(parts, bucket, NO_LOCKS);
+  return bucket;
+}
+
+async function readVersionLock(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: VersionRequest,
+  action: string,
+): Promise<Lock> {
+  const { bucket, record } = await findVersion(parts, call, { request, action }, { recordOnly: true });
+  await requireLocks(parts, bucket, NO_LOCKS);
+  return record;
+}
 
 /**
  * Whether a retention that another site sends, and that Object Lock refuses, is answered as a success without
@@ -87,7 +114,7 @@ function isSupersededReplicaChange(
 // Validation of a bucket's Object Lock configuration, as on AWS.
 
 /** The configuration as it may be kept; or the error that AWS answers. */
-export function checkedObjectLock(given: ObjectLockSettings): ObjectLockSettings {
+function checkedObjectLock(given: ObjectLockSettings): ObjectLockSettings {
   const { Rule: rule } = given;
   if (rule === undefined) return { ObjectLockEnabled: 'Enabled' };
   const { Mode, Days, Years } = rule.DefaultRetention;

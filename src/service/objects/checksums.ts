@@ -182,7 +182,7 @@ export function partChecksumFieldsOf(record: Checked, checksum: string | undefin
 }
 
 /** The algorithms of the stored checksums, as listings name them. */
-export function checksumAlgorithmsOf(record: Checked): ChecksumAlgorithm[] {
+function checksumAlgorithmsOf(record: Checked): ChecksumAlgorithm[] {
   if (record.checksums === undefined) return [];
   return ALGORITHMS.filter((algorithm) => record.checksums?.[CHECKSUMS[algorithm].digest] !== undefined);
 }

@@ -7,20 +7,18 @@ import { S3Error } from '../../contracts/s3-errors.ts';
 import type { CopyOutcome, CopyRequest } from '../../objects/multipart/multipart-store.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
 import { authorizeBucket } from '../access/access.ts';
-import { digestOf, typedChecksumsOf } from './checksums.ts';
-import { commitErrorOf } from '../commit-errors.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';
-import { authorizeCopySource, requireTagCopy, sourceErrorOf, sourceVersionOf } from './copy-source.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
-import { requestedLock } from '../object-lock/object-lock.ts';
-import { requireLockable } from '../object-lock/lock-access.ts';
-import { writeWarnings } from './put-object.ts';
-import { contentHeadersOf, requestedProperties, requireKey, userMetadataOf } from './object-headers.ts';
-import { taggingOf } from '../tagging/object-tags.ts';
+import { requestedLock, requireLockable } from '../object-lock/object-lock.ts';
+import { taggingOf } from '../tagging/tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
+import { commitErrorOf, writeWarnings } from './put-object.ts';
+import { digestOf, typedChecksumsOf } from './checksums.ts';
+import { authorizeCopySource, requireTagCopy, sourceErrorOf, sourceVersionOf } from './copy-source.ts';
+import { contentHeadersOf, requestedProperties, requireKey, userMetadataOf } from './object-headers.ts';
 
 type Request = Readonly<RequestOf<'CopyObject'>>;
 

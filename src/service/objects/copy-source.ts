@@ -8,24 +8,16 @@ import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import type { CopySource, SourceRefusal } from '../../objects/multipart/multipart-store.ts';
 import { authorizeBucket, isAllowedOnKey, noSuchBucket } from '../access/access.ts';
 import { conditionsOf, preconditionFailed } from '../reading/object-reading.ts';
-import { keyErrorOf, sourceKeyOf, type SourceKeyFields } from '../encryption/customer-key.ts';
+import { keyErrorOf, sourceKeyOf } from '../encryption/customer-key.ts';
 import { kmsPermit } from '../encryption/kms.ts';
 import type { ServiceParts } from '../handler.ts';
-import { noSuchKey, requireKey } from './object-headers.ts';
 import { noSuchVersion, versionFieldOf, versionOf } from '../versioning/version-id.ts';
+import { noSuchKey, requireKey } from './object-headers.ts';
 
+type CopyRequest = RequestOf<'CopyObject'>;
 type SourceRequest = Readonly<
-  Pick<
-    RequestOf<'CopyObject'>,
-    | 'CopySource'
-    | 'CopySourceIfMatch'
-    | 'CopySourceIfNoneMatch'
-    | 'CopySourceIfModifiedSince'
-    | 'CopySourceIfUnmodifiedSince'
-    | 'ExpectedSourceBucketOwner'
-  >
-> &
-  SourceKeyFields;
+  Pick<CopyRequest, Extract<keyof CopyRequest, `CopySource${string}`> | 'ExpectedSourceBucketOwner'>
+>;
 
 const MARKER_NAMED =
   'The source of a copy request may not specifically refer to a delete marker by version id.';

@@ -8,11 +8,10 @@ import type { Conditions, RemoveOutcome, RemoveRequest } from '../../objects/obj
 import { Limiter } from '../../platform/limiter.ts';
 import { authorizeBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
-import { objectLocked } from '../object-lock/object-lock.ts';
-import { bypassesGovernance } from '../object-lock/lock-access.ts';
-import { noSuchKey, requireKey } from './object-headers.ts';
+import { objectLocked, bypassesGovernance } from '../object-lock/object-lock.ts';
 import { replicaIn } from '../replication/replica.ts';
 import { versionOf } from '../versioning/version-id.ts';
+import { noSuchKey, requireKey } from './object-headers.ts';
 
 type Target = RequestOf<'DeleteObjects'>['Delete']['Objects'][number];
 type Deleted = NonNullable<ReplyOf<'DeleteObjects'>['Deleted']>;
@@ -151,7 +150,7 @@ interface ConditionalRemoval {
 }
 
 /** AWS has the time and the size for directory buckets only; here every bucket takes them. */
-export function removalConditionsOf(request: ConditionalRemoval): Conditions {
+function removalConditionsOf(request: ConditionalRemoval): Conditions {
   const { IfMatch, IfMatchLastModifiedTime: time, IfMatchSize } = request;
   if (time !== undefined && Number.isNaN(Date.parse(time)))
     throw invalidArgument('The time is not valid', 'x-amz-if-match-last-modified-time', time);
@@ -163,12 +162,12 @@ export function removalConditionsOf(request: ConditionalRemoval): Conditions {
 }
 
 /** Gone, by us or before us. */
-export function isGone(outcome: RemoveOutcome): outcome is Gone {
+function isGone(outcome: RemoveOutcome): outcome is Gone {
   return outcome.kind === 'removed' || outcome.kind === 'absent';
 }
 
 /** What a reply says of a removal, of one object. */
-export function removedFieldsOf({ versionId, deleteMarker }: Gone): {
+function removedFieldsOf({ versionId, deleteMarker }: Gone): {
   DeleteMarker?: boolean;
   VersionId?: string;
 } {
@@ -178,7 +177,7 @@ export function removedFieldsOf({ versionId, deleteMarker }: Gone): {
   };
 }
 
-export function removalErrorOf({ kind }: Refused, { bucket, key }: Place): S3Error {
+function removalErrorOf({ kind }: Refused, { bucket, key }: Place): S3Error {
   switch (kind) {
     case 'precondition-failed':
       return new S3Error('PreconditionFailed');

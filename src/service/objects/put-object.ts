@@ -15,22 +15,26 @@ import { PUT_BYTES_MAX } from '../../core/limits.ts';
 import type { PutOutcome } from '../../objects/object-store.ts';
 import { settled } from '../../platform/supervise.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
-import { authorizeBucket } from '../access/access.ts';
+import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { defersBarrier, isRefusal } from '../access/current-view.ts';
 import { requirePayer } from '../access/guards.ts';
-import { checksumFieldsOf, withClaims, type BodyClaims } from './checksums.ts';
-import { commitErrorOf } from '../commit-errors.ts';
-import { conditionsOf, quoted } from '../reading/object-reading.ts';
+import { conditionsOf, quoted, preconditionFailed } from '../reading/object-reading.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf, type WriteEncryption } from '../encryption/kms.ts';
 import { definedFields, type LocalView, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
-import { requestedLock, requireDigest } from '../object-lock/object-lock.ts';
-import { requireLockable } from '../object-lock/lock-access.ts';
-import { contentHeadersOf, requestedProperties, requireKey, userMetadataOf } from './object-headers.ts';
+import { requestedLock, requireDigest, requireLockable } from '../object-lock/object-lock.ts';
 import { earliestRetentionMs, replicaIn } from '../replication/replica.ts';
-import { taggingOf } from '../tagging/object-tags.ts';
+import { taggingOf } from '../tagging/tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
+import { checksumFieldsOf, withClaims, type BodyClaims } from './checksums.ts';
+import {
+  contentHeadersOf,
+  requestedProperties,
+  requireKey,
+  userMetadataOf,
+  noSuchKey,
+} from './object-headers.ts';
 
 const POSTED = { kind: 'posted' } as const;
 
@@ -224,4 +228,28 @@ export function writeWarnings(outcome: {
     ...(outcome.missingShards === 0 ? {} : { 'X-Spx-Degraded-Write': String(outcome.missingShards) }),
     ...(outcome.nearFull === true ? { 'X-Predastore-Pool-Pressure': 'nearfull' } : {}),
   };
+}
+
+export type CommitRefusal = 'precondition-failed' | 'no-such-key' | 'no-such-bucket' | 'conflict';
+
+interface WriteRequest {
+  readonly Bucket: string;
+  readonly Key: string;
+  readonly IfMatch?: string;
+  readonly IfNoneMatch?: string;
+}
+
+/** Maps a rejected commit to its S3 error, for PutObject, CompleteMultipartUpload and CopyObject. */
+export function commitErrorOf(kind: CommitRefusal, request: WriteRequest): S3Error {
+  const { Bucket, Key } = request;
+  switch (kind) {
+    case 'precondition-failed':
+      return preconditionFailed(request);
+    case 'no-such-key':
+      return noSuchKey(Key);
+    case 'no-such-bucket':
+      return noSuchBucket(Bucket);
+    case 'conflict':
+      return new S3Error('ConditionalRequestConflict');
+  }
 }

@@ -6,30 +6,29 @@ import { isPublicPolicy } from '../../auth/policy/public-policy.ts';
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { accessOf, authorizeOwnBucket } from '../access/access.ts';
-import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
-import { untyped, type ServiceParts } from '../handler.ts';
+import { notConfigured, onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
+import type { ServiceParts } from '../handler.ts';
 
 export const policyOperations = (parts: ServiceParts) => ({
-  GetBucketPolicy: untyped<'GetBucketPolicy'>(async (request, call) => {
-    const bucket = await authorizeOwnBucket(parts, call, request, 's3:GetBucketPolicy');
-    const { policy } = bucket.settings ?? {};
-    if (policy === undefined) throw notConfigured('NoSuchBucketPolicy', bucket);
-    return { result: { Policy: policy } };
-  }),
-  PutBucketPolicy: untyped<'PutBucketPolicy'>(async (request, call) => {
-    const bucket = await authorizeOwnBucket(parts, call, request, 's3:PutBucketPolicy');
-    const policy = readPolicy(parts, request.Policy, bucket.name);
-    if (accessOf(parts, bucket).block.BlockPublicPolicy && isPublicPolicy(policy))
-      throw new S3Error('AccessDenied');
-    return { result: await storeSetting(parts, bucket, 'policy', request.Policy) };
-  }),
-  DeleteBucketPolicy: untyped<'DeleteBucketPolicy'>(async (request, call) => {
-    const bucket = await authorizeOwnBucket(parts, call, request, 's3:DeleteBucketPolicy');
-    return { result: await storeSetting(parts, bucket, 'policy', undefined) };
-  }),
-  GetBucketPolicyStatus: onBucket(parts, 'GetBucketPolicyStatus', (bucket) => {
-    if (bucket.settings?.policy === undefined) throw notConfigured('NoSuchBucketPolicy', bucket);
-    return { PolicyStatus: { IsPublic: accessOf(parts, bucket).policyIsPublic } };
+  ...onBucket(
+    parts,
+    {
+      GetBucketPolicy: (bucket) => ({ Policy: requiredSetting(bucket, 'policy', 'NoSuchBucketPolicy') }),
+      PutBucketPolicy: (bucket, request) => {
+        const policy = readPolicy(parts, request.Policy, bucket.name);
+        if (accessOf(parts, bucket).block.BlockPublicPolicy && isPublicPolicy(policy))
+          throw new S3Error('AccessDenied');
+        return storeSetting(parts, bucket, 'policy', request.Policy);
+      },
+      DeleteBucketPolicy: (bucket) => storeSetting(parts, bucket, 'policy', undefined),
+    },
+    authorizeOwnBucket,
+  ),
+  ...onBucket(parts, {
+    GetBucketPolicyStatus: (bucket) => {
+      if (bucket.settings?.policy === undefined) throw notConfigured('NoSuchBucketPolicy', bucket);
+      return { PolicyStatus: { IsPublic: accessOf(parts, bucket).policyIsPublic } };
+    },
   }),
 });
 

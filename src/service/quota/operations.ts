@@ -1,53 +1,49 @@
-// Handles the admin operations that report usage and set quotas. own-usage.ts reports usage to tenants.
+// Handles the operations that report usage, to operators and to tenants, and that set quotas.
 
 import type { Quota } from '../../contracts/bucket-settings.ts';
-import type { RequestOf } from '../../contracts/operations.ts';
+import type { RequestOf, ReplyOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { present } from '../../core/assert.ts';
 import { USAGE_PER_PAGE_MAX } from '../../core/limits.ts';
-import { noSuchBucket } from '../access/access.ts';
-import { storeSetting } from '../bucket-settings.ts';
-import { definedFields, untyped, type ServiceParts } from '../handler.ts';
-import type { UsageTable } from '../../contracts/usage.ts';
-import { listBucketUsage } from './own-usage.ts';
+import { storeSetting, currentBucket } from '../bucket-settings.ts';
+import { definedFields, untyped, type ServiceParts, resultHandlers, type TypedHandler } from '../handler.ts';
+import type { UsageTable, Usage } from '../../contracts/usage.ts';
+import { accountOf, isAllowedOnKey } from '../access/access.ts';
+import { decodeToken, encodeToken } from '../listing/listing.ts';
 
 export const quotaOperations = (parts: ServiceParts) => ({
-  ListBucketUsage: untyped(listBucketUsage(parts)),
-  AdminUsage: untyped<'AdminUsage'>(async ({ bucket, account, after = '' }) => {
-    const source = sourceOf(parts);
-    await source.tryCatchUp();
-    const wanted = source
-      .buckets()
-      .filter(
-        (record) =>
-          record.name > after &&
-          (bucket === undefined || record.name === bucket) &&
-          (account === undefined || record.account === account),
-      );
-    const page = wanted.slice(0, USAGE_PER_PAGE_MAX);
-    const accounts = [...source.quotas()].filter(([id]) => account === undefined || id === account);
-    return {
-      result: {
+  ...resultHandlers({
+    AdminUsage: async ({ bucket, account, after = '' }) => {
+      const source = sourceOf(parts);
+      await source.tryCatchUp();
+      const wanted = source
+        .buckets()
+        .filter(
+          (record) =>
+            record.name > after &&
+            (bucket === undefined || record.name === bucket) &&
+            (account === undefined || record.account === account),
+        );
+      const page = wanted.slice(0, USAGE_PER_PAGE_MAX);
+      const accounts = [...source.quotas()].filter(([id]) => account === undefined || id === account);
+      return {
         buckets: page.map((record) => described(source, record)),
         accounts: accounts.map(([id, quota]) => ({ account: id, ...fieldsOf(quota) })),
         next: wanted.length > page.length ? (page.at(-1)?.name ?? '') : '',
-      },
-    };
+      };
+    },
+    AdminSetQuota: async (request) => {
+      const quota = quotaIn(request);
+      const { bucket: name, account } = request;
+      if ((name === undefined) === (account === undefined))
+        throw new S3Error('InvalidRequest', 'A quota is for a bucket or for an account: name one of them.');
+      if (account !== undefined) await sourceOf(parts).setQuota(account, quota);
+      if (name !== undefined) await storeSetting(parts, await currentBucket(parts, name), 'quota', quota);
+      return {};
+    },
   }),
-  AdminSetQuota: untyped<'AdminSetQuota'>(async (request) => {
-    const quota = quotaIn(request);
-    const { bucket: name, account } = request;
-    if ((name === undefined) === (account === undefined))
-      throw new S3Error('InvalidRequest', 'A quota is for a bucket or for an account: name one of them.');
-    if (account !== undefined) await sourceOf(parts).setQuota(account, quota);
-    if (name !== undefined) {
-      const bucket = await parts.buckets.head(name);
-      if (bucket === undefined) throw noSuchBucket(name);
-      await storeSetting(parts, bucket, 'quota', quota);
-    }
-    return { result: {} };
-  }),
+  ListBucketUsage: untyped(listBucketUsage(parts)),
 });
 
 function sourceOf({ usage }: ServiceParts): UsageTable {
@@ -79,4 +75,53 @@ function described(source: UsageTable, { name, id, account, settings }: BucketRe
     part_bytes: partBytes,
     ...fieldsOf(settings?.quota),
   };
+}
+
+// ListBucketUsage requires `s3:ListBucket` on each bucket, because a caller who may list a bucket could
+// compute the totals anyway. Buckets of other accounts are omitted regardless of their policies.
+
+type BucketUsage = ReplyOf<'ListBucketUsage'>['Buckets'][number];
+
+function listBucketUsage(parts: ServiceParts): TypedHandler<'ListBucketUsage'> {
+  return async ({ BucketName: only, ContinuationToken: token = '' }, call) => {
+    const account = accountOf(call.context);
+    if (account === undefined) throw new S3Error('AccessDenied');
+    const { usage } = parts;
+    if (usage === undefined) return { result: { Buckets: [] } };
+    const after = token === '' ? '' : decodeToken(token);
+    await usage.catchUp();
+    const own = usage
+      .buckets()
+      .filter(
+        (bucket) =>
+          bucket.account === account && bucket.name > after && (only === undefined || bucket.name === only),
+      );
+    const listed: BucketRecord[] = [];
+    for (const bucket of own) {
+      if (listed.length > USAGE_PER_PAGE_MAX) break;
+      if (await isAllowedOnKey(parts, call, bucket, { action: 's3:ListBucket' })) listed.push(bucket);
+    }
+    const page = listed.slice(0, USAGE_PER_PAGE_MAX);
+    const last = listed.length > page.length ? page.at(-1) : undefined;
+    return {
+      result: definedFields<ReplyOf<'ListBucketUsage'>>({
+        Buckets: page.map((bucket) => ownUsageOf(bucket, usage.of(bucket.id))),
+        ContinuationToken: last === undefined ? undefined : encodeToken(last.name),
+      }),
+    };
+  };
+}
+
+function ownUsageOf({ name, settings }: BucketRecord, usage: Usage): BucketUsage {
+  return definedFields<BucketUsage>({
+    Name: name,
+    Objects: usage.objects,
+    Bytes: usage.bytes,
+    Versions: usage.versions,
+    VersionBytes: usage.versionBytes,
+    Uploads: usage.uploads,
+    PartBytes: usage.partBytes,
+    QuotaBytes: settings?.quota?.bytes,
+    QuotaObjects: settings?.quota?.objects,
+  });
 }

@@ -6,37 +6,33 @@ import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { present } from '../../core/assert.ts';
 import { USAGE_PER_PAGE_MAX } from '../../core/limits.ts';
-import { noSuchBucket } from '../access/access.ts';
-import { storeSetting } from '../bucket-settings.ts';
-import { definedFields, untyped, type ServiceParts } from '../handler.ts';
+import { storeSetting, currentBucket } from '../bucket-settings.ts';
+import { definedFields, type ServiceParts, resultHandlers } from '../handler.ts';
 
 type Entry = ReplyOf<'AdminRateLimits'>['limits'][number];
 
-export const rateLimitOperations = (parts: ServiceParts) => ({
-  AdminSetRateLimit: untyped<'AdminSetRateLimit'>(async (request) => {
-    const { bucket: name, account, requests_per_second: requests, bytes_per_second: bytes } = request;
-    if ((name === undefined) === (account === undefined))
-      throw new S3Error(
-        'InvalidRequest',
-        'A rate limit is for a bucket or for an account: name one of them.',
-      );
-    const limit =
-      (requests ?? bytes) === undefined ? undefined : definedFields<RateLimit>({ requests, bytes });
-    if (account !== undefined) await tableOf(parts).setOfAccount(account, limit);
-    if (name !== undefined) {
-      const bucket = await parts.buckets.head(name);
-      if (bucket === undefined) throw noSuchBucket(name);
-      await storeSetting(parts, bucket, 'rateLimit', limit);
-    }
-    return { result: {} };
-  }),
-  AdminRateLimits: untyped<'AdminRateLimits'>(({ after = '' }) => {
-    const rest = entriesOf(tableOf(parts)).filter((entry) => positionOf(entry) > after);
-    const limits = rest.slice(0, USAGE_PER_PAGE_MAX);
-    const last = rest.length > limits.length ? limits.at(-1) : undefined;
-    return Promise.resolve({ result: { limits, next: last === undefined ? '' : positionOf(last) } });
-  }),
-});
+export const rateLimitOperations = (parts: ServiceParts) =>
+  resultHandlers({
+    AdminSetRateLimit: async (request) => {
+      const { bucket: name, account, requests_per_second: requests, bytes_per_second: bytes } = request;
+      if ((name === undefined) === (account === undefined))
+        throw new S3Error(
+          'InvalidRequest',
+          'A rate limit is for a bucket or for an account: name one of them.',
+        );
+      const limit =
+        (requests ?? bytes) === undefined ? undefined : definedFields<RateLimit>({ requests, bytes });
+      if (account !== undefined) await tableOf(parts).setOfAccount(account, limit);
+      if (name !== undefined) await storeSetting(parts, await currentBucket(parts, name), 'rateLimit', limit);
+      return {};
+    },
+    AdminRateLimits: ({ after = '' }) => {
+      const rest = entriesOf(tableOf(parts)).filter((entry) => positionOf(entry) > after);
+      const limits = rest.slice(0, USAGE_PER_PAGE_MAX);
+      const last = rest.length > limits.length ? limits.at(-1) : undefined;
+      return { limits, next: last === undefined ? '' : positionOf(last) };
+    },
+  });
 
 function tableOf({ rateLimits }: ServiceParts): RateLimitTable {
   return present(rateLimits, 'the rate limits of a node').table;

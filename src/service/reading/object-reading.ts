@@ -1,5 +1,5 @@
-// Holds the steps that GetObject and HeadObject share: it authorizes and builds the read request, describes
-// the object found, and maps failures to S3 errors.
+// Handles GetObject and HeadObject, for a whole object, a range or a part. Other operations that read an
+// object share its preconditions and errors.
 
 import { partOf } from '../../objects/read/range-header.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
@@ -15,21 +15,21 @@ import type {
 } from '../../objects/object-store.ts';
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { customerKeyOf, encryptionOf, keyErrorOf } from '../encryption/customer-key.ts';
-import { kmsPermit } from '../encryption/kms.ts';
-import { definedFields, type ServiceParts } from '../handler.ts';
+import { kmsPermit, mayDecrypt } from '../encryption/kms.ts';
+import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { requirePartNumber } from '../multipart/upload-locator.ts';
-import { lockFieldsOf, type LockVisibility } from '../object-lock/object-lock.ts';
+import { lockFieldsOf, type LockVisibility, lockVisibilityOf } from '../object-lock/object-lock.ts';
 import { readPartChecksumsOf, typedChecksumsOf } from '../objects/checksums.ts';
 import { contentFieldsOf, noSuchKey, propertyFieldsOf, requireKey } from '../objects/object-headers.ts';
-import { tagCountOf } from '../tagging/object-tags.ts';
+import { tagCountOf } from '../tagging/tags.ts';
 import { deletedError, noSuchVersion, versionFieldOf, versionOf } from '../versioning/version-id.ts';
 
 /** The same fields for both operations. */
 type ReadRequest = Readonly<RequestOf<'GetObject'>>;
 
 /** Checks key and access, and says what to read. */
-export async function authorizeRead(
+async function authorizeRead(
   parts: ServiceParts,
   call: OperationCall,
   request: ReadRequest,
@@ -58,7 +58,7 @@ function replicationFieldOf(
 }
 
 /** Describes an object, or the range of it that is served. */
-export function describeFound(
+function describeFound(
   found: FoundObject,
   request: ReadRequest,
   { bucket, sight }: { readonly bucket: BucketRecord; readonly sight: LockVisibility },
@@ -198,4 +198,35 @@ export function conditionsOf(request: ConditionalRequest): Conditions {
     ifModifiedSince: IfModifiedSince,
     ifUnmodifiedSince: IfUnmodifiedSince,
   });
+}
+
+export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {
+  return async (request, call) => {
+    const question = await authorizeRead(parts, call, request);
+    const { bucket } = question;
+    // Before the body is open: nothing may fail between that and the reply.
+    const sight = await lockVisibilityOf(parts, call, bucket, request);
+    const outcome = await parts.objects.get({ admission: call.admission, ...question });
+    if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
+    const reply = {
+      result: describeFound(outcome, request, { bucket, sight }),
+      body: outcome.body,
+    };
+    if (outcome.degradedShards === 0) return reply;
+    return { ...reply, headers: { 'X-Spx-Degraded': String(outcome.degradedShards) } };
+  };
+}
+
+export function headObject(parts: ServiceParts): TypedHandler<'HeadObject'> {
+  return async (request, call) => {
+    const question = await authorizeRead(parts, call, request);
+    const { bucket } = question;
+    const sight = await lockVisibilityOf(parts, call, bucket, request);
+    const outcome = await parts.objects.head(question);
+    if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
+    const { ChecksumMode: mode, ...plain } = request;
+    const object = { bucketName: request.Bucket, key: request.Key };
+    const tells = mode !== undefined && (await mayDecrypt(parts, call, outcome.record, object));
+    return { result: describeFound(outcome, tells ? request : plain, { bucket, sight }) };
+  };
 }

@@ -4,47 +4,45 @@ import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
-import { authorizeCurrentBucket } from '../access/access.ts';
-import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
-import { untyped, type ServiceParts, type SiteService } from '../handler.ts';
-import { requireInstaller } from './installer.ts';
+import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
+import { type ServiceParts, type SiteService, resultHandlers } from '../handler.ts';
+import { requireInstaller } from './permissions.ts';
 
 type Given = RequestOf<'PutBucketReplication'>['ReplicationConfiguration'];
 
 export const replicationOperations = (parts: ServiceParts) => ({
-  GetBucketReplication: onBucket(parts, 'GetBucketReplication', (bucket) => {
-    const { replication } = bucket.settings ?? {};
-    if (replication === undefined) throw notConfigured('ReplicationConfigurationNotFoundError', bucket);
-    return { ReplicationConfiguration: replication };
+  ...onBucket(parts, {
+    GetBucketReplication: (bucket) => ({
+      ReplicationConfiguration: requiredSetting(
+        bucket,
+        'replication',
+        'ReplicationConfigurationNotFoundError',
+      ),
+    }),
+    PutBucketReplication: async (bucket, request, call) => {
+      if (bucket.versioning !== 'Enabled')
+        throw new S3Error(
+          'InvalidRequest',
+          "Versioning must be 'Enabled' on the bucket to apply a replication configuration",
+        );
+      const given = request.ReplicationConfiguration;
+      checkRules(given);
+      const installer = await requireInstaller(parts, call, bucket, given);
+      const Rules = await sitesOf(parts).access.admit(bucket, installer, given.Rules);
+      // Only now do the ARNs of one destination have the same text.
+      requireDistinctPriorities(Rules);
+      return storeSetting(parts, bucket, 'replication', { ...given, Rules });
+    },
+    DeleteBucketReplication: (bucket) => storeSetting(parts, bucket, 'replication', undefined),
   }),
-  PutBucketReplication: untyped<'PutBucketReplication'>(async (request, call) => {
-    const bucket = await authorizeCurrentBucket(parts, call, request, 's3:PutReplicationConfiguration');
-    if (bucket.versioning !== 'Enabled')
-      throw new S3Error(
-        'InvalidRequest',
-        "Versioning must be 'Enabled' on the bucket to apply a replication configuration",
-      );
-    const given = request.ReplicationConfiguration;
-    checkRules(given);
-    const installer = await requireInstaller(parts, call, bucket, given);
-    const Rules = await sitesOf(parts).access.admit(bucket, installer, given.Rules);
-    // Only now do the ARNs of one destination have the same text.
-    requireDistinctPriorities(Rules);
-    return { result: await storeSetting(parts, bucket, 'replication', { ...given, Rules }) };
-  }),
-  DeleteBucketReplication: onBucket(parts, 'DeleteBucketReplication', (bucket) =>
-    storeSetting(parts, bucket, 'replication', undefined),
-  ),
-  AdminAddSite: untyped<'AdminAddSite'>(async (request) => ({
-    result: await sitesOf(parts).admin.add(request),
-  })),
-  AdminSetSite: untyped<'AdminSetSite'>(async (request) => ({
-    result: await sitesOf(parts).admin.set(request),
-  })),
-  AdminListSites: untyped<'AdminListSites'>(async () => ({ result: await sitesOf(parts).admin.list() })),
-  AdminRemoveSite: untyped<'AdminRemoveSite'>(async (request) => {
-    await sitesOf(parts).admin.remove(request);
-    return { result: {} };
+  ...resultHandlers({
+    AdminAddSite: (request) => sitesOf(parts).admin.add(request),
+    AdminSetSite: (request) => sitesOf(parts).admin.set(request),
+    AdminListSites: () => sitesOf(parts).admin.list(),
+    AdminRemoveSite: async (request) => {
+      await sitesOf(parts).admin.remove(request);
+      return {};
+    },
   }),
 });
 

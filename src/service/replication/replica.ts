@@ -10,7 +10,7 @@ import type { Replica } from '../../objects/object-store.ts';
 import type { BucketRequest } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { parseChecksum } from '../objects/checksums.ts';
-import { requireReplicaPermission, type ReplicaAction } from './replica-permission.ts';
+import { requireReplicaPermission, type ReplicaAction } from './permissions.ts';
 
 interface ReplicaFields extends BucketRequest {
   readonly ReplicaVersionId?: string;

@@ -14,29 +14,27 @@ const REPLICATED =
   'A replication configuration is present on this bucket, so you cannot change the versioning state. To change the versioning state, first delete the replication configuration.';
 
 export const versioningOperations = (parts: ServiceParts) => ({
+  ...onBucket(parts, {
+    PutBucketVersioning: async (bucket, request) => {
+      const { Status: versioning, MFADelete: mfaDelete } = request.VersioningConfiguration;
+      if (mfaDelete === 'Enabled') throw new S3Error('NotImplemented', 'MFA delete is not implemented.');
+      if (versioning === undefined) throw new S3Error('IllegalVersioningConfigurationException');
+      let obstacle: string | undefined;
+      await changeBucket(parts, bucket, (current) => {
+        obstacle = versioning === 'Suspended' ? obstacleToSuspension(current) : undefined;
+        return obstacle === undefined ? { ...current, versioning } : undefined;
+      });
+      if (obstacle !== undefined) throw new S3Error('InvalidBucketState', obstacle);
+      return {};
+    },
+  }),
   GetBucketVersioning: untyped<'GetBucketVersioning'>(async (request, call) => {
-    const { versioning, id, created } = await authorizeCurrentBucket(
-      parts,
-      call,
-      request,
-      's3:GetBucketVersioning',
-    );
+    const bucket = await authorizeCurrentBucket(parts, call, request, 's3:GetBucketVersioning');
+    const { versioning, id, created } = bucket;
     return {
       result: versioning === undefined ? {} : { Status: versioning },
       headers: { [BUCKET_ID_HEADER]: id, [BUCKET_CREATED_HEADER]: created },
     };
-  }),
-  PutBucketVersioning: onBucket(parts, 'PutBucketVersioning', async (bucket, request) => {
-    const { Status: versioning, MFADelete: mfaDelete } = request.VersioningConfiguration;
-    if (mfaDelete === 'Enabled') throw new S3Error('NotImplemented', 'MFA delete is not implemented.');
-    if (versioning === undefined) throw new S3Error('IllegalVersioningConfigurationException');
-    let obstacle: string | undefined;
-    await changeBucket(parts, bucket, (current) => {
-      obstacle = versioning === 'Suspended' ? obstacleToSuspension(current) : undefined;
-      return obstacle === undefined ? { ...current, versioning } : undefined;
-    });
-    if (obstacle !== undefined) throw new S3Error('InvalidBucketState', obstacle);
-    return {};
   }),
 });
 

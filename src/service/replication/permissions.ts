@@ -1,12 +1,12 @@
-// What the caller of PutBucketReplication must be allowed to do.
+// Authorizes the callers that configure replication and those that send replicas.
 //
-// A rule belongs to its bucket and outlives the key that installed it. The caller must therefore be able to
-// read and decrypt everything that the rule can ever copy, including objects and KMS keys that are created
-// later.
+// A rule belongs to its bucket and outlives the key that installed it. The caller of PutBucketReplication
+// must therefore be able to read and decrypt everything that the rule can ever copy, including objects and
+// KMS keys that are created later.
 
 import { authorize, type AccessRequest } from '../../auth/authorize.ts';
 import { accountOfArn, type Identity } from '../../auth/identity.ts';
-import { evaluate } from '../../auth/policy/document.ts';
+import { evaluate, type Policy } from '../../auth/policy/document.ts';
 import type { RequestValues } from '../../auth/policy/pattern.ts';
 import { policyForPrefix, type ResourcePrefix } from '../../auth/policy/prefix-policy.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
@@ -14,9 +14,17 @@ import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { prefixOf, tagsOf } from '../../objects/expiry.ts';
-import { accessOf } from '../access/access.ts';
+import {
+  accessOf,
+  identityOf,
+  effectiveIdentity,
+  authorizeBucket,
+  type BucketRequest,
+  type KeyRequest,
+} from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
-import { callerIn } from './caller.ts';
+import { requestValuesOf } from '../access/request-values.ts';
+import { reachOfStatement, type PolicyRequest } from '../../auth/policy/statement.ts';
 
 const READ_ACTIONS = ['s3:GetObject', 's3:GetObjectVersion'];
 const EXISTING_TAG = 's3:existingobjecttag/';
@@ -108,4 +116,79 @@ function callerOver(
 ): Pick<AccessRequest, 'caller' | 'identity' | 'values'> {
   const policies = identity.policies?.map((policy) => policyForPrefix(policy, scope));
   return { caller: identity.caller, identity: policies, values: scope.values };
+}
+
+interface SignedCaller {
+  readonly identity: Identity;
+  readonly account: string;
+  readonly values: RequestValues;
+}
+
+/**
+ * Refuses anonymous callers, whatever the bucket grants them. `purpose` completes "Anonymous users cannot …".
+ */
+async function callerIn(
+  parts: ServiceParts,
+  { context, operation, parameters: request }: OperationCall,
+  bucket: BucketRecord,
+  purpose: string,
+): Promise<SignedCaller> {
+  const identity = effectiveIdentity(parts, context, await identityOf(parts, context), bucket);
+  const account = identity?.caller.accountId;
+  if (identity === undefined || account === undefined)
+    throw new S3Error('AccessDenied', `Anonymous users cannot ${purpose}. Please authenticate.`);
+  const sources = { context, operation, request, identity, bucket, object: undefined };
+  return {
+    identity,
+    account,
+    values: requestValuesOf({ ...sources, region: parts.region, nowMs: parts.nowMs() }),
+  };
+}
+
+// Who may send replica headers, which choose the id and the time of a version.
+//
+// Beyond the usual authorization of s3:ReplicateObject or s3:ReplicateDelete:
+//   - Anonymous callers never may, and no ACL grants it.
+//   - Another account needs a statement in the bucket policy that names the action. `s3:*` is not enough.
+//   - With `[s3] explicit_replica_permission`, the bucket's own account also needs such a statement, in
+//     either policy.
+
+export type ReplicaAction = 's3:ReplicateObject' | 's3:ReplicateDelete';
+
+export async function requireReplicaPermission(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: BucketRequest & KeyRequest,
+  action: ReplicaAction,
+): Promise<BucketRecord> {
+  const bucket = await authorizeBucket(parts, call, request, action);
+  const { identity, account, values } = await callerIn(parts, call, bucket, 'write replicas');
+  const isOwn = account === bucket.account;
+  if (isOwn && parts.explicitReplicaPermission !== true) return bucket;
+  const { policy } = accessOf(parts, bucket);
+  const policies = [
+    ...(typeof policy === 'object' ? [policy] : []),
+    ...(isOwn ? (identity.policies ?? []) : []),
+  ];
+  const resource = `arn:aws:s3:::${bucket.name}/${request.Key ?? ''}`;
+  const question = { action: action.toLowerCase(), resource, caller: identity.caller, values };
+  if (policies.some((one) => namesAction(one, question))) return bucket;
+  const remedy = isOwn
+    ? 'Use a key from `predastore key create --replication`'
+    : 'Name it in the bucket policy';
+  throw new S3Error(
+    'AccessDenied',
+    `Writing a replica needs ${action}, which s3:* does not include. ${remedy}.`,
+  );
+}
+
+/** Whether an Allow applies through an action pattern that is too narrow to match ordinary writes. */
+function namesAction({ statements }: Policy, question: PolicyRequest): boolean {
+  return statements.some((statement) => {
+    if (statement.effect !== 'Allow' || statement.actions.inverted) return false;
+    const entries = statement.actions.entries.filter(
+      (entry) => !['s3:putobject', 's3:deleteobject'].some((write) => entry.matches(write, question.values)),
+    );
+    return reachOfStatement({ ...statement, actions: { inverted: false, entries } }, question) !== 'none';
+  });
 }

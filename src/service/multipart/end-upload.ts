@@ -1,4 +1,5 @@
-// Handles CompleteMultipartUpload, which assembles the parts of an upload into one object.
+// Handles the two ways to end an upload: CompleteMultipartUpload assembles its parts into one object, and
+// AbortMultipartUpload discards them.
 
 import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
@@ -16,7 +17,7 @@ import {
   claimedChecksum,
   typedChecksumsOf,
 } from '../objects/checksums.ts';
-import { commitErrorOf } from '../commit-errors.ts';
+import { commitErrorOf } from '../objects/put-object.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';
 import { customerKeyOf, encryptionOf, partKeyErrorOf } from '../encryption/customer-key.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
@@ -162,4 +163,32 @@ function invalidPart(number: number, request: Request): S3Error {
   const listed = request.MultipartUpload?.Parts?.find((part) => part.PartNumber === number);
   const fields = { UploadId: request.UploadId, PartNumber: String(number), ETag: listed?.ETag ?? '' };
   return new S3Error('InvalidPart', undefined, { fields });
+}
+
+const INITIATED_HEADER = 'x-amz-if-match-initiated-time';
+
+export function abortMultipartUpload(parts: ServiceParts): TypedHandler<'AbortMultipartUpload'> {
+  return async (request, call) => {
+    const upload = await locateUpload(parts, call, request, 's3:AbortMultipartUpload');
+    const outcome = await parts.multipart.abort({
+      ...upload,
+      ...initiatedOf(request.IfMatchInitiatedTime, parts.nowMs()),
+    });
+    switch (outcome.kind) {
+      case 'aborted':
+        return { result: {} };
+      case 'no-such-upload':
+        throw noSuchUpload(request.UploadId);
+      case 'precondition-failed':
+        throw new S3Error('PreconditionFailed', undefined, { fields: { Condition: INITIATED_HEADER } });
+    }
+  };
+}
+
+/** A time that is yet to come is as none, as with the other times of conditions (RFC 9110, 13.1.3). */
+function initiatedOf(text: string | undefined, nowMs: number): { initiatedMs?: number } {
+  if (text === undefined) return {};
+  const initiatedMs = Date.parse(text);
+  if (Number.isNaN(initiatedMs)) throw invalidArgument('The time is not valid', INITIATED_HEADER, text);
+  return initiatedMs > nowMs ? {} : { initiatedMs };
 }
