@@ -7,12 +7,11 @@
 import { SHORT_BODY_BYTES_MAX, type BodyAdmission, type Reservation } from '../core/body-admission.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';
-import type { Metrics } from '../platform/metrics.ts';
+import { Limiter } from '../platform/limiter.ts';
+import type { CounterMetric, Metrics } from '../platform/metrics.ts';
 import type { PressureGauge } from '../platform/pressure.ts';
-import { AdmissionMetrics, type Refusal } from './admission-metrics.ts';
 import type { Claimant } from './fair-queue.ts';
 import { MemoryBudget } from './memory-budget.ts';
-import { OnDemandReads } from './on-demand-reads.ts';
 import { RequestSlots, type Slot } from './request-slots.ts';
 import { SYSTEM_ACCOUNT } from './shares.ts';
 
@@ -39,28 +38,35 @@ export interface AdmittedRequest extends BodyAdmission {
 const PORTION_BYTES = 1024 * 1024;
 /** `/-/readyz` mentions a refusal for this long. */
 const REFUSAL_SHOWN_MS = 5_000;
+const SAMPLE_MS = 100;
+const READS_RUNNING_MAX = 8;
+const READS_STARTING_MAX = 2;
+const READ_STARTING_MS = 10;
 
-const REFUSALS: Readonly<Record<Refusal, string>> = {
+const REFUSALS = {
   pressure: 'the node is under pressure',
   'queue-full': 'too many requests are waiting',
   timeout: 'no request slot became free in time',
   budget: 'too many transfers are running',
 };
+type Refusal = keyof typeof REFUSALS;
+type ReadPacer = BodyAdmission['readOnDemand'];
 
 export class Admission {
   readonly #options: AdmissionOptions;
   readonly #slots: RequestSlots;
   readonly #budget: MemoryBudget;
-  readonly #metrics: AdmissionMetrics;
-  readonly #systemReads: OnDemandReads;
-  readonly #tenantReads: OnDemandReads;
+  readonly #refusals: CounterMetric;
+  readonly #scheduleSample: () => void;
+  readonly #systemReads: ReadPacer;
+  readonly #tenantReads: ReadPacer;
   #lastRefusal: { readonly reason: Refusal; readonly atMs: number } | undefined;
 
   constructor(options: AdmissionOptions) {
     const { clock, metrics, budgetBytes, uploadsMax, utilizationMeter } = options;
     this.#options = options;
-    this.#systemReads = new OnDemandReads(clock);
-    this.#tenantReads = new OnDemandReads(clock);
+    this.#systemReads = readPacer(clock);
+    this.#tenantReads = readPacer(clock);
     this.#slots = new RequestSlots({
       clock,
       utilization: utilizationMeter(),
@@ -72,9 +78,14 @@ export class Admission {
       uploadsMax,
       utilization: utilizationMeter(),
       refuse: () => this.#refuse('budget'),
-      onChange: () => this.#metrics.changed(),
+      onChange: () => this.#scheduleSample(),
     });
-    this.#metrics = new AdmissionMetrics({ clock, metrics, budgetBytes }, this.#slots, this.#budget);
+    metrics.gauge('predastore_admission_budget_bytes', 'Memory that transfers may reserve').set(budgetBytes);
+    this.#scheduleSample = gaugeSampler(options, this.#slots, this.#budget);
+    this.#refusals = metrics.counter('predastore_admission_refused_total', 'Refused requests by reason', [
+      'reason',
+    ]);
+    for (const reason of Object.keys(REFUSALS)) this.#refusals.add(0, { reason });
   }
 
   get reservedBytes(): number {
@@ -91,7 +102,7 @@ export class Admission {
   /** For a caller that refuses its request if this gives a reason. The refusal is counted. */
   readonly checkPressure: PressureGauge = () => {
     const kind = this.#options.pressure();
-    if (kind !== undefined) this.#metrics.refused('pressure');
+    if (kind !== undefined) this.#refusals.add(1, { reason: 'pressure' });
     return kind;
   };
 
@@ -100,33 +111,90 @@ export class Admission {
     if (this.#options.pressure() !== undefined) throw this.#refuse('pressure');
     const claimant = { account: accountId ?? '', signal };
     const slot = this.#slots.take(claimant);
-    this.#metrics.changed();
+    this.#scheduleSample();
     const reads = accountId === SYSTEM_ACCOUNT ? this.#systemReads : this.#tenantReads;
     return new RunningRequest(claimant, slot instanceof Promise ? await slot : slot, this.#budget, reads);
   }
 
   #refuse(reason: Refusal): PredastoreError {
     this.#lastRefusal = { reason, atMs: this.#options.clock.monotonicMs() };
-    this.#metrics.refused(reason);
+    this.#refusals.add(1, { reason });
     return new PredastoreError('overloaded', REFUSALS[reason]);
   }
+}
+
+/**
+ * Returns a function that schedules a sample of the gauges, because setting them for every request costs CPU.
+ * Sampling goes on until the node is idle again.
+ */
+function gaugeSampler(
+  { clock, metrics }: AdmissionOptions,
+  slots: RequestSlots,
+  budget: MemoryBudget,
+): () => void {
+  const reserved = metrics.gauge('predastore_admission_reserved_bytes', 'Memory reserved by transfers');
+  const running = metrics.gauge('predastore_admission_running', 'Requests that hold a slot');
+  const waiting = metrics.gauge('predastore_admission_waiting', 'Requests waiting for a slot or memory', [
+    'resource',
+  ]);
+  const tenantLimit = metrics.gauge('predastore_admission_tenant_limit', 'Concurrency limit of tenants');
+  let isScheduled = false;
+  const schedule = (): void => {
+    if (!isScheduled) clock.after(SAMPLE_MS, sample);
+    isScheduled = true;
+  };
+  const sample = (): void => {
+    isScheduled = false;
+    reserved.set(budget.reservedBytes);
+    running.set(slots.running);
+    waiting.set(slots.waiting, { resource: 'slot' });
+    waiting.set(budget.waiting, { resource: 'memory' });
+    tenantLimit.set(slots.tenantLimit);
+    if (slots.running + slots.waiting + budget.waiting > 0 || slots.isLimited) schedule();
+  };
+  sample();
+  return schedule;
+}
+
+/**
+ * Paces the reads of slow downloads, each of which opens the shards for one cell.
+ *
+ * Every step of a running read delays every step of a small request, so only two reads start at a time. A
+ * read that waits for a disk or a distant node lets the next one start. The total is limited because each
+ * holds buffers.
+ */
+function readPacer(clock: Clock): ReadPacer {
+  // The memory budget bounds both queues: a download has one read at a time.
+  const running = new Limiter(READS_RUNNING_MAX, Infinity);
+  const starting = new Limiter(READS_STARTING_MAX, Infinity);
+  return (read) =>
+    running.run(async () => {
+      const release = await starting.acquire();
+      const timer = clock.after(READ_STARTING_MS, release);
+      try {
+        return await read();
+      } finally {
+        timer.cancel();
+        release();
+      }
+    });
 }
 
 class RunningRequest implements AdmittedRequest {
   readonly #claimant: Claimant;
   readonly #slot: Slot;
   readonly #budget: MemoryBudget;
-  readonly #reads: OnDemandReads;
+  readonly readOnDemand: ReadPacer;
   #upload: Reservation | undefined;
   #keepsTurn = false;
   #hasEnded = false;
   #portionBytes = 0;
 
-  constructor(claimant: Claimant, slot: Slot, budget: MemoryBudget, reads: OnDemandReads) {
+  constructor(claimant: Claimant, slot: Slot, budget: MemoryBudget, reads: ReadPacer) {
     this.#claimant = claimant;
     this.#slot = slot;
     this.#budget = budget;
-    this.#reads = reads;
+    this.readOnDemand = reads;
   }
 
   async reserveDownload(bytes: number, lengthBytes: number): Promise<Reservation> {
@@ -171,10 +239,6 @@ class RunningRequest implements AdmittedRequest {
   yieldSlot(): void {
     this.#slot.release();
     this.#slot.endTurn();
-  }
-
-  readOnDemand<T>(read: () => Promise<T>): Promise<T> {
-    return this.#reads.run(read);
   }
 
   end(): void {

@@ -36,7 +36,7 @@ interface Policy {
   readonly limitMin: number;
 }
 
-const BESIDE_SYSTEM: Policy = { utilizationTarget: 0.4, limitMin: 2 };
+const WITH_SYSTEM_ACCOUNT: Policy = { utilizationTarget: 0.4, limitMin: 2 };
 const AMONG_TENANTS: Policy = { utilizationTarget: 0.9, limitMin: 32 };
 /** An account counts as present for this long after its last request. */
 const PRESENT_MS = 5_000;
@@ -158,7 +158,7 @@ export class RequestSlots {
   }
 
   #policyAt(nowMs: number): Policy | undefined {
-    if (nowMs - this.#systemSeenMs < PRESENT_MS) return BESIDE_SYSTEM;
+    if (nowMs - this.#systemSeenMs < PRESENT_MS) return WITH_SYSTEM_ACCOUNT;
     return nowMs - this.#otherTenantSeenMs < PRESENT_MS ? AMONG_TENANTS : undefined;
   }
 
