@@ -13,6 +13,8 @@ type Outcome = Pick<AccessRecord, 'status' | 'error'> & { readonly reply?: Opera
 
 export interface AccessSink {
   readonly add: (record: AccessRecord) => void;
+  /** False if no log would take a record of a request for this bucket. */
+  readonly isLogged: (bucket: string) => boolean;
   readonly clock: Clock;
 }
 
@@ -47,18 +49,16 @@ function isLoggedByGateway({ context: { origin } }: OperationCall): boolean {
 function loggedHandler(
   handler: OperationHandler,
   { method, status }: Pick<AccessRecord, 'method' | 'status'>,
-  { add, clock }: AccessSink,
+  { add, isLogged, clock }: AccessSink,
 ): OperationHandler {
   return async (call) => {
     const startedMs = clock.monotonicMs();
-    const record = (outcome: Outcome): void =>
-      add(
-        recordOf(call, outcome, {
-          method,
-          endedMs: clock.nowMs(),
-          elapsedMs: clock.monotonicMs() - startedMs,
-        }),
-      );
+    const record = (outcome: Outcome): void => {
+      // A copy is also logged in the bucket of its source.
+      if (call.parameters['CopySource'] === undefined && !isLogged(parameterOf(call, 'Bucket'))) return;
+      const elapsedMs = clock.monotonicMs() - startedMs;
+      add(recordOf(call, outcome, { method, endedMs: clock.nowMs(), elapsedMs }));
+    };
     let reply: OperationReply;
     try {
       reply = await handler(call);

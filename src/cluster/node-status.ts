@@ -6,7 +6,7 @@ import type { ReplyOf } from '../contracts/operations.ts';
 import type { Config } from '../config/config.ts';
 import { natsNodes, storageNodes } from '../config/config.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { Readiness } from '../gateway/probes.ts';
+import type { Readiness } from '../gateway/node-routes.ts';
 import { askOverBus, firstAnswer } from '../health/observe.ts';
 import { isReady } from '../health/shard-state.ts';
 import type { SweepCoverage } from '../maintenance/repair-coverage.ts';

@@ -44,8 +44,8 @@ export class ConsolePages {
     this.#options = options;
   }
 
-  async answer(url: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const name = url.slice(CONSOLE_PATH.length + 1).split('?', 1)[0] ?? '';
+  async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const name = request.url?.split('?', 1)[0]?.slice(CONSOLE_PATH.length + 1) ?? '';
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       this.#send(response, 405, { Allow: 'GET, HEAD' }, 'only GET\n');
     } else if (name === 'endpoint.json') {

@@ -8,8 +8,7 @@
 //   2. Only operations of the route table reach the client, on behalf of the verified credential.
 //   3. Every request ends, either with a complete reply or with its connection closed.
 
-import express, { type Express, type Request, type Response } from 'express';
-import type { IncomingHttpHeaders, IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { CredentialSource } from '../auth/credentials.ts';
 import type { ReceivedRequest } from '../auth/signature-claim.ts';
@@ -20,19 +19,16 @@ import { isS3Error, S3Error, type S3ErrorDetail } from '../contracts/s3-errors.t
 import { bucketNameProblem } from '../core/bucket-name.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { BODY_IDLE_TIMEOUT_MS } from '../core/limits.ts';
-import type { Metrics } from '../platform/metrics.ts';
 import type { PressureGauge } from '../platform/pressure.ts';
 import type { Random } from '../platform/random.ts';
 import type { SpanAttributes, Tracer } from '../platform/tracer.ts';
 import { supervise } from '../platform/supervise.ts';
-import type { ConsolePages } from './console-pages.ts';
 import { crossOriginHeadersOf, type CrossOriginHeaders } from './cross-origin.ts';
-import { messageClassesOf } from './express-messages.ts';
 import { accessRecordOf, type AccessRecord } from './access-record.ts';
 import { GatewayMetrics, type InFlight, InFlightWatch, RequestIds } from './running-requests.ts';
 import { HandshakeFailures } from './handshake-failures.ts';
 import { HostNames, type HostNameOptions } from './host-names.ts';
-import { NodePages } from './node-pages.ts';
+import { NodeRoutes, type NodeRouteOptions } from './node-routes.ts';
 import { Listener, type ListenOptions } from './listener.ts';
 import {
   GatewayRequest,
@@ -42,7 +38,6 @@ import {
   type Operation,
 } from './operation.ts';
 import { isAdminCall, adminCall, type OperatorCheck } from './admin-calls.ts';
-import type { Readiness } from './probes.ts';
 import { withoutDraining } from './request-document.ts';
 import { readableHeaders, requireHeaderSize, signedHeaders } from './request-headers.ts';
 import { parseTarget, type RequestTarget } from './request-target.ts';
@@ -55,17 +50,10 @@ import type { Site } from './site.ts';
 import { expectsContinue, SocketBody } from './socket-body.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
 
-export interface GatewayOptions extends HostNameOptions {
+export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
   readonly credentials: CredentialSource;
   readonly region: string;
   readonly random: Random;
-  readonly metrics: Metrics;
-  /** Serve `/-/metrics`. */
-  readonly exposeMetrics: boolean;
-  /** The bearer token for metrics that identify tenants. */
-  readonly metricsToken?: string | undefined;
-  /** What `/-/readyz` says; ready when absent. */
-  readonly readiness?: () => Readiness | Promise<Readiness>;
   readonly bodyIdleTimeoutMs?: number;
   /**
    * While it gives a reason every request is answered SlowDown, before anything else is done for it. Probes
@@ -78,8 +66,6 @@ export interface GatewayOptions extends HostNameOptions {
   readonly signatureV2?: SignatureV2Use;
   /** Addresses and ranges of proxies that are believed about who sent a request, and how. */
   readonly trustedProxies?: readonly string[];
-  /** What `/-/console` is answered with; absent: 404. */
-  readonly console?: ConsolePages;
   /** Authorizes admin API calls. If absent, all are denied. */
   readonly mayOperate?: OperatorCheck;
   /** Judges anonymous callers before their document is read; absent: the store judges them afterwards. */
@@ -92,7 +78,6 @@ export interface GatewayOptions extends HostNameOptions {
 }
 
 export interface Gateway {
-  readonly handler: Express;
   /** With `site`, the listener serves that in place of the S3 API. */
   listen(options: ListenOptions, site?: Site): Promise<Listener>;
 }
@@ -105,34 +90,18 @@ const REGION_HEADER = 'x-amz-bucket-region';
  * Their replies name the region that requests for the bucket are signed for, refusals too: one to HEAD has no
  * document that could.
  */
-const TELL_REGION: ReadonlySet<string> = new Set(['HeadBucket', 'ListObjects', 'ListObjectsV2']);
+const REPLIES_WITH_REGION: ReadonlySet<string> = new Set(['HeadBucket', 'ListObjects', 'ListObjectsV2']);
 const UNSIGNED: Authentication = { kind: 'anonymous', payload: UNSIGNED_PAYLOAD };
 
 export function createGateway(options: GatewayOptions): Gateway {
   const handler = new RequestHandler(options);
-  const app = express();
-  app.disable('x-powered-by');
-  app.disable('etag');
-  app.set('query parser', false);
-  app.use((request, response) => handler.handle(request, response));
-  const messages = messageClassesOf(app);
-  const handshakeFailures = new HandshakeFailures(options.metrics, options.logger);
-  // Express gives up on targets that it cannot parse; those get an S3 answer too.
-  const listener: RequestListener = (request, response) => {
-    app(request as Request, response as Response, () => {
-      supervise(handler.handle(request, response), options.logger, 'a request without a path');
-    });
-  };
-  const listenerOf =
-    (site: Site): RequestListener =>
-    (request, response) =>
-      supervise(handler.handle(request, response, site), options.logger, 'a request to a site');
+  const context = { ...options, handshakeFailures: new HandshakeFailures(options.metrics, options.logger) };
   return {
-    handler: app,
     listen: (listenOptions, site) =>
       Listener.open(
-        site ? listenerOf(site) : listener,
-        { ...options, messages, handshakeFailures },
+        (request, response) =>
+          supervise(handler.handle(request, response, site), options.logger, 'a request'),
+        context,
         listenOptions,
       ),
   };
@@ -146,7 +115,7 @@ class RequestHandler {
   readonly #metrics: GatewayMetrics;
   readonly #watch: InFlightWatch;
   readonly #requestIds: RequestIds;
-  readonly #pages: NodePages;
+  readonly #nodeRoutes: NodeRoutes;
   readonly #hosts: HostNames;
   readonly #senderOf: SenderResolver;
   /** Names this process in errors, as `x-amz-id-2` does at AWS. */
@@ -161,16 +130,13 @@ class RequestHandler {
     this.#hosts = new HostNames(options);
     this.#senderOf = senderResolver(options.trustedProxies ?? []);
     this.#hostId = options.random.bytes(24).toString('base64');
-    this.#pages = new NodePages(options, {
-      readiness: options.readiness ?? (() => ({ ready: true })),
-      ...(options.exposeMetrics ? { metrics: options.metrics, metricsToken: options.metricsToken } : {}),
-    });
+    this.#nodeRoutes = new NodeRoutes(options);
   }
 
   async handle(request: IncomingMessage, response: ServerResponse, site?: Site): Promise<void> {
     const hostBucket = this.#hosts.bucketOf(request.headers.host);
-    const mayBePage = site === undefined && this.#pages.mayAnswer(request);
-    if (mayBePage && (await this.#pages.answer(request, response, hostBucket))) return;
+    const mayBeForNode = site === undefined && this.#nodeRoutes.mayAnswer(request);
+    if (mayBeForNode && (await this.#nodeRoutes.answer(request, response, hostBucket))) return;
     const { clock } = this.#options;
     const requestId = this.#requestIds.next();
     const sender = this.#senderOf(request);
@@ -242,7 +208,7 @@ class RequestHandler {
     const target = parseTarget(url, hostBucket);
     const headers = readableHeaders(request.headers, request.rawHeaders, target.query);
     const operation = this.#operationOf(entry, target, headers);
-    if (TELL_REGION.has(operation.name)) response.setHeader(REGION_HEADER, this.#options.region);
+    if (REPLIES_WITH_REGION.has(operation.name)) response.setHeader(REGION_HEADER, this.#options.region);
     if (operation.unsigned !== true && operation.ofOperators !== true && headers.origin !== undefined) {
       exchange.crossOrigin = this.#crossOrigin(exchange, target);
     }
@@ -333,8 +299,8 @@ class RequestHandler {
     try {
       return await operation.handle(request);
     } catch (error) {
-      const isStranger = request.isAnonymous && operation.signedInBody !== true;
-      throw isStranger ? judgedFirst(error) : error;
+      const isAnonymous = request.isAnonymous && operation.signedInBody !== true;
+      throw isAnonymous ? deniedIfMalformed(error) : error;
     } finally {
       if (body.started) {
         this.#metrics.received(body.receivedBytes);
@@ -459,7 +425,7 @@ function attributesOf({ operation, method, bucket, requestId }: InFlight, status
 /**
  * AWS checks access before it reads a document, so that anonymous callers get AccessDenied, not MalformedXML.
  */
-function judgedFirst(error: unknown): unknown {
+function deniedIfMalformed(error: unknown): unknown {
   return isS3Error(error) && error.code === 'MalformedXML'
     ? new S3Error('AccessDenied', undefined, {}, error)
     : error;

@@ -24,7 +24,6 @@ import {
 } from '../platform/tls-front.ts';
 import { Connection } from './connection.ts';
 import type { HandshakeFailures } from './handshake-failures.ts';
-import type { MessageClasses } from './express-messages.ts';
 import { answerPlainRequests, PLAIN_REFUSAL, rawRefusal } from './plain-requests.ts';
 
 export interface TlsOptions {
@@ -49,7 +48,6 @@ export interface ListenerContext {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly handshakeFailures?: HandshakeFailures;
-  readonly messages: MessageClasses;
 }
 
 /** A client that has not sent its headers by then is cut off. */
@@ -94,7 +92,7 @@ export class Listener {
     const onRefused = (failure: HandshakeFailure): void =>
       context.handshakeFailures?.record(failure, options.tls?.minVersion !== 'TLSv1.3');
     const front = await frontFor(options, connectionsMax, context.logger, onRefused);
-    const server = serverFor(front === undefined ? options.tls : undefined, context.messages);
+    const server = serverFor(front === undefined ? options.tls : undefined);
     server.maxConnections = connectionsMax;
     // Otherwise Node.js drops the reply when a client closes its sending half.
     Object.assign(server, { httpAllowHalfOpen: true });
@@ -231,9 +229,8 @@ function listen(server: Server, { host, port }: ListenOptions): Promise<void> {
   });
 }
 
-function serverFor(tls: TlsOptions | undefined, messages: MessageClasses): Server {
+function serverFor(tls: TlsOptions | undefined): Server {
   const options: ServerOptions = {
-    ...messages,
     maxHeaderSize: HTTP_HEAD_BYTES_MAX,
     headersTimeout: HEADERS_TIMEOUT_MS,
     requestTimeout: 0,

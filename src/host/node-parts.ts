@@ -9,7 +9,7 @@ import { createClient, type Client } from '../client/client.ts';
 import { natsNodes, storageNodes, type StorageNode } from '../config/config.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
 import { present } from '../core/assert.ts';
-import type { Readiness } from '../gateway/probes.ts';
+import type { Readiness } from '../gateway/node-routes.ts';
 import type { Maintenance } from '../maintenance/maintenance.ts';
 import { startReclaimer } from '../maintenance/reclaimer.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';

@@ -60,6 +60,8 @@ export function startAccessLog({ file, metadata, peers }: AccessLogPlan, runtime
       if (record.via !== 'gateway') json?.add(record);
       addToBuckets?.(record);
     },
+    isLogged: (bucket) =>
+      json !== undefined || (metadata && bucketIn(metadata, bucket))?.settings?.logging !== undefined,
     deliverWith: (delivery) => {
       deliver = delivery;
     },

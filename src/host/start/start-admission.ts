@@ -6,7 +6,7 @@ import { MemoryRelease } from '../../admission/memory-release.ts';
 import type { Config } from '../../config/config.ts';
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { SHARD_OPERATIONS_PER_NODE_MAX, TRANSPORT_SOCKETS_MAX } from '../../core/limits.ts';
-import type { Readiness } from '../../gateway/probes.ts';
+import type { Readiness } from '../../gateway/node-routes.ts';
 import { nativeCore } from '../../native/addon.ts';
 import { PressureWatch } from '../../platform/pressure.ts';
 import {

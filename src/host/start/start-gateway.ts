@@ -13,7 +13,7 @@ import { messageOf, PredastoreError, systemCodeOf } from '../../core/errors.ts';
 import { ConsolePages } from '../../gateway/console-pages.ts';
 import { createGateway, type Gateway, type GatewayOptions } from '../../gateway/gateway.ts';
 import { CONNECTIONS_MAX, type Listener, type ListenOptions } from '../../gateway/listener.ts';
-import type { Readiness } from '../../gateway/probes.ts';
+import type { Readiness } from '../../gateway/node-routes.ts';
 import type { S3Client } from '../../gateway/s3-client.ts';
 import type { Site } from '../../gateway/site.ts';
 import { nativeCore } from '../../native/addon.ts';

@@ -368,6 +368,19 @@ describe('every read and deletion is logged', () => {
     expect((await jsonLines()).map(({ via }) => via)).toEqual(['nats', 'nats']);
   });
 
+  test('without a log file, a NATS call makes a record only for a bucket with logging', async () => {
+    const metadata = { viewedBucket: (name) => stores.metadata.heldBuckets.get(name) };
+    const runtime = { clock: systemClock, random: systemRandom, log: silentLogger, metrics: createMetrics() };
+    const sink = startAccessLog({ file: undefined, metadata }, runtime);
+    const recorded = [];
+    const table = withAccessLog(bench.table, { ...sink, add: ({ bucket }) => recorded.push(bucket) });
+    const context = { requestId: 'r', accountId: ACCOUNT };
+    for (const name of [Bucket, 'logs'])
+      await table.HeadBucket({ operation: 'HeadBucket', parameters: { Bucket: name }, context });
+    await sink.stop();
+    expect(recorded).toEqual([Bucket]);
+  });
+
   test('the index and error documents of a website', async () => {
     await policyOn(Bucket, { Effect: 'Allow', Action: 's3:GetObject' });
     const WebsiteConfiguration = { IndexDocument: { Suffix: 'k' }, ErrorDocument: { Key: 'k' } };

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { connect as tlsConnect } from 'node:tls';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { ConsolePages } from '../../../src/gateway/console-pages.ts';
-import type { Readiness } from '../../../src/gateway/probes.ts';
+import type { Readiness } from '../../../src/gateway/node-routes.ts';
 import { InFlightWatch } from '../../../src/gateway/running-requests.ts';
 import { systemClock, type Clock } from '../../../src/platform/clock.ts';
 import { silentLogger, type LogFields } from '../../../src/platform/log.ts';
@@ -387,6 +387,32 @@ describe('probes', () => {
       }
     },
   );
+
+  test.each([
+    ['POST /-/healthz', 200],
+    ['OPTIONS /-/healthz?from=balancer', 200],
+    ['GET /-/healthz/', 404],
+    ['GET /-/Healthz', 404],
+    ['GET /-/health%7A', 404],
+    ['GET /-/healthz#top', 404],
+    ['GET /-/consoles', 404],
+    ['GET /-/console/%zz', 404],
+    ['GET /-/console/', 200],
+    ['GET /-/console?from=mail', 200],
+    ['PUT /-/console', 405],
+  ])('%s is answered with %i', async (line, status) => {
+    const directory = 'src/console';
+    const gateway = await startGateway({
+      console: new ConsolePages({ directory, region: '', random: systemRandom }),
+    });
+    const connection = await RawConnection.open(gateway.port);
+    try {
+      connection.send(`${line} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`);
+      expect((await connection.reply()).status).toBe(status);
+    } finally {
+      await gateway.close();
+    }
+  });
 
   test('metrics are not served unless they are enabled', async () => {
     const gateway = await startGateway();

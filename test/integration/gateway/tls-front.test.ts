@@ -10,8 +10,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import express from 'express';
-import { messageClassesOf } from '../../../src/gateway/express-messages.ts';
 import { HandshakeFailures } from '../../../src/gateway/handshake-failures.ts';
 import { Listener } from '../../../src/gateway/listener.ts';
 import { connectionsFor } from '../../../src/host/start/start-gateway.ts';
@@ -23,7 +21,7 @@ import { openTlsFront } from '../../../src/platform/tls-front.ts';
 import { until } from '../../support/until.ts';
 
 const MIB = 1024 * 1024;
-const context = { clock: systemClock, logger: silentLogger, messages: messageClassesOf(express()) };
+const context = { clock: systemClock, logger: silentLogger };
 const certificates = {};
 const withCore = nativeCore === null ? test.skip : test;
 let folder;
