@@ -8,7 +8,7 @@ import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import type { Random } from '../platform/random.ts';
-import type { ErasureCode } from '../shards/erasure/erasure-code.ts';
+import type { ErasureCode } from '../shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../shards/shard-client.ts';
 import type { BodyScheduler } from './body-scheduler.ts';
 import type { DamageReporter } from './repair/damage-reports.ts';

@@ -8,10 +8,9 @@ import { isPredastoreError } from '../core/errors.ts';
 import { ifExists, type Files } from '../platform/files.ts';
 import { FILE_HEADER_BYTES, extentBytes, storedBytes } from './format/extent.ts';
 import { decodeFileHeader } from './format/file-header.ts';
-import { isLive } from './read/live-rows.ts';
+import { isLive, StoreInspection, type InspectionOptions } from './store-inspection.ts';
 import { segmentFileName } from './write/segment.ts';
 import { scanSidecar } from './format/sidecar.ts';
-import { StoreInspection, type InspectionOptions } from './store-inspection.ts';
 
 export interface SegmentScan {
   /** File name without its ending. */

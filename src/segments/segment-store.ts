@@ -29,10 +29,10 @@ import { lockDirectory, type DirectoryLock } from './directory-lock.ts';
 import { onDisk } from './disk-errors.ts';
 import { extentBytes } from './format/extent.ts';
 import { FileCache } from './read/file-cache.ts';
-import { rejectForeignSegments } from './foreign-segments.ts';
+import { rejectForeignSegments, INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from './store-directory.ts';
 import { FreeSpace } from './free-space.ts';
 import { randomNonces, type NonceSource } from './format/nonces.ts';
-import { ShardNumbers } from './write/shard-numbers.ts';
+import { ShardNumbers, StateFile, storeRewound } from './format/state-file.ts';
 import { OpenWriters } from './write/open-writers.ts';
 import type { Segment } from './write/segment.ts';
 import { SegmentSet } from './write/segment-set.ts';
@@ -53,8 +53,6 @@ import type {
 } from './shard-store.ts';
 import { SegmentShardWriter } from './write/shard-writer.ts';
 import { tornTailBytes } from './format/sidecar.ts';
-import { StateFile, storeRewound } from './format/state-file.ts';
-import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from './store-directory.ts';
 import { storeMetrics, type StoreMetrics } from './store-metrics.ts';
 import {
   checkOptions,

@@ -2,17 +2,20 @@
 // its contents. The store may be running only if the caller passes read-only index tables.
 
 import { join } from 'node:path';
-import { PredastoreError } from '../core/errors.ts';
-import type { Files } from '../platform/files.ts';
+import { PredastoreError, isPredastoreError } from '../core/errors.ts';
+import type { ShardKey } from '../core/shard-key.ts';
+import { type Files, ifExists } from '../platform/files.ts';
 import { unwrapWith, type KeyRing } from './format/data-key.ts';
 import { onDisk } from './disk-errors.ts';
 import type { OpenIndexTables } from './index/index-tables.ts';
 import { segmentFileName, segmentNumbersIn } from './write/segment.ts';
 import { findLateRows } from './index/late-rows.ts';
-import { ShardIndex } from './index/shard-index.ts';
+import { ShardIndex, type IndexEntry } from './index/shard-index.ts';
 import { StateFile } from './format/state-file.ts';
 import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from './store-directory.ts';
 import { masterKeysOf } from './store-options.ts';
+import { scanSidecar } from './format/sidecar.ts';
+import type { SidecarRow } from './format/sidecar-row.ts';
 
 export interface InspectionOptions {
   readonly directory: string;
@@ -72,4 +75,60 @@ export class StoreInspection {
   close(): Promise<void> {
     return this.index.close();
   }
+}
+
+export type LiveItem =
+  | { readonly kind: 'shard'; readonly key: ShardKey; readonly record: Buffer }
+  /** Bytes of a sidecar in which no row can be read: some shard may be unnamed by this. */
+  | { readonly kind: 'damage'; readonly bytes: number };
+
+/**
+ * Lists the object records stored with the live shards of a closed data directory, for metadata recovery. The
+ * sidecars are read in disk order. Rows that the index does not refer to (deleted, replaced or moved shards)
+ * are skipped, and no fragment is decrypted.
+ *
+ * Throws `store-damaged` if the directory has no state file or no index (`s3d rebuild-index` recreates the
+ * index).
+ */
+export async function* liveRows(options: InspectionOptions): AsyncGenerator<LiveItem> {
+  const store = await StoreInspection.open(options);
+  try {
+    const segments = await store.segments();
+    if (store.index.stateSequence === 0 && segments.length > 0) {
+      const mend = 'Rebuild it with `s3d rebuild-index`.';
+      throw new PredastoreError('store-damaged', `${options.directory} holds segments but no index. ${mend}`);
+    }
+    for (const segment of segments) yield* rowsOf(store, segment);
+  } finally {
+    await store.close();
+  }
+}
+
+async function* rowsOf(store: StoreInspection, segment: number): AsyncGenerator<LiveItem> {
+  const sidecar = await ifExists(store.files.open(store.path(segment, 'idx'), 'read'));
+  if (sidecar === undefined) {
+    yield { kind: 'damage', bytes: 0 };
+    return;
+  }
+  try {
+    for await (const item of scanSidecar(sidecar, store.keys, segment)) {
+      if (item.kind === 'damage') yield { kind: 'damage', bytes: item.bytes };
+      else if (isLive(store.index, item.row, item.offset))
+        yield { kind: 'shard', key: item.row.identity.key, record: Buffer.from(item.row.record) };
+    }
+  } finally {
+    await sidecar.close();
+  }
+}
+
+/** Whether the index names this very row. */
+export function isLive(index: ShardIndex, { identity, extent }: SidecarRow, rowOffset: number): boolean {
+  let entry: IndexEntry | undefined;
+  try {
+    entry = index.get(identity.key);
+  } catch (error) {
+    if (isPredastoreError(error) && error.code === 'shard-corrupt') return false;
+    throw error;
+  }
+  return entry?.extent.segment === extent.segment && entry.rowOffset === rowOffset;
 }

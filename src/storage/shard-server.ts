@@ -20,9 +20,14 @@ import {
   STORAGE_READS_MAX,
   STORAGE_UPLOADS_MAX,
 } from '../core/limits.ts';
+import type { ByteRange } from '../core/body.ts';
+import type { ShardKey } from '../core/shard-key.ts';
 import { Limiter } from '../platform/limiter.ts';
 import { memoryLimitBytes } from '../platform/process-usage.ts';
 import { supervise } from '../platform/supervise.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import { type Metrics, LATENCY_BUCKETS_S, type GaugeMetric } from '../platform/metrics.ts';
 import { Exchange } from '../shards/exchange.ts';
 import { IdleTimeout } from '../shards/idle-timeout.ts';
 import {
@@ -41,16 +46,9 @@ import {
   RECORD_LENGTH_BYTES,
   type ShardRequest,
 } from '../shards/wire-format.ts';
-import { createStorageMetrics, type StorageMetrics } from './storage-metrics.ts';
 import { StoredShards } from './stored-shards.ts';
-import type { ByteRange } from '../core/body.ts';
-import type { ShardKey } from '../core/shard-key.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/log.ts';
-import type { Metrics } from '../platform/metrics.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
-import type { ShardDownload, ShardPut, ShardUpload } from '../shards/shard-client.ts';
-import type { ShardPeer } from '../shards/shard-peer.ts';
+import type { ShardDownload, ShardPut, ShardUpload, ShardPeer } from '../shards/shard-client.ts';
 import type { PeerId, StreamHandler, TransportStream } from '../transport/transport.ts';
 
 export interface ShardServerOptions {
@@ -294,4 +292,34 @@ async function refuse(exchange: Exchange, error: unknown): Promise<void> {
 /** Creates the shard server of a node. The caller closes the storage engine after this server. */
 export function createShardServer(options: ShardServerOptions): ShardServer {
   return new StreamShardServer(options);
+}
+
+interface StorageMetrics {
+  readonly inFlight: GaugeMetric;
+  /** `outcome` is `ok` or an error code. */
+  served(operation: string, outcome: string, durationMs: number): void;
+}
+
+function createStorageMetrics(metrics: Metrics): StorageMetrics {
+  const requests = metrics.counter(
+    'predastore_storage_requests_total',
+    'Shard requests from peers that this node answered',
+    ['operation', 'outcome'],
+  );
+  const seconds = metrics.histogram(
+    'predastore_storage_request_seconds',
+    'Duration of shard requests from peers, from the first byte to the end of the reply',
+    LATENCY_BUCKETS_S,
+    ['operation'],
+  );
+  return {
+    inFlight: metrics.gauge(
+      'predastore_storage_transfers_in_flight',
+      'Shards that this node is reading or writing',
+    ),
+    served: (operation, outcome, durationMs) => {
+      requests.add(1, { operation, outcome });
+      seconds.observe(durationMs / 1000, { operation });
+    },
+  };
 }

@@ -23,8 +23,8 @@ import type {
   ShardGetOutcome,
   ShardPut,
   ShardUpload,
+  ShardPeer,
 } from '../shards/shard-client.ts';
-import type { ShardPeer } from '../shards/shard-peer.ts';
 
 export interface StoredShardsSettings {
   readonly store: ShardStore;

@@ -2,7 +2,7 @@
 
 import { createQuicTransport } from './quic/quic-transport.ts';
 import { createTlsTransport } from './tls/tls-transport.ts';
-import type { AdapterOptions } from './transport-options.ts';
+import type { AdapterOptions } from './adapter.ts';
 import type { Transport } from './transport.ts';
 
 export interface TransportOptions extends AdapterOptions {

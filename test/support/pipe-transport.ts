@@ -7,8 +7,7 @@ import { TRANSPORT_CREDIT_BYTES, TRANSPORT_STREAMS_MAX } from '../../src/core/li
 import { abortedByPeer } from '../../src/transport/framing/frame.ts';
 import { FramedStream, type StreamCarrier } from '../../src/transport/framing/framed-stream.ts';
 import { listenerClosed } from '../../src/transport/framing/lane-acceptor.ts';
-import { OpenEndpoints } from '../../src/transport/open-endpoints.ts';
-import { requireExpected, type AdapterOptions } from '../../src/transport/transport-options.ts';
+import { OpenEndpoints, requireExpected, type AdapterOptions } from '../../src/transport/adapter.ts';
 import type {
   PeerAddress,
   PeerId,

@@ -31,7 +31,7 @@ import { View } from '../../metadata/view/view.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { createLogger } from '../../platform/json-logger.ts';
-import { liveRows } from '../../segments/read/live-rows.ts';
+import { liveRows } from '../../segments/store-inspection.ts';
 import { openLmdbTables } from '../../segments/index/lmdb-tables.ts';
 import { readRecordFile, RECORD_FILE_END } from './record-file.ts';
 import { markForRestoring } from './view-report.ts';

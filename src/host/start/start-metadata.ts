@@ -16,7 +16,7 @@ import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
-import { holdsSegments } from '../../segments/holds-segments.ts';
+import { holdsSegments } from '../../segments/store-directory.ts';
 import { storageOfServers, syncsEveryWrite } from '../../nats-server/nats-monitor.ts';
 import { natsServerName } from '../../nats-server/nats-conf.ts';
 import { OWN_STREAMS } from '../../nats-server/nats-permissions.ts';

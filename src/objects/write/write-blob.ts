@@ -25,7 +25,7 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
-import type { ErasureCode } from '../../shards/erasure/erasure-code.ts';
+import type { ErasureCode } from '../../shards/erasure/reed-solomon.ts';
 
 export interface BlobWrite {
   readonly bucket: string;

@@ -14,7 +14,17 @@ import { ifExists, type Files } from '../../platform/files.ts';
 import { readUint64, writeUint64 } from './big-endian.ts';
 import { KEY_EPOCH_MAX, STORE_ID_BYTES, WRAPPED_KEY_BYTES, type KeySlot } from './data-key.ts';
 import { onDisk } from '../disk-errors.ts';
-import type { StoreState } from '../store-state.ts';
+
+interface StoreState {
+  readonly storeId: Buffer;
+  /** Grows with every change: shows a state file that is older than the index. */
+  readonly sequence: number;
+  /** Shard numbers below may have been used. */
+  readonly shardHighWater: number;
+  /** Segment numbers below may have been used. */
+  readonly nextSegment: number;
+  readonly keySlots: readonly KeySlot[];
+}
 
 const STATE_FILE = 'state';
 const TEMPORARY_FILE = 'state.new';
@@ -166,5 +176,39 @@ async function readWhole(files: Files, path: string): Promise<Buffer | undefined
     return bytes.subarray(0, await file.pread(bytes, 0));
   } finally {
     await file.close();
+  }
+}
+
+/** Numbers reserved by one write of the state. */
+const RESERVATION_WINDOW = 2 ** 20;
+
+/**
+ * Allocates shard numbers. They order the writes of one shard key, so that an index rebuild can find the
+ * latest.
+ *
+ * A number is issued only after a high-water mark above it is durable, and a restart continues from that
+ * mark. Numbers can repeat after a restore from a backup. That is harmless, because no nonce or key depends
+ * on them.
+ */
+export class ShardNumbers {
+  readonly #state: StateFile;
+  #next: number;
+  #extending: Promise<unknown> | undefined;
+
+  constructor(state: StateFile) {
+    this.#state = state;
+    this.#next = state.current.shardHighWater;
+  }
+
+  /** Waits only when the window is used up. */
+  async take(): Promise<number> {
+    while (this.#next >= this.#state.current.shardHighWater) {
+      this.#extending ??= this.#state
+        .update(() => ({ shardHighWater: this.#next + RESERVATION_WINDOW }))
+        .finally(() => (this.#extending = undefined));
+      await this.#extending;
+    }
+    this.#next += 1;
+    return this.#next - 1;
   }
 }

@@ -19,14 +19,12 @@ import { ifExists, type Files } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import { unwrapWith, type KeyRing } from '../format/data-key.ts';
 import { onDisk } from '../disk-errors.ts';
-import { rejectForeignSegments } from '../foreign-segments.ts';
-import { committedEntries } from './committed-entries.ts';
+import { rejectForeignSegments, INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from '../store-directory.ts';
+import { committedEntries, findLateRows } from './late-rows.ts';
 import type { OpenIndexTables } from './index-tables.ts';
-import { findLateRows } from './late-rows.ts';
 import { segmentNumbersIn } from '../write/segment.ts';
 import { NO_CHANGE, ShardIndex, type IndexEntry } from './shard-index.ts';
 import { StateFile } from '../format/state-file.ts';
-import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from '../store-directory.ts';
 import { masterKeysOf } from '../store-options.ts';
 
 export interface RebuildOptions {

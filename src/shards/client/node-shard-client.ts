@@ -23,8 +23,8 @@ import type {
   ShardGetOutcome,
   ShardPut,
   ShardUpload,
+  ShardPeer,
 } from '../shard-client.ts';
-import type { ShardPeer } from '../shard-peer.ts';
 
 export type { NodeLocation } from './node-connection.ts';
 

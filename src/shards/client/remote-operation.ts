@@ -1,5 +1,5 @@
 // The life cycle that all operations on a remote node share: admission, stream, idle timeout, reply status
-// and metrics. remote-peer.ts, remote-upload.ts and remote-download.ts implement the individual operations.
+// and metrics. remote-peer.ts implements the individual operations.
 //
 // Invariants:
 //   O1. An operation ends exactly once, whatever the outcome. It then releases its admission, stops its

@@ -2,10 +2,12 @@
 // request.
 
 import { PredastoreError } from '../../core/errors.ts';
-import { SHARD_KEYS_PER_REQUEST_MAX } from '../../core/limits.ts';
-import { RemoteDownload } from './remote-download.ts';
+import { SHARD_KEYS_PER_REQUEST_MAX, SHARD_COALESCE_BYTES } from '../../core/limits.ts';
+import type { ByteRange } from '../../core/body.ts';
+import type { ShardKey } from '../../core/shard-key.ts';
+import { assert } from '../../core/assert.ts';
+import { settled } from '../../platform/supervise.ts';
 import { RemoteOperation } from './remote-operation.ts';
-import { RemoteUpload } from './remote-upload.ts';
 import {
   decodeCount,
   decodeDescriptionHead,
@@ -16,14 +18,22 @@ import {
   GET_REPLY_BYTES,
   REMOVE_REPLY_BYTES,
   type ShardRequest,
+  decodePutFlags,
+  encodeRecord,
+  PUT_REPLY_BYTES,
 } from '../wire-format.ts';
-import type { ByteRange } from '../../core/body.ts';
-import type { ShardKey } from '../../core/shard-key.ts';
 import type { Exchange } from '../exchange.ts';
 import type { NodeLink } from './node-link.ts';
 import type { OperationRecorder } from './operation-metrics.ts';
-import type { ShardDescription, ShardGetOutcome, ShardPut, ShardUpload } from '../shard-client.ts';
-import type { ShardPeer } from '../shard-peer.ts';
+import type {
+  ShardDescription,
+  ShardGetOutcome,
+  ShardPut,
+  ShardUpload,
+  ShardPeer,
+  ShardDownload,
+} from '../shard-client.ts';
+import { NO_MORE_BYTES, pulledBytes } from '../pulled-bytes.ts';
 
 export class RemotePeer implements ShardPeer {
   readonly #link: NodeLink;
@@ -132,5 +142,181 @@ export class RemotePeer implements ShardPeer {
 function* batches(keys: readonly ShardKey[]): Generator<readonly ShardKey[]> {
   for (let first = 0; first < keys.length; first += SHARD_KEYS_PER_REQUEST_MAX) {
     yield keys.slice(first, first + SHARD_KEYS_PER_REQUEST_MAX);
+  }
+}
+
+/**
+ * Streams a byte range of a shard from a remote node, at the speed of its reader.
+ *
+ * Invariants:
+ *   D1. The reader gets exactly the range or an error. The end of the stream is verified before the last
+ *       chunk is returned.
+ *   D2. Only one chunk is buffered here. The flow control of the stream holds back the rest.
+ *   D3. The stream is released as soon as the download completes, fails or is cancelled.
+ */
+class RemoteDownload implements ShardDownload {
+  readonly lengthBytes: number;
+  readonly bytes: AsyncIterable<Uint8Array>;
+  readonly #operation: RemoteOperation;
+  readonly #exchange: Exchange;
+  #remaining: number;
+  #failure: PredastoreError | undefined;
+
+  constructor(
+    operation: RemoteOperation,
+    exchange: Exchange,
+    size: { readonly shardBytes: number; readonly rangeBytes: number },
+  ) {
+    this.#operation = operation;
+    this.#exchange = exchange;
+    this.lengthBytes = size.shardBytes;
+    this.#remaining = size.rangeBytes;
+    this.bytes = pulledBytes({ next: () => this.#next(), cancel: () => this.cancel() });
+  }
+
+  cancel(): void {
+    if (this.#operation.ended) return;
+    this.#failure = this.#operation.fail(new PredastoreError('cancelled', 'the download was cancelled'));
+  }
+
+  async #next(): Promise<IteratorResult<Uint8Array, undefined>> {
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#exchange.giveBack();
+    if (this.#remaining === 0) return NO_MORE_BYTES;
+    try {
+      const value = await this.#exchange.portion(this.#remaining);
+      this.#remaining -= value.length;
+      if (this.#remaining === 0) await this.complete();
+      return { done: false, value };
+    } catch (error) {
+      this.#failure ??= this.#operation.fail(error);
+      throw this.#failure;
+    }
+  }
+
+  /** Checks the end of the stream and lets go of it. */
+  async complete(): Promise<void> {
+    await this.#exchange.expectEnd();
+    this.#operation.succeed('ok');
+  }
+}
+
+interface PutReceipt {
+  readonly nearFull: boolean;
+}
+
+/**
+ * Uploads one shard to a remote node.
+ *
+ * A small shard is buffered until its commit and sent in one write: request, data, record and end of stream.
+ * A large shard is streamed while the reply is already being read, so that an early error such as a full disk
+ * stops the upload immediately.
+ *
+ * Invariants:
+ *   U1. No stream is opened until there is something to send, so waiting for a slow body holds no stream.
+ *   U2. The record is sent only after exactly the announced number of bytes. Without the record the node
+ *       never commits.
+ */
+class RemoteUpload implements ShardUpload {
+  readonly #operation: RemoteOperation;
+  readonly #lengthBytes: number;
+  /** What has not been sent yet: the request, and the data of a small shard. */
+  #held: Uint8Array[];
+  #takenBytes = 0;
+  #exchange: Exchange | undefined;
+  #reply: Promise<PutReceipt> | undefined;
+  #committing = false;
+  #failure: PredastoreError | undefined;
+
+  constructor(operation: RemoteOperation, put: ShardPut) {
+    this.#operation = operation;
+    this.#lengthBytes = put.lengthBytes;
+    this.#held = [encodeRequest({ kind: 'put', put })];
+  }
+
+  async write(chunk: Uint8Array): Promise<void> {
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#takenBytes += chunk.length;
+    assert(this.#takenBytes <= this.#lengthBytes, 'more bytes than the shard was announced with');
+    if (this.#lengthBytes <= SHARD_COALESCE_BYTES) {
+      this.#held.push(Buffer.from(chunk));
+      return;
+    }
+    if (chunk.length === 0) return;
+    try {
+      const exchange = this.#exchange ?? (await this.#start());
+      await exchange.send(chunk);
+    } catch (error) {
+      throw this.#fail(error);
+    }
+  }
+
+  async commit(record: Uint8Array): Promise<PutReceipt> {
+    if (this.#failure !== undefined) throw this.#failure;
+    assert(this.#takenBytes === this.#lengthBytes, 'fewer bytes than the shard was announced with');
+    this.#committing = true;
+    try {
+      const tail = encodeRecord(record);
+      const last = this.#held.length === 0 ? tail : Buffer.concat([...this.#held, tail]);
+      this.#held = [];
+      const exchange = this.#exchange ?? (await this.#open());
+      await exchange.finish(last);
+      const receipt = await exchange.waitFor(this.#listen(exchange));
+      this.#operation.succeed('ok');
+      return receipt;
+    } catch (error) {
+      throw this.#fail(error);
+    }
+  }
+
+  abort(reason: Error): void {
+    const cancelled = new PredastoreError('cancelled', 'the upload was cancelled', reason);
+    this.#failure ??= cancelled;
+    this.#held = [];
+    this.#operation.fail(cancelled);
+  }
+
+  async #start(): Promise<Exchange> {
+    const exchange = await this.#open();
+    this.#listenEarly(exchange);
+    const request = this.#held.pop();
+    if (request !== undefined) await exchange.send(request);
+    return exchange;
+  }
+
+  async #open(): Promise<Exchange> {
+    this.#exchange = await this.#operation.open(false);
+    return this.#exchange;
+  }
+
+  #listen(exchange: Exchange): Promise<PutReceipt> {
+    this.#reply ??= this.#readReply(exchange);
+    return this.#reply;
+  }
+
+  /** A reply before the commit can only be a refusal; it must free a write that waits for credit. */
+  #listenEarly(exchange: Exchange): void {
+    const early = this.#listen(exchange).then(
+      () => {
+        if (!this.#committing)
+          this.#fail(new PredastoreError('peer-protocol', 'the node replied before the upload ended'));
+      },
+      (error: unknown) => this.#fail(error),
+    );
+    settled(early, 'failures are kept for the next call');
+  }
+
+  async #readReply(exchange: Exchange): Promise<PutReceipt> {
+    const status = await this.#operation.status(exchange);
+    if (status === 'absent')
+      throw new PredastoreError('peer-protocol', 'unexpected status "absent" in the reply to an upload');
+    const [flags = 0] = await exchange.take(PUT_REPLY_BYTES - 1);
+    await exchange.expectEnd();
+    return decodePutFlags(flags);
+  }
+
+  #fail(error: unknown): PredastoreError {
+    this.#failure ??= this.#operation.fail(error);
+    return this.#failure;
   }
 }

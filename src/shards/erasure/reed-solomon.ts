@@ -2,13 +2,16 @@
 // SHARDS_MAX. There is one instance for each (K, M), with a bounded cache of reconstruction matrices.
 // objects/layout.ts divides objects into stripes and cells.
 //
+// The code is systematic Vandermonde: `V[r][c] = r^c`, `E = V · inverse(V[0..K-1])`. It is byte-compatible
+// with Backblaze JavaReedSolomon and with `New(k, m)` of klauspost/reedsolomon, and it is part of the disk
+// format. The parity rows do not depend on M, so M may be raised later.
+//
 // The arithmetic runs synchronously on the calling thread, because a stripe takes less time than waking
 // another thread (scripts/bench/erasure.ts).
 
 import { LRUCache } from 'lru-cache';
 import { assert, present } from '../../core/assert.ts';
 import { SHARDS_MAX } from '../../core/limits.ts';
-import { codeMatrix, rebuildMatrix } from './code-matrix.ts';
 import {
   javascriptKernel,
   createWasmKernel,
@@ -16,8 +19,28 @@ import {
   type ErasureKernel,
   type PreparedMatrix,
 } from './erasure-kernel.ts';
-import type { ErasureCode } from './erasure-code.ts';
-import type { Matrix } from './galois-field.ts';
+import { type Matrix, invertMatrix, multiplyMatrices, power } from './galois-field.ts';
+
+export interface ErasureCode {
+  readonly k: number;
+  readonly m: number;
+  /**
+   * The M parity cells of K data cells. Every cell is read as if zero-padded to `cellBytes` (shorter ones,
+   * also empty ones, are allowed); the results are `into`, M buffers of exactly `cellBytes`, or fresh ones.
+   */
+  encode(data: readonly Uint8Array[], cellBytes: number, into?: readonly Uint8Array[]): readonly Uint8Array[];
+  /**
+   * Rebuilds the cells named in `wanted` from any K present ones. `cells` has K+M places, `undefined` for the
+   * missing; present cells are zero-padded as above. Results are `into`, or fresh buffers, of `cellBytes`, in
+   * the order of `wanted`.
+   */
+  reconstruct(
+    cells: readonly (Uint8Array | undefined)[],
+    cellBytes: number,
+    wanted: readonly number[],
+    into?: Uint8Array[],
+  ): Uint8Array[];
+}
 
 /** Patterns of loss kept ready per code. A cluster sees a few at a time. */
 const REBUILDS_MAX = 256;
@@ -118,4 +141,19 @@ export function createErasureCodeOn(kernel: ErasureKernel, k: number, m: number)
   assert(Number.isInteger(k) && Number.isInteger(m), 'K and M are whole numbers');
   assert(k >= 1 && m >= 0 && k + m <= SHARDS_MAX, `K ≥ 1, M ≥ 0, K + M ≤ ${SHARDS_MAX}`);
   return new ReedSolomon(k, m, kernel);
+}
+
+/** K + M rows of K coefficients; the first K are the identity. */
+export function codeMatrix(k: number, m: number): Matrix {
+  const vandermonde = Array.from({ length: k + m }, (_row, r) =>
+    Uint8Array.from({ length: k }, (_column, c) => power(r, c)),
+  );
+  return multiplyMatrices(vandermonde, invertMatrix(vandermonde.slice(0, k)));
+}
+
+/** The rows that compute the shards `wanted` from the K shards `sources`. */
+function rebuildMatrix(code: Matrix, sources: readonly number[], wanted: readonly number[]): Matrix {
+  const pick = (index: number): Uint8Array => present(code[index], 'row of the code');
+  assert(sources.length === pick(0).length, 'rebuilding takes exactly K shards');
+  return multiplyMatrices(wanted.map(pick), invertMatrix(sources.map(pick)));
 }

@@ -9,12 +9,11 @@ import { isIPv6 } from 'node:net';
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { TRANSPORT_CREDIT_BYTES, TRANSPORT_FRAME_BYTES_MAX } from '../../core/limits.ts';
-import { QuicEvent, QuicOrder, QuicRole, type NativeCore, type QuicEndpoint } from '../../native/addon.ts';
 import { afterTurn } from '../../platform/clock.ts';
+import { QuicEvent, QuicOrder, QuicRole, type NativeCore, type QuicEndpoint } from '../../native/addon.ts';
 import type { NodeKey } from '../node-key.ts';
 import { certifyForQuic, peerIdFromCertificate, type QuicCertificate } from './quic-identity.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';
-import { Queue } from './async-queue.ts';
 import type { RawPipe, RawSink } from '../framing/raw-pipe.ts';
 import type { PeerId } from '../transport.ts';
 
@@ -441,5 +440,37 @@ export class CorePipe implements RawPipe {
     this.#waiting = undefined;
     this.#writeFailure = error;
     done?.(error);
+  }
+}
+
+interface Waiter<T> {
+  readonly resolve: (item: T) => void;
+  readonly reject: (error: Error) => void;
+}
+
+/** An unbounded asynchronous FIFO queue: `shift` waits until an item arrives or the queue fails. */
+class Queue<T> {
+  readonly #items: T[] = [];
+  readonly #waiters: Waiter<T>[] = [];
+  #failure: Error | undefined;
+
+  push(item: T): void {
+    const waiter = this.#waiters.shift();
+    if (waiter === undefined) this.#items.push(item);
+    else waiter.resolve(item);
+  }
+
+  /** The next one; rejects when there will be none. */
+  shift(): Promise<T> {
+    const item = this.#items.shift();
+    if (item !== undefined) return Promise.resolve(item);
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
+  }
+
+  /** Nothing more will come. */
+  fail(error: Error): void {
+    this.#failure ??= error;
+    for (const waiter of this.#waiters.splice(0)) waiter.reject(error);
   }
 }

@@ -1,5 +1,5 @@
 // The interface that quic-transport.ts requires of a QUIC library. quic-core.ts implements it with the native
-// core, and quic-addon-adapter.ts with a third-party addon.
+// core, and quic-addon.ts with a third-party addon.
 
 import type { RawPipe } from '../framing/raw-pipe.ts';
 import type { PeerId } from '../transport.ts';

@@ -7,6 +7,7 @@
 
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
+import { readFile } from 'node:fs/promises';
 import { assert } from '../../core/assert.ts';
 import { isPredastoreError, messageOf, PredastoreError, wrapError } from '../../core/errors.ts';
 import {
@@ -18,16 +19,16 @@ import {
 } from '../../core/limits.ts';
 import { within } from '../../platform/clock.ts';
 import { settled, supervise } from '../../platform/supervise.ts';
+import type { Logger } from '../../platform/log.ts';
 import { REFUSAL } from '../framing/frame.ts';
 import { LaneAcceptor, listenerClosed } from '../framing/lane-acceptor.ts';
 import { LaneConnection } from '../framing/lane-connection.ts';
 import { nativeCore } from '../../native/addon.ts';
-import { OpenEndpoints } from '../open-endpoints.ts';
-import { AddonQuic } from './quic-addon-adapter.ts';
+import { OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
+import { AddonQuic } from './quic-addon.ts';
 import { CoreQuic } from './quic-core.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';
 import { openPipeWithin, type RawPipe } from '../framing/raw-pipe.ts';
-import { requireExpected, type AdapterOptions } from '../transport-options.ts';
 import type {
   PeerAddress,
   PeerId,
@@ -36,7 +37,6 @@ import type {
   TransportConnection,
   TransportListener,
 } from '../transport.ts';
-import { warnOfSmallUdpBuffers } from './udp-buffers.ts';
 
 const MIB = 1024 * 1024;
 /** Above our credit, so that a write never blocks on the stream's window and can always be reset. */
@@ -68,7 +68,7 @@ const LIMITS: QuicLimits = {
 export function createQuicTransport(options: AdapterOptions, core = nativeCore): Transport {
   const { nodeKey, logger } = options;
   const library = core === null ? new AddonQuic(nodeKey, LIMITS) : new CoreQuic(core, nodeKey, LIMITS);
-  const buffers = warnOfSmallUdpBuffers(logger, core === null ? 'borrowed' : 'core');
+  const buffers = warnOfSmallUdpBuffers(logger, core === null ? 'addon' : 'core');
   supervise(buffers, logger, 'the check of UDP buffers');
   return new QuicTransport(library, options);
 }
@@ -299,4 +299,37 @@ function whenClosed(raw: QuicConnection, action: (error: Error) => void): void {
 
 async function resolve(host: string): Promise<string> {
   return isIP(host) === 0 ? (await lookup(host)).address : host;
+}
+
+const UDP_BUFFER_BYTES = 4 * MIB;
+/** Listeners of the addon get the default size; the native core asks for the maximum. */
+const UDP_SETTINGS = { addon: ['net.core.rmem_default', 'net.core.rmem_max'], core: ['net.core.rmem_max'] };
+
+let hasCheckedBuffers = false;
+
+/**
+ * Logs one warning per process if the kernel's UDP receive buffers are so small that QUIC loses packets under
+ * load, with the sysctl command that fixes it. With 208 KiB, a transfer of 384 MiB had 70–110 congestion
+ * events. With 4 MiB it had at most two, and uploads were 10–30 % faster.
+ */
+async function warnOfSmallUdpBuffers(logger: Logger, library: keyof typeof UDP_SETTINGS): Promise<void> {
+  if (hasCheckedBuffers || process.platform !== 'linux') return;
+  hasCheckedBuffers = true;
+  const small: string[] = [];
+  for (const setting of UDP_SETTINGS[library]) {
+    const bytes = await readSetting(setting);
+    if (bytes !== undefined && bytes < UDP_BUFFER_BYTES) small.push(setting);
+  }
+  if (small.length === 0) return;
+  const mend = `sysctl -w ${small.map((setting) => `${setting}=${UDP_BUFFER_BYTES}`).join(' ')}`;
+  logger.warn('UDP receive buffers are small: QUIC will lose packets under load', { mend });
+}
+
+/** Undefined where the kernel does not show it (a container without /proc/sys). */
+async function readSetting(setting: string): Promise<number | undefined> {
+  try {
+    return Number(await readFile(`/proc/sys/${setting.replaceAll('.', '/')}`, 'utf8'));
+  } catch {
+    return undefined;
+  }
 }

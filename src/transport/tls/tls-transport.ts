@@ -4,6 +4,7 @@
 // Peers are authenticated by key pinning, without a CA. The handshake proves possession of the ed25519 key in
 // the certificate, and the transport checks that key against the membership before it reads any data.
 
+import 'reflect-metadata';
 import type { AddressInfo, Socket } from 'node:net';
 import {
   connect as tlsConnect,
@@ -13,6 +14,8 @@ import {
   type CommonConnectionOptions,
   type SecureContextOptions,
 } from 'node:tls';
+import { webcrypto } from 'node:crypto';
+import * as x509 from '@peculiar/x509';
 import { assert } from '../../core/assert.ts';
 import { messageOf, PredastoreError, wrapError } from '../../core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_SOCKETS_MAX } from '../../core/limits.ts';
@@ -20,10 +23,7 @@ import { lagFree } from '../../platform/clock.ts';
 import { REFUSAL } from '../framing/frame.ts';
 import { LaneAcceptor, listenerClosed } from '../framing/lane-acceptor.ts';
 import { LaneConnection } from '../framing/lane-connection.ts';
-import { OpenEndpoints } from '../open-endpoints.ts';
-import { certify, authenticatedPeer, type TlsMaterial } from './tls-certificate.ts';
-import { TlsPipe } from './tls-pipe.ts';
-import { requireExpected, type AdapterOptions } from '../transport-options.ts';
+import { OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
 import type {
   PeerAddress,
   PeerId,
@@ -32,6 +32,8 @@ import type {
   TransportConnection,
   TransportListener,
 } from '../transport.ts';
+import type { RawPipe, RawSink } from '../framing/raw-pipe.ts';
+import { ED25519_SPKI_PREFIX, NOT_AFTER, NOT_BEFORE, peerIdOf, type NodeKey } from '../node-key.ts';
 
 const ALPN = 'predastore-shard/1';
 /**
@@ -216,4 +218,87 @@ function listening(server: Server, address: PeerAddress): Promise<void> {
       resolve();
     });
   });
+}
+
+/** Before the kernel probes a silent socket. */
+const KEEPALIVE_MS = 1_000;
+
+/** Adapts a TLS socket to RawPipe. */
+class TlsPipe implements RawPipe {
+  readonly #socket: TLSSocket;
+  #error: unknown;
+
+  constructor(socket: TLSSocket) {
+    this.#socket = socket;
+    // Without a listener an error would end the process; it is reported with the 'close' that follows.
+    socket.on('error', (error) => {
+      this.#error = error;
+    });
+    socket.setNoDelay(true);
+    socket.setKeepAlive(true, KEEPALIVE_MS);
+  }
+
+  start(sink: RawSink): void {
+    const socket = this.#socket;
+    socket.on('data', (bytes: Buffer) => sink.receive(bytes));
+    socket.on('end', () => sink.ended());
+    socket.on('close', () =>
+      sink.failed(this.#error ?? new PredastoreError('peer-unreachable', 'the socket closed')),
+    );
+    socket.resume();
+    if (socket.destroyed) sink.failed(new PredastoreError('peer-unreachable', 'the socket closed early'));
+  }
+
+  write(bytes: Uint8Array, done: (error?: unknown) => void): void {
+    this.#socket.write(bytes, done);
+  }
+
+  end(): void {
+    this.#socket.end();
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+  }
+}
+
+interface TlsMaterial {
+  readonly key: string | Buffer;
+  readonly cert: string;
+}
+
+const ALGORITHM = { name: 'Ed25519' };
+
+/** Wraps the node key in a self-signed certificate. TLS requires one, but peers check only the key in it. */
+async function certify(nodeKey: NodeKey): Promise<TlsMaterial> {
+  const { privateKey, peerId } = nodeKey;
+  const pkcs8 = privateKey.export({ type: 'pkcs8', format: 'der' });
+  const spki = Buffer.concat([ED25519_SPKI_PREFIX, Buffer.from(peerId, 'hex')]);
+  const { subtle } = webcrypto;
+  const certificate = await x509.X509CertificateGenerator.createSelfSigned(
+    {
+      serialNumber: '01',
+      name: `CN=${peerId}`,
+      notBefore: NOT_BEFORE,
+      notAfter: NOT_AFTER,
+      signingAlgorithm: ALGORITHM,
+      keys: {
+        privateKey: await subtle.importKey('pkcs8', pkcs8, ALGORITHM, false, ['sign']),
+        publicKey: await subtle.importKey('spki', spki, ALGORITHM, true, ['verify']),
+      },
+    },
+    webcrypto,
+  );
+  return { key: privateKey.export({ type: 'pkcs8', format: 'pem' }), cert: certificate.toString('pem') };
+}
+
+/**
+ * The identity that the other end proved in the handshake; throws `peer-rejected` when it has none of ours.
+ */
+function authenticatedPeer(socket: TLSSocket): PeerId {
+  const key = socket.getPeerX509Certificate()?.publicKey;
+  if (key?.asymmetricKeyType !== 'ed25519') {
+    throw new PredastoreError('peer-rejected', 'the other end has no ed25519 identity');
+  }
+  return peerIdOf(key);
 }

@@ -7,7 +7,7 @@ import { systemFiles } from '../../../src/platform/files.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { openLmdbTables } from '../../../src/segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../../../src/segments/index/rebuild-index.ts';
-import { liveRows } from '../../../src/segments/read/live-rows.ts';
+import { liveRows } from '../../../src/segments/store-inspection.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import {
   MASTER_KEY,

@@ -130,7 +130,7 @@ export const CANARIES: readonly Canary[] = [
   },
   {
     bug: 'a start takes over a row whose inline fragments were torn',
-    file: 'index/committed-entries.ts',
+    file: 'index/late-rows.ts',
     find: 'verifiesInline: true',
     replace: 'verifiesInline: false',
     caughtBy: 'crash',

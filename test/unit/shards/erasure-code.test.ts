@@ -2,8 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, test } from '@jest/globals';
 import { encode as oracleEncode, reconstruct as oracleReconstruct } from 'wasm-reed-solomon-erasure';
 import { kernelSource } from '../../../scripts/generate-erasure-kernel.ts';
-import { codeMatrix } from '../../../src/shards/erasure/code-matrix.ts';
-import { createErasureCode } from '../../../src/shards/erasure/reed-solomon.ts';
+import { codeMatrix, createErasureCode } from '../../../src/shards/erasure/reed-solomon.ts';
 import { createWasmKernel } from '../../../src/shards/erasure/erasure-kernel.ts';
 
 /** Parity rows of klauspost and Backblaze. A change here would make stored parity unreadable. */

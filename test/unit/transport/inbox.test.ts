@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { bodyBuffers } from '../../../src/core/buffer-pool.ts';
-import { Inbox } from '../../../src/transport/framing/receive-buffer.ts';
+import { Inbox } from '../../../src/transport/framing/framed-stream.ts';
 
 test('a few bytes that wait behind many are copied, and the large buffer that they came in serves again', () => {
   const inbox = new Inbox();

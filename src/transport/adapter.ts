@@ -1,10 +1,10 @@
-// The options and the peer identity check that all transport adapters share.
+// What all transport adapters share: their options, the peer identity check and the list of open endpoints.
 
+import { PredastoreError } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
-import { PredastoreError } from '../core/errors.ts';
 import type { NodeKey } from './node-key.ts';
-import type { Membership, PeerId } from './transport.ts';
+import type { Membership, PeerId, TransportListener } from './transport.ts';
 
 export interface AdapterOptions {
   readonly nodeKey: NodeKey;
@@ -25,4 +25,20 @@ export function requireExpected(peer: PeerId, expected: PeerId, membership: Memb
     throw new PredastoreError('peer-rejected', `expected node key ${expected}, but ${peer} answered`);
   }
   if (!membership(peer)) throw new PredastoreError('peer-rejected', `node key ${peer} is not a member`);
+}
+
+/**
+ * Tracks an adapter's outgoing connections and listeners, so that closing the adapter closes all of them.
+ */
+export class OpenEndpoints {
+  /** Each takes itself out when it fails. */
+  readonly connections = new Set<{ fail(error: Error): void }>();
+  readonly listeners = new Set<TransportListener>();
+
+  async close(): Promise<void> {
+    const error = new PredastoreError('peer-unreachable', 'the transport was closed');
+    for (const connection of [...this.connections]) connection.fail(error);
+    await Promise.all([...this.listeners].map((listener) => listener.close()));
+    this.listeners.clear();
+  }
 }
