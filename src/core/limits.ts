@@ -264,13 +264,15 @@ export const TRANSPORT_CONNECTIONS_PER_PEER_MAX = 8;
 /** TLS sockets to one peer; further streams are queued. A socket costs about 50 KiB at either end. */
 export const TRANSPORT_SOCKETS_MAX = 2048;
 /**
- * Idle lanes (QUIC streams, TLS sockets) kept for reuse on one connection; what a burst needed beyond is
+ * Idle channels (QUIC streams, TLS sockets) kept for reuse on one connection; what a burst needed beyond is
  * given back.
  */
-export const TRANSPORT_IDLE_LANES_MAX = 64;
-/** Callers that may wait for a lane of one connection. */
-export const TRANSPORT_LANE_WAITERS_MAX = 4096;
-/** How long an aborted stream may take to be acknowledged by the other end before its lane is torn down. */
+export const TRANSPORT_IDLE_CHANNELS_MAX = 64;
+/** Callers that may wait for a channel of one connection. */
+export const TRANSPORT_CHANNEL_WAITERS_MAX = 4096;
+/**
+ * How long an aborted stream may take to be acknowledged by the other end before its channel is torn down.
+ */
 export const TRANSPORT_ABORT_LINGER_MS = 5_000;
 /** Unknown peers that are sent a rejection message at the same time; further ones are just disconnected. */
 export const TRANSPORT_REFUSALS_MAX = 32;

@@ -94,7 +94,7 @@ export async function openSegmentStore(options: SegmentStoreOptions): Promise<Sh
     try {
       return new SegmentStore(await assemble(checked, index, lock));
     } catch (error) {
-      await letGo(lock, checked.logger);
+      await releaseLock(lock, checked.logger);
       throw error;
     }
   } catch (error) {
@@ -104,7 +104,7 @@ export async function openSegmentStore(options: SegmentStoreOptions): Promise<Sh
 }
 
 /** A leftover owner row is harmless: it is ignored once this process has exited. */
-async function letGo(lock: DirectoryLock, logger: Logger): Promise<void> {
+async function releaseLock(lock: DirectoryLock, logger: Logger): Promise<void> {
   try {
     await lock.release();
   } catch (error) {
@@ -214,10 +214,10 @@ async function loadOrCreateState(options: CheckedOptions, index: ShardIndex): Pr
   if (loaded !== undefined) {
     // An empty index would declare every segment dead.
     if (index.stateSequence === 0 && names.length > 0) {
-      const mend = 'Rebuild it with `s3d rebuild-index`.';
+      const remedy = 'Rebuild it with `s3d rebuild-index`.';
       throw new PredastoreError(
         'index-missing',
-        `${directory} holds segments but its index is missing. ${mend}`,
+        `${directory} holds segments but its index is missing. ${remedy}`,
       );
     }
     return loaded;
@@ -262,14 +262,14 @@ class SegmentStore implements ShardStore {
     this.#metrics = storeMetrics(metrics);
     this.#access = new ShardAccess({ ...parts, ...options, metrics: this.#metrics });
     const onBatch = (operations: number): void => this.#metrics.batch.observe(operations);
-    const company = new BatchDelay(clock, options.cpuUtilization);
+    const batchDelay = new BatchDelay(clock, options.cpuUtilization);
     this.#committer = new Committer({
       index,
       segments,
       nonces: this.#nonces,
       logger,
       clock,
-      company,
+      batchDelay,
       lateness: options.lateness,
       onBatch,
     });
@@ -449,7 +449,7 @@ class SegmentStore implements ShardStore {
     await this.#committer.close();
     await segments.close();
     await cache.close();
-    await letGo(lock, options.logger);
+    await releaseLock(lock, options.logger);
     await index.close();
   }
 

@@ -129,7 +129,7 @@ export interface ShardStore {
    */
   compact(): Promise<CompactionReport>;
   /**
-   * Wraps the data keys with another master key (32 bytes), durably; no data is written anew. `unchanged`: it
+   * Wraps the data keys with another master key (32 bytes), durably; no data is rewritten. `unchanged`: it
    * is the one in use. The next start needs the new key.
    */
   rotateMasterKey(masterKey: Uint8Array): Promise<'rotated' | 'unchanged'>;

@@ -95,8 +95,11 @@ export async function* liveRows(options: InspectionOptions): AsyncGenerator<Live
   try {
     const segments = await store.segments();
     if (store.index.stateSequence === 0 && segments.length > 0) {
-      const mend = 'Rebuild it with `s3d rebuild-index`.';
-      throw new PredastoreError('store-damaged', `${options.directory} holds segments but no index. ${mend}`);
+      const remedy = 'Rebuild it with `s3d rebuild-index`.';
+      throw new PredastoreError(
+        'store-damaged',
+        `${options.directory} holds segments but no index. ${remedy}`,
+      );
     }
     for (const segment of segments) yield* rowsOf(store, segment);
   } finally {

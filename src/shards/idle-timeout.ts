@@ -12,7 +12,7 @@ import { SHARD_PROGRESS_BYTES } from '../core/limits.ts';
 import { lagFree, type Clock, type TimeoutClock, type Timer } from '../platform/clock.ts';
 
 /** When bytes last moved by the lag-free clock, shared by all operations on one connection. */
-export interface Pulse {
+export interface Activity {
   lastMs: number;
 }
 
@@ -20,13 +20,13 @@ export interface IdleTimeoutSettings {
   readonly clock: Clock;
   readonly limitMs: number;
   readonly onStall: () => void;
-  readonly pulse?: Pulse;
+  readonly activity?: Activity;
 }
 
 export class IdleTimeout {
   readonly #clock: TimeoutClock;
   readonly #onStall: () => void;
-  readonly #pulse: Pulse | undefined;
+  readonly #activity: Activity | undefined;
   #limitMs: number;
   #timer: Timer | undefined;
   #waiting = false;
@@ -39,7 +39,7 @@ export class IdleTimeout {
     this.#clock = lagFree(settings.clock);
     this.#limitMs = settings.limitMs;
     this.#onStall = settings.onStall;
-    this.#pulse = settings.pulse;
+    this.#activity = settings.activity;
   }
 
   /** Waiting for the peer starts. */
@@ -56,7 +56,7 @@ export class IdleTimeout {
     const nowMs = this.#clock.monotonicMs();
     this.#waitedMs += nowMs - this.#sinceMs;
     if (movedBytes === 0) return;
-    if (this.#pulse !== undefined) this.#pulse.lastMs = nowMs;
+    if (this.#activity !== undefined) this.#activity.lastMs = nowMs;
     this.#movedBytes += movedBytes;
     if (this.#movedBytes >= SHARD_PROGRESS_BYTES) this.step();
   }

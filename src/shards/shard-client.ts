@@ -50,7 +50,7 @@ export interface ShardDownload {
 export type ShardGetOutcome =
   { readonly kind: 'found'; readonly download: ShardDownload } | { readonly kind: 'absent' };
 
-/** What a node knows of a shard beside its bytes. */
+/** What a node knows of a shard apart from its bytes. */
 export interface ShardDescription {
   readonly lengthBytes: number;
   readonly objectHash: Uint8Array;

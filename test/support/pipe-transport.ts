@@ -6,7 +6,7 @@ import { errorCodeOf, messageOf, PredastoreError, wrapError } from '../../src/co
 import { TRANSPORT_CREDIT_BYTES, TRANSPORT_STREAMS_MAX } from '../../src/core/limits.ts';
 import { abortedByPeer } from '../../src/transport/framing/frame.ts';
 import { FramedStream, type StreamCarrier } from '../../src/transport/framing/framed-stream.ts';
-import { listenerClosed } from '../../src/transport/framing/lane-acceptor.ts';
+import { listenerClosed } from '../../src/transport/framing/channel-acceptor.ts';
 import { OpenEndpoints, requireExpected, type AdapterOptions } from '../../src/transport/adapter.ts';
 import type {
   PeerAddress,

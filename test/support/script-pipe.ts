@@ -1,4 +1,4 @@
-// A raw pipe under the test's own hand: what a lane writes is recorded, what the test pushes arrives.
+// A raw pipe under the test's own hand: what a channel writes is recorded, what the test pushes arrives.
 
 import type { RawPipe, RawSink } from '../../src/transport/framing/raw-pipe.ts';
 

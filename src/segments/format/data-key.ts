@@ -151,10 +151,10 @@ export function unwrapWith(
       isCurrent &&= at === 0;
       return { epoch: slot.epoch, storeId, key };
     }
-    const mend = 'If the master key was changed, pass the old key with --previous-encryption-key-file.';
+    const remedy = 'If the master key was changed, pass the old key with --previous-encryption-key-file.';
     throw new PredastoreError(
       'invalid-key-file',
-      `the data directory was made with a different master key. ${mend}`,
+      `the data directory was made with a different master key. ${remedy}`,
     );
   });
   return { keys: new KeyRing(keys), isCurrent };

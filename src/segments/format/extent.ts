@@ -20,7 +20,7 @@ export const WINDOW_BYTES = WINDOW_FRAGMENTS * FRAGMENT_BYTES;
 /** The longest shard that may be stored inline, in the sidecar behind its row. */
 export const INLINE_BYTES_MAX = 8 * FRAGMENT_BODY_BYTES;
 
-/** What a fragment is bound to by its seal, beside its place. */
+/** What a fragment is bound to by its seal, in addition to its position. */
 export interface ShardIdentity {
   readonly key: ShardKey;
   readonly objectHash: Uint8Array;

@@ -40,7 +40,7 @@ export const EMPTY_SEGMENT_TOTALS: SegmentTotals = { liveShards: 0, liveBytes: 0
 export interface LiveCount {
   /** Of each segment that has anything alive. */
   readonly totals: ReadonlyMap<number, SegmentTotals>;
-  /** Rows that cannot be read: each names a shard in some segment, and nobody knows in which. */
+  /** Rows that cannot be read: each names a shard in an unknown segment. */
   readonly damagedRows: number;
 }
 

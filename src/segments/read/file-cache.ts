@@ -48,7 +48,7 @@ export class FileCache {
     if (entry !== undefined) entry.users -= 1;
   }
 
-  /** Forgets and closes a file that nobody reads any more. */
+  /** Forgets and closes a file that has no readers left. */
   async drop(path: string): Promise<void> {
     const entry = this.#entries.get(path);
     this.#entries.delete(path);

@@ -112,12 +112,12 @@ export class ShardAccess {
       runs,
       cache,
       pace,
-      onCorrupt: (error) => this.#tell(error, segment),
+      onCorrupt: (error) => this.#reportCorruption(error, segment),
       release: () => segments.releaseReader(segment),
     });
   }
 
-  #tell(error: PredastoreError, segment: Segment): void {
+  #reportCorruption(error: PredastoreError, segment: Segment): void {
     this.#parts.metrics.corruptReads.add(1);
     this.#parts.logger.error('a shard is damaged', { reason: error.message, segment: segment.number });
   }

@@ -33,7 +33,7 @@ import { encodeEntry, entryBytes, rowBytes } from '../format/sidecar-row.ts';
 /** Operations in one batch; bounds the time the first of them waits for the last. */
 const BATCH_MAX = 1024;
 /** With this many commits queued, the batch is not delayed: its cost per commit is already small. */
-const CROWD = 8;
+const FULL_BATCH_COMMITS = 8;
 
 export interface CommitRequest {
   readonly segment: Segment;
@@ -60,7 +60,7 @@ type DeleteTask = Waiting<readonly ShardKey[], number>;
 
 export interface CommitterParts extends PublisherParts {
   readonly nonces: NonceSource;
-  readonly company: BatchDelay;
+  readonly batchDelay: BatchDelay;
   /** Told about every batch: how many operations shared it. */
   readonly onBatch: (operations: number) => void;
 }
@@ -131,7 +131,7 @@ export class Committer {
     while (this.#commits.length + this.#deletes.length > 0) {
       // Wait for the second step before forming the batch, so that the batch grows meanwhile.
       await this.#rowsFree;
-      const waitMs = this.#commits.length < CROWD ? this.#parts.company.waitMs() : 0;
+      const waitMs = this.#commits.length < FULL_BATCH_COMMITS ? this.#parts.batchDelay.waitMs() : 0;
       if (waitMs > 0) await this.#parts.clock.sleep(waitMs);
       await this.#batch(this.#commits.splice(0, BATCH_MAX), this.#deletes.splice(0, BATCH_MAX));
       await endOfTurn();
@@ -146,7 +146,7 @@ export class Committer {
    */
   async #batch(commits: readonly CommitTask[], deletes: readonly DeleteTask[]): Promise<void> {
     this.#parts.onBatch(commits.length + deletes.length);
-    this.#parts.company.begin(commits.length + deletes.length);
+    this.#parts.batchDelay.begin(commits.length + deletes.length);
     const written = await this.#inSegments(this.#refuseKnown(commits), (segment, tasks) =>
       this.#syncData(segment, tasks),
     );

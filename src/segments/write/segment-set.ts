@@ -52,7 +52,7 @@ export interface SegmentSetParts {
  * would be moved repeatedly if mixed with new ones. Direct I/O is separate too, because Linux does not order
  * direct and buffered writes to one file.
  */
-export type Lane = 'new' | 'direct' | 'moved';
+export type WriteClass = 'new' | 'direct' | 'moved';
 
 /** Room for the fragments of one shard. */
 export interface Reservation {
@@ -81,9 +81,9 @@ const ACTIVE_RECLAIM_BYTES = 64 * 1024 * 1024;
 export class SegmentSet {
   readonly #parts: SegmentSetParts;
   readonly #segments = new Map<number, Segment>();
-  readonly #active = new Map<Lane, Segment>();
-  readonly #rolling = new Map<Lane, Promise<void>>();
-  /** Closing and unlinking that nobody waits for, except `close`. */
+  readonly #active = new Map<WriteClass, Segment>();
+  readonly #rolling = new Map<WriteClass, Promise<void>>();
+  /** Closing and unlinking in the background; only `close` waits for them. */
   readonly #background = new Set<Promise<void>>();
 
   private constructor(parts: SegmentSetParts) {
@@ -138,24 +138,24 @@ export class SegmentSet {
   }
 
   /** Reserves space for a shard of `lengthBytes`. The caller must call `releaseWriter`. */
-  async reserve(lengthBytes: number, wanted: Lane): Promise<Reservation> {
+  async reserve(lengthBytes: number, wanted: WriteClass): Promise<Reservation> {
     const { segmentBytesMax, inlineBytesMax } = this.#parts;
     const bytes = extentBytes({ format: 2, lengthBytes });
     const isInline = lengthBytes <= inlineBytesMax;
-    const lane = isInline && wanted === 'direct' ? 'new' : wanted;
+    const writeClass = isInline && wanted === 'direct' ? 'new' : wanted;
     const roomBytes = segmentBytesMax - FILE_HEADER_BYTES - bytes;
     if (roomBytes < 0) {
-      const own = await this.#bear(lane);
+      const own = await this.#create(writeClass);
       const reservation = this.#take(own, bytes, isInline);
       this.retire(own);
       return reservation;
     }
     for (;;) {
-      const active = this.#active.get(lane);
+      const active = this.#active.get(writeClass);
       if (active !== undefined && active.extentBytes + active.pendingInlineBytes <= roomBytes) {
         return this.#take(active, bytes, isInline);
       }
-      await this.#rollOnce(lane);
+      await this.#rollOnce(writeClass);
     }
   }
 
@@ -247,23 +247,24 @@ export class SegmentSet {
 
   #shut(segment: Segment): void {
     segment.retired = true;
-    for (const [lane, active] of this.#active) if (active === segment) this.#active.delete(lane);
+    for (const [writeClass, active] of this.#active) if (active === segment) this.#active.delete(writeClass);
   }
 
-  async #rollOnce(lane: Lane): Promise<void> {
-    const running = this.#rolling.get(lane) ?? this.#roll(lane).finally(() => this.#rolling.delete(lane));
-    this.#rolling.set(lane, running);
+  async #rollOnce(writeClass: WriteClass): Promise<void> {
+    const running =
+      this.#rolling.get(writeClass) ?? this.#roll(writeClass).finally(() => this.#rolling.delete(writeClass));
+    this.#rolling.set(writeClass, running);
     await running;
   }
 
-  async #roll(lane: Lane): Promise<void> {
-    const before = this.#active.get(lane);
-    const next = await this.#bear(lane);
-    this.#active.set(lane, next);
+  async #roll(writeClass: WriteClass): Promise<void> {
+    const before = this.#active.get(writeClass);
+    const next = await this.#create(writeClass);
+    this.#active.set(writeClass, next);
     if (before !== undefined) this.retire(before);
   }
 
-  async #bear(lane: Lane): Promise<Segment> {
+  async #create(writeClass: WriteClass): Promise<Segment> {
     const { state, directory, files, keys, random, index } = this.#parts;
     const { nextSegment } = await state.update((current) => ({ nextSegment: current.nextSegment + 1 }));
     const number = nextSegment - 1;
@@ -280,7 +281,7 @@ export class SegmentSet {
       throw error;
     }
     const data = present(opened[0], 'segment');
-    const direct = lane === 'direct' ? data.beginDirect?.() : undefined;
+    const direct = writeClass === 'direct' ? data.beginDirect?.() : undefined;
     const handles = { key, data, sidecar: present(opened[1], 'sidecar'), direct };
     const segment = new Segment(directory, number, FILE_HEADER_BYTES, handles);
     this.#segments.set(number, segment);

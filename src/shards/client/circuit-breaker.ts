@@ -32,7 +32,7 @@ export class CircuitBreaker {
   }
 
   /**
-   * Asks for permission. Whoever gets `trial` calls `trialEnded` when the operation is over, however it
+   * Asks for permission. A caller that gets `trial` calls `trialEnded` when the operation is over, however it
    * ended.
    */
   admit(): Admission {

@@ -42,7 +42,7 @@ export class NodeConnection {
   /** Restarts the current connection attempt. */
   #dialAgain: (() => void) | undefined;
   #failDial: ((reason: Error) => void) | undefined;
-  #heardMs = -Infinity;
+  #lastReplyMs = -Infinity;
   #wasLost = false;
   #closed = false;
 
@@ -84,8 +84,8 @@ export class NodeConnection {
   }
 
   /** The other end is alive. */
-  heard(): void {
-    this.#heardMs = this.#settings.clock.monotonicMs();
+  recordReply(): void {
+    this.#lastReplyMs = this.#settings.clock.monotonicMs();
   }
 
   /**
@@ -94,11 +94,11 @@ export class NodeConnection {
    */
   returned(): void {
     this.#wasLost = false;
-    if (this.#settings.clock.monotonicMs() - this.#heardMs > RESTART_MS) this.drop();
+    if (this.#settings.clock.monotonicMs() - this.#lastReplyMs > RESTART_MS) this.drop();
     this.#dialAgain?.();
   }
 
-  /** The node stops: nobody will answer a dial. */
+  /** The node is stopping and will not answer a dial. */
   stopped(): void {
     this.#failDial?.(new PredastoreError('peer-unreachable', `node ${this.#settings.node} has stopped`));
   }
@@ -107,7 +107,7 @@ export class NodeConnection {
     this.#closed = true;
     const connection = this.#connection;
     this.#connection = undefined;
-    if (this.#dialling !== undefined) settled(this.#dialling, 'whoever dialled sees the failure');
+    if (this.#dialling !== undefined) settled(this.#dialling, 'the caller that dialled sees the failure');
     await connection?.close();
   }
 
@@ -173,7 +173,7 @@ export class NodeConnection {
     if (this.#closed) throw new PredastoreError('cancelled', 'the shard client is closed');
     this.#connection = connection;
     this.#wasLost = false;
-    this.heard();
+    this.recordReply();
     const watching = connection.closed.then((reason) => {
       if (this.#connection !== connection) return;
       this.#connection = undefined;

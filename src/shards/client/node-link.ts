@@ -21,7 +21,7 @@ import { backoffMs, type Random } from '../../platform/random.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { CircuitBreaker, type Admission } from './circuit-breaker.ts';
 import { Exchange } from '../exchange.ts';
-import { IdleTimeout, type Pulse } from '../idle-timeout.ts';
+import { IdleTimeout, type Activity } from '../idle-timeout.ts';
 import { NodeConnection } from './node-connection.ts';
 import { encodeRequest, STATUS_OK } from '../wire-format.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -45,7 +45,7 @@ export class NodeLink {
   readonly node: NodeId;
   readonly clock: Clock;
   /** When bytes last moved on the connection. */
-  readonly pulse: Pulse = { lastMs: -Infinity };
+  readonly activity: Activity = { lastMs: -Infinity };
   readonly #random: Random;
   readonly #logger: Logger;
   readonly #breaker: CircuitBreaker;
@@ -77,7 +77,7 @@ export class NodeLink {
     return this.#connection.isRedialled;
   }
 
-  /** Lets an operation in; whoever gets in hands the admission to `leave` once. */
+  /** Admits an operation. The caller must pass the admission to `leave` exactly once. */
   enter(): Admission {
     if (this.#isClosing()) throw new PredastoreError('cancelled', 'the shard client is closed');
     if (this.#running >= SHARD_OPERATIONS_PER_NODE_MAX) {
@@ -115,7 +115,7 @@ export class NodeLink {
       try {
         return await this.#connection.openStream();
       } catch (error) {
-        if (this.#isClosing() || this.pulse.lastMs <= startedMs) throw this.#notOpened(error);
+        if (this.#isClosing() || this.activity.lastMs <= startedMs) throw this.#notOpened(error);
         if (lagFree(this.clock).monotonicMs() >= deadlineMs) {
           throw new PredastoreError(
             'overloaded',
@@ -129,7 +129,7 @@ export class NodeLink {
 
   /** The node answered an operation. */
   answered(): void {
-    this.#connection.heard();
+    this.#connection.recordReply();
     this.#breaker.answered();
   }
 
@@ -226,7 +226,7 @@ export class NodeLink {
     } catch (error) {
       // A connection that is too busy for a ping is still alive. That does not hold for a `down` node:
       // readers may be consuming buffered data.
-      if (this.condition !== 'down' && this.pulse.lastMs > startedMs) return true;
+      if (this.condition !== 'down' && this.activity.lastMs > startedMs) return true;
       this.#logger.debug('probe failed', { error });
       this.#connection.drop();
       return false;

@@ -12,7 +12,7 @@
 import { SHARD_READ_STALL_MS } from '../../core/limits.ts';
 
 const SAMPLES = 128;
-/** The percentile is computed anew after so many answers. */
+/** The percentile is recomputed after so many answers. */
 const REFRESH = 16;
 /** Shorter delays would trigger hedged reads on scheduling jitter. */
 const HEDGE_MIN_MS = 25;

@@ -79,7 +79,7 @@ export class RemoteOperation {
     const watch = new IdleTimeout({
       clock: this.#link.clock,
       limitMs: SHARD_IDLE_TIMEOUT_MS,
-      pulse: this.#link.pulse,
+      activity: this.#link.activity,
       onStall: () => this.#stalled(stream),
     });
     const exchange = new Exchange(stream, watch, watchReads);

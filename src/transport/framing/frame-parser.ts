@@ -1,4 +1,4 @@
-// An incremental parser that turns the bytes of a lane into frames, however the reads are split.
+// An incremental parser that turns the bytes of a channel into frames, however the reads are split.
 //
 // Anything other than the preface followed by well-formed frames throws `peer-protocol`, after which the
 // parser is unusable. Payload is delivered as views of the input buffer and never copied, so the parser holds

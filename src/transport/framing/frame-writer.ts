@@ -1,4 +1,4 @@
-// Writes the frames of a lane to its pipe, coalescing them into as few writes as possible.
+// Writes the frames of a channel to its pipe, coalescing them into as few writes as possible.
 //
 // A write costs 20–50 µs regardless of its size, and copying 64 KiB costs 8 µs. The writer therefore copies
 // frames into one buffer, and sends everything that arrives during a write as the next write. The copy also

@@ -1,5 +1,5 @@
 // The wire format and size limits of the DATA, WINDOW, FIN and ABORT frames (docs/formats.md). This module is
-// stateless; lane.ts enforces the rules that depend on earlier frames.
+// stateless; channel.ts enforces the rules that depend on earlier frames.
 
 import { TRANSPORT_ABORT_BYTES_MAX } from '../../core/limits.ts';
 import {
@@ -10,7 +10,7 @@ import {
   type ErrorCode,
 } from '../../core/errors.ts';
 
-/** First bytes of either end on every lane: protocol and version. */
+/** First bytes of either end on every channel: protocol and version. */
 export const PREFACE = 'predastore-shard/1\n';
 /** What an acceptor sends to an unknown peer instead of its preface. */
 export const REFUSAL = 'predastore-shard/1 refused\n';
@@ -26,7 +26,8 @@ export const FIN = 2;
 export const ABORT = 3;
 
 /**
- * Ordinal of the stream on its lane (u32), then the length of the error code (u8), the code and the message.
+ * Ordinal of the stream on its channel (u32), then the length of the error code (u8), the code and the
+ * message.
  */
 const ABORT_FIXED_BYTES = 5;
 
@@ -34,8 +35,8 @@ const ABORT_FIXED_BYTES = 5;
  * An ABORT with this ordinal is a notice. No stream has the ordinal, so releases without notices ignore them.
  */
 export const NOTICE_ORDINAL = 0;
-/** The code of the notice in which an acceptor announces how many lanes it takes from one peer. */
-export const LANES_NOTICE = 'lanes';
+/** The code of the notice in which an acceptor announces how many channels it takes from one peer. */
+export const CHANNELS_NOTICE = 'lanes';
 
 /** Largest payload of an ABORT frame. */
 export const ABORT_PAYLOAD_BYTES_MAX = ABORT_FIXED_BYTES + TRANSPORT_ABORT_BYTES_MAX;
@@ -65,8 +66,8 @@ export function abortFrame(ordinal: number, reason: Error): Buffer {
   return encodeAbort(ordinal, errorCodeOf(reason), messageOf(reason));
 }
 
-export function lanesNotice(count: number): Buffer {
-  return encodeAbort(NOTICE_ORDINAL, LANES_NOTICE, String(count));
+export function channelsNotice(count: number): Buffer {
+  return encodeAbort(NOTICE_ORDINAL, CHANNELS_NOTICE, String(count));
 }
 
 function encodeAbort(ordinal: number, name: string, text: string): Buffer {

@@ -1,4 +1,4 @@
-// Implements TransportStream on top of a carrier: a QUIC or TLS lane, or the in-process pipe. It buffers
+// Implements TransportStream on top of a carrier: a QUIC or TLS channel, or the in-process pipe. It buffers
 // received bytes, queues writes under backpressure, and tracks the end of each direction. The carrier does
 // the framing and flow control.
 //
@@ -42,7 +42,7 @@ const ACCEPTED: Promise<void> = Promise.resolve();
 export class FramedStream implements TransportStream {
   /** Undefined once both directions have ended in good order: then the carrier may serve the next stream. */
   #carrier: StreamCarrier | undefined;
-  readonly #inbox = new Inbox();
+  readonly #received = new ReceiveBuffer();
   #reader: Reader | undefined;
   #receivedAll = false;
   readonly #outbox: Outgoing[] = [];
@@ -70,7 +70,7 @@ export class FramedStream implements TransportStream {
   read(): Promise<Uint8Array | null> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#reader !== undefined) return Promise.reject(new AssertionFailure('two reads at once'));
-    const portion = this.#inbox.shift();
+    const portion = this.#received.shift();
     if (portion !== undefined) {
       this.#carrier?.consumed(portion.length);
       return Promise.resolve(portion);
@@ -98,7 +98,7 @@ export class FramedStream implements TransportStream {
     }
     const reader = this.#reader;
     if (reader === undefined) {
-      this.#inbox.push(portion);
+      this.#received.push(portion);
       return;
     }
     this.#reader = undefined;
@@ -138,8 +138,8 @@ export class FramedStream implements TransportStream {
     const reader = this.#reader;
     this.#reader = undefined;
     reader?.reject(error);
-    const unread = this.#inbox.bytes;
-    this.#inbox.clear();
+    const unread = this.#received.bytes;
+    this.#received.clear();
     if (unread > 0) this.#carrier?.consumed(unread);
     for (const outgoing of this.#outbox.splice(0)) outgoing.reject(error);
   }
@@ -147,7 +147,7 @@ export class FramedStream implements TransportStream {
   /** The carrier lets go; what was not read yet stays readable. Returns how many bytes that is. */
   detach(): number {
     this.#carrier = undefined;
-    return this.#inbox.bytes;
+    return this.#received.bytes;
   }
 
   // --- Sending
@@ -193,7 +193,7 @@ const TAIL_BYTES = 16 * 1024;
  * 100-byte view keeps its whole backing buffer alive, and many such views would use far more memory than the
  * flow-control credit is meant to allow.
  */
-export class Inbox {
+export class ReceiveBuffer {
   readonly #portions: Uint8Array[] = [];
   #tail: Buffer | undefined;
   #tailBytes = 0;

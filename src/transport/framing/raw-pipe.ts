@@ -1,5 +1,5 @@
-// The interface that an adapter provides to lanes: an ordered byte stream to an authenticated peer, which is
-// a QUIC stream or a TLS socket.
+// The interface that an adapter provides to channels: an ordered byte stream to an authenticated peer, which
+// is a QUIC stream or a TLS socket.
 
 import { PredastoreError } from '../../core/errors.ts';
 import { within, type Clock } from '../../platform/clock.ts';
@@ -16,7 +16,7 @@ export interface RawSink {
 }
 
 export interface RawPipe {
-  /** Starts delivering; bytes flow without pause, because the credit of lanes bounds them. */
+  /** Starts delivering; bytes flow without pause, because the credit of channels bounds them. */
   start(sink: RawSink): void;
   /** Takes bytes; `done` is called later, never from within. At most one write is under way at a time. */
   write(bytes: Uint8Array, done: (error?: unknown) => void): void;

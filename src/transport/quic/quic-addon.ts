@@ -91,8 +91,8 @@ export function loadQuicAddon(): QuicAddon {
   } catch (error) {
     const isMissing = systemCodeOf(error) === 'MODULE_NOT_FOUND';
     const reason = isMissing ? `the package ${name} is not installed` : `${name}: ${messageOf(error)}`;
-    const mend = `${isMissing ? 'Install it, or set' : 'Set'} transport = "tls" on every node, which works everywhere.`;
-    throw new PredastoreError('invalid-config', `QUIC does not run here: ${reason}. ${mend}`, error);
+    const remedy = `${isMissing ? 'Install it, or set' : 'Set'} transport = "tls" on every node, which works everywhere.`;
+    throw new PredastoreError('invalid-config', `QUIC does not run here: ${reason}. ${remedy}`, error);
   }
 }
 

@@ -111,7 +111,7 @@ export class CoreEndpoint implements QuicServer {
   ) {
     this.#core = core;
     this.#closed = new Promise((resolve) => (this.#settleClosed = resolve));
-    this.#handle = core.quicOpen(this.#hear, certificate, key, numbers, ip, port, role);
+    this.#handle = core.quicOpen(this.#onEvent, certificate, key, numbers, ip, port, role);
   }
 
   get port(): number {
@@ -185,7 +185,7 @@ export class CoreEndpoint implements QuicServer {
     for (let left = lengthBytes; left > 0; left -= PORTION_BYTES_MAX) {
       const portion = bodyBuffers.take(Math.min(left, PORTION_BYTES_MAX));
       this.#core.quicTake(this.#handle, portion);
-      this.#connections.get(id)?.hear(QuicEvent.DATA, stream, portion);
+      this.#connections.get(id)?.onEvent(QuicEvent.DATA, stream, portion);
     }
   }
 
@@ -195,7 +195,7 @@ export class CoreEndpoint implements QuicServer {
     return connection;
   }
 
-  readonly #hear = (event: number, id: number, stream: number, payload?: Buffer | number): void => {
+  readonly #onEvent = (event: number, id: number, stream: number, payload?: Buffer | number): void => {
     if (typeof payload === 'number') {
       this.#receive(id, stream, payload);
       return;
@@ -217,7 +217,7 @@ export class CoreEndpoint implements QuicServer {
         this.#connections.delete(id);
         return;
       default:
-        this.#connections.get(id)?.hear(event, stream);
+        this.#connections.get(id)?.onEvent(event, stream);
     }
   };
 }
@@ -286,7 +286,7 @@ export class CoreConnection implements QuicConnection {
     this.#settleClosed();
   }
 
-  hear(event: number, stream: number, payload?: Buffer): void {
+  onEvent(event: number, stream: number, payload?: Buffer): void {
     if (event === QuicEvent.ACCEPTED) this.#inbound.push(this.#newPipe(stream));
     else if (event === QuicEvent.OPENED) this.#opened.push(this.#newPipe(stream));
     const pipe = this.#pipes.get(stream);

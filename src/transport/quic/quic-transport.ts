@@ -1,9 +1,9 @@
 // The QUIC transport between nodes, on quinn in the native core or in a third-party addon
 // (docs/decisions/0002-transport.md). It manages endpoints, authenticates peers and limits their connections.
-// lane.ts does the framing.
+// channel.ts does the framing.
 //
-// A killed peer is detected only by the idle timeout. The ALPN value is libp2p's, so the preface of each lane
-// identifies our protocol.
+// A killed peer is detected only by the idle timeout. The ALPN value is libp2p's, so the preface of each
+// channel identifies our protocol.
 
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
@@ -21,8 +21,8 @@ import { within } from '../../platform/clock.ts';
 import { settled, supervise } from '../../platform/supervise.ts';
 import type { Logger } from '../../platform/log.ts';
 import { REFUSAL } from '../framing/frame.ts';
-import { LaneAcceptor, listenerClosed } from '../framing/lane-acceptor.ts';
-import { LaneConnection } from '../framing/lane-connection.ts';
+import { ChannelAcceptor, listenerClosed } from '../framing/channel-acceptor.ts';
+import { ChannelPool } from '../framing/channel-pool.ts';
 import { nativeCore } from '../../native/addon.ts';
 import { OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
 import { AddonQuic } from './quic-addon.ts';
@@ -98,7 +98,7 @@ class QuicTransport implements Transport {
         error,
       );
     }
-    const acceptor = new LaneAcceptor({ ...this.#options, onStream });
+    const acceptor = new ChannelAcceptor({ ...this.#options, onStream });
     const listener = new QuicListener(server, acceptor, this.#options);
     this.#open.listeners.add(listener);
     return listener;
@@ -138,10 +138,10 @@ class QuicTransport implements Transport {
       throw error;
     }
     const openPipe = (): Promise<RawPipe> => raw.outboundPipe();
-    const connection = new LaneConnection({
+    const connection = new ChannelPool({
       peer: expected,
       clock: this.#options.clock,
-      lanesMax: TRANSPORT_STREAMS_MAX,
+      channelsMax: TRANSPORT_STREAMS_MAX,
       openingMax: OPENING_MAX,
       openPipe,
       pipeDeathIsFatal: false,
@@ -165,7 +165,7 @@ class QuicTransport implements Transport {
 class QuicListener implements TransportListener {
   readonly port: number;
   readonly #server: QuicServer;
-  readonly #acceptor: LaneAcceptor;
+  readonly #acceptor: ChannelAcceptor;
   readonly #options: AdapterOptions;
   readonly #connections = new Set<QuicConnection>();
   /** Of members, oldest first. */
@@ -175,7 +175,7 @@ class QuicListener implements TransportListener {
   #refusals = 0;
   #closed = false;
 
-  constructor(server: QuicServer, acceptor: LaneAcceptor, options: AdapterOptions) {
+  constructor(server: QuicServer, acceptor: ChannelAcceptor, options: AdapterOptions) {
     this.#server = server;
     this.#acceptor = acceptor;
     this.#options = options;
@@ -321,8 +321,8 @@ async function warnOfSmallUdpBuffers(logger: Logger, library: keyof typeof UDP_S
     if (bytes !== undefined && bytes < UDP_BUFFER_BYTES) small.push(setting);
   }
   if (small.length === 0) return;
-  const mend = `sysctl -w ${small.map((setting) => `${setting}=${UDP_BUFFER_BYTES}`).join(' ')}`;
-  logger.warn('UDP receive buffers are small: QUIC will lose packets under load', { mend });
+  const remedy = `sysctl -w ${small.map((setting) => `${setting}=${UDP_BUFFER_BYTES}`).join(' ')}`;
+  logger.warn('UDP receive buffers are small: QUIC will lose packets under load', { mend: remedy, remedy });
 }
 
 /** Undefined where the kernel does not show it (a container without /proc/sys). */

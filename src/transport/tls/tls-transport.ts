@@ -1,5 +1,5 @@
 // The TLS 1.3 transport between nodes: a bounded pool of sockets to each peer, each of which carries one
-// stream at a time. lane.ts does the framing.
+// stream at a time. channel.ts does the framing.
 //
 // Peers are authenticated by key pinning, without a CA. The handshake proves possession of the ed25519 key in
 // the certificate, and the transport checks that key against the membership before it reads any data.
@@ -21,8 +21,8 @@ import { messageOf, PredastoreError, wrapError } from '../../core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_SOCKETS_MAX } from '../../core/limits.ts';
 import { lagFree } from '../../platform/clock.ts';
 import { REFUSAL } from '../framing/frame.ts';
-import { LaneAcceptor, listenerClosed } from '../framing/lane-acceptor.ts';
-import { LaneConnection } from '../framing/lane-connection.ts';
+import { ChannelAcceptor, listenerClosed } from '../framing/channel-acceptor.ts';
+import { ChannelPool } from '../framing/channel-pool.ts';
 import { OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
 import type {
   PeerAddress,
@@ -42,7 +42,7 @@ const ALPN = 'predastore-shard/1';
 const CIPHERS = 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256';
 /** Sockets from all peers and strangers together. */
 const INCOMING_SOCKETS_MAX = 16_384;
-/** Towards one peer at once: more only delay each other, and a lane may become free meanwhile. */
+/** Towards one peer at once: more only delay each other, and a channel may become free meanwhile. */
 const HANDSHAKES_MAX = 8;
 
 type SharedTlsOptions = SecureContextOptions & CommonConnectionOptions;
@@ -66,7 +66,7 @@ class TlsTransport implements Transport {
     const server = createServer({ ...(await this.#tlsOptions()), handshakeTimeout: PEER_OPEN_TIMEOUT_MS });
     server.maxConnections = INCOMING_SOCKETS_MAX;
     await listening(server, address);
-    const acceptor = new LaneAcceptor({ ...this.#options, onStream });
+    const acceptor = new ChannelAcceptor({ ...this.#options, onStream });
     const listener = new TlsListener(server, acceptor, this.#options);
     this.#open.listeners.add(listener);
     return listener;
@@ -75,10 +75,10 @@ class TlsTransport implements Transport {
   async connect(address: PeerAddress, expected: PeerId): Promise<TransportConnection> {
     const openPipe = (): Promise<TlsPipe> => this.#dial(address, expected);
     const first = await openPipe();
-    const connection = new LaneConnection({
+    const connection = new ChannelPool({
       peer: expected,
       clock: this.#options.clock,
-      lanesMax: TRANSPORT_SOCKETS_MAX,
+      channelsMax: TRANSPORT_SOCKETS_MAX,
       openingMax: HANDSHAKES_MAX,
       openPipe,
       pipeDeathIsFatal: true,
@@ -149,13 +149,13 @@ class TlsTransport implements Transport {
 class TlsListener implements TransportListener {
   readonly port: number;
   readonly #server: Server;
-  readonly #acceptor: LaneAcceptor;
+  readonly #acceptor: ChannelAcceptor;
   readonly #options: AdapterOptions;
   /** Every TCP socket, also those still shaking hands. */
   readonly #sockets = new Set<Socket>();
   #closing: Promise<void> | undefined;
 
-  constructor(server: Server, acceptor: LaneAcceptor, options: AdapterOptions) {
+  constructor(server: Server, acceptor: ChannelAcceptor, options: AdapterOptions) {
     this.#server = server;
     this.#acceptor = acceptor;
     this.#options = options;

@@ -252,7 +252,7 @@ describe.each(TRANSPORT_KINDS)('%s', (kind) => {
     const stream = await pair!.connection.openStream();
     await stream.end(Buffer.from('go'));
     await sleep(50);
-    expect(await request(pair!, Buffer.from('next on the same lane'))).toHaveLength(100_000);
+    expect(await request(pair!, Buffer.from('next on the same channel'))).toHaveLength(100_000);
     expect(sha256(await readAll(stream))).toBe(sha256(Buffer.alloc(100_000, 3)));
   });
 

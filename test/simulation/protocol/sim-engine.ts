@@ -70,7 +70,7 @@ export class EngineDisk implements NodeDisk {
   }
 
   rot(): boolean {
-    return false; // test/simulation/segments/rot.test.ts rots every byte of an engine
+    return false; // test/simulation/segments/corruption.test.ts rots every byte of an engine
   }
 
   replace(): void {

@@ -14,7 +14,7 @@ import type { SimulationEnd } from './simulate.ts';
 /** Runs from its translation. */
 const PROGRAM = new URL('simulate.ts', import.meta.url);
 /** A bug that hides longer than this is not caught: histories, seeds of a fault run, damages. */
-const RUNS: Readonly<Record<Canary['caughtBy'], number>> = { crash: 60, faults: 1, rot: 2000 };
+const RUNS: Readonly<Record<Canary['caughtBy'], number>> = { crash: 60, faults: 1, corruption: 2000 };
 const AT_ONCE = 2;
 const SECONDS_MAX = 300;
 /** A history takes a tenth of a second of a core that nobody else wants. */

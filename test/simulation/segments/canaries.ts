@@ -9,7 +9,7 @@ export interface Canary {
   readonly file: string;
   readonly find: string;
   readonly replace: string;
-  readonly caughtBy: 'crash' | 'faults' | 'rot';
+  readonly caughtBy: 'crash' | 'faults' | 'corruption';
   /** Where it was found last, to look there first. The search goes on from there when the code has moved on. */
   readonly seed?: number;
   readonly path?: string;
@@ -224,21 +224,21 @@ export const CANARIES: readonly Canary[] = [
     file: 'format/data-key.ts',
     find: "// OpenSSL's only word for a wrong tag is an exception without a code.\n    return undefined;",
     replace: 'return plain;',
-    caughtBy: 'rot',
+    caughtBy: 'corruption',
   },
   {
     bug: 'an index row is believed without its checksum',
     file: 'index/shard-index.ts',
     find: 'return row.readUInt32BE(row.length - 4) === rowChecksum(key, row);',
     replace: 'return true;',
-    caughtBy: 'rot',
+    caughtBy: 'corruption',
   },
   {
     bug: 'a state file is believed without its checksum',
     file: 'format/state-file.ts',
     find: "if (digest.compare(bytes, checkedBytes) !== 0) throw damaged('fails its checksum');",
     replace: '',
-    caughtBy: 'rot',
+    caughtBy: 'corruption',
   },
 ];
 

@@ -1,9 +1,9 @@
-// The simulations of this folder as a program of its own: canaries run it with a bug planted in the engine, and plain Node runs it
-// several times faster than a test runner does.
+// The simulations of this folder as a program of its own: canaries run it with a bug planted in the engine,
+// and plain Node runs it several times faster than a test runner does.
 //
-// Arguments: what to run (`crash`, `faults`, `rot`), how often, the first seed, where to begin (the path of a counterexample, the
-// number of the call that fails), and `shrink` to make what `crash` finds small. The last line of the output is a SimulationEnd as
-// JSON. Exit status 0 whatever was found.
+// Arguments: what to run (`crash`, `faults`, `corruption`), how often, the first seed, where to begin (the
+// path of a counterexample, the number of the call that fails), and `shrink` to make what `crash` finds
+// small. The last line of the output is a SimulationEnd as JSON. Exit status 0 whatever was found.
 
 import fc from 'fast-check';
 import { messageOf } from '../../../src/core/errors.ts';
@@ -12,7 +12,7 @@ import { arbitraryScript } from './arbitrary-steps.ts';
 import { runCrashScript, type CrashScript } from './crash-run.ts';
 import { FAULT_KINDS, callsToFail, runFaultScript, type FaultScript } from './fault-run.ts';
 import { CRASH_SCRIPTS, FAULT_HISTORY, WIDE_FAULT_HISTORY, WIDE_SEGMENT_BYTES_MAX } from './known-steps.ts';
-import { restingStore, runRot } from './rot-run.ts';
+import { restingStore, runCorruption } from './corruption-run.ts';
 
 const STEPS_MAX = 14;
 
@@ -89,12 +89,12 @@ async function faults(runs: number, first: number, firstCall: number): Promise<E
   return { points, images: points, seed: first };
 }
 
-async function rot(runs: number, first: number): Promise<Ending> {
+async function corruption(runs: number, first: number): Promise<Ending> {
   const resting = await restingStore(engine);
   const counts = { damages: 0, refusedToOpen: 0, lostShards: 0 };
   for (let seed = first; seed < first + runs; seed += 1) {
     try {
-      await runRot(engine, resting, seed, counts);
+      await runCorruption(engine, resting, seed, counts);
     } catch (error) {
       return { broken: messageOf(error), points: counts.damages, images: counts.damages, seed };
     }
@@ -115,6 +115,6 @@ console.log(JSON.stringify(end));
 
 function run(): Promise<Ending> {
   if (kind === 'faults') return faults(Number(runs), Number(seed), Number(path));
-  if (kind === 'rot') return rot(Number(runs), Number(seed));
+  if (kind === 'corruption') return corruption(Number(runs), Number(seed));
   return crash(Number(runs), Number(seed), path === '' ? undefined : path, mode === 'shrink');
 }

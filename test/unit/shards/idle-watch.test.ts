@@ -62,15 +62,15 @@ describe('the idle watch', () => {
 
   test('bytes that move are told to whoever shares the connection', async () => {
     const clock = new ManualClock();
-    const pulse = { lastMs: -Infinity };
-    const watch = new IdleTimeout({ clock, limitMs: 1000, onStall: () => undefined, pulse });
+    const activity = { lastMs: -Infinity };
+    const watch = new IdleTimeout({ clock, limitMs: 1000, onStall: () => undefined, activity });
     watch.begin();
     await clock.advance(100);
     watch.end(0);
-    expect(pulse.lastMs).toBe(-Infinity);
+    expect(activity.lastMs).toBe(-Infinity);
     watch.begin();
     watch.end(1);
-    expect(pulse.lastMs).toBe(clock.monotonicMs());
+    expect(activity.lastMs).toBe(clock.monotonicMs());
   });
 
   test('a closed watch never reports', async () => {

@@ -34,7 +34,7 @@ test.each([
   await connection.ready();
   await clock.advance(1_000);
   listening = 'second';
-  if (isHeard) connection.heard();
+  if (isHeard) connection.recordReply();
   connection.returned();
   expect(await connection.openStream()).toBe(used);
 });

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { bodyBuffers } from '../../../src/core/buffer-pool.ts';
-import { Inbox } from '../../../src/transport/framing/framed-stream.ts';
+import { ReceiveBuffer } from '../../../src/transport/framing/framed-stream.ts';
 
 test('a few bytes that wait behind many are copied, and the large buffer that they came in serves again', () => {
-  const inbox = new Inbox();
+  const inbox = new ReceiveBuffer();
   for (let count = 0; count < 8; count += 1) inbox.push(Buffer.alloc(4096));
   const arrived = bodyBuffers.take(200_000).fill('a');
   inbox.push(arrived.subarray(0, 5));

@@ -1,26 +1,26 @@
-// The server side of lanes (lane.ts). It turns each pipe from an authenticated peer into a lane, limits the
-// lanes per peer, and passes their streams to the handler.
+// The server side of channels (channel.ts). It turns each pipe from an authenticated peer into a channel,
+// limits the channels per peer, and passes their streams to the handler.
 
 import { PredastoreError, wrapError } from '../../core/errors.ts';
 import { TRANSPORT_STREAMS_MAX } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { FramedStream } from './framed-stream.ts';
-import { Lane } from './lane.ts';
+import { Channel } from './channel.ts';
 import type { RawPipe } from './raw-pipe.ts';
 import type { PeerId, StreamHandler } from '../transport.ts';
 
-export interface LaneAcceptorOptions {
+export interface ChannelAcceptorOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly onStream: StreamHandler;
 }
 
-export class LaneAcceptor {
-  readonly #options: LaneAcceptorOptions;
-  readonly #lanes = new Map<PeerId, Set<Lane>>();
+export class ChannelAcceptor {
+  readonly #options: ChannelAcceptorOptions;
+  readonly #channels = new Map<PeerId, Set<Channel>>();
 
-  constructor(options: LaneAcceptorOptions) {
+  constructor(options: ChannelAcceptorOptions) {
     this.#options = options;
   }
 
@@ -28,36 +28,37 @@ export class LaneAcceptor {
    * Carries the streams of `peer` on `pipe`; false, and the pipe destroyed, when the peer has too many
    * already.
    */
-  accept(pipe: RawPipe, peer: PeerId): Lane | undefined {
-    const lanes = this.#lanes.get(peer) ?? new Set();
-    if (lanes.size >= TRANSPORT_STREAMS_MAX) {
+  accept(pipe: RawPipe, peer: PeerId): Channel | undefined {
+    const channels = this.#channels.get(peer) ?? new Set();
+    if (channels.size >= TRANSPORT_STREAMS_MAX) {
       this.#options.logger.warn('a peer opens too many streams', { peer });
       pipe.destroy();
       return undefined;
     }
-    const lane: Lane = new Lane(pipe, {
+    const channel: Channel = new Channel(pipe, {
       role: 'acceptor',
       clock: this.#options.clock,
       events: {
         stream: (stream) => this.#handle(stream, peer),
-        welcomed: () => lane.allowLanes(TRANSPORT_STREAMS_MAX),
+        welcomed: () => channel.allowChannels(TRANSPORT_STREAMS_MAX),
         idle: () => {},
         gone: (gone, error, ending) => {
-          lanes.delete(gone);
-          if (lanes.size === 0) this.#lanes.delete(peer);
+          channels.delete(gone);
+          if (channels.size === 0) this.#channels.delete(peer);
           if (ending === 'violation') this.#options.logger.warn('a peer broke the protocol', { peer, error });
         },
       },
     });
-    lanes.add(lane);
-    this.#lanes.set(peer, lanes);
-    lane.start();
-    return lane;
+    channels.add(channel);
+    this.#channels.set(peer, channels);
+    channel.start();
+    return channel;
   }
 
   /** Fails every stream and lets go of every pipe. */
   destroyAll(error: Error): void {
-    for (const lanes of [...this.#lanes.values()]) for (const lane of [...lanes]) lane.destroy(error);
+    for (const channels of [...this.#channels.values()])
+      for (const channel of [...channels]) channel.destroy(error);
   }
 
   #handle(stream: FramedStream, peer: PeerId): void {

@@ -1,4 +1,4 @@
-// A lane against peers that are honest, greedy, lying or silent; the pipe is in the test's hand.
+// A channel against peers that are honest, greedy, lying or silent; the pipe is in the test's hand.
 
 import { describe, expect, test } from '@jest/globals';
 import { errorCodeOf, PredastoreError } from '../../../src/core/errors.ts';
@@ -10,9 +10,9 @@ import {
 import { systemClock, type Clock } from '../../../src/platform/clock.ts';
 import * as frame from '../../../src/transport/framing/frame.ts';
 import type { FramedStream } from '../../../src/transport/framing/framed-stream.ts';
-import { Lane } from '../../../src/transport/framing/lane.ts';
+import { Channel } from '../../../src/transport/framing/channel.ts';
 import { readAll } from '../../support/transport-pair.ts';
-import { LaneConnection } from '../../../src/transport/framing/lane-connection.ts';
+import { ChannelPool } from '../../../src/transport/framing/channel-pool.ts';
 import { ScriptPipe } from '../../support/script-pipe.ts';
 
 const PREFACE = Buffer.from(frame.PREFACE);
@@ -33,7 +33,7 @@ function data(payload: string | Uint8Array): Buffer {
 
 interface Rig {
   readonly pipe: ScriptPipe;
-  readonly lane: Lane;
+  readonly channel: Channel;
   readonly streams: FramedStream[];
   readonly log: string[];
 }
@@ -42,18 +42,18 @@ function rig(role: 'dialer' | 'acceptor', clock: Clock = systemClock): Rig {
   const pipe = new ScriptPipe();
   const streams: FramedStream[] = [];
   const log: string[] = [];
-  const lane = new Lane(pipe, {
+  const channel = new Channel(pipe, {
     role,
     clock,
     events: {
       stream: (stream) => streams.push(stream),
       welcomed: () => log.push('welcomed'),
       idle: () => log.push('idle'),
-      gone: (_lane, error, ending) => log.push(`gone ${ending} ${errorCodeOf(error)}`),
+      gone: (_channel, error, ending) => log.push(`gone ${ending} ${errorCodeOf(error)}`),
     },
   });
-  lane.start();
-  return { pipe, lane, streams, log };
+  channel.start();
+  return { pipe, channel, streams, log };
 }
 
 /** A clock whose one timer the test fires. */
@@ -68,7 +68,7 @@ function handClock(): { clock: Clock; fire: () => void; delays: number[] } {
   return { clock: { ...systemClock, after, withoutLag: undefined }, fire: () => action?.(), delays };
 }
 
-describe('a lane between honest ends', () => {
+describe('a channel between honest ends', () => {
   test('a small reply with its end is one raw write', async () => {
     const { pipe, streams } = rig('acceptor');
     pipe.push(PREFACE, data('question'), FIN);
@@ -79,11 +79,11 @@ describe('a lane between honest ends', () => {
   });
 
   test('writes during a raw write go out together afterwards', async () => {
-    const { pipe, lane } = rig('dialer');
+    const { pipe, channel } = rig('dialer');
     await tick();
     pipe.written.length = 0;
     pipe.stuck = true;
-    const stream = lane.open();
+    const stream = channel.open();
     await stream.write(Buffer.from('a'));
     await stream.write(Buffer.from('b'));
     await stream.end(Buffer.from('c'));
@@ -94,8 +94,8 @@ describe('a lane between honest ends', () => {
   });
 
   test('a chunk may be reused as soon as its write has resolved', async () => {
-    const { pipe, lane } = rig('dialer');
-    const stream = lane.open();
+    const { pipe, channel } = rig('dialer');
+    const stream = channel.open();
     const chunk = Buffer.from('first');
     await stream.write(chunk);
     chunk.fill(0);
@@ -113,17 +113,17 @@ describe('a lane between honest ends', () => {
     expect(log).toEqual(['welcomed', 'idle', 'idle']);
   });
 
-  test('a stream given up before its first byte says nothing and frees the lane', async () => {
-    const { pipe, lane, log } = rig('dialer');
+  test('a stream given up before its first byte says nothing and frees the channel', async () => {
+    const { pipe, channel, log } = rig('dialer');
     await tick();
-    lane.open().abort(new PredastoreError('cancelled', 'never mind'));
+    channel.open().abort(new PredastoreError('cancelled', 'never mind'));
     expect(log).toEqual(['idle']);
     expect(pipe.bytes).toEqual(PREFACE);
   });
 
-  test('after an abort the lane is free once the other end has acknowledged it', async () => {
-    const { pipe, lane, log } = rig('dialer');
-    const stream = lane.open();
+  test('after an abort the channel is free once the other end has acknowledged it', async () => {
+    const { pipe, channel, log } = rig('dialer');
+    const stream = channel.open();
     await stream.write(Buffer.from('x'));
     stream.abort(new PredastoreError('cancelled', 'enough'));
     expect(log).toEqual([]);
@@ -150,7 +150,7 @@ describe('a lane between honest ends', () => {
   });
 });
 
-describe('a lane whose other end breaks the protocol', () => {
+describe('a channel whose other end breaks the protocol', () => {
   const violations: [string, Buffer[]][] = [
     ['speaks another protocol', [Buffer.from('GET / HTTP/1.1\n')]],
     ['speaks another version', [Buffer.from('predastore-shard/2\n')]],
@@ -175,7 +175,7 @@ describe('a lane whose other end breaks the protocol', () => {
     ],
   ];
 
-  test.each(violations)('a peer that %s loses the lane', async (_what, parts) => {
+  test.each(violations)('a peer that %s loses the channel', async (_what, parts) => {
     const { pipe, streams, log } = rig('acceptor');
     pipe.push(...parts);
     expect(log.at(-1)).toBe('gone violation peer-protocol');
@@ -206,10 +206,10 @@ describe('a lane whose other end breaks the protocol', () => {
     expect(log.at(-1)).toBe('gone violation peer-stalled');
   });
 
-  test('a peer that never acknowledges an abort loses the lane after a while', async () => {
+  test('a peer that never acknowledges an abort loses the channel after a while', async () => {
     const { clock, fire, delays } = handClock();
-    const { pipe, lane, log } = rig('dialer', clock);
-    const stream = lane.open();
+    const { pipe, channel, log } = rig('dialer', clock);
+    const stream = channel.open();
     await stream.write(Buffer.from('x'));
     stream.abort(new PredastoreError('cancelled', 'enough'));
     expect(delays).toEqual([TRANSPORT_ABORT_LINGER_MS]);
@@ -235,7 +235,7 @@ describe('a lane whose other end breaks the protocol', () => {
   });
 });
 
-describe('a lane whose pipe fails', () => {
+describe('a channel whose pipe fails', () => {
   test('its stream fails with peer-unreachable', async () => {
     const { pipe, streams, log } = rig('acceptor');
     pipe.push(PREFACE, data('x'));
@@ -253,12 +253,12 @@ describe('a lane whose pipe fails', () => {
   });
 });
 
-test('a dialer opens 1000 lanes to an acceptor that announces no number, and more once it does', async () => {
+test('a dialer opens 1000 channels to an acceptor that announces no number, and more once it does', async () => {
   const pipes = [new ScriptPipe()];
-  const connection = new LaneConnection({
+  const connection = new ChannelPool({
     peer: 'peer',
     clock: systemClock,
-    lanesMax: 1002,
+    channelsMax: 1002,
     openingMax: 8,
     openPipe: () => Promise.resolve(pipes[pipes.push(new ScriptPipe()) - 1]),
     pipeDeathIsFatal: false,

@@ -1,16 +1,16 @@
-// A lane is a pooled QUIC stream or TLS socket that carries framed streams one after another. This module
+// A channel is a pooled QUIC stream or TLS socket that carries framed streams one after another. This module
 // implements its flow control, frame ordering and shutdown. The adapters authenticate the peer.
 //
-// Lanes are reused because opening one costs more than a small request. The streams of a lane are numbered
-// and an ABORT carries the number, so that an ABORT that races with the end of its stream cannot abort the
-// next one.
+// Channels are reused because opening one costs more than a small request. The streams of a channel are
+// numbered and an ABORT carries the number, so that an ABORT that races with the end of its stream cannot
+// abort the next one.
 //
 // Invariants:
-//   L1. A lane carries one stream at a time. The next starts only when both directions of the last have
+//   L1. A channel carries one stream at a time. The next starts only when both directions of the last have
 //       ended.
 //   L2. `#credit` (bytes this end may send) and `#allowance` (bytes the peer may send) never exceed
-//       TRANSPORT_CREDIT_BYTES. They belong to the lane and carry over from one stream to the next.
-//   L3. On a protocol violation, the lane sends ABORT and closes the pipe.
+//       TRANSPORT_CREDIT_BYTES. They belong to the channel and carry over from one stream to the next.
+//   L3. On a protocol violation, the channel sends ABORT and closes the pipe.
 
 import { assert } from '../../core/assert.ts';
 import { bodyBuffers } from '../../core/buffer-pool.ts';
@@ -31,35 +31,35 @@ import type { RawPipe, RawSink } from './raw-pipe.ts';
 const GRANT_BYTES = TRANSPORT_CREDIT_BYTES / 4;
 
 /**
- * Why a lane is gone: `pipe` died or was closed by the other end, `retired` by us, `violation` of the
+ * Why a channel is gone: `pipe` died or was closed by the other end, `retired` by us, `violation` of the
  * protocol.
  */
-export type LaneCloseReason = 'pipe' | 'retired' | 'violation';
+export type ChannelCloseReason = 'pipe' | 'retired' | 'violation';
 
-export interface LaneEvents {
+export interface ChannelEvents {
   /** A stream of the other end begins (acceptor only). */
   stream(stream: FramedStream): void;
   /** The other end has greeted us. */
   welcomed(): void;
-  /** The acceptor has announced how many lanes it takes (dialer only). */
-  lanesAllowed?(count: number): void;
+  /** The acceptor has announced how many channels it takes (dialer only). */
+  channelsAllowed?(count: number): void;
   /** The last stream is over; `open` may be called. */
-  idle(lane: Lane): void;
-  /** Called once; the lane is of no use any more. */
-  gone(lane: Lane, error: Error, ending: LaneCloseReason): void;
+  idle(channel: Channel): void;
+  /** Called once; the channel is of no use any more. */
+  gone(channel: Channel, error: Error, ending: ChannelCloseReason): void;
 }
 
-export interface LaneOptions {
+export interface ChannelOptions {
   readonly role: 'dialer' | 'acceptor';
   readonly clock: Clock;
-  readonly events: LaneEvents;
+  readonly events: ChannelEvents;
 }
 
-export class Lane implements RawSink, FrameHandler, StreamCarrier {
+export class Channel implements RawSink, FrameHandler, StreamCarrier {
   readonly #pipe: RawPipe;
-  readonly #role: LaneOptions['role'];
+  readonly #role: ChannelOptions['role'];
   readonly #clock: Clock;
-  readonly #events: LaneEvents;
+  readonly #events: ChannelEvents;
   readonly #writer: FrameWriter;
   readonly #parser = new FrameParser(this);
   #state: 'open' | 'closing' | 'gone' = 'open';
@@ -77,7 +77,7 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
   #sending = false;
   #receiving = false;
 
-  constructor(pipe: RawPipe, options: LaneOptions) {
+  constructor(pipe: RawPipe, options: ChannelOptions) {
     this.#pipe = pipe;
     this.#role = options.role;
     this.#clock = options.clock;
@@ -94,24 +94,24 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
     this.#pipe.start(this);
   }
 
-  /** The next stream (dialer only); the lane must be idle. */
+  /** The next stream (dialer only); the channel must be idle. */
   open(): FramedStream {
-    assert(this.#stream === undefined && this.#state === 'open', 'an idle lane carries the next stream');
+    assert(this.#stream === undefined && this.#state === 'open', 'an idle channel carries the next stream');
     return this.#begin();
   }
 
-  /** Tells the dialer how many lanes it may open (acceptor only, after the greeting). */
-  allowLanes(count: number): void {
-    this.#control(frame.lanesNotice(count));
+  /** Tells the dialer how many channels it may open (acceptor only, after the greeting). */
+  allowChannels(count: number): void {
+    this.#control(frame.channelsNotice(count));
   }
 
-  /** Gives an idle lane back in good order. */
+  /** Gives an idle channel back in good order. */
   retire(): void {
-    this.#close(new PredastoreError('peer-unreachable', 'the lane was closed'), 'retired');
+    this.#close(new PredastoreError('peer-unreachable', 'the channel was closed'), 'retired');
   }
 
   /** Fails the stream, if any, and lets go of the pipe at once. */
-  destroy(error: Error, ending: LaneCloseReason = 'retired'): void {
+  destroy(error: Error, ending: ChannelCloseReason = 'retired'): void {
     if (this.#state === 'gone') return;
     const wasOpen = this.#state === 'open';
     this.#state = 'gone';
@@ -234,7 +234,7 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
 
   ended(): void {
     if (this.#state === 'closing') {
-      this.destroy(new PredastoreError('peer-unreachable', 'the lane was closed'));
+      this.destroy(new PredastoreError('peer-unreachable', 'the channel was closed'));
       return;
     }
     if (this.#state === 'gone') return;
@@ -257,8 +257,8 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
 
   /** Unknown notices are ignored, so that later releases can add some. */
   #noticed(name: string, value: number): void {
-    if (name === frame.LANES_NOTICE && Number.isSafeInteger(value) && value > 0)
-      this.#events.lanesAllowed?.(value);
+    if (name === frame.CHANNELS_NOTICE && Number.isSafeInteger(value) && value > 0)
+      this.#events.channelsAllowed?.(value);
   }
 
   #announce(): void {
@@ -302,11 +302,11 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
   }
 
   /** Says no more, waits for the other end to finish too, but not for long. */
-  #close(error: Error, ending: LaneCloseReason): void {
+  #close(error: Error, ending: ChannelCloseReason): void {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
     this.#writer.end();
-    this.#lingerFor('the other end did not close a lane');
+    this.#lingerFor('the other end did not close a channel');
     this.#dropStream(error);
     this.#events.gone(this, error, ending);
   }
@@ -314,7 +314,9 @@ export class Lane implements RawSink, FrameHandler, StreamCarrier {
   #dropStream(error: Error): void {
     const stream = this.#stream;
     this.#stream = undefined;
-    stream?.fail(isPredastoreError(error) ? error : wrapError('peer-unreachable', 'the lane is gone', error));
+    stream?.fail(
+      isPredastoreError(error) ? error : wrapError('peer-unreachable', 'the channel is gone', error),
+    );
     stream?.detach();
   }
 

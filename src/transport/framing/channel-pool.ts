@@ -1,29 +1,29 @@
-// The client side of a QUIC or TLS connection: a pool of lanes (lane.ts) to one peer. Each new stream reuses
-// an idle lane or opens another.
+// The client side of a QUIC or TLS connection: a pool of channels (channel.ts) to one peer. Each new stream
+// reuses an idle channel or opens another.
 //
 // Invariants:
-//   C1. At most `lanesMax` lanes are open or opening. Callers that find none idle wait in a bounded FIFO
-//       queue.
-//   C2. After the first fatal error, every lane, waiting caller and later call fails with that error.
+//   C1. At most `channelsMax` channels are open or opening. Callers that find none idle wait in a bounded
+//       FIFO queue.
+//   C2. After the first fatal error, every channel, waiting caller and later call fails with that error.
 
 import { PredastoreError, wrapError } from '../../core/errors.ts';
 import {
   PEER_OPEN_TIMEOUT_MS,
-  TRANSPORT_IDLE_LANES_MAX,
-  TRANSPORT_LANE_WAITERS_MAX,
+  TRANSPORT_IDLE_CHANNELS_MAX,
+  TRANSPORT_CHANNEL_WAITERS_MAX,
 } from '../../core/limits.ts';
 import { lagFree, within, type Clock, type Timer } from '../../platform/clock.ts';
 import { settled } from '../../platform/supervise.ts';
-import { Lane, type LaneCloseReason } from './lane.ts';
+import { Channel, type ChannelCloseReason } from './channel.ts';
 import type { RawPipe } from './raw-pipe.ts';
 import type { PeerId, TransportConnection, TransportStream } from '../transport.ts';
 
-export interface LaneConnectionOptions {
+export interface ChannelPoolOptions {
   readonly peer: PeerId;
   readonly clock: Clock;
   /** Lowered to what the acceptor takes. */
-  readonly lanesMax: number;
-  /** Lanes being opened at once. */
+  readonly channelsMax: number;
+  /** Channels being opened at once. */
   readonly openingMax: number;
   /** Opens one more pipe to the proven peer; settles within a bound of its own or when the peer is gone. */
   readonly openPipe: () => Promise<RawPipe>;
@@ -36,8 +36,8 @@ export interface LaneConnectionOptions {
   readonly release: () => void;
 }
 
-/** The lanes that an acceptor takes if it announces no number, as earlier releases do. */
-const UNANNOUNCED_LANES_MAX = 1000;
+/** The channels that an acceptor takes if it announces no number, as earlier releases do. */
+const UNANNOUNCED_CHANNELS_MAX = 1000;
 
 interface Waiter {
   readonly resolve: (stream: TransportStream) => void;
@@ -45,30 +45,32 @@ interface Waiter {
   readonly timer: Timer;
 }
 
-export class LaneConnection implements TransportConnection {
+export class ChannelPool implements TransportConnection {
   readonly peer: PeerId;
   readonly closed: Promise<Error>;
-  readonly #options: LaneConnectionOptions;
-  readonly #lanes = new Set<Lane>();
-  /** Last in, first out: the lane used last is the warmest. */
-  readonly #idle: Lane[] = [];
+  readonly #options: ChannelPoolOptions;
+  readonly #channels = new Set<Channel>();
+  /** Last in, first out: the channel used last is the warmest. */
+  readonly #idle: Channel[] = [];
   readonly #waiting = new Set<Waiter>();
-  #lanesAllowed = UNANNOUNCED_LANES_MAX;
+  #channelsAllowed = UNANNOUNCED_CHANNELS_MAX;
   #opening = 0;
-  /** How many lanes the other end has greeted us on. */
+  /** How many channels the other end has greeted us on. */
   #welcomes = 0;
   #failure: Error | undefined;
   #settleClosed: (error: Error) => void = () => {};
   #greeted = false;
   #welcomed: () => void = () => {};
 
-  constructor(options: LaneConnectionOptions) {
+  constructor(options: ChannelPoolOptions) {
     this.peer = options.peer;
     this.#options = options;
     this.closed = new Promise((resolve) => (this.#settleClosed = resolve));
   }
 
-  /** Opens the first lane on `pipe` and waits until the other end has greeted us: it took us for a member. */
+  /**
+   * Opens the first channel on `pipe` and waits until the other end has greeted us: it took us for a member.
+   */
   async greet(pipe: RawPipe): Promise<void> {
     const welcome = new Promise<void>((resolve) => (this.#welcomed = resolve));
     this.#idle.push(this.#adopt(pipe));
@@ -104,7 +106,7 @@ export class LaneConnection implements TransportConnection {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     this.#idle.length = 0;
-    for (const lane of [...this.#lanes]) lane.destroy(error);
+    for (const channel of [...this.#channels]) channel.destroy(error);
     for (const waiter of this.#waiting) {
       waiter.timer.cancel();
       waiter.reject(error);
@@ -115,7 +117,7 @@ export class LaneConnection implements TransportConnection {
   }
 
   #wait(): Promise<TransportStream> {
-    if (this.#waiting.size >= TRANSPORT_LANE_WAITERS_MAX) {
+    if (this.#waiting.size >= TRANSPORT_CHANNEL_WAITERS_MAX) {
       return Promise.reject(
         new PredastoreError('overloaded', 'too many requests are waiting for a stream to the peer'),
       );
@@ -132,27 +134,31 @@ export class LaneConnection implements TransportConnection {
     });
   }
 
-  get #lanesMax(): number {
-    return Math.min(this.#options.lanesMax, this.#lanesAllowed);
+  get #channelsMax(): number {
+    return Math.min(this.#options.channelsMax, this.#channelsAllowed);
   }
 
-  /** A peer that accepted lanes for earlier callers during the wait is reachable. */
+  /** A peer that accepted channels for earlier callers during the wait is reachable. */
   #waitedTooLong(hasProgressed: boolean): PredastoreError {
-    return hasProgressed || this.#lanes.size >= this.#lanesMax
+    return hasProgressed || this.#channels.size >= this.#channelsMax
       ? new PredastoreError('overloaded', 'timed out waiting for a free stream to the peer')
       : new PredastoreError('peer-unreachable', 'timed out opening a stream to the peer');
   }
 
-  /** Opens lanes for waiting callers. Each new lane goes to the head of the queue. */
+  /** Opens channels for waiting callers. Each new channel goes to the head of the queue. */
   #openMore(): void {
-    const wanted = Math.min(this.#waiting.size, this.#options.openingMax, this.#lanesMax - this.#lanes.size);
+    const wanted = Math.min(
+      this.#waiting.size,
+      this.#options.openingMax,
+      this.#channelsMax - this.#channels.size,
+    );
     while (this.#opening < wanted && this.#failure === undefined) {
       this.#opening += 1;
-      settled(this.#openLane(), 'a failure is told to the first in line');
+      settled(this.#openChannel(), 'the first waiter receives a failure');
     }
   }
 
-  async #openLane(): Promise<void> {
+  async #openChannel(): Promise<void> {
     try {
       const pipe = await this.#options.openPipe();
       if (this.#failure === undefined) this.#onIdle(this.#adopt(pipe));
@@ -165,8 +171,8 @@ export class LaneConnection implements TransportConnection {
     }
   }
 
-  #adopt(pipe: RawPipe): Lane {
-    const lane = new Lane(pipe, {
+  #adopt(pipe: RawPipe): Channel {
+    const channel = new Channel(pipe, {
       role: 'dialer',
       clock: this.#options.clock,
       events: {
@@ -176,29 +182,29 @@ export class LaneConnection implements TransportConnection {
           this.#welcomes += 1;
           this.#welcomed();
         },
-        lanesAllowed: (count) => {
-          this.#lanesAllowed = count;
+        channelsAllowed: (count) => {
+          this.#channelsAllowed = count;
           this.#openMore();
         },
         idle: (free) => this.#onIdle(free),
         gone: (dead, error, ending) => this.#onGone(dead, error, ending),
       },
     });
-    this.#lanes.add(lane);
-    lane.start();
-    return lane;
+    this.#channels.add(channel);
+    channel.start();
+    return channel;
   }
 
-  #onIdle(lane: Lane): void {
+  #onIdle(channel: Channel): void {
     const waiter = this.#firstWaiter();
-    if (waiter !== undefined) waiter.resolve(lane.open());
-    else if (this.#idle.length < TRANSPORT_IDLE_LANES_MAX) this.#idle.push(lane);
-    else lane.retire();
+    if (waiter !== undefined) waiter.resolve(channel.open());
+    else if (this.#idle.length < TRANSPORT_IDLE_CHANNELS_MAX) this.#idle.push(channel);
+    else channel.retire();
   }
 
-  #onGone(lane: Lane, error: Error, ending: LaneCloseReason): void {
-    this.#lanes.delete(lane);
-    const at = this.#idle.indexOf(lane);
+  #onGone(channel: Channel, error: Error, ending: ChannelCloseReason): void {
+    this.#channels.delete(channel);
+    const at = this.#idle.indexOf(channel);
     if (at !== -1) this.#idle.splice(at, 1);
     if (!this.#greeted || (ending === 'pipe' && this.#options.pipeDeathIsFatal)) {
       this.fail(error);

@@ -31,7 +31,7 @@ interface Damage {
   readonly mustRefuse?: true;
 }
 
-export interface RotCounts {
+export interface CorruptionCounts {
   damages: number;
   refusedToOpen: number;
   lostShards: number;
@@ -56,11 +56,11 @@ export async function restingStore(engine: Engine): Promise<RestingStore> {
 }
 
 /** Damages a copy of `resting` in one way that chance decides, and uses it. */
-export async function runRot(
+export async function runCorruption(
   engine: Engine,
   resting: RestingStore,
   seed: number,
-  counts: RotCounts,
+  counts: CorruptionCounts,
 ): Promise<void> {
   const disk = resting.disk.crash(keepEverything);
   const damage = damageByChance(disk, new Chance(seed));
@@ -77,7 +77,7 @@ async function useDamaged(
   engine: Engine,
   { disk, ledger }: RestingStore,
   damage: Damage,
-  counts: RotCounts,
+  counts: CorruptionCounts,
 ): Promise<void> {
   const bench = benchAtOnce(disk, 2);
   bench.port.onWrite = ledger.note;

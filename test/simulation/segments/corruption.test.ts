@@ -3,7 +3,7 @@
 import { env } from 'node:process';
 import { expect, test } from '@jest/globals';
 import * as engine from '../../../src/segments/segment-store.ts';
-import { restingStore, runRot } from './rot-run.ts';
+import { restingStore, runCorruption } from './corruption-run.ts';
 
 const RUNS = Number(env['SIMULATION_ROT_RUNS'] ?? 600);
 const FIRST_SEED = Number(env['SIMULATION_ROT_SEED'] ?? 1);
@@ -15,7 +15,7 @@ test(
     const counts = { damages: 0, refusedToOpen: 0, lostShards: 0 };
     for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed += 1) {
       try {
-        await runRot(engine, resting, seed, counts);
+        await runCorruption(engine, resting, seed, counts);
       } catch (error) {
         throw new Error(`seed ${seed}: ${String(error)}`, { cause: error });
       }
