@@ -164,7 +164,7 @@ async function fill(site: Site): Promise<void> {
   await sleep(TURN_MS);
   await empty.stopAll();
   const view = await View.open({ directory: viewOf(site, FIRST), clock, logger });
-  const bucketId = present(view.buckets.get(BUCKET), 'the bucket').record.id;
+  const bucketId = present(view.decoded.buckets.get(BUCKET), 'the bucket').record.id;
   const older = Math.max(0, site.objects - STREAMED);
   for (let at = 0; at < older; at += BURSTS_AT_ONCE * BURST) {
     await view.update(async (tables) => {
@@ -277,7 +277,7 @@ async function comeBack(cluster: LocalCluster, site: Site): Promise<void> {
   for (const [missed, keyAt] of Object.entries({ 'new keys': keyOf, overwrites: anyKey })) {
     await cluster.stop(THIRD);
     const view = await View.open({ directory: viewOf(site, THIRD), clock, logger });
-    const bucketId = present(view.buckets.get(BUCKET), 'the bucket').record.id;
+    const bucketId = present(view.decoded.buckets.get(BUCKET), 'the bucket').record.id;
     const from = site.objects + view.position.applied;
     await view.close();
     await stream(cluster, [FIRST, SECOND], MISSED, (at) => burstOf(bucketId, from + at, Infinity, keyAt));

@@ -106,7 +106,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
       log,
       admin,
       comparison,
-      nodes: () => view.nodes(),
+      nodes: () => view.decoded.nodes(),
       room,
       keep: options.streamMessages ?? STREAM_MESSAGES_DEFAULT,
     }),

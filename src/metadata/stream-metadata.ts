@@ -340,7 +340,7 @@ export class StreamMetadata {
   /** The bucket's record as the local view has it (for the commit check after `reached`). */
   viewedBucket(name: string): Versioned<BucketRecord> | undefined {
     this.#parts.view.throwIfUnusable();
-    return this.#parts.view.buckets.get(name);
+    return this.#parts.view.decoded.buckets.get(name);
   }
 
   async status(): Promise<PlaneStatus> {
@@ -358,7 +358,7 @@ export class StreamMetadata {
       leader: state?.leader ?? '',
       ...(state !== undefined && { replicas: state.replicas, servers: state.servers }),
       objects: view.objectCount,
-      buckets: view.buckets.list().length,
+      buckets: view.decoded.buckets.list().length,
       reclaimQueue: view.reclaim.length,
       room: this.room.report,
     };

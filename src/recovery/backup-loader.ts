@@ -117,7 +117,7 @@ export class BackupLoader {
   }
 
   nameOf(bucketId: string, key: string, version?: string): string {
-    const made = this.#parts.view.buckets.list().find(({ record }) => record.id === bucketId);
+    const made = this.#parts.view.decoded.buckets.list().find(({ record }) => record.id === bucketId);
     const bucket = this.#bucketNames.get(bucketId) ?? made?.record.name;
     return `${bucket ?? bucketId}/${key}${version === undefined ? '' : `?versionId=${version}`}`;
   }

@@ -218,7 +218,7 @@ class MetadataRebuild {
   }
 
   async #restoreBuckets(): Promise<void> {
-    const known = this.#plan.view.buckets.list().map(({ record }) => record);
+    const known = this.#plan.view.decoded.buckets.list().map(({ record }) => record);
     this.#nameBuckets();
     for (const [id, sealed] of this.#buckets) {
       const before = known.find(({ name }) => name === sealed.name);
@@ -247,7 +247,7 @@ class MetadataRebuild {
 
   /** Made before the copy, and not in it: it had been deleted, or is in it under its own name. */
   #wasBucketBefore({ id, created }: EmbeddedBucket & { readonly id: string }): boolean {
-    const known = this.#plan.view.buckets.list().some(({ record }) => record.id === id);
+    const known = this.#plan.view.decoded.buckets.list().some(({ record }) => record.id === id);
     return !known && this.#precedesCopy(Date.parse(created), CLOCK_SLACK_MS);
   }
 

@@ -41,7 +41,7 @@ export class ViewFiller {
 
   async #apply(messages: Parameters<View['apply']>[0]['messages'], applied: number): Promise<void> {
     const batch = { messages, applied, safe: applied };
-    this.#view.anticipate(batch);
+    this.#view.decoded.anticipate(batch);
     await this.#view.apply(batch);
   }
 }

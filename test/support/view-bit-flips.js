@@ -71,7 +71,7 @@ const QUESTIONS = [
   (view) => view.read((tables) => scanObjects(tables, { ...page, delimiter: '/', after: '' })),
   (view) =>
     view.read((tables) => scanVersions(tables, { ...page, delimiter: '', keyMarker: '', versionMarker: '' })),
-  (view) => view.read(() => [view.buckets.list(), [...view.notes.quotas.records()]]),
+  (view) => view.read(() => [view.decoded.buckets.list(), [...view.decoded.quotas.records()]]),
   (view) => view.usage('b1'),
   (view) =>
     view.read(() =>
@@ -115,7 +115,7 @@ async function makeSample() {
       sequence: before + at + 1,
     }));
     const batch = { messages, applied: before + messages.length, safe: before + messages.length };
-    view.anticipate(batch);
+    view.decoded.anticipate(batch);
     await view.apply(batch);
     expected[view.position.applied] = answersOf(view);
   }

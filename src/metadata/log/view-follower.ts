@@ -211,7 +211,7 @@ export class ViewFollower implements TailFollower {
 
   async apply(batch: TailBatch): Promise<void> {
     const { view, feed, room, onMembers } = this.#parts;
-    const membersChanged = view.anticipate(batch);
+    const membersChanged = view.decoded.anticipate(batch);
     // Whoever waits for the batch finds what it brought.
     const applied = feed.apply(batch);
     if (membersChanged) onMembers();

@@ -93,6 +93,6 @@ export class DeletionQuorum {
     if (disputed.length === 0 || !(await feed.isWrittenWithin(await log.extent(), METADATA_RETRY_TIMEOUT_MS)))
       return;
     if ((await view.blobs.usesOf(disputed, self)).some((use) => use === 'unused' || use === 'queued'))
-      view.rot ??= 'It lacks references to shards that the majority of the nodes have';
+      view.corruption ??= 'It lacks references to shards that the majority of the nodes have';
   }
 }

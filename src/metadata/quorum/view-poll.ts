@@ -87,7 +87,7 @@ export class ViewPoll<Question extends object, Answer> {
   ): Promise<PollResult<Answer>> {
     const { self, view, clock } = this.#parts;
     const { stream } = view;
-    const known = view.nodes().map(({ id }) => id);
+    const known = view.decoded.nodes().map(({ id }) => id);
     // A new cluster has no members until its first node has registered.
     const members = known.length === 0 ? [self] : known;
     const quorum = Math.floor(members.length / 2) + 1;

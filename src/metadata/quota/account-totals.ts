@@ -9,8 +9,7 @@ import type { DecodedRows } from '../view/decoded-rows.ts';
 import { bucketCharge, minus, NO_CHARGE, plus, type Charge } from './charge.ts';
 
 interface Source {
-  /** Also by id. */
-  readonly buckets: DecodedRows<BucketRecord>;
+  readonly decoded: { readonly buckets: DecodedRows<BucketRecord> };
   usage(bucketId: string): Usage;
 }
 
@@ -47,7 +46,7 @@ export class AccountTotals {
   invalidate(bucketIds: Iterable<string>): void {
     if (this.#accounts.size === 0) return;
     for (const bucketId of bucketIds) {
-      const bucket = this.#view.buckets.named(bucketId)?.record;
+      const bucket = this.#view.decoded.buckets.named(bucketId)?.record;
       if (bucket !== undefined) this.#accounts.get(bucket.account)?.stale.add(bucketId);
     }
   }
@@ -65,7 +64,7 @@ export class AccountTotals {
 
   #track(accountId: string): Account {
     const account: Account = { total: NO_CHARGE, counted: new Map(), stale: new Set() };
-    for (const { record } of this.#view.buckets.values())
+    for (const { record } of this.#view.decoded.buckets.values())
       if (record.account === accountId) account.stale.add(record.id);
     this.#accounts.set(accountId, account);
     return account;

@@ -88,7 +88,7 @@ export class QuotaGate {
 
   /** Whether the bucket or its account has a quota. If not, a write needs no other method. */
   isLimited(bucket: BucketRecord): boolean {
-    return this.#quotaOf(bucket) !== undefined || this.#view.notes.quotas.get(bucket.account) !== undefined;
+    return this.#quotaOf(bucket) !== undefined || this.#view.decoded.quotas.get(bucket.account) !== undefined;
   }
 
   /** Holds room for a body until the reservation is released or committed. Rejects with `quota-exceeded`. */
@@ -120,7 +120,7 @@ export class QuotaGate {
   }
 
   #scopeOf({ id, account }: BucketRecord): Scope {
-    const name = this.#view.notes.quotas.get(account) === undefined ? `bucket ${id}` : `account ${account}`;
+    const name = this.#view.decoded.quotas.get(account) === undefined ? `bucket ${id}` : `account ${account}`;
     const scope = this.#scopes.get(name) ?? { name, held: new Map(), waiting: [], isCounting: false };
     this.#scopes.set(name, scope);
     return scope;
@@ -195,7 +195,7 @@ export class QuotaGate {
       const limit = exceededLimit(ofBucket, plus(bucketCharge(view.usage(bucket.id)), pending), growth);
       if (limit !== undefined) return refusalText('bucket', limit);
     }
-    const ofAccount = view.notes.quotas.get(bucket.account)?.record;
+    const ofAccount = view.decoded.quotas.get(bucket.account)?.record;
     if (ofAccount === undefined) return undefined;
     const unwritten = isCounted ? NO_CHARGE : this.#unwritten.ofAccount(bucket.account);
     const pending = plus(unwritten, heldAgainst(scope, claim));
@@ -205,7 +205,7 @@ export class QuotaGate {
 
   /** As the view has it by now: the request may have looked the bucket up before a long body. */
   #quotaOf(bucket: BucketRecord): Quota | undefined {
-    const viewed = this.#view.buckets.get(bucket.name)?.record;
+    const viewed = this.#view.decoded.buckets.get(bucket.name)?.record;
     return (viewed?.id === bucket.id ? viewed : bucket).settings?.quota;
   }
 }

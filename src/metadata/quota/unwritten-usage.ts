@@ -61,7 +61,7 @@ export class UnwrittenUsage {
       if (payload.length === 0 || !('bucketId' in name)) continue;
       const record = { kind: name.kind, payload };
       add(this.#buckets, name.bucketId, record);
-      const account = this.#view.buckets.named(name.bucketId)?.record.account;
+      const account = this.#view.decoded.buckets.named(name.bucketId)?.record.account;
       if (account !== undefined) add(this.#accounts, account, record);
     }
   }

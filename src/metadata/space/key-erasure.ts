@@ -53,7 +53,7 @@ export class KeyErasureSteps {
   /** All KMS keys of the view, with their revisions. */
   keys(): readonly Versioned<KmsKeyRecord>[] {
     this.#parts.view.throwIfUnusable();
-    return this.#parts.view.kmsKeys.list();
+    return this.#parts.view.decoded.kmsKeys.list();
   }
 
   /** The file of the running view. */

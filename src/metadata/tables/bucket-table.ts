@@ -14,14 +14,14 @@ export function bucketTable({ log, view, catchUp }: Pick<TableParts, 'log' | 'vi
   /** With every commit acknowledged before the call. */
   const get = async (name: string): Promise<Versioned<BucketRecord> | undefined> => {
     await catchUp();
-    return view.buckets.get(name);
+    return view.decoded.buckets.get(name);
   };
   return {
     get,
 
     /** From the local view where it knows the bucket, else as `get`. May be a moment old. */
     lookup: async (name: string): Promise<Versioned<BucketRecord> | undefined> =>
-      view.buckets.get(name) ?? (await get(name)),
+      view.decoded.buckets.get(name) ?? (await get(name)),
 
     /** After it has passed, `lookup` shows every change that was acknowledged before this call. */
     barrier: (): RequestBarrier => log.barrier(),
@@ -30,7 +30,7 @@ export function bucketTable({ log, view, catchUp }: Pick<TableParts, 'log' | 'vi
      * The revisions of a bucket and an access key in the local view, as a text that changes when either does.
      */
     accessState: (name: string, accessKeyId: string): string =>
-      `${view.buckets.get(name)?.revision ?? 0} ${view.accessKeys.get(accessKeyId)?.revision ?? 0}`,
+      `${view.decoded.buckets.get(name)?.revision ?? 0} ${view.decoded.accessKeys.get(accessKeyId)?.revision ?? 0}`,
 
     /**
      * Once this resolves, no write that was decided on a bucket record older than `revision` can be
@@ -49,7 +49,7 @@ export function bucketTable({ log, view, catchUp }: Pick<TableParts, 'log' | 'vi
     /** Every bucket in name order, after a barrier. */
     list: async (): Promise<readonly Versioned<BucketRecord>[]> => {
       await catchUp();
-      return view.buckets.list();
+      return view.decoded.buckets.list();
     },
   };
 }

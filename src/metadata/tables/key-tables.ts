@@ -10,7 +10,7 @@ import type { Expectation } from '../log/commits.ts';
 import { decodeAccessKey, decoded, decodeKmsKey, encodeRecord } from '../records/record-codec.ts';
 import { accessKeySubject, kmsKeySubject, METADATA_STREAM, PADDING_SUBJECT } from '../subjects.ts';
 import { keyUse, type KeyUsePage } from '../view/key-use.ts';
-import { aliasName } from '../view/kms-aliases.ts';
+import { aliasName } from '../view/decoded-tables.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
 /** Operators who change one record at the same time disagree at most this often. */
@@ -20,7 +20,7 @@ export type AccessKeyTable = ReturnType<typeof accessKeyTable>;
 export type KmsKeyTable = ReturnType<typeof kmsKeyTable>;
 
 export function accessKeyTable(parts: TableParts) {
-  const { accessKeys } = parts.view;
+  const { accessKeys } = parts.view.decoded;
   return {
     ...writtenRecords(parts, accessKeySubject, decodeAccessKey),
     /** As of the local view, without waiting. */
@@ -34,7 +34,7 @@ export function accessKeyTable(parts: TableParts) {
 
 export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'>) {
   const { log, read, view } = parts;
-  const { kmsKeys } = view;
+  const { kmsKeys } = view.decoded;
   return {
     ...writtenRecords(parts, kmsKeySubject, decodeKmsKey),
     /** As of the local view, without waiting. */

@@ -53,11 +53,11 @@ export function memberTable(parts: TableParts) {
     },
 
     /** By id, from the local view. */
-    list: (): readonly NodeRecord[] => view.nodes(),
+    list: (): readonly NodeRecord[] => view.decoded.nodes(),
 
     /** Which nodes take new shards, as of the local view; undefined until it was ever changed. */
     get ring(): Versioned<RingRecord> | undefined {
-      return view.ring;
+      return view.decoded.ring;
     },
 
     /** Changes it; in the view when it resolves with `committed`. */
@@ -68,7 +68,7 @@ export function memberTable(parts: TableParts) {
      * Once this resolves, a conditional commit that was checked against an older ring is in the stream
      * already, or is never stored.
      */
-    enforceRing: (): Promise<void> => log.revokeGuards(view.ring?.revision ?? 0),
+    enforceRing: (): Promise<void> => log.revokeGuards(view.decoded.ring?.revision ?? 0),
 
     /** Calls `listener` after every change; the returned function ends it. */
     onChange: (listener: () => void): (() => void) => {

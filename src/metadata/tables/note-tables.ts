@@ -63,9 +63,9 @@ export function usageTable(parts: TableParts, clock: Clock): UsageTable {
         // An unavailable or fenced stream is reported by the node's status, not by every report.
         catchUp().then(end, end);
       }),
-    buckets: () => [...view.buckets.records().values()],
-    quotaOf: (account) => view.notes.quotas.get(account)?.record,
-    quotas: () => view.notes.quotas.records(),
+    buckets: () => [...view.decoded.buckets.records().values()],
+    quotaOf: (account) => view.decoded.quotas.get(account)?.record,
+    quotas: () => view.decoded.quotas.records(),
     setQuota: async (account, quota) => {
       const record = quota && encodeRecord({ v: 1, quota });
       await commitAndAwaitView(parts, { subject: quotaSubject(account), record, expected: 'any' });
@@ -76,10 +76,10 @@ export function usageTable(parts: TableParts, clock: Clock): UsageTable {
 export function rateLimitTable(parts: TableParts): RateLimitTable {
   const { view } = parts;
   return {
-    bucket: (name) => view.buckets.get(name)?.record,
-    buckets: () => [...view.buckets.records().values()],
-    ofAccount: (account) => view.notes.rateLimits.get(account)?.record,
-    accounts: () => view.notes.rateLimits.records(),
+    bucket: (name) => view.decoded.buckets.get(name)?.record,
+    buckets: () => [...view.decoded.buckets.records().values()],
+    ofAccount: (account) => view.decoded.rateLimits.get(account)?.record,
+    accounts: () => view.decoded.rateLimits.records(),
     setOfAccount: async (account, rateLimit) => {
       const record = rateLimit && encodeRecord({ v: 1, rateLimit });
       await commitAndAwaitView(parts, { subject: rateLimitSubject(account), record, expected: 'any' });
@@ -91,9 +91,9 @@ export function rateLimitTable(parts: TableParts): RateLimitTable {
 export function siteTable(parts: TableParts): SiteTable {
   const { view } = parts;
   return {
-    get: (name) => view.notes.sites.get(name)?.record,
-    list: () => [...view.notes.sites.records().values()],
-    buckets: () => [...view.buckets.records().values()],
+    get: (name) => view.decoded.sites.get(name)?.record,
+    list: () => [...view.decoded.sites.records().values()],
+    buckets: () => [...view.decoded.buckets.records().values()],
     catchUp: parts.catchUp,
     change: async (name, changed) => {
       const subject = siteSubject(name);

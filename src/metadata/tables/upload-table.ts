@@ -159,7 +159,7 @@ async function wasOpenAt(
   const subject = subjectOf(address);
   const isInView = (): boolean => view.recordAt(subject) !== undefined;
   const isDelivered = await delivered.reached(revision, METADATA_RETRY_TIMEOUT_MS);
-  const end = view.uploadEnd(address.uploadId);
+  const end = view.decoded.uploadEnd(address.uploadId);
   if (end !== undefined) return end > revision;
   if (isDelivered && isInView()) return true;
   // The view is behind, or has forgotten the end: the last message is the upload's own, or its tombstone.

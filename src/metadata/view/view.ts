@@ -12,16 +12,8 @@
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Transaction } from 'lmdb';
-import { LRUCache } from 'lru-cache';
 import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
-import type { TailBatch, TailPosition } from '../../bus/jetstream/stream-tail.ts';
-import type {
-  AccessKeyRecord,
-  BucketRecord,
-  KmsKeyRecord,
-  NodeRecord,
-  RingRecord,
-} from '../../contracts/records.ts';
+import type { TailPosition } from '../../bus/jetstream/stream-tail.ts';
 import type { Usage } from '../../contracts/usage.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { WriteId } from '../../core/ids.ts';
@@ -30,24 +22,15 @@ import { causeOfCommit } from '../../platform/lmdb-commit.ts';
 import { majorPageFaults } from '../../platform/process-usage.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { ViewBlobs } from '../blobs/view-blobs.ts';
-import {
-  decodeAccessKey,
-  decodeBucket,
-  decodeKmsKey,
-  decodeNode,
-  decodeRing,
-} from '../records/record-codec.ts';
 import { AccountTotals } from '../quota/account-totals.ts';
 import { queuedBlob } from '../blobs/blob-references.ts';
 import { ReclaimQueue } from '../blobs/reclaim-queue.ts';
 import { RecordChanges } from '../blobs/record-changes.ts';
 import type { Versioned } from '../log/commits.ts';
-import { kmsKeyOf, parseSubject, type RecordName } from '../subjects.ts';
-import { DecodedRows } from './decoded-rows.ts';
-import { aliasOf } from './kms-aliases.ts';
+import { DecodedTables } from './decoded-tables.ts';
 import { ViewImage } from './view-image.ts';
 import { LEGACY_FORMATS } from './legacy-view.ts';
-import { recordsOf, smallTableLocation, storedRow, type ViewRecord } from './stored-row.ts';
+import { recordsOf, storedRow, type ViewRecord } from './stored-row.ts';
 import { usageIn } from './usage-rows.ts';
 import { applyBatch, prefetchFor, type ViewChanges } from './view-apply.ts';
 import { rowOf } from './view-batch.ts';
@@ -63,9 +46,8 @@ import {
   type ViewDirectoryOptions,
 } from './view-directory.ts';
 import { VIEW_FILE } from './view-file.ts';
-import { ViewNotes } from './view-notes.ts';
 import { rebuildView } from './view-rebuild.ts';
-import { CorruptRowError, decodedRow, RING_ROW, isViewCorruption } from './view-rows.ts';
+import { CorruptRowError, decodedRow, isViewCorruption } from './view-rows.ts';
 import { BLANK_STATE, readState, VIEW_FORMAT, type ViewState } from './view-state.ts';
 import { ViewStore, type ViewEdit } from './view-store.ts';
 import type { ViewTables } from './view-tables.ts';
@@ -78,14 +60,9 @@ export const FETCHED_FORMATS: readonly string[] = [VIEW_FORMAT, ...LEGACY_FORMAT
  */
 const COLD_WAITS_MIN = 16;
 const COLD_WAITS_PER_MESSAGE = 0.5;
-/**
- * Ends of uploads that are kept in memory: more than the tail can deliver before LMDB has it
- * (view-writer.ts).
- */
-const ENDED_UPLOADS_MAX = 16_384;
 
 /**
- * The view as it was at one moment. Pages that it sees are not used anew until `close`, so the file may grow:
+ * The view as it was at one moment. Pages that it sees are not reused until `close`, so the file may grow:
  * a copy has to end.
  */
 export interface ViewSnapshot {
@@ -106,22 +83,7 @@ export class View {
   readonly blobs: ViewBlobs;
   readonly reclaim: ReclaimQueue;
   readonly accountTotals = new AccountTotals(this);
-  // Decoded copies of small tables, as of the last message delivered: never behind the rows.
-  /** By name, and also by id. */
-  readonly buckets: DecodedRows<BucketRecord>;
-  readonly #nodes: DecodedRows<NodeRecord>;
-  /** By its one row. */
-  readonly #rings: DecodedRows<RingRecord>;
-  /** Also by account. */
-  readonly accessKeys: DecodedRows<AccessKeyRecord>;
-  /** Also by account and alias. */
-  readonly kmsKeys: DecodedRows<KmsKeyRecord>;
-  readonly notes: ViewNotes;
-  /**
-   * When uploads ended that ended lately, oldest first: enough to judge the parts that were on their way
-   * meanwhile.
-   */
-  readonly #endedUploads = new LRUCache<string, number>({ max: ENDED_UPLOADS_MAX });
+  readonly decoded: DecodedTables;
   /** Of the snapshots that are open: resolve when they are closed. */
   readonly #snapshots = new Set<Promise<void>>();
   /** The last batch found its pages on the disk. */
@@ -131,7 +93,7 @@ export class View {
   /** Notes that were taken from the leader may be this far ahead of the position. */
   #learnedTo = 0;
   /** The first corruption that was found. */
-  rot: string | undefined;
+  corruption: string | undefined;
   /** Corruption that lookups cannot detect. */
   #hiddenDamage: string | undefined;
   /** Counts the replacements of the file. What was found out about one file says nothing about the next. */
@@ -147,23 +109,7 @@ export class View {
       logger.error('unreadable record in the metadata view', { id, reason: messageOf(error) });
       this.#notice(error);
     };
-    const onChange = this.accountTotals.replaceBucket;
-    this.buckets = new DecodedRows({ onDamage, onChange, decode: decodeBucket, nameOf: ({ id }) => id });
-    this.#nodes = new DecodedRows({ onDamage, decode: decodeNode });
-    this.#rings = new DecodedRows({ onDamage, decode: decodeRing, keepsLastOnDamage: true });
-    this.accessKeys = new DecodedRows({
-      onDamage,
-      decode: decodeAccessKey,
-      nameOf: ({ account }) => account,
-    });
-    // Without one that is in force objects could not be read.
-    this.kmsKeys = new DecodedRows({
-      onDamage,
-      decode: decodeKmsKey,
-      nameOf: aliasOf,
-      keepsLastOnDamage: true,
-    });
-    this.notes = new ViewNotes(onDamage);
+    this.decoded = new DecodedTables(onDamage, this.accountTotals.replaceBucket);
     this.#load();
   }
 
@@ -171,26 +117,11 @@ export class View {
     const { applied, safe } = this.position;
     if (safe >= applied) this.#digests.add(applied, this.digest);
     try {
-      this.#rememberAll();
+      this.decoded.load(this.tables);
     } catch (error) {
       // Buckets and keys are answered from memory, where a row that was not loaded would look absent.
       this.#report({ reason: messageOf(error), isContained: false });
     }
-  }
-
-  #rememberAll(): void {
-    const { buckets, nodes, accessKeys, notes } = this.tables;
-    for (const { key, value } of buckets.getRange()) this.buckets.take(key.toString('utf8'), value);
-    for (const { key, value } of nodes.getRange())
-      (key.equals(RING_ROW) ? this.#rings : this.#nodes).take(key.toString('utf8'), value);
-    for (const { key, value } of accessKeys.getRange()) this.#rememberKey(key.toString('utf8'), value);
-    for (const { key, value } of notes.getRange()) this.notes.take(key.toString('latin1'), value);
-  }
-
-  #forgetAll(): void {
-    const { buckets, accessKeys, kmsKeys, notes } = this;
-    for (const rows of [buckets, this.#nodes, this.#rings, accessKeys, kmsKeys, notes]) rows.clear();
-    this.accountTotals.clear();
   }
 
   /** Opens the view. A file that cannot be opened is moved aside, and an empty view takes its place. */
@@ -223,7 +154,7 @@ export class View {
 
   /** Why the view has to be replaced; undefined if it is intact as far as is known. */
   get damage(): string | undefined {
-    return this.unusable ?? this.rot;
+    return this.unusable ?? this.corruption;
   }
 
   throwIfUnusable(): void {
@@ -267,7 +198,7 @@ export class View {
   }
 
   #notice(error: unknown): void {
-    if (isViewCorruption(error)) this.rot ??= messageOf(error);
+    if (isViewCorruption(error)) this.corruption ??= messageOf(error);
   }
 
   *#noticing(records: Generator<ViewRecord>): Generator<ViewRecord> {
@@ -280,7 +211,7 @@ export class View {
   }
 
   #report({ reason, isContained }: ViewDamage): void {
-    this.rot ??= reason;
+    this.corruption ??= reason;
     if (!isContained) this.#hiddenDamage ??= reason;
   }
 
@@ -319,15 +250,6 @@ export class View {
     return this.read(({ usage }) => usageIn(usage.getBinary(Buffer.from(bucketId, 'latin1'))));
   }
 
-  nodes(): readonly NodeRecord[] {
-    return [...this.#nodes.records().values()].sort((a, b) => a.id - b.id);
-  }
-
-  /** Which nodes take new shards, once that was ever changed. */
-  get ring(): Versioned<RingRecord> | undefined {
-    return this.#rings.get(RING_ROW.toString());
-  }
-
   /** The record of a subject, whatever it names. Throws `metadata-corrupt` if its row is corrupt. */
   recordAt(subject: string): Versioned<Buffer> | undefined {
     return this.read((tables) => {
@@ -341,33 +263,12 @@ export class View {
    * follow it.
    */
   requireWritable(subject: string): void {
-    if (this.rot === undefined) return;
+    if (this.corruption === undefined) return;
     try {
       this.recordAt(subject);
     } catch (error) {
       if (!(error instanceof CorruptRowError)) throw error;
     }
-  }
-
-  /** When an upload ended that ended lately: the revision of that, as of the last message delivered. */
-  uploadEnd(uploadId: string): number | undefined {
-    return this.#endedUploads.peek(uploadId);
-  }
-
-  /**
-   * Takes small records and ends of uploads of a batch into memory, ahead of `apply`. Returns whether
-   * membership changed.
-   */
-  anticipate(batch: TailBatch): boolean {
-    let membersChanged = false;
-    for (const message of batch.messages) {
-      const { subject, payload, sequence } = message;
-      const name = parseSubject(subject);
-      if (name.kind === 'upload' && payload.length === 0) this.#rememberEnd(name.uploadId, sequence);
-      if (smallTableLocation(name, subject) !== undefined) this.#remember(name, subject, rowOf(message));
-      if (name.kind === 'node' || name.kind === 'ring') membersChanged = true;
-    }
-    return membersChanged;
   }
 
   /**
@@ -470,15 +371,15 @@ export class View {
 
   #beginRead(): { readonly transaction: Transaction; readonly close: () => void } {
     const transaction = this.tables.root.useReadTransaction();
-    let tellClosed: (() => void) | undefined;
+    let resolveClosed: (() => void) | undefined;
     const closed = new Promise<void>((resolve) => {
-      tellClosed = resolve;
+      resolveClosed = resolve;
     });
     this.#snapshots.add(closed);
     const close = (): void => {
       if (!this.#snapshots.delete(closed)) return;
       transaction.done();
-      tellClosed?.();
+      resolveClosed?.();
     };
     return { transaction, close };
   }
@@ -554,11 +455,12 @@ export class View {
         this.#store = store;
         this.#isDurable = false;
         this.generation += 1;
-        this.rot = this.#hiddenDamage = undefined;
+        this.corruption = this.#hiddenDamage = undefined;
         this.changes.announceReplacement();
         this.#digests.clear();
         this.#learnedTo = 0;
-        this.#forgetAll();
+        this.decoded.clear();
+        this.accountTotals.clear();
         this.#load();
         return Promise.resolve();
       });
@@ -630,7 +532,7 @@ export class View {
    * themselves.
    */
   get truncatedTo(): number | undefined {
-    return this.notes.truncation;
+    return this.decoded.truncation;
   }
 
   /** Whether the view has everything that the cluster noted of itself. */
@@ -645,7 +547,7 @@ export class View {
       for (const note of notes) tables.notes.set(Buffer.from(note.subject, 'latin1'), rowOf(note));
       return { knowsNotes: true };
     });
-    for (const note of notes) this.notes.take(note.subject, rowOf(note));
+    for (const note of notes) this.decoded.takeNote(note.subject, rowOf(note));
     this.#digests.clear();
     if (this.position.safe >= this.position.applied) this.#digests.add(this.position.applied, this.digest);
     this.#learnedTo = Math.max(0, ...notes.map(({ sequence }) => sequence));
@@ -670,24 +572,5 @@ export class View {
 
   close(): Promise<void> {
     return this.#store.close();
-  }
-
-  #remember(name: RecordName, subject: string, row: Buffer | undefined): void {
-    if (name.kind === 'bucket') this.buckets.take(name.name, row);
-    if (name.kind === 'node') this.#nodes.take(name.id, row);
-    if (name.kind === 'ring') this.#rings.take(RING_ROW.toString(), row);
-    if (name.kind === 'accessKey') this.#rememberKey(name.id, row);
-    if (name.kind === 'note') this.notes.take(subject, row);
-  }
-
-  #rememberEnd(uploadId: string, revision: number): void {
-    this.#endedUploads.set(uploadId, revision);
-  }
-
-  /** Access keys and KMS keys share one table. */
-  #rememberKey(id: string, row: Buffer | undefined): void {
-    const kmsId = kmsKeyOf(id);
-    if (kmsId === undefined) this.accessKeys.take(id, row);
-    else this.kmsKeys.take(kmsId, row);
   }
 }

@@ -50,7 +50,7 @@ afterEach(async () => {
 async function apply(...records: readonly (readonly [string, Buffer])[]): Promise<void> {
   const messages = records.map(([subject, payload]) => ({ subject, payload, sequence: ++sequence }));
   const batch = { messages, applied: sequence, safe: sequence };
-  view.anticipate(batch);
+  view.decoded.anticipate(batch);
   await view.apply(batch);
 }
 
@@ -272,7 +272,7 @@ test('a view that is compacted while it is written loses earlier records and not
     sequence,
     'keys',
   ]);
-  expect(view.kmsKeys.get('live').record).toEqual(kmsKey('live'));
+  expect(view.decoded.kmsKeys.get('live').record).toEqual(kmsKey('live'));
   expect((await readFile(view.path)).includes('secret of old')).toBe(false);
 });
 
@@ -293,7 +293,7 @@ test('a view that was set aside still opens with its live keys after a deleted o
   expect((await readFile(path)).includes('secret of old')).toBe(false);
   const kept = await View.open({ directory: aside, clock: systemClock, logger: silentLogger });
   await kept.check(signal);
-  const found = [kept.damage, kept.objectCount, kept.kmsKeys.list().map(({ record }) => record)];
+  const found = [kept.damage, kept.objectCount, kept.decoded.kmsKeys.list().map(({ record }) => record)];
   await kept.close();
   expect(found).toEqual([undefined, 100, [kmsKey('live'), DELETED]]);
 });

@@ -118,7 +118,7 @@ test('the last write of a key counts; its bucket comes back under its name', asy
   put('k', objectOf(blobAt(1_000), { etag: 'first' }));
   expect(await rebuild()).toMatchObject({ buckets: 1, objects: 1, replaced: 1, unreadable: 0 });
   expect(etagOf('k')).toBe('second');
-  expect(view.buckets.get('kept')?.record).toEqual(BUCKET);
+  expect(view.decoded.buckets.get('kept')?.record).toEqual(BUCKET);
 });
 
 test('a write whose shards are gone from every node was deleted; where a node was not asked it may live', async () => {
@@ -253,7 +253,7 @@ async function copyOf(records: readonly (readonly [string, Buffer])[]): Promise<
   ];
   const messages = known.map(([subject, payload], at) => ({ subject, payload, sequence: at + 1 }));
   const batch = { messages, applied: 5_000, safe: 5_000 };
-  source.anticipate(batch);
+  source.decoded.anticipate(batch);
   await source.apply(batch);
   const snapshot = source.snapshot();
   const pace = (): Promise<void> => Promise.resolve();
@@ -316,7 +316,7 @@ test('on top of a copy: what is newer is added, what has no shards left is left 
   expect(etagOf('replaced before')).toBe(before(7).etag);
   expect(etagOf('deleted')).toBeUndefined();
   expect(etagOf('empty')).toBeDefined();
-  expect(view.buckets.get('kept')?.record.settings).toEqual({ tags: [{ Key: 'a', Value: 'b' }] });
+  expect(view.decoded.buckets.get('kept')?.record.settings).toEqual({ tags: [{ Key: 'a', Value: 'b' }] });
   // Beyond every view that the copy includes; and nothing is deleted on the way.
   expect(view.position.applied).toBe(5_001);
   expect(view.reclaim.length).toBe(0);

@@ -1,0 +1,157 @@
+// Keeps the small tables of the view decoded in memory, because every request reads them.
+//
+// Invariant: they are as of the last message delivered, and so never behind the rows of the view.
+
+import { LRUCache } from 'lru-cache';
+import type { TailBatch } from '../../bus/jetstream/stream-tail.ts';
+import type { Quota, RateLimit } from '../../contracts/bucket-settings.ts';
+import type {
+  AccessKeyRecord,
+  BucketRecord,
+  KmsKeyRecord,
+  NodeRecord,
+  RingRecord,
+} from '../../contracts/records.ts';
+import type { SiteRecord } from '../../contracts/sites.ts';
+import type { Versioned } from '../log/commits.ts';
+import * as codec from '../records/record-codec.ts';
+import {
+  kmsKeyOf,
+  parseSubject,
+  quotaAccount,
+  rateLimitAccount,
+  siteNameOf,
+  TRUNCATION_SUBJECT,
+  type RecordName,
+} from '../subjects.ts';
+import { DecodedRows, type DecodedRowsOptions } from './decoded-rows.ts';
+import { smallTableLocation } from './stored-row.ts';
+import { rowOf } from './view-batch.ts';
+import { RING_ROW } from './view-rows.ts';
+import type { ViewTables } from './view-tables.ts';
+
+/** More ends of uploads than the tail can deliver before LMDB has them (view-writer.ts). */
+const ENDED_UPLOADS_MAX = 16_384;
+
+export class DecodedTables {
+  /** By name, and also by id. */
+  readonly buckets: DecodedRows<BucketRecord>;
+  /** Also by account. */
+  readonly accessKeys: DecodedRows<AccessKeyRecord>;
+  /** Also by account and alias. */
+  readonly kmsKeys: DecodedRows<KmsKeyRecord>;
+  /** By account. */
+  readonly quotas: DecodedRows<Quota>;
+  /** By account. */
+  readonly rateLimits: DecodedRows<RateLimit>;
+  /** By name. */
+  readonly sites: DecodedRows<SiteRecord>;
+  readonly #nodes: DecodedRows<NodeRecord>;
+  readonly #rings: DecodedRows<RingRecord>;
+  readonly #truncation: DecodedRows<number>;
+  readonly #tables: { clear(): void }[] = [];
+  /** The revisions at which recent uploads ended. Parts in flight are checked against them. */
+  readonly #endedUploads = new LRUCache<string, number>({ max: ENDED_UPLOADS_MAX });
+
+  constructor(
+    onDamage: (id: string, error: unknown) => void,
+    onBucketChange: (before: BucketRecord | undefined, after: BucketRecord | undefined) => void,
+  ) {
+    const table = <T>(options: Omit<DecodedRowsOptions<T>, 'onDamage'>): DecodedRows<T> => {
+      const rows = new DecodedRows({ onDamage, ...options });
+      this.#tables.push(rows);
+      return rows;
+    };
+    this.buckets = table({ decode: codec.decodeBucket, nameOf: ({ id }) => id, onChange: onBucketChange });
+    this.accessKeys = table({ decode: codec.decodeAccessKey, nameOf: ({ account }) => account });
+    // Objects could not be read if a damaged row removed their key.
+    this.kmsKeys = table({ decode: codec.decodeKmsKey, nameOf: aliasOf, keepsLastOnDamage: true });
+    this.quotas = table({ decode: codec.decodeQuota });
+    this.rateLimits = table({ decode: codec.decodeRateLimit });
+    this.sites = table({ decode: codec.decodeSite, keepsLastOnDamage: true });
+    this.#nodes = table({ decode: codec.decodeNode });
+    this.#rings = table({ decode: codec.decodeRing, keepsLastOnDamage: true });
+    this.#truncation = table({ decode: codec.decodeTruncation });
+  }
+
+  nodes(): readonly NodeRecord[] {
+    return [...this.#nodes.records().values()].sort((a, b) => a.id - b.id);
+  }
+
+  /** Which nodes take new shards; undefined if that was never changed. */
+  get ring(): Versioned<RingRecord> | undefined {
+    return this.#rings.get(RING_ROW.toString());
+  }
+
+  /** The sequence up to which records may have left the stream. */
+  get truncation(): number | undefined {
+    return this.#truncation.get(TRUNCATION_SUBJECT)?.record;
+  }
+
+  /** The revision at which an upload ended, if that was recent. */
+  uploadEnd(uploadId: string): number | undefined {
+    return this.#endedUploads.peek(uploadId);
+  }
+
+  load({ buckets, nodes, accessKeys, notes }: ViewTables): void {
+    for (const { key, value } of buckets.getRange()) this.buckets.take(key.toString('utf8'), value);
+    for (const { key, value } of nodes.getRange())
+      (key.equals(RING_ROW) ? this.#rings : this.#nodes).take(key.toString('utf8'), value);
+    for (const { key, value } of accessKeys.getRange()) this.#takeKey(key.toString('utf8'), value);
+    for (const { key, value } of notes.getRange()) this.takeNote(key.toString('latin1'), value);
+  }
+
+  /** Forgets all records. The ends of uploads stay. */
+  clear(): void {
+    for (const rows of this.#tables) rows.clear();
+  }
+
+  /** Takes a batch into memory before the view applies it. Returns whether membership changed. */
+  anticipate(batch: TailBatch): boolean {
+    let membersChanged = false;
+    for (const message of batch.messages) {
+      const { subject, payload, sequence } = message;
+      const name = parseSubject(subject);
+      if (name.kind === 'upload' && payload.length === 0) this.#endedUploads.set(name.uploadId, sequence);
+      if (smallTableLocation(name, subject) !== undefined) this.#take(name, subject, rowOf(message));
+      if (name.kind === 'node' || name.kind === 'ring') membersChanged = true;
+    }
+    return membersChanged;
+  }
+
+  /** `row` is undefined when the note was removed. Notes that requests do not read are ignored. */
+  takeNote(subject: string, row: Buffer | undefined): void {
+    if (subject === TRUNCATION_SUBJECT) this.#truncation.take(subject, row);
+    const account = quotaAccount(subject);
+    if (account !== undefined) this.quotas.take(account, row);
+    const limited = rateLimitAccount(subject);
+    if (limited !== undefined) this.rateLimits.take(limited, row);
+    const site = siteNameOf(subject);
+    if (site !== undefined) this.sites.take(site, row);
+  }
+
+  #take(name: RecordName, subject: string, row: Buffer | undefined): void {
+    if (name.kind === 'bucket') this.buckets.take(name.name, row);
+    if (name.kind === 'node') this.#nodes.take(name.id, row);
+    if (name.kind === 'ring') this.#rings.take(RING_ROW.toString(), row);
+    if (name.kind === 'accessKey') this.#takeKey(name.id, row);
+    if (name.kind === 'note') this.takeNote(subject, row);
+  }
+
+  /** Access keys and KMS keys share one table of the view. */
+  #takeKey(id: string, row: Buffer | undefined): void {
+    const kmsId = kmsKeyOf(id);
+    if (kmsId === undefined) this.accessKeys.take(id, row);
+    else this.kmsKeys.take(kmsId, row);
+  }
+}
+
+/** A deleted key has none, so that its alias can be used again. */
+function aliasOf({ account, alias, state }: KmsKeyRecord): string | undefined {
+  return alias === '' || state === 'deleted' ? undefined : aliasName(account, alias);
+}
+
+/** The name under which a KMS key is indexed. An alias is unique within its account. */
+export function aliasName(account: string, alias: string): string {
+  return `${account}/${alias}`;
+}
