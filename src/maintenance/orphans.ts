@@ -285,7 +285,7 @@ export class Orphans {
   async #condemn(keys: readonly ShardKey[]): Promise<boolean> {
     if (keys.length === 0) return true;
     const { blobs } = this.#context.metadata;
-    await blobs.condemn([...new Set(keys.map(({ writeId }) => writeId))]);
+    await blobs.markOrphans([...new Set(keys.map(({ writeId }) => writeId))]);
     await blobs.catchUp();
     return blobs.complete;
   }

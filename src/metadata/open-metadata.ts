@@ -48,7 +48,7 @@ export interface MetadataOptions
    * more. Default: not known.
    */
   readonly fileStoreBytes?: number;
-  /** Somebody else's servers, as far as they tell. */
+  /** The storage of external NATS servers, as far as they report it. */
   readonly serverStorage?: () => Promise<readonly ServerStorage[]>;
   /** The disk under the NATS server of this node, if it has one. */
   readonly serverDisk?: () => Promise<SpaceStat>;

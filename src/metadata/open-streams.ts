@@ -68,7 +68,7 @@ export interface StreamsOptions {
   /** Replicas of the streams. Default: min(3, servers). */
   readonly replicas?: number;
   /** How long metadata may seem to be lost before that is believed. */
-  readonly startPatienceMs?: number;
+  readonly startTimeoutMs?: number;
   /**
    * Restores the lost stream from this node's view. An operator requests this for one start. Default false.
    */
@@ -78,7 +78,7 @@ export interface StreamsOptions {
   /** The other nodes. They are asked what they have stored before a stream is created. Default: none. */
   readonly peers?: readonly Peer[];
   /**
-   * This node has shards. Then a cluster without metadata is one that lost it, and none is begun anew.
+   * This node has shards. A cluster without metadata has then lost it, and no new stream is created.
    * Default false.
    */
   readonly holdsShards?: boolean;
@@ -127,7 +127,7 @@ function streamSettings(replicas: number): StreamSettings {
 async function prepareStreams(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
   if (view.fence !== '') return;
   const replicas = replicasOf(options);
-  await patiently(options, async () => {
+  await withRetries(options, async () => {
     if (view.stream === '') await admin.ensure(streamSettings(replicas));
     else if ((await admin.verify(streamSettings(replicas))) === undefined) throw missingStream();
     await admin.requireLeader();
@@ -142,7 +142,7 @@ async function prepareStreams(options: StreamsOptions, admin: StreamAdmin, view:
  */
 function ensureJournalInBackground(options: StreamsOptions, admin: StreamAdmin): Promise<void> {
   const { clock, logger, connection } = options;
-  const ensured = patiently(options, async () => {
+  const ensured = withRetries(options, async () => {
     if (!connection.nats.isClosed()) await admin.ensure(repairStreamSettings(replicasOf(options)));
   });
   supervise(ensured, logger, 'opening the repair journal');
@@ -163,7 +163,7 @@ async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View):
   try {
     const emptyUntilMs = clock.monotonicMs() + EMPTY_STREAM_MS;
     for (;;) {
-      const standing = await patiently<Standing>(options, async () => {
+      const standing = await withRetries<Standing>(options, async () => {
         const state = await admin.verify(settings);
         const seen = await judge(options, parts, state);
         if (seen !== 'lost') return seen;
@@ -289,8 +289,8 @@ function missingStream(): PredastoreError {
   );
 }
 
-async function patiently<T>(options: StreamsOptions, work: () => Promise<T>): Promise<T> {
-  const { clock, random, logger: log, startPatienceMs: doubtMs } = options;
+async function withRetries<T>(options: StreamsOptions, work: () => Promise<T>): Promise<T> {
+  const { clock, random, logger: log, startTimeoutMs: doubtMs } = options;
   try {
     return await withStartupRetry({ clock, random, log, doubtMs }, 'opening the metadata', work, (error) => {
       const isSaid = error instanceof MetadataLoss || isJetStreamRejection(error);
@@ -325,8 +325,7 @@ interface PeerAnswer extends Peer {
  * Lets a node ask the other nodes what they have stored before it creates the metadata stream.
  *
  * A missing stream does not prove that a cluster is new. Every node answers on `s3.stored.<node id>` from the
- * moment its view is open, also while it waits for the stream. Answers the other nodes until the connection
- * closes.
+ * moment its view is open until its connection closes, also while it waits for the stream.
  */
 function answerPeers(connection: BusConnection, self: NodeId, stored: () => StoredData): void {
   connection.subscribe(subjectOf(self), {

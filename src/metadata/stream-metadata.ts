@@ -71,7 +71,7 @@ export type Durability =
   | 'seen'
   /** The operator says so: `sync_interval_always = true`. */
   | 'asserted'
-  /** Nobody does: for tests and trials. */
+  /** It is not confirmed: for tests and trials. */
   | 'unsafe';
 
 export interface PlaneStatus {
@@ -84,7 +84,7 @@ export interface PlaneStatus {
   /** Whether the stream answered just now. */
   readonly reachable: boolean;
   readonly leader: string;
-  /** Copies of the stream, and how many of them keep up; absent: nobody says. */
+  /** Copies of the stream, and how many of them keep up; absent if the stream did not answer. */
   readonly replicas?: { readonly configured: number; readonly following: number };
   /** Names of the NATS servers that hold a replica of the stream; absent if the stream did not answer. */
   readonly servers?: readonly string[];
@@ -146,7 +146,7 @@ export class StreamMetadata {
   readonly #tail: StreamTail;
   /** All that goes on until the node closes. */
   readonly #running: Promise<unknown>;
-  /** When the stream had a leader, as far as anybody asked for the status. */
+  /** When a status request last found that the stream had a leader. */
   #ledMs = -Infinity;
   #fetchedBytes = 0;
 
@@ -217,7 +217,7 @@ export class StreamMetadata {
     const { logger, room, truncation, upkeep, comparison, view, feed, clock } = this.#parts;
     const { signal } = this.#closing;
     const running = Promise.all([
-      // When the feed ends, nobody need wait for it any longer.
+      // When the feed ends, its waiters are released.
       this.#tail.run().finally(() => feed.dismiss()),
       clock.sleep(WARMING_AFTER_MS, signal).then(() => warmView({ path: view.path, logger, signal })),
       upkeep.run(signal),
@@ -287,7 +287,7 @@ export class StreamMetadata {
   async enqueueRepair(entry: RepairEntry): Promise<void> {
     // The journal uses the same storage, and the sweep finds in the records whatever it lacks.
     this.room.require('change');
-    await this.#parts.journal.owe(entry);
+    await this.#parts.journal.enqueue(entry);
   }
 
   /** Of this node; undefined: the journal does not say. */

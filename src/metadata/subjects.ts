@@ -53,7 +53,7 @@ const KMS_KEYS = 'kms/';
 const BARRIERS = `${ROOT}_b.`;
 /** Written by earlier versions only: the nonce counters of a data directory. */
 const WITNESSES = `${ROOT}_w.`;
-const CONDEMNED = `${ROOT}_x.`;
+const ORPHAN_MARKS = `${ROOT}_x.`;
 const GUARDS = `${ROOT}_g.`;
 const NOTES = `${ROOT}_m.`;
 const QUOTAS = `${NOTES}quota.`;
@@ -103,7 +103,7 @@ export type RecordName =
   | { readonly kind: 'accessKey'; readonly id: string }
   | { readonly kind: 'ring' }
   /** A write whose shards are given up because no record named it: a mark, which ends like a tombstone. */
-  | { readonly kind: 'condemned' }
+  | { readonly kind: 'orphanMark' }
   /** The cluster's own records: everything under `_m.`, and the `_w.` records of earlier versions. */
   | { readonly kind: 'note' }
   /** Barriers and guards: their sequence is all that matters. */
@@ -234,9 +234,9 @@ export function siteNameOf(subject: string): string | undefined {
 export const isOperatorNote = (subject: string): boolean =>
   subject.startsWith(QUOTAS) || subject.startsWith(RATE_LIMITS) || subject.startsWith(SITES);
 
-/** Where a write is condemned (blob-ledger.ts). */
+/** Where a write is marked as an orphan (blob-ledger.ts). */
 export function orphanMarkSubject(write: WriteId): string {
-  return CONDEMNED + write;
+  return ORPHAN_MARKS + write;
 }
 
 export function repairSubject(id: NodeId): string {
@@ -260,7 +260,7 @@ const FAMILIES: readonly (readonly [string, (rest: string) => RecordName])[] = [
   [PARTS, parsePart],
   [NODES, parseNode],
   [ACCESS_KEYS, parseAccessKey],
-  [CONDEMNED, () => ({ kind: 'condemned' })],
+  [ORPHAN_MARKS, () => ({ kind: 'orphanMark' })],
   [WITNESSES, () => ({ kind: 'note' })],
   [NOTES, () => ({ kind: 'note' })],
   [BARRIERS, () => ({ kind: 'mark' })],

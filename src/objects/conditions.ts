@@ -18,13 +18,9 @@ export function unconditional(conditions: Conditions): boolean {
   );
 }
 
-/** GET and HEAD: the entity tag conditions win over the dates they stand beside. */
+/** GET and HEAD: the entity tag conditions take precedence over the corresponding dates. */
 export function evaluateReadConditions(conditions: Conditions, record: ObjectRecord): ReadVerdict {
-  if (conditions.ifMatch !== undefined) {
-    if (!tagMatches(conditions.ifMatch, record.etag)) return 'precondition-failed';
-  } else if (modifiedAfter(record, conditions.ifUnmodifiedSince) === true) {
-    return 'precondition-failed';
-  }
+  if (hasChanged(conditions, record)) return 'precondition-failed';
   if (conditions.ifNoneMatch !== undefined) {
     return tagMatches(conditions.ifNoneMatch, record.etag) ? 'not-modified' : 'proceed';
   }
@@ -39,20 +35,22 @@ export function evaluateWriteConditions(
   record: ObjectRecord | undefined,
 ): WriteVerdict {
   if (record === undefined) return conditions.ifMatch === undefined ? 'proceed' : 'no-such-key';
-  if (!looksAsSaid(conditions, record)) return 'precondition-failed';
-  if (conditions.ifMatch !== undefined) {
-    if (!tagMatches(conditions.ifMatch, record.etag)) return 'precondition-failed';
-  } else if (modifiedAfter(record, conditions.ifUnmodifiedSince) === true) {
-    return 'precondition-failed';
-  }
+  if (!matchesSizeAndTime(conditions, record)) return 'precondition-failed';
+  if (hasChanged(conditions, record)) return 'precondition-failed';
   const { ifNoneMatch } = conditions;
   return ifNoneMatch !== undefined && tagMatches(ifNoneMatch, record.etag)
     ? 'precondition-failed'
     : 'proceed';
 }
 
+/** Whether If-Match fails, or without it If-Unmodified-Since. */
+function hasChanged({ ifMatch, ifUnmodifiedSince }: Conditions, record: ObjectRecord): boolean {
+  if (ifMatch !== undefined) return !tagMatches(ifMatch, record.etag);
+  return modifiedAfter(record, ifUnmodifiedSince) === true;
+}
+
 /** Size and time, as a deletion may ask. */
-function looksAsSaid(conditions: Conditions, record: ObjectRecord): boolean {
+function matchesSizeAndTime(conditions: Conditions, record: ObjectRecord): boolean {
   const { ifMatchLastModified: time, ifMatchSizeBytes: sizeBytes } = conditions;
   if (sizeBytes !== undefined && record.size !== sizeBytes) return false;
   return time === undefined || secondsOf(record.modified) === secondsOf(time);

@@ -1,5 +1,5 @@
-// The replication state of a version: what each destination is owed, and how the record changes after an
-// attempt.
+// The replication state of a version: what is pending for each destination, and how the record changes after
+// an attempt.
 //
 // `copies` has one entry for each destination that was attempted, and `replication` summarizes them for
 // clients. Earlier releases left `copies` out if there was only one destination.
@@ -10,21 +10,24 @@ import type { CopyRecord, ObjectProperties, ObjectRecord } from '../contracts/re
 type States = Pick<ObjectRecord, 'replication' | 'copies'>;
 
 /** `bytes`: the whole version. `changes`: its tags, ACL or lock. */
-export type Owed = 'bytes' | 'changes';
+export type PendingWork = 'bytes' | 'changes';
 
-const OWED_IN_STATE: Partial<Record<CopyRecord['state'], Owed>> = { PENDING: 'bytes', CHANGED: 'changes' };
+const PENDING_IN_STATE: Partial<Record<CopyRecord['state'], PendingWork>> = {
+  PENDING: 'bytes',
+  CHANGED: 'changes',
+};
 
 /**
- * What a destination is owed of a version, if anything. `rules`: those that replicate it, one for each
- * destination.
+ * What of a version has yet to be sent to a destination, if anything. `rules`: those that replicate it, one
+ * for each destination.
  */
-export function owedTo(
+export function pendingFor(
   { replication, copies }: States,
   rule: ReplicationRule,
   rules: readonly ReplicationRule[],
-): Owed | undefined {
+): PendingWork | undefined {
   const copy = copies?.[rule.Destination.Bucket];
-  if (copy !== undefined) return OWED_IN_STATE[copy.state];
+  if (copy !== undefined) return PENDING_IN_STATE[copy.state];
   if (replication === 'PENDING') return 'bytes';
   // A record of an earlier release does not name its only destination.
   const isSettled = replication === 'COMPLETED' || replication === 'FAILED';
@@ -40,7 +43,7 @@ export function withCopy(
   rules: readonly ReplicationRule[],
 ): ObjectProperties {
   const next = { ...properties, copies: { ...properties.copies, [to]: copy } };
-  if (next.replication === 'REPLICA' || rules.some((rule) => owedTo(next, rule, rules))) return next;
+  if (next.replication === 'REPLICA' || rules.some((rule) => pendingFor(next, rule, rules))) return next;
   const states = rules.map(({ Destination }) => next.copies[Destination.Bucket]?.state);
   const isMissing = states.includes('FAILED') || states.includes('SKIPPED');
   return { ...next, replication: isMissing ? 'FAILED' : 'COMPLETED' };

@@ -57,7 +57,7 @@ export class ObjectCipher {
     return new ObjectCipher(createHmac('sha256', salt).update(key.bytes).digest());
   }
 
-  /** Another cipher, so that only whoever has this one gets it back. */
+  /** Encrypts another cipher, so that only this one can unwrap it. */
   wrap(other: ObjectCipher): string {
     const cipher = createCipheriv(KEY_WRAP, this.#derive('wrap', KEY_BYTES), KEY_WRAP_BEGIN);
     return Buffer.concat([cipher.update(other.#extracted), cipher.final()]).toString('base64');
@@ -85,10 +85,7 @@ export class ObjectCipher {
     return stream;
   }
 
-  /**
-   * The ETag of a body: as long as an MD5 and as much its own, but it tells nobody without the key what the
-   * body is.
-   */
+  /** The ETag of a body: as long and as unique as its MD5, but it reveals nothing without the key. */
   etagOf(md5: string): string {
     const mac = createHmac('sha256', this.#derive('etag', KEY_BYTES)).update(md5, 'hex').digest();
     return mac.subarray(0, ETAG_BYTES).toString('hex');

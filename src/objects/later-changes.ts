@@ -2,8 +2,8 @@
 //
 //   1. Each of them has the time of its last change; at every site the latest one wins, and of two at the
 //      same time the same one.
-//   2. A client's change is owed to every destination that has the version. One that came from another site
-//      is not: it would never rest.
+//   2. A client's change is sent to every destination that has the version. One that came from another site
+//      is not, because it would circulate forever.
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type {
@@ -39,11 +39,11 @@ export function afterChange(change: LaterChange): ObjectProperties {
   const mayBeReplicated = (record.replication ?? record.copies ?? bucket.settings?.replication) !== undefined;
   if (!mayBeReplicated || names.length === 0) return properties;
   return change.changedAt === undefined
-    ? owedChange(change, properties, names)
+    ? localChange(change, properties, names)
     : latestOf(change, properties, names, change.changedAt);
 }
 
-function owedChange(
+function localChange(
   change: LaterChange,
   properties: ObjectProperties,
   names: readonly RevisedProperty[],

@@ -11,7 +11,7 @@ import type { Random } from '../platform/random.ts';
 import type { ErasureCode } from '../shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../shards/shard-client.ts';
 import type { BodyScheduler } from './body-scheduler.ts';
-import type { DamageReporter } from './repair/damage-reports.ts';
+import type { DamageReports } from './repair/damage-reports.ts';
 
 export interface ObjectContext extends BlobContext {
   readonly metadata: MetadataStore;
@@ -46,5 +46,5 @@ export interface BlobContext {
   readonly random: Random;
   readonly logger: Logger;
   /** Told of shards that their node does not have or cannot read. */
-  readonly damage?: DamageReporter;
+  readonly damage?: Pick<DamageReports, 'report'>;
 }

@@ -16,7 +16,7 @@ const YEAR_MS = 365 * DAY_MS;
 
 /**
  * `free`: the version may be deleted. `governed`: by those who may bypass a retention of mode GOVERNANCE.
- * `locked`: by nobody. Delete markers are always free; nothing locks them.
+ * `locked`: it cannot be deleted. Delete markers are always free; nothing locks them.
  */
 export type LockVerdict = 'free' | 'governed' | 'locked';
 

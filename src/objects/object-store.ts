@@ -9,7 +9,7 @@ import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
 import type { EventNote } from '../metadata/log/event-note.ts';
-import type { ListPage, VersionPage, VersionQuery } from '../metadata/metadata-store.ts';
+import type { ListPage, ListQuery, VersionPage, VersionQuery } from '../metadata/metadata-store.ts';
 
 export type {
   ListEntry,
@@ -181,7 +181,7 @@ export type RemoveOutcome =
 
 export interface ReviseRequest extends VersionLocator {
   /**
-   * Makes the next properties from the present ones; undefined: they do not allow it. Called anew after a
+   * Makes the next properties from the present ones; undefined: they do not allow it. Called again after a
    * lost race, so it must depend on nothing else but the time.
    */
   readonly change: (properties: ObjectProperties) => ObjectProperties | undefined;
@@ -202,23 +202,11 @@ export type ReviseOutcome =
   /** Others kept changing the object. */
   | { readonly kind: 'conflict' };
 
-export interface ListRequest {
-  readonly bucket: BucketRecord;
-  readonly prefix: string;
-  readonly delimiter: string;
-  readonly after: string;
-  readonly limit: number;
-}
+/** A query of the view, with the bucket's record in place of its id. */
+export type ListRequest<Query = ListQuery> = Omit<Query, 'bucketId'> & { readonly bucket: BucketRecord };
 
-export type ListOutcome =
-  { readonly kind: 'page'; readonly page: ListPage } | { readonly kind: 'no-such-bucket' };
-
-export interface ListVersionsRequest extends Omit<VersionQuery, 'bucketId'> {
-  readonly bucket: BucketRecord;
-}
-
-export type ListVersionsOutcome =
-  { readonly kind: 'page'; readonly page: VersionPage } | { readonly kind: 'no-such-bucket' };
+export type ListOutcome<Page = ListPage> =
+  { readonly kind: 'page'; readonly page: Page } | { readonly kind: 'no-such-bucket' };
 
 export interface ObjectStore {
   /** Stores a body under a key; durable and visible everywhere once it resolves with `stored`. */
@@ -232,5 +220,5 @@ export interface ObjectStore {
   /** Changes the attributes of a version. Its data, ETag and modification time do not change. */
   revise(request: ReviseRequest): Promise<ReviseOutcome>;
   list(request: ListRequest): Promise<ListOutcome>;
-  listVersions(request: ListVersionsRequest): Promise<ListVersionsOutcome>;
+  listVersions(request: ListRequest<VersionQuery>): Promise<ListOutcome<VersionPage>>;
 }

@@ -34,10 +34,7 @@ export interface StripeRun {
   readonly columns: number;
   /** The same memory as `data`, in the order of the body. */
   readonly cells: readonly Uint8Array[];
-  /**
-   * All lie in it. Whoever takes the run owns it, and may give it to `bodyBuffers` when nobody reads a cell
-   * any more.
-   */
+  /** Holds all cells. The consumer owns it, and may return it to `bodyBuffers` once no cell is in use. */
   readonly buffer: Buffer;
 }
 

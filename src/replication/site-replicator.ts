@@ -7,7 +7,7 @@
 import type { BucketRecord } from '../contracts/records.ts';
 import { messageOf } from '../core/errors.ts';
 import type { ListedVersion } from '../metadata/metadata-store.ts';
-import { NO_COPIES, owedTo, withDeliveredCopies } from '../objects/copy-state.ts';
+import { NO_COPIES, pendingFor, withDeliveredCopies } from '../objects/copy-state.ts';
 import { versionsOfKey } from '../objects/read/find-record.ts';
 import { replicationRules } from '../objects/replication-rules.ts';
 import type { Logger } from '../platform/log.ts';
@@ -156,7 +156,7 @@ export class SiteReplicator {
     const isRefill = verify && this.#parts.isRefill(bucket);
     const rules = replicationRules(bucket, key, record);
     return rules.flatMap((rule) => {
-      const owed = owedTo(record, rule, rules);
+      const owed = pendingFor(record, rule, rules);
       const wasAttempted =
         record.copies?.[rule.Destination.Bucket] !== undefined ||
         (record.replication === 'REPLICA' ? isRefill : record.replication !== undefined);

@@ -3,7 +3,7 @@
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, CopyRecord, ObjectRecord } from '../contracts/records.ts';
 import type { MetadataStore } from '../metadata/metadata-store.ts';
-import type { Owed } from '../objects/copy-state.ts';
+import type { PendingWork } from '../objects/copy-state.ts';
 import type { ObjectStore } from '../objects/object-store.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Destination, Destinations } from './destination.ts';
@@ -36,7 +36,7 @@ export interface VersionToCopy {
    */
   readonly newerCopies: ReadonlySet<string>;
   /** Undefined: nothing is owed, and the copy is to be verified. */
-  readonly owed: Owed | undefined;
+  readonly owed: PendingWork | undefined;
   /** An operator asked to send replicas even to the bucket that they came from. */
   readonly isRefill?: boolean;
   /** The rule that replicates the version to this destination. */

@@ -19,8 +19,8 @@ import type {
   PutRequest,
   RemoveOutcome,
   RemoveRequest,
-  ListVersionsOutcome,
-  ListVersionsRequest,
+  VersionPage,
+  VersionQuery,
   ReviseOutcome,
   ReviseRequest,
 } from '../../src/objects/object-store.ts';
@@ -121,7 +121,10 @@ export class MemoryObjectStore implements ObjectStore {
   }
 
   /** Every object is its only version. */
-  async listVersions({ keyMarker, ...request }: ListVersionsRequest): Promise<ListVersionsOutcome> {
+  async listVersions({
+    keyMarker,
+    ...request
+  }: ListRequest<VersionQuery>): Promise<ListOutcome<VersionPage>> {
     const outcome = await this.list({ ...request, after: keyMarker });
     if (outcome.kind !== 'page') return outcome;
     const entries = outcome.page.entries.map((entry) =>

@@ -34,7 +34,7 @@ type Overrides = Partial<
     MetadataOptions,
     | 'logger'
     | 'metrics'
-    | 'startPatienceMs'
+    | 'startTimeoutMs'
     | 'clock'
     | 'servers'
     | 'restores'

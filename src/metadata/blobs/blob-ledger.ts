@@ -4,8 +4,8 @@
 //   B1. Lookups answer from the local view. After `catchUp`, the view contains every earlier commit.
 //   B2. `revise` changes a record by compare-and-set, and only while it still references the blob. It never
 //       restores a deleted object, undoes a write, or stores a blob that `change` has not seen.
-//   B3. `condemn` marks writes as orphans. A commit that references their shards is then either in the view
-//       after the next `catchUp`, or is never stored (log/guards.ts).
+//   B3. `markOrphans` marks writes as orphans. A commit that references their shards is then either in the
+//       view after the next `catchUp`, or is never stored (log/guards.ts).
 //   B4. While `complete` is false, callers must not conclude that a blob is unreferenced.
 
 import type { BlobRecord } from '../../contracts/records.ts';
@@ -80,10 +80,10 @@ export class BlobLedger extends ViewBlobs {
    * Refuses the pending commits of writes whose shards are about to be deleted, however long they are
    * delayed.
    */
-  async condemn(writes: readonly WriteId[]): Promise<void> {
+  async markOrphans(writes: readonly WriteId[]): Promise<void> {
     const { log } = this.#parts;
     let lastMark = 0;
-    const condemnOne = async (write: WriteId): Promise<void> => {
+    const markOne = async (write: WriteId): Promise<void> => {
       const outcome = await log.commit({
         subject: orphanMarkSubject(write),
         record: undefined,
@@ -93,7 +93,7 @@ export class BlobLedger extends ViewBlobs {
       lastMark = Math.max(lastMark, outcome.revision);
     };
     for (let at = 0; at < writes.length; at += ORPHAN_MARKS_AT_ONCE)
-      await Promise.all(writes.slice(at, at + ORPHAN_MARKS_AT_ONCE).map(condemnOne));
+      await Promise.all(writes.slice(at, at + ORPHAN_MARKS_AT_ONCE).map(markOne));
     await log.revokeGuards(lastMark);
   }
 

@@ -29,7 +29,7 @@ import { REPAIR_STREAM, REPAIR_SUBJECTS, repairSubject } from '../subjects.ts';
  * Entries are written just after a node failed. Its NATS server may have led the journal, so allow for an
  * election.
  */
-const PATIENCE_MS = 60_000;
+const APPEND_TIMEOUT_MS = 60_000;
 /** The limit on concurrent writes. Further repairs are left to the sweep. */
 const WAITING_MAX = 1_000;
 /** The status of a node waits for it. */
@@ -103,7 +103,7 @@ export class RepairJournal {
   }
 
   /** Durable once resolved. Writing the same entry twice within two minutes stores it once. */
-  async owe(entry: RepairEntry): Promise<void> {
+  async enqueue(entry: RepairEntry): Promise<void> {
     if (this.#waiting >= WAITING_MAX)
       throw new PredastoreError('metadata-unavailable', 'too many writes to the repair journal are pending');
     this.#waiting += 1;
@@ -147,7 +147,7 @@ export class RepairJournal {
 
   async #append(message: { subject: string; payload: Buffer; messageId: string }): Promise<void> {
     const { client, clock, random } = this.#parts;
-    const deadlineMs = clock.monotonicMs() + PATIENCE_MS;
+    const deadlineMs = clock.monotonicMs() + APPEND_TIMEOUT_MS;
     let reason = '';
     for (let tries = 0; clock.monotonicMs() < deadlineMs; tries += 1) {
       const outcome = await client.append(message, METADATA_REQUEST_TIMEOUT_MS);

@@ -180,7 +180,7 @@ export class ViewBlobs {
     };
     let endWatch: (() => void) | undefined;
     // LMDB may commit on another thread before the first pause. Changes are announced and settled on this
-    // thread, though, so a watch that begins at the pause still hears of that transaction.
+    // thread, though, so a watch that begins at the pause still sees that transaction.
     const onPause = (): void => {
       endWatch ??= this.changes.watch({
         onChange: (_subject, { before, after }) => [before, after].forEach((blobs) => blobs.forEach(note)),

@@ -16,8 +16,8 @@ export class Barrier<Answer = number> {
 
   /**
    * `mark` asks the stream leader, or appends to the stream. `gather` may let more callers come before the
-   * next question: it hears how many wait already. After `headStart` the next question does not wait for the
-   * answer to the last.
+   * next question: it is given the number of waiters. After `headStart` the next question does not wait for
+   * the answer to the last.
    */
   constructor(
     mark: () => Promise<Answer>,

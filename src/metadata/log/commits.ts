@@ -20,7 +20,7 @@ export type Expectation = { readonly revision: number } | 'absent' | 'any';
  */
 export type ViewCondition = () => boolean;
 
-/** Watches for the mark with which the orphan collector condemns a write before it deletes its shards. */
+/** Watches for the mark that the orphan collector puts on a write before it deletes its shards. */
 export interface WriteWatch {
   /** Also true if the view was replaced, because it may have missed the mark. */
   isMarkedOrphan(): boolean;

@@ -7,7 +7,7 @@
 //   - Truncation removes it. The oldest messages go first, so the guard is gone before any message that the
 //     view lacked.
 //   - Some node revokes it by writing over it. A node revokes all guards between publishing a fact (a write
-//     is condemned, a blob is unused, a bucket is versioned) and acting on it. From then on every commit is
+//     is orphaned, a blob is unused, a bucket is versioned) and acting on it. From then on every commit is
 //     either in the stream already, or refused, or was checked against a view that contains the fact.
 //
 // A guard serves one commit at a time, because the stream refuses concurrent appends that name the same

@@ -19,7 +19,6 @@ import { setMaxListeners } from 'node:events';
 import type {
   AppendOutcome,
   LastMessage,
-  LastOutcome,
   OutgoingMessage,
   StreamClient,
 } from '../../bus/jetstream/stream-client.ts';
@@ -51,7 +50,7 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'> {
   readonly self: NodeId;
   readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures' | 'throwIfFenced'>;
   readonly room: Pick<MetadataCapacity, 'refuses' | 'require' | 'refused'>;
-  /** Absent: the stream is being made, and nobody else writes there. */
+  /** Absent: the stream is being made, and has no other writer. */
   readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'truncatedTo' | 'watch'>;
   readonly clock: Clock;
   readonly random: Random;
@@ -368,14 +367,10 @@ export class MetadataLog {
     this.#closing.abort();
   }
 
-  #last(subject: string): Promise<LastMessage | undefined> {
-    return this.#ask((timeoutMs) => this.#options.client.last(subject, timeoutMs));
-  }
-
-  async #ask(question: (timeoutMs: number) => Promise<LastOutcome>): Promise<LastMessage | undefined> {
+  async #last(subject: string): Promise<LastMessage | undefined> {
     const attempt = this.#begin('read');
     for (;;) {
-      const outcome = await question(attempt.timeoutMs());
+      const outcome = await this.#options.client.last(subject, attempt.timeoutMs());
       if (outcome.kind === 'message') return outcome.message;
       if (outcome.kind === 'none') return undefined;
       await attempt.again(outcome.reason);

@@ -34,7 +34,7 @@ const FORGETTING = 1.001;
 export interface ExtentOptions {
   readonly client: Pick<StreamClient, 'extent'>;
   readonly trust: Pick<StreamTrust, 'applied' | 'pictures'>;
-  /** Who leads the stream; absent: nobody can be asked. */
+  /** Proves which server leads the stream; absent if that cannot be queried. */
   readonly leadership?: Pick<LeaderProof, 'ask'> | undefined;
   /**
    * Without `leadership`, accepts the leader's answer unproven: there is one server, or the operator chose

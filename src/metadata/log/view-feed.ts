@@ -250,7 +250,7 @@ export class ViewFeed {
     return watch;
   }
 
-  /** Nothing more will come: nobody need wait for it. */
+  /** Ends all waits, because nothing more will be delivered. */
   dismiss(): void {
     this.delivered.dismiss();
     this.written.dismiss();

@@ -212,7 +212,7 @@ export class ViewFollower implements TailFollower {
   async apply(batch: TailBatch): Promise<void> {
     const { view, feed, room, onMembers } = this.#parts;
     const membersChanged = view.decoded.anticipate(batch);
-    // Whoever waits for the batch finds what it brought.
+    // Callers that wait for the batch find its records already decoded.
     const applied = feed.apply(batch);
     if (membersChanged) onMembers();
     for (const { subject, payload } of batch.messages) room.grown(subject.length + payload.length);

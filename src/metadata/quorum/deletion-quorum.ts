@@ -65,7 +65,7 @@ export class DeletionQuorum {
     const { own, answers, members, quorum } = await this.#poll.ask(
       await log.extent(),
       { node: self, shards },
-      (heard, needed) => heard.length >= needed,
+      (received, needed) => received.length >= needed,
     );
     if (own === undefined || answers.length < quorum) {
       throw new PredastoreError(

@@ -16,7 +16,7 @@ import type { View } from '../view/view.ts';
 
 /** How long a view may take to reach the position. The rest of the request timeout is for the network. */
 const REACH_TIMEOUT_MS = 1_500;
-/** Gives the other nodes of a slow cluster time to wait for their views and still be heard. */
+/** Gives the other nodes of a slow cluster time to wait for their views and still answer. */
 const POLL_TIMEOUT_MS = REACH_TIMEOUT_MS + METADATA_REQUEST_TIMEOUT_MS;
 /** How long the remaining nodes are waited for once the answers suffice. */
 const STRAGGLER_MS = 200;
@@ -95,7 +95,7 @@ export class ViewPoll<Question extends object, Answer> {
     const own = this.#answer(stream, position, question);
     const answers: Answer[] = [];
     let timer: Timer | undefined;
-    const heard = new Promise<void>((resolve, reject) => {
+    const answered = new Promise<void>((resolve, reject) => {
       const asked = members.map(async (node) => {
         const answer = await (node === self ? own : this.#askNode(node, payload));
         if (answer !== undefined) answers.push(answer);
@@ -103,7 +103,7 @@ export class ViewPoll<Question extends object, Answer> {
       });
       Promise.all(asked).then(() => resolve(), reject);
     });
-    const [ownAnswer] = await Promise.all([own, heard]).finally(() => timer?.cancel());
+    const [ownAnswer] = await Promise.all([own, answered]).finally(() => timer?.cancel());
     return { own: ownAnswer, answers: [...answers], members: members.length, quorum };
   }
 

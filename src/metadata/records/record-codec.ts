@@ -217,7 +217,7 @@ export function decodeObject(bytes: Uint8Array): ObjectRecord {
     if (record['packed'] === undefined) return checked(plainBlobs, record, 'object');
     const { packed, ...rest } = record;
     if (rest['blobs'] !== undefined || rest['parts'] !== undefined)
-      throw new PredastoreError('metadata-corrupt', 'blobs beside a pack');
+      throw new PredastoreError('metadata-corrupt', 'both plain and packed blobs');
     return { ...rest, ...unpackBlobs(checked(text, packed, 'pack')) };
   }) as ObjectRecord;
 }
@@ -295,8 +295,8 @@ export function isDeleteMarker(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).includes(MARKER_TEXT);
 }
 
-// Records that name blobs: objects, versions and parts. Extend this when a new kind names some; who counts,
-// repairs and moves blobs asks nobody else.
+// Records that name blobs: objects, versions and parts. Extend this when a new kind names some; the code that
+// counts, repairs and moves blobs relies on it alone.
 
 /**
  * What is under a subject: a record that names blobs, one that cannot be read and may name any, or nothing.

@@ -184,7 +184,7 @@ export class ViewSender {
     }
   }
 
-  /** Beside a copy, what was delivered waits for seconds until it is written. */
+  /** During a copy, what was delivered waits for seconds until it is written. */
   async #writeUpTo(revision: number): Promise<void> {
     const { feed } = this.#options;
     if (this.#position.applied < revision && (await feed?.delivered.reached(revision, 0)) === true)

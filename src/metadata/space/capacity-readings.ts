@@ -21,7 +21,7 @@ export interface ReadingSources {
   readonly serverStorage: (() => Promise<readonly ServerStorage[]>) | undefined;
 }
 
-/** One of somebody else's servers, with everything that is on it. */
+/** An external NATS server, with everything that is on it. */
 export interface ServerStorage {
   readonly storedBytes: number;
   readonly limitBytes: number;

@@ -29,7 +29,7 @@ const SLACK = 0.01;
  * visible.
  */
 const REFUSAL_MS = 30_000;
-/** What a message takes beside its subject and payload: headers and frame. */
+/** What a message takes in addition to its subject and payload: headers and frame. */
 const MESSAGE_OVERHEAD_BYTES = 160;
 const LOOK_AFTER_BYTES_MIN = 256 * 1024;
 

@@ -15,7 +15,7 @@ const SUBJECT = 's3.room.';
  * Three looks of metadata-capacity.ts: a node that is silent for longer is one whose server may be gone as
  * well.
  */
-const HEARD_MS = 30_000;
+const REPORT_TTL_MS = 30_000;
 
 export interface ServerDisksOptions {
   readonly connection: BusConnection;
@@ -34,12 +34,12 @@ type Disk = Pick<CapacityReading, 'usedBytes' | 'limitBytes'>;
 export class ServerDisks {
   readonly #options: ServerDisksOptions;
   readonly #subscription: ReturnType<BusConnection['subscribe']>;
-  readonly #disks = new Map<NodeId, Disk & { readonly heardMs: number }>();
+  readonly #disks = new Map<NodeId, Disk & { readonly seenMs: number }>();
 
   constructor(options: ServerDisksOptions) {
     this.#options = options;
     this.#subscription = options.connection.subscribe(`${SUBJECT}*`, {
-      onMessage: ({ subject, data }) => this.#hear(nodeId(Number(subject.slice(SUBJECT.length))), data),
+      onMessage: ({ subject, data }) => this.#receive(nodeId(Number(subject.slice(SUBJECT.length))), data),
     });
   }
 
@@ -49,10 +49,10 @@ export class ServerDisks {
     if (ownDisk !== undefined) {
       const disk = diskOf(await ownDisk(), limitBytes);
       connection.publish(SUBJECT + String(self), JSON.stringify(disk));
-      this.#disks.set(self, { ...disk, heardMs: clock.monotonicMs() });
+      this.#disks.set(self, { ...disk, seenMs: clock.monotonicMs() });
     }
-    const oldestMs = clock.monotonicMs() - HEARD_MS;
-    const known = [...this.#disks.values()].filter(({ heardMs }) => heardMs >= oldestMs);
+    const oldestMs = clock.monotonicMs() - REPORT_TTL_MS;
+    const known = [...this.#disks.values()].filter(({ seenMs }) => seenMs >= oldestMs);
     known.sort((one, other) => one.usedBytes / one.limitBytes - other.usedBytes / other.limitBytes);
     const deciding = known[Math.floor(servers / 2)];
     if (deciding === undefined) return undefined;
@@ -65,10 +65,10 @@ export class ServerDisks {
     this.#subscription.unsubscribe();
   }
 
-  #hear(node: NodeId, data: Uint8Array): void {
+  #receive(node: NodeId, data: Uint8Array): void {
     const { usedBytes, limitBytes } = JSON.parse(Buffer.from(data).toString('utf8')) as Partial<Disk>;
     if (typeof usedBytes !== 'number' || typeof limitBytes !== 'number' || limitBytes <= 0) return;
-    this.#disks.set(node, { usedBytes, limitBytes, heardMs: this.#options.clock.monotonicMs() });
+    this.#disks.set(node, { usedBytes, limitBytes, seenMs: this.#options.clock.monotonicMs() });
   }
 }
 

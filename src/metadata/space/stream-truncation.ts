@@ -54,7 +54,7 @@ export interface TruncationOptions {
   readonly keep: number;
   /** Messages that stay for those who are behind. Default: `keep`. */
   readonly keepForStragglers?: number;
-  /** Up to where the events of commits are published. Absent: nobody publishes any. */
+  /** Up to where the events of commits are published. Absent if no events are published. */
   readonly publishedSequence?: () => Promise<number>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -64,7 +64,7 @@ export interface TruncationOptions {
 export class StreamTruncation {
   readonly #options: TruncationOptions;
   readonly #gauge: GaugeMetric;
-  readonly #heardMs = new Map<NodeId, number>();
+  readonly #seenMs = new Map<NodeId, number>();
   /** Since when each node has neither applied nor fetched anything although the stream was further. */
   readonly #behind = new Map<NodeId, { readonly work: number; readonly sinceMs: number }>();
   readonly #startedMs: number;
@@ -229,7 +229,7 @@ export class StreamTruncation {
     const { positions, silent } = await this.#askPositions(state);
     const oldestMs = clock.monotonicMs() - VIEW_ABSENCE_TIMEOUT_MS;
     const isWaitedFor =
-      !room.isLow && silent.some((id) => (this.#heardMs.get(id) ?? this.#startedMs) > oldestMs);
+      !room.isLow && silent.some((id) => (this.#seenMs.get(id) ?? this.#startedMs) > oldestMs);
     const isFirst = positions.every(({ node }) => node >= self);
     return isFirst && !isWaitedFor ? positions : undefined;
   }
@@ -246,7 +246,7 @@ export class StreamTruncation {
           JSON.stringify(question),
           METADATA_REQUEST_TIMEOUT_MS,
         );
-        this.#heardMs.set(id, clock.monotonicMs());
+        this.#seenMs.set(id, clock.monotonicMs());
         return JSON.parse(answer.toString('utf8')) as ViewPosition;
       } catch {
         return id;

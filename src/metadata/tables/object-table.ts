@@ -72,7 +72,7 @@ export function objectTable({ log, view, read, peek, catchUp }: TableParts) {
     },
 
     /**
-     * Retries after an ambiguous timeout happen inside and are recognised; a `conflict` is somebody else's
+     * Retries after an ambiguous timeout happen inside and are recognised; a `conflict` is another writer's
      * record.
      */
     put: (

@@ -15,7 +15,7 @@ export interface TableParts {
    * stream.
    */
   readonly read: (subject: string) => Promise<Versioned<Buffer> | undefined>;
-  /** What was delivered of it, without asking anybody. */
+  /** The record of a subject as it was last delivered, without a barrier. */
   readonly peek: (subject: string) => Versioned<Buffer> | undefined;
   /** No part of the upload was delivered after this revision. */
   readonly lastPartChange: (uploadId: string) => number;

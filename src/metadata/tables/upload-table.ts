@@ -50,7 +50,7 @@ export function uploadTable(parts: TableParts) {
     /** Ends an upload (completed or aborted). `conflict` when it is already gone. */
     remove: async (address: UploadAddress, expected: Expectation): Promise<CommitOutcome> => {
       assert(expected !== 'absent', 'what is absent cannot be removed');
-      // An upload is written once, so whoever finds another revision finds that it is gone.
+      // An upload is written once, so any other revision means that it is gone.
       const revision = expected === 'any' ? (await get(address))?.revision : expected.revision;
       if (revision === undefined || !isUploadId(address.uploadId)) return { kind: 'conflict' };
       return log.commit({ subject: subjectOf(address), record: undefined, expected: { revision } });

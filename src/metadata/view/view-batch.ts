@@ -41,7 +41,7 @@ export interface BatchOptions {
   readonly tables: ChangedTables;
   readonly logger: Logger;
   readonly nowMs: number;
-  /** Absent: nobody reads this view yet. */
+  /** Absent while the view has no readers. */
   readonly changes?: RecordChanges;
 }
 

@@ -75,7 +75,7 @@ export class ViewImage {
   }
 }
 
-/** Read until nobody wrote to them meanwhile. */
+/** Reads the meta pages until two reads agree. */
 async function steadyMetaPages(file: OpenFile): Promise<Buffer> {
   let before = await readMetaPages(file);
   for (let reads = 1; reads < META_READS_MAX; reads += 1) {

@@ -35,7 +35,7 @@ function* writesOf(changes: ChangedTables): Steps<Writes> {
   return writes;
 }
 
-/** Hears the key of every group that a transaction wrote or removed, once that transaction has ended. */
+/** Receives the key of every group that a transaction wrote or removed, once that transaction has ended. */
 type WriteWatcher = (table: TableName, key: string) => void;
 
 export class ViewStore {

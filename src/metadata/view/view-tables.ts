@@ -60,7 +60,7 @@ export function openTables(path: string): ViewTables {
   return { ...tables, root: rows.root, state: rows.state };
 }
 
-/** `noSync`: for tables that nobody needs after a crash. */
+/** `noSync`: for tables that are not needed after a crash. */
 export function openRows<Name extends string>(
   path: string,
   names: readonly Name[],

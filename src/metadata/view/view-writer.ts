@@ -22,7 +22,7 @@ import type { View } from './view.ts';
  * How long a message is buffered so that others can share its transaction. After a crash it is delivered
  * again.
  */
-const COMPANY_MS = 250;
+const FLUSH_DELAY_MS = 250;
 /** The delay while a snapshot is open: no page is reused then, and even a small transaction writes dozens. */
 const SNAPSHOT_FLUSH_DELAY_MS = 5_000;
 const RETRY_MS = 500;
@@ -35,7 +35,7 @@ export interface ViewWriterOptions {
   readonly view: View;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** True while somebody waits for what is gathered. */
+  /** True while a caller waits for what is gathered. */
   readonly awaited: () => boolean;
   /** Called after each transaction. */
   readonly written: (safe: number) => void;
@@ -56,7 +56,7 @@ export class ViewWriter {
   #writingSinceMs = 0;
   #failures = 0;
   #failure = '';
-  #company: Timer | undefined;
+  #flushTimer: Timer | undefined;
   #writing: Promise<void> | undefined;
   #isReleased = false;
   #resets = 0;
@@ -123,8 +123,8 @@ export class ViewWriter {
 
   /** Starts writing what is gathered. */
   flush(): void {
-    this.#company?.cancel();
-    this.#company = undefined;
+    this.#flushTimer?.cancel();
+    this.#flushTimer = undefined;
     this.#writing ??= this.#write().finally(() => {
       this.#writing = undefined;
       // A flush that was requested during the transaction did nothing.
@@ -137,7 +137,7 @@ export class ViewWriter {
     const { awaited, clock, view } = this.#options;
     if (awaited() || this.#messages.length >= TAIL_BATCH_MESSAGES) this.flush();
     else
-      this.#company ??= clock.after(view.hasSnapshots ? SNAPSHOT_FLUSH_DELAY_MS : COMPANY_MS, () =>
+      this.#flushTimer ??= clock.after(view.hasSnapshots ? SNAPSHOT_FLUSH_DELAY_MS : FLUSH_DELAY_MS, () =>
         this.flush(),
       );
   }
@@ -158,8 +158,8 @@ export class ViewWriter {
     this.#messages = [];
     this.#position = this.#options.view.position;
     while (this.#writing !== undefined) await this.#writing;
-    this.#company?.cancel();
-    this.#company = undefined;
+    this.#flushTimer?.cancel();
+    this.#flushTimer = undefined;
     this.#messages = [];
     this.#position = this.#options.view.position;
     this.#gathered.clear();

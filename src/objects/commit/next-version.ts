@@ -104,8 +104,8 @@ function placeAfter(
 }
 
 /**
- * The version that a write begins with, so that it can be sealed beside the shards: kept at the commit,
- * unless a later one is current by then. Nothing in a bucket that was never versioned.
+ * The version that a write begins with, so that it can be embedded in the shards. The commit keeps it unless
+ * a later one is current by then. Empty in a bucket that was never versioned.
  */
 export function firstVersion(
   context: ObjectContext,

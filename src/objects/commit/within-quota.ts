@@ -20,8 +20,8 @@ type NewRecord = Pick<ObjectRecord, 'size' | 'deleteMarker' | 'versionId' | 'nul
 
 export interface QuotaTarget extends ObjectLocator {
   /**
-   * For new shards: their write is not condemned. For the blobs of other records: those records are
-   * unchanged.
+   * For new shards: their write is not marked as an orphan. For the blobs of other records: those records
+   * are unchanged.
    */
   readonly condition?: ViewCondition | undefined;
   /** The room that was reserved for the body. */

@@ -78,7 +78,7 @@ async function reencrypt(
 function refusalOf(record: ObjectRecord, nowMs: number): ReencryptOutcome | undefined {
   const isOfClient = record.customerKey !== undefined && record.kms === undefined;
   if (isOfClient || record.kms?.algorithm === 'aws:kms:dsse') return { kind: 'unfit' };
-  // Whoever deletes the key deletes the bytes.
+  // Deleting the new key would destroy the data, which a lock must prevent.
   return lockVerdict(record, nowMs) === 'free' ? undefined : { kind: 'locked' };
 }
 

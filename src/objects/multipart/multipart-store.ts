@@ -3,7 +3,6 @@
 
 import type {
   KmsUse,
-  BucketRecord,
   ObjectProperties,
   ObjectRecord,
   PartRecord,
@@ -15,6 +14,8 @@ import type { PartPage, UploadPage, UploadQuery } from '../../metadata/metadata-
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from '../customer-key.ts';
 import type {
   Conditions,
+  ListOutcome,
+  ListRequest,
   NotFound,
   ObjectLocator,
   ReadRefusal,
@@ -88,8 +89,10 @@ interface PacedRead {
   readonly pace?: (source: OutgoingBody) => OutgoingBody;
 }
 
-/** Where a copy reads from. `conditions` are those of the x-amz-copy-source-if-* headers. */
-/** The keys decipher the source. */
+/**
+ * Where a copy reads from. `conditions` are those of the x-amz-copy-source-if-* headers.
+ * The keys decrypt the source.
+ */
 export interface CopySource extends VersionLocator, DecryptionKeys, PacedRead {
   readonly conditions: Conditions;
   /** Absent for the node's own reads, which take no part of the memory budget. */
@@ -182,13 +185,6 @@ export type ListPartsOutcome =
   | { readonly kind: 'page'; readonly upload: UploadRecord; readonly page: PartPage }
   | { readonly kind: 'no-such-upload' };
 
-export interface ListUploadsRequest extends Omit<UploadQuery, 'bucketId'> {
-  readonly bucket: BucketRecord;
-}
-
-export type ListUploadsOutcome =
-  { readonly kind: 'page'; readonly page: UploadPage } | { readonly kind: 'no-such-bucket' };
-
 export interface CopyRequest extends ObjectLocator {
   readonly source: CopySource;
   readonly conditions: Conditions;
@@ -256,9 +252,9 @@ export interface MultipartStore {
   abort(request: AbortUploadRequest): Promise<AbortUploadOutcome>;
   /** Parts with a number above `after`, at most `limit`. */
   listParts(request: UploadLocator, after: number, limit: number): Promise<ListPartsOutcome>;
-  listUploads(request: ListUploadsRequest): Promise<ListUploadsOutcome>;
+  listUploads(request: ListRequest<UploadQuery>): Promise<ListOutcome<UploadPage>>;
   /** Whole-object copy by reference: the new record names the same blobs, no byte is moved. */
   copy(request: CopyRequest, signal: AbortSignal): Promise<CopyOutcome>;
-  /** Puts a version under another key of the cluster in its place. Bytes under none yet are written anew. */
+  /** Re-encrypts a version in place under another KMS key. Data that had no such key is rewritten. */
   reencrypt(request: ReencryptRequest, signal: AbortSignal): Promise<ReencryptOutcome>;
 }

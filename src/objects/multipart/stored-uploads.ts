@@ -1,6 +1,7 @@
-// Builds the MultipartStore. The operations that only touch the upload record (create, abort and the
-// listings) are implemented here, and the others in modules of their own.
+// Builds the MultipartStore. The operations that move no data and make no object (create, abort and
+// ListParts) are implemented here, and the others in modules of their own.
 
+import { listPage } from '../read/find-record.ts';
 import { completeUpload } from './complete-upload.ts';
 import { copyObject, copyThrough } from '../copy/copy-object.ts';
 import { reencryptObject } from '../copy/reencrypt-object.ts';
@@ -11,8 +12,6 @@ import type {
   CreateUploadOutcome,
   CreateUploadRequest,
   ListPartsOutcome,
-  ListUploadsOutcome,
-  ListUploadsRequest,
   MultipartStore,
   UploadLocator,
 } from './multipart-store.ts';
@@ -33,7 +32,7 @@ export function createMultipartStore(context: ObjectContext): MultipartStore {
     complete: (request) => completeUpload(context, request),
     abort: (request) => abortUpload(context, request),
     listParts: (request, after, limit) => listParts(context, request, after, limit),
-    listUploads: (request) => listUploads(context, request),
+    listUploads: (request) => listPage(context, request, context.metadata.uploads),
     copy: (request, signal) =>
       request.customerKey === undefined && request.source.customerKey === undefined
         ? copyObject(context, request, signal)
@@ -119,15 +118,4 @@ async function listParts(
   const upload = await uploads.get(address);
   if (upload === undefined) return { kind: 'no-such-upload' };
   return { kind: 'page', upload: upload.record, page };
-}
-
-export async function listUploads(
-  context: ObjectContext,
-  request: ListUploadsRequest,
-): Promise<ListUploadsOutcome> {
-  const { bucket, ...query } = request;
-  const page = await context.metadata.uploads.list({ bucketId: bucket.id, ...query });
-  // The listing's barrier has passed, so the view knows of a deletion of the bucket that came before it.
-  const viewed = context.metadata.viewedBucket(bucket.name);
-  return viewed?.record.id === bucket.id ? { kind: 'page', page } : { kind: 'no-such-bucket' };
 }

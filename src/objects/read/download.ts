@@ -242,7 +242,7 @@ class Download implements OutgoingBody {
     const { admission, reservation } = this.#parts;
     admission.endTurn();
     const closing = this.#source?.body.then(({ bytes }) => bytes[Symbol.asyncIterator]().return?.());
-    if (closing !== undefined) settled(closing, 'nobody reads these shards any more');
+    if (closing !== undefined) settled(closing, 'these shards are no longer read');
     this.#source = undefined;
     reservation.shrink(Math.min(SEND_WINDOWS_BYTES, ON_DEMAND_BYTES + this.lengthBytes));
   }

@@ -1,9 +1,9 @@
-// Looks up the record of a key or of one of its versions, or reports why there is none.
+// Looks up the record of a key or of one of its versions, or reports why there is none, and lists records.
 
 import { isLive } from '../commit/next-version.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { versionName } from '../../metadata/subjects.ts';
-import type { ObjectRecord } from '../../contracts/records.ts';
+import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type {
   ListedVersion,
   MetadataStore,
@@ -11,7 +11,13 @@ import type {
   Versioned,
 } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
-import type { DeleteMarkerFound, NotFound, ObjectLocator, VersionLocator } from '../object-store.ts';
+import type {
+  DeleteMarkerFound,
+  ListOutcome,
+  NotFound,
+  ObjectLocator,
+  VersionLocator,
+} from '../object-store.ts';
 
 const LOOKS_MAX = 16;
 /** Most keys have few versions, and a page also has those of keys that begin with this one. */
@@ -78,7 +84,7 @@ export function addressOf({ bucket, key }: ObjectLocator): ObjectAddress {
   return { bucketId: bucket.id, key };
 }
 
-/** Lists the versions of one key. Newest first. */
+/** Lists the versions of one key, newest first. */
 export async function* versionsOfKey(
   { versions }: Pick<MetadataStore, 'versions'>,
   bucketId: string,
@@ -95,4 +101,16 @@ export async function* versionsOfKey(
     }
     if (!truncated) return;
   }
+}
+
+/** Reads a page of objects, versions or uploads. The table's read barrier makes the listing consistent. */
+export async function listPage<Request extends { readonly bucket: BucketRecord }, Page>(
+  { metadata }: ObjectContext,
+  { bucket, ...query }: Request,
+  table: { list(query: Omit<Request, 'bucket'> & { readonly bucketId: string }): Promise<Page> },
+): Promise<ListOutcome<Page>> {
+  const page = await table.list({ bucketId: bucket.id, ...query });
+  // The listing's barrier has passed, so the view knows of a deletion of the bucket that came before it.
+  const viewed = metadata.viewedBucket(bucket.name);
+  return viewed?.record.id === bucket.id ? { kind: 'page', page } : { kind: 'no-such-bucket' };
 }

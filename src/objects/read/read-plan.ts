@@ -33,7 +33,7 @@ export interface ShardAvailability {
 
 const REMOTE_BYTE_COST = 1;
 const LOCAL_BYTE_COST = 0.2;
-/** A fixed cost per shard touched, in bytes: what a request costs beside its bytes. */
+/** A fixed cost per shard touched, in bytes: what a request costs apart from its bytes. */
 const REQUEST_COST_BYTES = 16_384;
 /**
  * Up to this, latency is noise; beyond it a millisecond weighs as much as the bytes a link moves meanwhile.
@@ -41,7 +41,7 @@ const REQUEST_COST_BYTES = 16_384;
 const LATENCY_FREE_MS = 20;
 /**
  * So it is up to this many times that of the fastest other node: when all are busy they differ by chance, and
- * whoever is preferred for a small lead gets all the reads.
+ * a node that is preferred for a small lead gets all the reads.
  */
 const LATENCY_FREE_FACTOR = 2;
 const LATENCY_COST_BYTES_PER_MS = 65_536;

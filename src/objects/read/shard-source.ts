@@ -57,7 +57,7 @@ export class ShardSource {
     return this.#joined;
   }
 
-  /** All was read, and nobody looks at it any more: its memory serves others. */
+  /** Returns the buffers to the pool. Call it when all bytes were read and are no longer in use. */
   finish(): void {
     bodyBuffers.give(this.#joined);
     this.#joined = NOTHING;

@@ -16,18 +16,13 @@ import type { Logger } from '../../platform/log.ts';
 const REPORT_INTERVAL_MS = 60_000;
 const REPORTS_MAX = 10_000;
 
-export interface DamageReporter {
-  /** Has the node of a shard look at it. Never throws and never waits. */
-  report(blob: BlobRecord, index: number): void;
-}
-
 export interface DamageReportParts {
   readonly metadata: Pick<MetadataStore, 'enqueueRepair'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-export class DamageReports implements DamageReporter {
+export class DamageReports {
   readonly #parts: DamageReportParts;
   readonly #reportedMs = new LRUCache<string, number>({ max: REPORTS_MAX });
 
@@ -35,6 +30,7 @@ export class DamageReports implements DamageReporter {
     this.#parts = parts;
   }
 
+  /** Asks the node of a shard to check it. Never throws and never waits. */
   report(blob: BlobRecord, index: number): void {
     const { clock, logger, metadata } = this.#parts;
     const name = shardKeyText({ writeId: blob.write, index });

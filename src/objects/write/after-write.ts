@@ -8,9 +8,8 @@ import type { BlobContext, ObjectContext } from '../object-context.ts';
 import type { ObjectLocator } from '../object-store.ts';
 
 /**
- * Has missing shards repaired at once instead of at the next sweep. Nobody waits for the journal: the record
- * itself says what is missing, and the journal may have no leader just now, because the node that went away
- * led it.
+ * Has missing shards repaired at once instead of at the next sweep. The write does not wait for the journal:
+ * the record itself says what is missing, and the node that failed may have been the journal's leader.
  */
 export function journalMissing(
   context: ObjectContext,

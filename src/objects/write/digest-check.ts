@@ -15,16 +15,16 @@ export interface VerifiedDigests {
 }
 
 /** Smaller bodies are hashed before a thread would have begun. */
-const BESIDE_BYTES_MIN = 256 * 1024;
-/** Of one body on their way into its hash. */
-const RUNS_BESIDE_MAX = 2;
+const OFF_THREAD_BYTES_MIN = 256 * 1024;
+/** Limits the runs of one body that wait for the MD5 thread. */
+const PENDING_RUNS_MAX = 2;
 
 /** Computes MD5 and the announced digests while the bytes pass, and checks the claims at the end. */
 export class DigestCheck {
   readonly #digests: ReadonlyMap<DigestAlgorithm, Digest>;
   /** The MD5 where it is computed on a thread of its own. */
   readonly #md5: OffThreadMd5 | undefined;
-  readonly #beside: Promise<void>[] = [];
+  readonly #pendingHashes: Promise<void>[] = [];
   readonly #announced: readonly DigestAlgorithm[];
   readonly #checksum: DigestAlgorithm | undefined;
 
@@ -43,7 +43,7 @@ export class DigestCheck {
   /** `checksum` is computed and kept whatever the sender announces. */
   static async start(body: IncomingBody, checksum?: DigestAlgorithm): Promise<DigestCheck> {
     const announced = checksum === undefined ? body.announced : [...body.announced, checksum];
-    const md5 = body.lengthBytes < BESIDE_BYTES_MIN ? undefined : OffThreadMd5.begin();
+    const md5 = body.lengthBytes < OFF_THREAD_BYTES_MIN ? undefined : OffThreadMd5.begin();
     const digests = new Map<DigestAlgorithm, Digest>();
     for (const algorithm of new Set<DigestAlgorithm>(['md5', ...announced])) {
       if (algorithm !== 'md5' || md5 === undefined) digests.set(algorithm, await createDigest(algorithm));
@@ -56,18 +56,16 @@ export class DigestCheck {
     for (const digest of this.#digests.values()) digest.update(bytes);
   }
 
-  /**
-   * Takes the same bytes once more, where they stay for a while: nobody may change them until this resolves.
-   */
-  hashBeside(parts: readonly Uint8Array[]): Promise<void> {
+  /** Passes the same bytes to the MD5 thread. They must not change until this resolves. */
+  hashOffThread(parts: readonly Uint8Array[]): Promise<void> {
     const hashed = this.#md5?.update(...parts) ?? Promise.resolve();
-    this.#beside.push(hashed);
+    this.#pendingHashes.push(hashed);
     return hashed;
   }
 
   /** Waits while too much is on its way. */
   async keepUp(): Promise<void> {
-    while (this.#beside.length > RUNS_BESIDE_MAX) await this.#beside.shift();
+    while (this.#pendingHashes.length > PENDING_RUNS_MAX) await this.#pendingHashes.shift();
   }
 
   /** Throws `body-digest-mismatch` or `body-sha256-mismatch`; else returns what to keep with the object. */

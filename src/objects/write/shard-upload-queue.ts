@@ -55,12 +55,12 @@ export class ShardUploadQueue {
     if (!this.#pumping) void this.#pump();
   }
 
-  /** Resolves when the lane has room or has failed. */
+  /** Resolves when the queue has room or has failed. */
   room(): Promise<void> {
     return this.#until(() => !this.full);
   }
 
-  /** Sends the record and waits for the shard to be durable. Rejects with the failure of the lane. */
+  /** Sends the record and waits for the shard to be durable. Rejects with the failure of the queue. */
   async commit(record: Uint8Array): Promise<{ readonly nearFull: boolean }> {
     await this.#until(() => this.#failure !== undefined || (!this.#pumping && this.#queue.length === 0));
     if (this.#failure !== undefined) throw this.#failure;

@@ -32,7 +32,7 @@ export interface BlobWrite {
   readonly key: string;
   readonly body: IncomingBody;
   readonly signal: AbortSignal;
-  /** Computed beside the digests that the body announces. */
+  /** Computed in addition to the digests that the body announces. */
   readonly checksum?: DigestAlgorithm;
   /** Enciphers what is stored; digests are of the plain body. */
   readonly cipher?: ObjectCipher;
@@ -88,7 +88,7 @@ class BlobWriting {
   readonly #writeId: WriteId;
   readonly #code: ErasureCode;
   readonly #nodes: readonly NodeId[];
-  readonly #lanes: readonly ShardUploadQueue[];
+  readonly #queues: readonly ShardUploadQueue[];
   readonly #failures: Error[];
 
   private constructor(parts: {
@@ -96,14 +96,14 @@ class BlobWriting {
     shape: BlobShape;
     writeId: WriteId;
     nodes: readonly NodeId[];
-    lanes: readonly ShardUploadQueue[];
+    queues: readonly ShardUploadQueue[];
     failures: Error[];
   }) {
     this.#context = parts.context;
     this.#shape = parts.shape;
     this.#writeId = parts.writeId;
     this.#nodes = parts.nodes;
-    this.#lanes = parts.lanes;
+    this.#queues = parts.queues;
     this.#failures = parts.failures;
     this.#code = parts.context.erasureCode(parts.shape.k, parts.shape.m);
   }
@@ -123,7 +123,7 @@ class BlobWriting {
     const nodes = [...placement.nodes];
     const spares = [...placement.spares];
     const failures: Error[] = [];
-    const openLane = async (index: number): Promise<ShardUploadQueue | undefined> => {
+    const openQueue = async (index: number): Promise<ShardUploadQueue | undefined> => {
       const lengthBytes = shardBytes(shape, index);
       if (lengthBytes === 0) return undefined;
       for (let node = nodes[index]; node !== undefined; node = spares.shift()) {
@@ -138,9 +138,9 @@ class BlobWriting {
       }
       return undefined;
     };
-    const lanes = await Promise.all(nodes.map((_, index) => openLane(index)));
-    const opened = lanes.filter((lane) => lane !== undefined);
-    return new BlobWriting({ context, shape, writeId, nodes, lanes: opened, failures });
+    const queues = await Promise.all(nodes.map((_, index) => openQueue(index)));
+    const opened = queues.filter((queue) => queue !== undefined);
+    return new BlobWriting({ context, shape, writeId, nodes, queues: opened, failures });
   }
 
   async run(
@@ -159,7 +159,7 @@ class BlobWriting {
       { digests, clock: this.#context.clock, sender },
     )) {
       write.signal.throwIfAborted();
-      const hashed = digests.hashBeside(run.cells);
+      const hashed = digests.hashOffThread(run.cells);
       if (encipher !== undefined) {
         await hashed;
         // They lie in a buffer that is this write's own.
@@ -178,49 +178,51 @@ class BlobWriting {
   }
 
   giveUp(reason: Error): void {
-    for (const lane of this.#lanes) {
-      lane.fail(reason);
+    for (const queue of this.#queues) {
+      queue.fail(reason);
       // A commit may have reached the node although its answer did not reach us.
-      const removal = this.#context.shards.remove(lane.node, [{ writeId: this.#writeId, index: lane.index }]);
+      const removal = this.#context.shards.remove(queue.node, [
+        { writeId: this.#writeId, index: queue.index },
+      ]);
       settled(removal, 'orphan collection finds what this cannot reach');
     }
   }
 
-  /** `hashed`: nobody reads the bytes for a digest any more. */
+  /** `hashed`: resolves when the digest no longer reads the bytes. */
   #send({ data, parity, columns, buffer }: StripeRun, hashed: Promise<void>): void {
     this.#code.encode(data, columns, parity);
     const stored = [...data, ...parity];
-    const readers = this.#lanes.filter((lane) => stored[lane.index]?.length !== 0);
+    const readers = this.#queues.filter((queue) => stored[queue.index]?.length !== 0);
     let reading = readers.length + 1;
-    // A lane that fails never says so, and the buffer is left to the collector: its upload may still read the
-    // cell.
+    // A failed queue never calls `taken`, so the buffer is left to the garbage collector: its upload may
+    // still read the cell.
     const taken = (): void => {
       reading -= 1;
       if (reading === 0) bodyBuffers.give(buffer);
     };
     void hashed.then(taken);
-    for (const lane of readers) lane.push(present(stored[lane.index], 'cells of a shard'), taken);
+    for (const queue of readers) queue.push(present(stored[queue.index], 'cells of a shard'), taken);
   }
 
-  /** Waits for every lane to take the next cells; one that holds the others up for too long is dropped. */
+  /** Waits for every queue to take the next cells; one that holds the others up for too long is dropped. */
   async #makeRoom(): Promise<void> {
-    for (const lane of this.#lanes) {
-      if (!lane.full) continue;
+    for (const queue of this.#queues) {
+      if (!queue.full) continue;
       const stalled = (): Error =>
-        new PredastoreError('peer-stalled', `node ${lane.node} timed out receiving its shard`);
+        new PredastoreError('peer-stalled', `node ${queue.node} timed out receiving its shard`);
       try {
-        await within(this.#context.clock, SHARD_WRITE_STALL_MS, lane.room(), stalled);
+        await within(this.#context.clock, SHARD_WRITE_STALL_MS, queue.room(), stalled);
       } catch (error) {
-        this.#context.shards.stalled(lane.node);
-        lane.fail(error as Error);
+        this.#context.shards.stalled(queue.node);
+        queue.fail(error as Error);
       }
     }
     this.#requireFloor();
   }
 
   async #commit(record: Uint8Array): Promise<boolean> {
-    const committing = this.#lanes.map((lane) => lane.commit(record));
-    const floorReached = countResolved(committing, this.#floor() - this.#emptyShards());
+    const committing = this.#queues.map((queue) => queue.commit(record));
+    const floorReached = countResolved(committing, this.#context.coding.floor - this.#emptyShards());
     await Promise.race([floorReached, Promise.allSettled(committing)]);
     this.#requireFloor();
     const everyone = Promise.allSettled(committing);
@@ -234,16 +236,18 @@ class BlobWriting {
   }
 
   #dropStragglers(): void {
-    for (const lane of this.#lanes) {
-      if (lane.committed || lane.failure !== undefined) continue;
-      this.#context.shards.stalled(lane.node);
-      lane.fail(new PredastoreError('peer-stalled', `node ${lane.node} timed out committing its shard`));
+    for (const queue of this.#queues) {
+      if (queue.committed || queue.failure !== undefined) continue;
+      this.#context.shards.stalled(queue.node);
+      queue.fail(new PredastoreError('peer-stalled', `node ${queue.node} timed out committing its shard`));
     }
   }
 
-  /** Shards that hold bytes and have no lane, or a failed one. */
+  /** Shards that hold bytes and have no queue, or a failed one. */
   #missing(): number[] {
-    const alive = new Set(this.#lanes.filter((lane) => lane.failure === undefined).map((lane) => lane.index));
+    const alive = new Set(
+      this.#queues.filter((queue) => queue.failure === undefined).map((queue) => queue.index),
+    );
     return this.#nodes
       .map((_, index) => index)
       .filter((index) => shardBytes(this.#shape, index) > 0 && !alive.has(index));
@@ -253,21 +257,18 @@ class BlobWriting {
     return this.#nodes.filter((_, index) => shardBytes(this.#shape, index) === 0).length;
   }
 
-  #floor(): number {
-    return this.#context.coding.floor;
-  }
-
   #requireFloor(): void {
+    const { floor } = this.#context.coding;
     const safe = this.#nodes.length - this.#missing().length;
-    if (safe >= this.#floor()) return;
-    const failures = [...this.#failures, ...this.#lanes.map((lane) => lane.failure)].filter(
+    if (safe >= floor) return;
+    const failures = [...this.#failures, ...this.#queues.map((queue) => queue.failure)].filter(
       (error) => error !== undefined,
     );
     const full = failures.filter((error) => isPredastoreError(error) && error.code === 'store-full');
-    // One full disk beside a node that is only away for now is no reason to tell a client not to come back.
+    // One full disk and one node that is briefly down must still give the client a retryable error.
     const [first] = full;
-    if (first !== undefined && full.length > this.#nodes.length - this.#floor()) throw first;
-    const detail = `${safe} of ${this.#nodes.length} shards can be written, ${this.#floor()} are needed`;
+    if (first !== undefined && full.length > this.#nodes.length - floor) throw first;
+    const detail = `${safe} of ${this.#nodes.length} shards can be written, ${floor} are needed`;
     const busy = failures.find((error) => isPredastoreError(error) && error.code === 'overloaded');
     throw new PredastoreError(
       busy === undefined ? 'shards-unavailable' : 'overloaded',

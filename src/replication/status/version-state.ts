@@ -4,7 +4,7 @@ import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, CopyRecord } from '../../contracts/records.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import type { ListedVersion } from '../../metadata/metadata-store.ts';
-import { owedTo, type Owed } from '../../objects/copy-state.ts';
+import { pendingFor, type PendingWork } from '../../objects/copy-state.ts';
 import { ruleMatches } from '../../objects/expiry.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
 import type { ReplicationSites } from '../sites/replication-sites.ts';
@@ -42,7 +42,7 @@ export function statesOf(
   const chosen = replicationRules(bucket, key, record);
   const states: VersionState[] = [];
   for (const rule of chosen) {
-    const owed = owedTo(record, rule, chosen);
+    const owed = pendingFor(record, rule, chosen);
     const verdict =
       owed === undefined
         ? settled(record, copyFor(sites, bucket, rule, record), chosen)
@@ -67,7 +67,7 @@ export function statesOf(
   return states;
 }
 
-function pending({ size, modified, revised = {} }: Version['record'], owed: Owed): Verdict {
+function pending({ size, modified, revised = {} }: Version['record'], owed: PendingWork): Verdict {
   const times = owed === 'changes' ? [modified, ...Object.values(revised)] : [modified];
   const sinceMs = Math.max(...times.map((time) => Date.parse(time)));
   return { state: 'pending', bytes: owed === 'bytes' ? size : 0, sinceMs };

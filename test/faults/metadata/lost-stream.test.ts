@@ -144,7 +144,7 @@ test('a missing stream is not made anew by a node that has followed it', async (
   const fresh = await planes.open(nats.urls, 3);
   const freshManager = await jetstreamManager(fresh.bus.control.nats);
   await freshManager.streams.delete('KV_s3');
-  await expect(planes.open(nats.urls, 1, one.directory, { startPatienceMs: 300 })).rejects.toMatchObject({
+  await expect(planes.open(nats.urls, 1, one.directory, { startTimeoutMs: 300 })).rejects.toMatchObject({
     code: 'metadata-unavailable',
   });
   await expect(freshManager.streams.info('KV_s3')).rejects.toThrow('stream not found');
@@ -294,7 +294,7 @@ describe('a stream that was lost as a whole', () => {
     const one = await lostUnder();
     const dying = {
       restores: true,
-      startPatienceMs: 0,
+      startTimeoutMs: 0,
       onRestore: () => Promise.reject(new Error('power cut')),
     };
     await expect(planes.open(nats.urls, 1, one, dying)).rejects.toThrow();
@@ -325,10 +325,10 @@ describe('a stream that was lost as a whole', () => {
   test('a node without data creates no stream next to a node that has data, or has not answered', async () => {
     const one = await lostUnder();
     const { logger, hasSaid } = recordingLogger();
-    const newcomer = { logger, peers: [{ id: nodeId(1), isRequired: true }], startPatienceMs: 300 };
+    const newcomer = { logger, peers: [{ id: nodeId(1), isRequired: true }], startTimeoutMs: 300 };
     const refused = planes.open(nats.urls, 2, undefined, newcomer).catch((error: unknown) => error);
     await until(() => hasSaid('start node 1'));
-    const holder = { peers: [], startPatienceMs: 2_000 };
+    const holder = { peers: [], startTimeoutMs: 2_000 };
     await expect(planes.open(nats.urls, 1, one, holder)).rejects.toThrow(/is missing/);
     expect(await refused).toMatchObject({ message: expect.stringContaining('node 1 has data') });
   }, 30_000);
@@ -364,7 +364,7 @@ describe('a stream that was lost as a whole', () => {
       bytes.replaceAll(bucket.account, 'x'.repeat(bucket.account.length)),
       'latin1',
     );
-    const alone = planes.open(nats.urls, 1, damaged, { restores: true, startPatienceMs: 300 });
+    const alone = planes.open(nats.urls, 1, damaged, { restores: true, startTimeoutMs: 300 });
     await expect(alone).rejects.toThrow('cannot be restored from the view');
     const { logger, hasSaid } = recordingLogger();
     const marked = (peer) => ({ restores: true, logger, peers: [{ id: nodeId(peer), isRequired: true }] });

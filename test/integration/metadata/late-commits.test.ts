@@ -50,7 +50,7 @@ function rivals(key: string) {
       return kind === 'committed' ? 'named' : 'unknown';
     },
     async condemn(): Promise<string> {
-      await two.blobs.condemn([blob.write]);
+      await two.blobs.markOrphans([blob.write]);
       await two.blobs.catchUp();
       return two.blobs.fateOf(blob.write);
     },
@@ -63,7 +63,7 @@ describe('a condemned write', () => {
     await commit('condemned', before);
     const blob = someBlob();
     const intact = whileIntact(blob);
-    await two.blobs.condemn([blob.write]);
+    await two.blobs.markOrphans([blob.write]);
     const late = await one.objects.put(at('condemned'), someObject({ blobs: [blob] }), intact);
     expect(late).toEqual({ kind: 'conflict' });
     expect((await two.objects.get(at('condemned')))?.record).toEqual(before);

@@ -421,7 +421,7 @@ export class World {
     for (const { stream, operation } of this.servers.log) {
       if (stream !== METADATA_STREAM || operation.kind !== 'append') continue;
       for (const { subject, payload } of operation.messages) {
-        if (['mark', 'note', 'condemned'].includes(parseSubject(subject).kind)) continue;
+        if (['mark', 'note', 'orphanMark'].includes(parseSubject(subject).kind)) continue;
         if (payload.length === 0) truth.delete(subject);
         else truth.set(subject, payload.toString());
       }

@@ -346,7 +346,10 @@ test('the real engine on a disk that lies about fsync', async () => {
 test('shards are collected without condemning their write', async () => {
   const plant: Plant = {
     ...EARLY_COLLECTION,
-    metadata: (metadata) => ({ ...metadata, blobs: { ...metadata.blobs, condemn: async () => undefined } }),
+    metadata: (metadata) => ({
+      ...metadata,
+      blobs: { ...metadata.blobs, markOrphans: async () => undefined },
+    }),
   };
   expect(await caught(plant, { ...FROZEN, ...BEFORE_THE_END })).toMatch(/^I2: shard/);
 });

@@ -30,7 +30,7 @@ export class SimJournal {
     return [...this.#queues.values()].reduce((sum, { size }) => sum + size, 0);
   }
 
-  owe(entry: RepairEntry): void {
+  enqueue(entry: RepairEntry): void {
     for (const node of nodesToRepair(entry.blob, entry.damaged ?? entry.blob.missing))
       this.#queue(node).add({ entry, redeliveries: 0, visibleAtMs: this.#time.nowMs });
     this.#wake();

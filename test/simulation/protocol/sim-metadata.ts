@@ -101,7 +101,7 @@ export class SimMetadata {
         remove: () => Promise.reject(new PredastoreError('internal', 'not simulated')),
         list: () => Promise.resolve([bucket]),
       },
-      enqueueRepair: (entry) => this.#ask(life, () => this.journal.owe(entry), 'commit'),
+      enqueueRepair: (entry) => this.#ask(life, () => this.journal.enqueue(entry), 'commit'),
       nextRepair: async (limitMs) => {
         await this.#ask(life, () => undefined);
         return this.journal.next(life, limitMs);
@@ -175,7 +175,7 @@ export class SimMetadata {
         if (view.names(write)) return 'named';
         return view.queue.has(write) ? 'queued' : 'unknown';
       },
-      condemn: (writes) =>
+      markOrphans: (writes) =>
         this.#ask(life, () => writes.forEach((write) => this.condemned.add(write)), 'commit'),
       revise: async (writes, change) => {
         let [revised, contended] = [0, 0];

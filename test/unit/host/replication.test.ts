@@ -6,7 +6,7 @@ import { OpenUploads } from '../../../src/replication/open-uploads.ts';
 import { planParts } from '../../../src/replication/part-plan.ts';
 import { BandwidthLimit } from '../../../src/replication/bandwidth-limit.ts';
 import { TransferGate } from '../../../src/replication/transfer-gate.ts';
-import { owedTo, withCopy } from '../../../src/objects/copy-state.ts';
+import { pendingFor, withCopy } from '../../../src/objects/copy-state.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const MIB = 1024 * 1024;
@@ -174,32 +174,32 @@ describe('how far the copies of a version are', () => {
 
   test('a destination that has the version is owed nothing', () => {
     const rules = [near];
-    expect(owedTo({ replication: 'PENDING' }, near, rules)).toBe('bytes');
+    expect(pendingFor({ replication: 'PENDING' }, near, rules)).toBe('bytes');
     const done = withCopy({ replication: 'PENDING', tags: { a: 'b' } }, near, { state: 'COMPLETED' }, rules);
     expect(done).toMatchObject({ replication: 'COMPLETED', tags: { a: 'b' } });
-    expect(owedTo(done, near, rules)).toBeUndefined();
+    expect(pendingFor(done, near, rules)).toBeUndefined();
   });
 
   test('with several it is pending until all have it, and failed where one refused it', () => {
     const rules = [near, far];
     const half = withCopy({ replication: 'PENDING' }, near, { state: 'FAILED' }, rules);
     expect(half.replication).toBe('PENDING');
-    expect([near, far].map((rule) => owedTo(half, rule, rules))).toEqual([undefined, 'bytes']);
+    expect([near, far].map((rule) => pendingFor(half, rule, rules))).toEqual([undefined, 'bytes']);
     expect(withCopy(half, far, { state: 'COMPLETED' }, rules).replication).toBe('FAILED');
   });
 
   test('a destination that comes later gets what is there only where its rule says so', () => {
     const later = ruleTo('far', { ExistingObjectReplication: { Status: 'Enabled' } });
-    expect(owedTo({ replication: 'COMPLETED' }, far, [near, far])).toBeUndefined();
-    expect(owedTo({ replication: 'COMPLETED' }, later, [near, later])).toBe('bytes');
+    expect(pendingFor({ replication: 'COMPLETED' }, far, [near, far])).toBeUndefined();
+    expect(pendingFor({ replication: 'COMPLETED' }, later, [near, later])).toBe('bytes');
     const sent = withCopy({ replication: 'COMPLETED' }, later, { state: 'COMPLETED' }, [near, later]);
-    expect(owedTo(sent, later, [near, later])).toBeUndefined();
+    expect(pendingFor(sent, later, [near, later])).toBeUndefined();
   });
 
   test('a replica is forwarded once, and stays a replica', () => {
     const back = ruleTo('near', { ExistingObjectReplication: { Status: 'Enabled' } });
     const sent = withCopy({ replication: 'REPLICA' }, back, { state: 'COMPLETED' }, [back]);
     expect(sent.replication).toBe('REPLICA');
-    expect(owedTo(sent, back, [back])).toBeUndefined();
+    expect(pendingFor(sent, back, [back])).toBeUndefined();
   });
 });
