@@ -71,7 +71,9 @@ async function send(): Promise<void> {
   await Promise.all(Array.from({ length: WORKERS }, work));
   const seconds = (clock.monotonicMs() - begunMs) / 1000;
   const speed = (Number(count) * Number(size)) / seconds;
-  console.log(`${site.way}: ${count} of ${size} MiB in ${seconds.toFixed(1)} s, ${speed.toFixed(3)} MiB/s`);
+  console.log(
+    `${site.transport}: ${count} of ${size} MiB in ${seconds.toFixed(1)} s, ${speed.toFixed(3)} MiB/s`,
+  );
   process.exit(0);
 }
 

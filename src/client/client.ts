@@ -30,11 +30,11 @@ import { ReplyInbox } from '../bus/rpc/reply-inbox.ts';
 import { operations, subjectAtNode, type OperationName } from '../contracts/operations.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import type { CallOptions, CallReply, ClientParts } from './call.ts';
-import { PendingExchange, type ExchangeOptions } from './pending-exchange.ts';
+import { PendingExchange } from './pending-exchange.ts';
 import type { QuicBodyClient } from './quic-body-client.ts';
 import { readReply } from './reply.ts';
 import { sendRequest } from './request-body.ts';
-import { RequestSigner, type SigningOptions } from './request-signer.ts';
+import { messageSigner, type SigningOptions } from './request-signer.ts';
 
 export interface ClientOptions {
   readonly bus: Bus;
@@ -57,7 +57,7 @@ export class Client {
   readonly #node: NodeId | undefined;
   readonly #direct: DirectCalls | undefined;
   readonly #originSigner: OriginSigner | undefined;
-  readonly #signer: RequestSigner | undefined;
+  readonly #signing: SigningOptions | undefined;
   readonly #accept: string;
   readonly #subjects = new Map<OperationName, string>();
 
@@ -67,7 +67,7 @@ export class Client {
     this.#node = node;
     this.#direct = options.direct;
     this.#originSigner = options.originSigner;
-    this.#signer = options.signing === undefined ? undefined : new RequestSigner(options.signing, bus.clock);
+    this.#signing = options.signing;
     this.#parts = {
       bus,
       inbox: new ReplyInbox(bus.control, bus.clock, bus.random, silenceTimeoutMs),
@@ -85,7 +85,7 @@ export class Client {
 
   /** Whether requests say whose they are by their signature. */
   get signs(): boolean {
-    return this.#signer !== undefined;
+    return this.#signing !== undefined;
   }
 
   /** Resolves when the server lets us read our replies; rejects with the reason why it does not. */
@@ -121,7 +121,8 @@ export class Client {
     if (this.#originSigner !== undefined && context.origin !== undefined) {
       headers.append(HEADER.origin, this.#originSigner.sign(operation, context, context.origin));
     }
-    const sign = this.#signerFor(operation);
+    const sign =
+      this.#signing && messageSigner(this.#signing, this.#parts.bus.clock, operations[operation].subject);
     const subject =
       node === undefined ? this.#subjectOf(operation) : subjectAtNode(operations[operation], node);
     const exchange = new PendingExchange(this.#parts.inbox, subject, headers, { signal, sign });
@@ -131,13 +132,6 @@ export class Client {
     } finally {
       exchange.end();
     }
-  }
-
-  #signerFor(operation: OperationName): ExchangeOptions['sign'] {
-    const signer = this.#signer;
-    if (signer === undefined) return undefined;
-    const { subject } = operations[operation];
-    return (payload, headers) => signer.sign(subject, payload, headers);
   }
 
   #subjectOf(operation: OperationName): string {

@@ -11,7 +11,7 @@ import type { BusHeaders, BusMessage, ReplyInbox, ReplyListener } from '../bus/r
 import { S3Error } from '../contracts/s3-errors.ts';
 
 /** Adds the headers of a signature over payload and headers. */
-type Sign = (payload: Uint8Array | string, headers: BusHeaders) => Promise<void>;
+export type Sign = (payload: Uint8Array | string, headers: BusHeaders) => Promise<void>;
 
 export interface ExchangeOptions {
   readonly signal?: AbortSignal | undefined;

@@ -5,7 +5,6 @@
 // iteration that ends normally has delivered every byte.
 
 import type { BodyAdmission } from './body-admission.ts';
-import { PredastoreError } from './errors.ts';
 
 /** Digests that a sender may claim for a body, by their S3 names in lower case. */
 export const DIGEST_ALGORITHMS = [
@@ -163,17 +162,4 @@ export async function collect(source: AsyncIterable<Uint8Array>, limitBytes: num
     parts.push(part);
   }
   return Buffer.concat(parts, total);
-}
-
-/** Reads the response of another server as text. Throws `peer-protocol` if it exceeds `limitBytes`. */
-export async function readResponseText(
-  answer: AsyncIterable<Uint8Array>,
-  limitBytes: number,
-): Promise<string> {
-  try {
-    return (await collect(answer, limitBytes)).toString();
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
-    throw new PredastoreError('peer-protocol', `an answer of more than ${limitBytes} bytes`, error);
-  }
 }

@@ -5,11 +5,9 @@
 // Invariant: requests go only to configured addresses, and a redirect is followed only over HTTPS.
 
 import { readFile } from 'node:fs/promises';
-import { request as plainRequest, type IncomingMessage } from 'node:http';
-import { request } from 'node:https';
 import type { VaultConfig } from '../config/config.ts';
-import { readResponseText } from '../core/body.ts';
 import { messageOf, PredastoreError } from '../core/errors.ts';
+import { fetchText, type HttpOptions, type TextResponse } from '../outbound/http.ts';
 import { trustedAuthorities } from '../platform/trusted-authorities.ts';
 
 const ANSWER_BYTES_MAX = 64 * 1024;
@@ -47,19 +45,6 @@ export class VaultForbidden extends PredastoreError {
   }
 }
 
-interface Outgoing {
-  readonly method: 'GET' | 'POST';
-  readonly headers: Readonly<Record<string, string>>;
-  readonly text?: string;
-  readonly signal: AbortSignal;
-}
-
-interface Incoming {
-  readonly status: number;
-  readonly location: string;
-  readonly text: string;
-}
-
 export class VaultServer {
   readonly #config: VaultConfig;
 
@@ -76,12 +61,12 @@ export class VaultServer {
       ...(token === undefined ? {} : { 'x-vault-token': token }),
       ...(namespace === undefined ? {} : { 'x-vault-namespace': namespace }),
     };
-    const outgoing = { method: 'POST', headers, text, signal: AbortSignal.timeout(timeoutMs) } as const;
+    const outgoing = { method: 'POST', headers, body: text, signal: AbortSignal.timeout(timeoutMs) };
     let { address } = this.#config;
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects += 1) {
       const answer = await this.#send(urlOf(address, path), outgoing);
       if (!REDIRECTS.has(answer.status)) return parseAnswer(answer);
-      address = this.#redirectTarget(answer.location);
+      address = this.#redirectTarget(answer.headers.location ?? '');
     }
     throw new PredastoreError('peer-unreachable', 'the Vault servers keep redirecting; none is active');
   }
@@ -91,11 +76,7 @@ export class VaultServer {
     const { address, timeoutMs } = this.#config;
     const url = urlOf(address, 'sys/health?standbyok=true&perfstandbyok=true');
     try {
-      const { status, text } = await this.#send(url, {
-        method: 'GET',
-        headers: {},
-        signal: AbortSignal.timeout(timeoutMs),
-      });
+      const { status, text } = await this.#send(url, { signal: AbortSignal.timeout(timeoutMs) });
       // A proxy may hide this path, so a 4xx says nothing against Vault. Its own 503 is not Vault's JSON.
       if (status < 500) return undefined;
       return (
@@ -120,26 +101,13 @@ export class VaultServer {
     );
   }
 
-  async #send(url: URL, { text, ...options }: Outgoing): Promise<Incoming> {
-    const isPlain = url.protocol === 'http:';
-    const trust = isPlain ? {} : { ca: await this.#authorities() };
+  async #send(url: URL, options: HttpOptions): Promise<TextResponse> {
+    const ca = url.protocol === 'http:' ? undefined : await this.#authorities();
     try {
-      const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-        const sent = (isPlain ? plainRequest : request)(url, { ...options, ...trust }, resolve);
-        sent.once('error', reject);
-        sent.end(text);
-      });
-      const { statusCode: status = 0, headers } = answer;
-      return {
-        status,
-        location: headers.location ?? '',
-        text: await readResponseText(answer, ANSWER_BYTES_MAX),
-      };
+      return await fetchText(url, { ca, ...options }, ANSWER_BYTES_MAX);
     } catch (error) {
-      if (error instanceof PredastoreError) throw error;
-      const reason = options.signal.aborted
-        ? `no answer within ${this.#config.timeoutMs} ms`
-        : messageOf(error);
+      if (options.signal?.aborted !== true) throw error;
+      const reason = `no answer within ${this.#config.timeoutMs} ms`;
       throw new PredastoreError('peer-unreachable', `${url.host}: ${reason}`, error);
     }
   }
@@ -155,7 +123,7 @@ function urlOf(address: string, path: string): URL {
   return new URL(`${address.replace(/\/+$/, '')}/v1/${path}`);
 }
 
-function parseAnswer({ status, text }: Incoming): VaultAnswer {
+function parseAnswer({ status, text }: TextResponse): VaultAnswer {
   if (status === 200) {
     try {
       return JSON.parse(text) as VaultAnswer;

@@ -5,11 +5,10 @@
 // Embedded servers are not queried, because the node writes their configuration itself.
 
 import { readFile } from 'node:fs/promises';
-import { get as getPlain } from 'node:http';
-import { get } from 'node:https';
 import type { NatsConfig } from '../config/config.ts';
 import { PredastoreError, messageOf } from '../core/errors.ts';
 import type { ServerStorage } from '../metadata/space/capacity-readings.ts';
+import { fetchText } from '../outbound/http.ts';
 import type { Logger } from '../platform/log.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -67,36 +66,18 @@ export async function storageOfServers({ monitorUrls, tls }: NatsConfig): Promis
 }
 
 async function variablesAt(url: string, ca: Buffer | undefined): Promise<ServerVariables> {
-  const value: unknown = JSON.parse(await textAt(`${url.replace(/\/$/, '')}/varz`, ca));
+  const options = { agent: false, signal: AbortSignal.timeout(TIMEOUT_MS), ca };
+  const { status, text } = await fetchText(
+    new URL(`${url.replace(/\/$/, '')}/varz`),
+    options,
+    ANSWER_BYTES_MAX,
+  );
+  if (status !== 200) throw new PredastoreError('peer-protocol', `status ${status}`);
+  const value: unknown = JSON.parse(text);
   if (isVariables(value)) return value;
   throw new PredastoreError('peer-protocol', 'it does not answer like a NATS server');
 }
 
 function isVariables(value: unknown): value is ServerVariables {
   return typeof value === 'object' && value !== null && 'server_id' in value;
-}
-
-function textAt(url: string, ca: Buffer | undefined): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const options = {
-      agent: false,
-      signal: AbortSignal.timeout(TIMEOUT_MS),
-      ...(ca === undefined ? {} : { ca }),
-    };
-    const asked = (url.startsWith('https:') ? get : getPlain)(url, options, (response) => {
-      if (response.statusCode !== 200) {
-        asked.destroy(new PredastoreError('peer-protocol', `status ${String(response.statusCode)}`));
-        return;
-      }
-      let text = '';
-      response.setEncoding('utf8');
-      response.on('data', (chunk: string) => {
-        text += chunk;
-        if (text.length > ANSWER_BYTES_MAX)
-          asked.destroy(new PredastoreError('peer-protocol', 'the response is too large'));
-      });
-      response.once('end', () => resolve(text));
-    });
-    asked.once('error', reject);
-  });
 }

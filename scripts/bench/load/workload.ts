@@ -4,7 +4,9 @@ import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Histogram } from './histogram.ts';
 import { LoadConnection } from './connection.ts';
-import { amzDateOf, encodeRfc3986, signedHead, type SigningIdentity } from './signer.ts';
+import type { SigningIdentity } from '../../../src/auth/signer.ts';
+import { pathOf } from '../../../src/outbound/s3-client.ts';
+import { signedHead } from './signer.ts';
 
 export type LoadOperation = 'put' | 'get' | 'head' | 'list' | 'mixed';
 
@@ -88,7 +90,7 @@ class LoadRun {
   async createBucket(): Promise<void> {
     const connection = this.#connect(0);
     const answer = await connection.request(
-      `${this.#head('PUT', '', [])}Content-Length: 0\r\n\r\n`,
+      `${await this.#head('PUT', '', [])}Content-Length: 0\r\n\r\n`,
       undefined,
     );
     connection.close();
@@ -99,7 +101,7 @@ class LoadRun {
   async prepare(): Promise<void> {
     await this.#everyConnection(async (connection) => {
       while (this.#next < this.#options.objects) {
-        const step = this.#put(this.#next++);
+        const step = await this.#put(this.#next++);
         const answer = await connection.request(step.head, step.body);
         if (answer.status !== 200) throw new Error(`prepare: ${answer.status} ${answer.errorText}`);
       }
@@ -113,7 +115,7 @@ class LoadRun {
     const ended = sleep(end - performance.now()).then(this.#options.onEnd);
     await this.#everyConnection(async (connection) => {
       for (let now = performance.now(); now < end; now = performance.now()) {
-        const step = this.#choose();
+        const step = await this.#choose();
         const answer = await connection.request(step.head, step.body);
         this.#record({ answer, step, sentMs: now, begin, end });
       }
@@ -156,7 +158,7 @@ class LoadRun {
     this.#perSecond[second] = (this.#perSecond[second] ?? 0) + 1;
   }
 
-  #choose(): Step {
+  #choose(): Promise<Step> {
     const { operation, objects, readShare, keyOf } = this.#options;
     if (keyOf !== undefined) return this.#anywhere(keyOf);
     if (operation === 'list') return this.#list();
@@ -165,11 +167,11 @@ class LoadRun {
     return this.#get(Math.floor(Math.random() * objects));
   }
 
-  #anywhere(keyOf: (number: number) => string): Step {
+  async #anywhere(keyOf: (number: number) => string): Promise<Step> {
     const { operation, objects } = this.#options;
     const number = 2 * Math.floor((Math.random() * objects) / 2);
     if (operation === 'put') {
-      const head = `${this.#head('PUT', keyOf(number + 1), [], this.#hash)}Content-Length: ${this.#body.length}\r\n\r\n`;
+      const head = `${await this.#head('PUT', keyOf(number + 1), [], this.#hash)}Content-Length: ${this.#body.length}\r\n\r\n`;
       return { head, body: this.#body, bodyBytes: this.#body.length };
     }
     const head =
@@ -179,20 +181,20 @@ class LoadRun {
             ['start-after', keyOf(number)],
           ])
         : this.#head(operation.toUpperCase(), keyOf(number), []);
-    return { head: `${head}\r\n`, body: undefined, bodyBytes: 0 };
+    return { head: `${await head}\r\n`, body: undefined, bodyBytes: 0 };
   }
 
-  #put(number: number): Step {
+  async #put(number: number): Promise<Step> {
     const key = `${this.#prefix}${number}`;
-    const head = this.#cached(`put${number}`, () => {
-      return `${this.#head('PUT', key, [], this.#hash)}Content-Length: ${this.#body.length}\r\n\r\n`;
+    const head = await this.#cached(`put${number}`, async () => {
+      return `${await this.#head('PUT', key, [], this.#hash)}Content-Length: ${this.#body.length}\r\n\r\n`;
     });
     return { head, body: this.#body, bodyBytes: this.#body.length };
   }
 
-  #get(number: number): Step {
+  async #get(number: number): Promise<Step> {
     const { rangeBytes, sizeBytes } = this.#options;
-    const head = this.#cached(`get${number}`, () => this.#head('GET', `${this.#prefix}${number}`, []));
+    const head = await this.#cached(`get${number}`, () => this.#head('GET', `${this.#prefix}${number}`, []));
     if (rangeBytes === 0) return { head: `${head}\r\n`, body: undefined, bodyBytes: sizeBytes };
     const start = Math.floor(Math.random() * Math.max(1, sizeBytes - rangeBytes));
     return {
@@ -202,20 +204,20 @@ class LoadRun {
     };
   }
 
-  #list(): Step {
+  async #list(): Promise<Step> {
     const query = [
       ['list-type', '2'],
       ['max-keys', '1000'],
       ['prefix', this.#prefix],
     ] as const;
-    const head = this.#cached('list', () => `${this.#head('GET', '', query)}\r\n`);
+    const head = await this.#cached('list', async () => `${await this.#head('GET', '', query)}\r\n`);
     return { head, body: undefined, bodyBytes: 0 };
   }
 
-  #cached(id: string, make: () => string): string {
+  async #cached(id: string, make: () => Promise<string>): Promise<string> {
     const known = this.#heads.get(id);
     if (known !== undefined) return known;
-    const head = make();
+    const head = await make();
     if (this.#heads.size < HEADS_CACHED_MAX) this.#heads.set(id, head);
     return head;
   }
@@ -225,11 +227,11 @@ class LoadRun {
     key: string,
     query: readonly (readonly [string, string])[],
     hash = 'UNSIGNED-PAYLOAD',
-  ): string {
+  ): Promise<string> {
     const { bucket, identity, endpoints } = this.#options;
-    const path = `/${bucket}${key === '' ? '' : `/${key.split('/').map(encodeRfc3986).join('/')}`}`;
-    const host = endpoints[0]?.host ?? '';
-    return signedHead(identity, { method, host, path, query, payloadHash: hash }, amzDateOf(new Date()));
+    const path = pathOf(key === '' ? { bucket } : { bucket, key });
+    const headers = { host: endpoints[0]?.host ?? '', 'x-amz-content-sha256': hash };
+    return signedHead(identity, { method, path, query: Object.fromEntries(query), headers });
   }
 
   #connect(number: number): LoadConnection {

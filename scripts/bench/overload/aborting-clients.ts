@@ -3,8 +3,8 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
+import { createSigner } from '../../../src/auth/signer.ts';
 import { S3Error, type Store } from '../../../src/client/index.ts';
-import { amzDateOf, signatureOf } from '../load/signer.ts';
 import { PacedClient, sendOnce, type S3Request, type Target } from './paced-client.ts';
 
 type Headers = Readonly<Record<string, string>>;
@@ -150,7 +150,7 @@ export class AbortingClients {
         }),
       'PutObject with aws-chunked': (attempt) =>
         this.#upload(attempt, chunkedPut(this.#path(attempt.key), attempt.encryption)),
-      PostObject: (attempt) => this.#upload(attempt, formPost(this.#plan, attempt)),
+      PostObject: async (attempt) => this.#upload(attempt, await formPost(this.#plan, attempt)),
       UploadPart: (attempt) =>
         this.#upload(attempt, { ...this.#part(attempt), headers: attempt.encryption.use, body: UPLOAD }),
       CopyObject: (attempt) => {
@@ -385,8 +385,12 @@ function chunkedPut(path: string, { create }: Encryption): S3Request {
 }
 
 /** A browser upload whose file is too large for the gateway to buffer. */
-function formPost({ bucket, target: { identity } }: AbortPlan, { key, encryption }: Attempt): S3Request {
-  const date = amzDateOf(new Date());
+async function formPost(
+  { bucket, target: { identity } }: AbortPlan,
+  { key, encryption }: Attempt,
+): Promise<S3Request> {
+  const signingDate = new Date();
+  const date = signingDate.toISOString().replace(/[-:]|\.\d+/g, '');
   const day = date.slice(0, 8);
   const fields = {
     ...encryption.create,
@@ -399,7 +403,8 @@ function formPost({ bucket, target: { identity } }: AbortPlan, { key, encryption
   const expiration = new Date(Date.now() + 3_600_000).toISOString();
   const policy = Buffer.from(JSON.stringify({ expiration, conditions })).toString('base64');
   const start = (name: string): string => `--boundary\r\nContent-Disposition: form-data; name="${name}"`;
-  const text = Object.entries({ ...fields, policy, 'x-amz-signature': signatureOf(identity, day, policy) })
+  const signature = await (await createSigner(identity)).sign(policy, { signingDate });
+  const text = Object.entries({ ...fields, policy, 'x-amz-signature': signature })
     .map(([name, value]) => `${start(name)}\r\n\r\n${value}\r\n`)
     .join('');
   const head = Buffer.from(`${text}${start('file')}; filename="file"\r\n\r\n`);

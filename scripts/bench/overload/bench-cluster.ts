@@ -19,7 +19,7 @@ import { systemClock as clock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { loadMasterKey } from '../../../src/platform/master-key.ts';
 import { systemRandom as random } from '../../../src/platform/random.ts';
-import type { SigningIdentity } from '../load/signer.ts';
+import type { SigningIdentity } from '../../../src/auth/signer.ts';
 import { LatencyProbe, type Latency } from './latency-probe.ts';
 import { readMetrics } from './node-readings.ts';
 import type { S3Request, Target } from './paced-client.ts';

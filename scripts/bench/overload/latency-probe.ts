@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { Histogram } from '../load/histogram.ts';
-import type { SigningIdentity } from '../load/signer.ts';
+import type { SigningIdentity } from '../../../src/auth/signer.ts';
 import { PacedClient, type S3Request } from './paced-client.ts';
 import { Tally } from './tally.ts';
 

@@ -3,7 +3,8 @@
 import { connect as connectTcp, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls, type SecureContext } from 'node:tls';
-import { amzDateOf, signedHead, type SigningIdentity } from '../load/signer.ts';
+import type { SigningIdentity } from '../../../src/auth/signer.ts';
+import { signedHead } from '../load/signer.ts';
 
 export interface Target {
   readonly endpoint: URL;
@@ -15,7 +16,6 @@ export interface Target {
 export interface S3Request {
   readonly method: string;
   readonly path: string;
-  /** Sorted by name. */
   readonly query?: readonly (readonly [string, string])[];
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Buffer;
@@ -86,11 +86,12 @@ export class PacedClient {
 
   /** Sends one request and never retries. Like Go's HTTP client, it stops sending when an early reply arrives. */
   async send(request: S3Request, behaviour: Behaviour = {}): Promise<Reply> {
+    const head = await headOf(this.#target, request);
     const socket = await this.connect();
     if (socket.destroyed) return { outcome: 'no connection', isOk: false, text: '' };
     const call = new Call(socket, behaviour);
     this.#call = call;
-    socket.write(headOf(this.#target, request), 'latin1');
+    socket.write(head, 'latin1');
     const [reply] = await Promise.all([call.reply, call.sendBody(request.body ?? Buffer.alloc(0))]);
     this.#call = undefined;
     return reply;
@@ -215,12 +216,12 @@ class Call {
   }
 }
 
-function headOf({ endpoint, identity }: Target, request: S3Request): string {
-  const { method, path, query = [], headers = {}, payloadHash = 'UNSIGNED-PAYLOAD' } = request;
-  const line = { method, host: endpoint.host, path, query, headers, payloadHash };
-  const signed = signedHead(identity, line, amzDateOf(new Date()));
+async function headOf({ endpoint, identity }: Target, request: S3Request): Promise<string> {
+  const { method, path, query = [], payloadHash = 'UNSIGNED-PAYLOAD' } = request;
+  const headers = { ...request.headers, host: endpoint.host, 'x-amz-content-sha256': payloadHash };
+  const signed = await signedHead(identity, { method, path, query: Object.fromEntries(query), headers });
   const head =
-    request.isAnonymous === true ? signed.replace(/(Authorization|x-amz-[\w-]+): .*\r\n/g, '') : signed;
+    request.isAnonymous === true ? signed.replace(/(authorization|x-amz-[\w-]+): .*\r\n/g, '') : signed;
   return `${head}Content-Length: ${request.body?.length ?? 0}\r\n\r\n`;
 }
 

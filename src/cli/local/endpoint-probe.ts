@@ -1,12 +1,11 @@
 // Probes a node's S3 endpoint from outside, as a client or the health check of a load balancer does.
 
-import { request, type RequestOptions } from 'node:https';
-import { request as plainRequest } from 'node:http';
 import { isIPv6 } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import { isWildcard } from '../../config/address.ts';
 import type { Config, NodeConfig } from '../../config/config.ts';
-import { systemCodeOf } from '../../core/errors.ts';
+import { errorOf, messageOf, systemCodeOf } from '../../core/errors.ts';
+import { fetchText, type HttpOptions } from '../../outbound/http.ts';
 
 /** What the endpoint answers when the node can serve requests. */
 export const READY_PATH = '/-/readyz';
@@ -49,9 +48,8 @@ export interface ProbePlan {
   readonly names: readonly string[];
 }
 
-export function probeEndpoint({ endpoint, path, ca, names }: ProbePlan): Promise<ProbeOutcome> {
-  const url = new URL(path, endpoint);
-  const options: RequestOptions = {
+export async function probeEndpoint({ endpoint, path, ca, names }: ProbePlan): Promise<ProbeOutcome> {
+  const options: HttpOptions = {
     agent: false,
     timeout: PROBE_TIMEOUT_MS,
     ca: [...ca],
@@ -60,23 +58,11 @@ export function probeEndpoint({ endpoint, path, ca, names }: ProbePlan): Promise
       return refusals.includes(undefined) ? undefined : refusals[0];
     },
   };
-  const send = url.protocol === 'https:' ? request : plainRequest;
-  return new Promise((resolve) => {
-    const fail = (error: Error): void => {
-      const kind = UNPROVEN.has(systemCodeOf(error)) ? 'unproven' : 'silent';
-      resolve({ kind, reason: error.message });
-    };
-    const sent = send(url, options, (response) => {
-      let body = '';
-      response.on('data', (chunk: Buffer) => {
-        body += chunk.toString();
-        if (body.length > PROBE_BYTES_MAX) sent.destroy(new Error('the response is too large'));
-      });
-      response.once('end', () => resolve({ kind: 'answer', status: response.statusCode ?? 0, body }));
-      response.once('error', fail);
-    });
-    sent.once('timeout', () => sent.destroy(new Error(`no answer within ${PROBE_TIMEOUT_MS / 1000} s`)));
-    sent.once('error', fail);
-    sent.end();
-  });
+  try {
+    const { status, text } = await fetchText(new URL(path, endpoint), options, PROBE_BYTES_MAX);
+    return { kind: 'answer', status, body: text };
+  } catch (error) {
+    const cause = errorOf(error).cause ?? error;
+    return { kind: UNPROVEN.has(systemCodeOf(cause)) ? 'unproven' : 'silent', reason: messageOf(cause) };
+  }
 }

@@ -83,7 +83,7 @@ export class StatusReport {
   /** `term` is undefined if this node is not the leader. */
   async answer(term: LeaderTerm | undefined): Promise<Reply> {
     const status = term === undefined ? await this.#followerStatus() : await this.#leaderStatus(term);
-    const sites = (await this.#parts.sites.refresh()).flatMap(({ config: { name }, way }) =>
+    const sites = (await this.#parts.sites.refresh()).flatMap(({ config: { name }, transport: way }) =>
       way === undefined ? [] : [{ name, way }],
     );
     return { ...status, ...this.#sinceStart, sites };

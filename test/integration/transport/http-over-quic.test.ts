@@ -222,14 +222,14 @@ withCore(
     open.push(() => site.close());
     const ask = () => site.bucket('b').send({ method: 'GET', key: 'k' });
     expect(await ask()).toMatchObject({ kind: 'done' });
-    expect(site.way).toBe('https');
+    expect(site.transport).toBe('https');
     const closed = new Promise((resolve) => server.close(resolve));
     server.closeAllConnections();
     await closed;
     await host(digestOfBody, { port });
     await until(async () => {
       await ask().catch(() => undefined);
-      return site.way === 'quic';
+      return site.transport === 'quic';
     });
   },
 );

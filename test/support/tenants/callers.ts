@@ -3,7 +3,6 @@
 // Requests and replies have the members of the NATS API, with bodies as buffers. A refusal rejects with an
 // error whose `code` is the S3 error code.
 
-import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { request as httpsRequest } from 'node:https';
@@ -11,8 +10,8 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import * as sdk from '@aws-sdk/client-s3';
 import { headers as natsHeaders } from '@nats-io/transport-node';
-import { signedHttpHeaders } from '../../../src/auth/sign-http.ts';
-import { RequestSigner } from '../../../src/client/request-signer.ts';
+import { signHeaders } from '../../../src/auth/signer.ts';
+import { messageSigner } from '../../../src/client/request-signer.ts';
 import { operations } from '../../../src/contracts/operations.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { TEST_REGION } from '../cluster.ts';
@@ -39,12 +38,15 @@ export const caFileOf = (cluster) => join(cluster.directory, 'certs', 'ca.pem');
 /** One HTTPS request, signed if there are keys. Resolves with the text of a 2xx reply. */
 export async function httpText(cluster, keys, { method = 'GET', path, query = '', headers = {}, body = '' }) {
   const url = new URL(`${path}${query && `?${query}`}`, cluster.endpoint(1));
-  const wanted = { method, path, query, headers: { host: url.host, ...headers } };
-  const payload = createHash('sha256').update(body).digest('hex');
+  const wanted = {
+    method,
+    path,
+    query: Object.fromEntries(url.searchParams),
+    headers: { host: url.host, ...headers },
+    body,
+  };
   const sent =
-    keys === undefined
-      ? headers
-      : signedHttpHeaders(wanted, payload, { ...keys, region: TEST_REGION }, Date.now());
+    keys === undefined ? headers : await signHeaders(wanted, { ...keys, region: TEST_REGION }, Date.now());
   const options = { method, headers: sent, ca: readFileSync(caFileOf(cluster)), agent: false };
   const [response] = await once(httpsRequest(url, options).end(body), 'response');
   const answer = await text(response);
@@ -98,12 +100,12 @@ function addingOwnHeaders(operation, request) {
 
 /** Plain NATS requests with JSON payloads, signed if there are keys. */
 export function overNats(connection, keys, headers = {}) {
-  const signer = keys && new RequestSigner({ region: TEST_REGION, credentials: keys }, systemClock);
+  const signing = { region: TEST_REGION, credentials: keys };
   const send = async (operation, { Body, ...request }, subject = operations[operation].subject) => {
     const payload = JSON.stringify({ ...request, Body: Body?.toString('base64') });
     const sent = natsHeaders();
     for (const [name, value] of Object.entries(headers)) sent.set(name, value);
-    await signer?.sign(operations[operation].subject, payload, sent);
+    if (keys) await messageSigner(signing, systemClock, operations[operation].subject)(payload, sent);
     const reply = await connection
       .request(subject, payload, { headers: sent, timeout: NATS_TIMEOUT_MS })
       .catch((error) => {

@@ -6,8 +6,8 @@
 //      down, and QUIC is probed at once.
 
 import { readFile } from 'node:fs/promises';
-import { Agent as PlainAgent, request as plainRequest } from 'node:http';
-import { Agent, request } from 'node:https';
+import { Agent as HttpAgent } from 'node:http';
+import { Agent } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { SiteConfig } from '../config/config.ts';
 import { errorOf, messageOf } from '../core/errors.ts';
@@ -19,30 +19,29 @@ import { trustedAuthorities } from '../platform/trusted-authorities.ts';
 import { HttpQuicClient } from '../transport/quic/http-over-quic.ts';
 
 const SOCKETS = { keepAlive: true, maxSockets: 16 };
-/** A satellite needs a second to greet back. */
-const GREETING_LIMIT_MS = 10_000;
-/** So long requests wait for it; then they take HTTPS. */
-const PATIENCE_MS = 2_000;
-const TRY_AGAIN_MS = 300_000;
+/** A handshake over a satellite link takes a second. */
+const HANDSHAKE_TIMEOUT_MS = 10_000;
+/** Requests wait this long for the handshake, and then use HTTPS. */
+const HANDSHAKE_WAIT_MS = 2_000;
+const PROBE_INTERVAL_MS = 300_000;
 
-export interface Way {
+export interface Transport {
   readonly name: 'quic' | 'https' | 'http';
-  readonly request: typeof plainRequest;
-  readonly agent: PlainAgent;
+  readonly agent: HttpAgent;
 }
 
-export class SiteWays {
+export class SiteTransports {
   readonly #site: SiteConfig;
   readonly #endpoint: URL;
   readonly #clock: Clock;
   readonly #log: Logger;
-  readonly #tcp: Way;
-  /** Whether the authorities of HTTPS have to be read. */
-  #isDoubted = true;
-  #visitor: HttpQuicClient | undefined;
-  #quic: Way | undefined;
-  #greeting: Promise<void> | undefined;
-  #restsUntilMs = -Infinity;
+  readonly #tcp: Transport;
+  /** Whether the CA certificates must be read before the next HTTPS request. */
+  #isCaStale = true;
+  #quicClient: HttpQuicClient | undefined;
+  #quic: Transport | undefined;
+  #probe: Promise<void> | undefined;
+  #nextProbeMs = -Infinity;
 
   constructor(site: SiteConfig, clock: Clock, log: Logger) {
     this.#site = site;
@@ -51,65 +50,65 @@ export class SiteWays {
     this.#log = log;
     this.#tcp =
       this.#endpoint.protocol === 'http:'
-        ? { name: 'http', request: plainRequest, agent: new PlainAgent(SOCKETS) }
-        : { name: 'https', request, agent: new Agent(SOCKETS) };
+        ? { name: 'http', agent: new HttpAgent(SOCKETS) }
+        : { name: 'https', agent: new Agent(SOCKETS) };
   }
 
-  /** For the next request. */
-  async choose(): Promise<Way> {
-    if (this.#quic === undefined && nativeCore !== null && this.#mayGreet) {
-      this.#greeting ??= this.#greet(nativeCore).finally(() => (this.#greeting = undefined));
-      await settledWithin(this.#clock, PATIENCE_MS, this.#greeting);
+  /** Returns the transport for the next request. */
+  async choose(): Promise<Transport> {
+    if (this.#quic === undefined && nativeCore !== null && this.#isProbeDue) {
+      this.#probe ??= this.#probeQuic(nativeCore).finally(() => (this.#probe = undefined));
+      await settledWithin(this.#clock, HANDSHAKE_WAIT_MS, this.#probe);
     }
     if (this.#quic !== undefined) return this.#quic;
-    if (this.#isDoubted) await this.#trustAnew();
+    if (this.#isCaStale) await this.#reloadCa();
     return this.#tcp;
   }
 
-  /** A request got no answer. */
-  broke({ name }: Way): void {
+  /** Reports that a request got no response. */
+  reportFailure({ name }: Transport): void {
     if (name === 'quic') return;
-    this.#restsUntilMs = -Infinity;
-    this.#isDoubted = true;
+    this.#nextProbeMs = -Infinity;
+    this.#isCaStale = true;
   }
 
   async close(): Promise<void> {
     this.#tcp.agent.destroy();
     this.#quic?.agent.destroy();
-    await this.#visitor?.close();
+    await this.#quicClient?.close();
   }
 
-  get #mayGreet(): boolean {
+  get #isProbeDue(): boolean {
     return (
       this.#endpoint.protocol === 'https:' &&
       this.#site.quicPort !== 0 &&
-      this.#clock.monotonicMs() >= this.#restsUntilMs
+      this.#clock.monotonicMs() >= this.#nextProbeMs
     );
   }
 
   /** Never rejects. */
-  async #greet(core: NativeCore): Promise<void> {
+  async #probeQuic(core: NativeCore): Promise<void> {
     try {
-      const visitor = await this.#openVisitor(core);
-      this.#visitor = visitor;
-      const { lost } = await visitor.connect(GREETING_LIMIT_MS);
-      const way = { name: 'quic', request: plainRequest, agent: new QuicAgent(visitor) } as const;
-      this.#quic = way;
+      const quicClient = await this.#openQuicClient(core);
+      this.#quicClient = quicClient;
+      const { lost } = await quicClient.connect(HANDSHAKE_TIMEOUT_MS);
+      const transport = { name: 'quic', agent: new QuicAgent(quicClient) } as const;
+      this.#quic = transport;
       const end = lost.then(() => {
-        way.agent.destroy();
+        transport.agent.destroy();
         this.#quic = undefined;
-        return visitor.close();
+        return quicClient.close();
       });
       supervise(end, this.#log, 'the end of a connection to a site');
     } catch (error) {
-      this.#restsUntilMs = this.#clock.monotonicMs() + TRY_AGAIN_MS;
+      this.#nextProbeMs = this.#clock.monotonicMs() + PROBE_INTERVAL_MS;
       const { name: site } = this.#site;
       this.#log.debug('a site does not answer over QUIC', { site, reason: messageOf(error) });
-      await this.#visitor?.close();
+      await this.#quicClient?.close();
     }
   }
 
-  async #openVisitor(core: NativeCore): Promise<HttpQuicClient> {
+  async #openQuicClient(core: NativeCore): Promise<HttpQuicClient> {
     const { port, hostname } = this.#endpoint;
     return HttpQuicClient.open(core, {
       host: hostname.replace(/^\[|\]$/g, ''),
@@ -119,11 +118,11 @@ export class SiteWays {
     });
   }
 
-  /** After a break the site may be another one, made anew with an authority of its own. */
-  async #trustAnew(): Promise<void> {
+  /** After a failure, the site may have been rebuilt with a new CA. */
+  async #reloadCa(): Promise<void> {
     const { agent } = this.#tcp;
     if (agent instanceof Agent) agent.options.ca = await this.#authorities();
-    this.#isDoubted = false;
+    this.#isCaStale = false;
   }
 
   #authorities(): Promise<string> {
@@ -133,20 +132,20 @@ export class SiteWays {
   }
 }
 
-/** Its connections are streams. */
-class QuicAgent extends PlainAgent {
-  readonly #visitor: HttpQuicClient;
+/** An HTTP agent whose sockets are QUIC streams. */
+class QuicAgent extends HttpAgent {
+  readonly #quicClient: HttpQuicClient;
 
-  constructor(visitor: HttpQuicClient) {
+  constructor(quicClient: HttpQuicClient) {
     super(SOCKETS);
-    this.#visitor = visitor;
+    this.#quicClient = quicClient;
   }
 
   override createConnection(
     _options: unknown,
     done?: (error: Error | null, socket: Duplex) => void,
   ): undefined {
-    this.#visitor.openSocket().then(
+    this.#quicClient.openSocket().then(
       (socket) => done?.(null, socket),
       (error: unknown) => done?.(errorOf(error), undefined as never),
     );
