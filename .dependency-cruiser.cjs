@@ -25,13 +25,14 @@ const MAY_IMPORT = {
   maintenance: [...GROUND, 'recovery', 'objects', 'metadata', 'shards', 'segments'],
   health: [...GROUND, 'bus', 'client', 'metadata'],
   gateway: [...GROUND, 'client', 'auth'],
+  outbound: [...GROUND, 'auth', 'gateway'],
   website: [...GROUND, 'gateway'],
   'access-log': [...GROUND, 'gateway', 'bus', 'objects'],
-  kms: [...GROUND, 'config', 'auth', 'metadata', 'maintenance', 'recovery', 'objects', 'service'],
+  kms: [...GROUND, 'outbound', 'config', 'auth', 'metadata', 'maintenance', 'recovery', 'objects', 'service'],
   replication: [
     ...GROUND,
     ...['config', 'auth', 'bus', 'metadata', 'objects', 'transport', 'native'],
-    ...['events', 'gateway'],
+    ...['events', 'gateway', 'outbound'],
   ],
   pki: [...GROUND, 'config'],
   'data-directory': [...GROUND, 'config', 'bus', 'pki'],
@@ -43,6 +44,7 @@ const MAY_IMPORT = {
     'client',
     'pki',
     'data-directory',
+    'outbound',
     'metadata',
     'maintenance',
   ],
@@ -52,7 +54,7 @@ const MAY_IMPORT = {
     ...['maintenance', 'health', 'gateway', 'pki', 'data-directory', 'nats-server'],
   ],
   observability: [...GROUND, 'config', 'bus', 'segments', 'shards', 'metadata', 'maintenance', 'gateway'],
-  // The console runs in browsers, and imports only types.
+  // The console runs in browsers, and imports only types from other modules.
   console: ['contracts'],
 };
 MAY_IMPORT.host = Object.keys(MAY_IMPORT);
@@ -66,7 +68,7 @@ const ONLY_HERE = {
   lmdb: ['segments', 'metadata', 'cli'],
   '@chainsafe/': ['transport'],
   '@peculiar/': ['transport', 'pki'],
-  '@noble/': ['pki'],
+  '@noble/': ['pki', 'console'],
   express: ['gateway'],
   ajv: ['contracts'],
   'smol-toml': ['config'],
