@@ -1,5 +1,6 @@
 // A service over in-memory stores, called the way the bus calls it: validated request in, validated reply out.
 
+import { loadSources } from '../../scripts/contracts/sources.ts';
 import type { CallContext, OperationReply } from '../../src/bus/rpc/operation.ts';
 import type { OperationName, ReplyOf } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
@@ -12,6 +13,14 @@ import { createService, type OperationTable, type ServiceParts } from '../../src
 import { MemoryBucketStore } from './memory-bucket-store.ts';
 import { MemoryObjectStore } from './memory-object-store.ts';
 import { ObjectBench } from './object-bench.ts';
+
+let published: ReturnType<typeof loadSources> | undefined;
+
+/** Whether subjects/ lists the error for the operation. */
+async function isDeclared(operation: OperationName, code: string): Promise<boolean> {
+  published ??= loadSources('.');
+  return (await published).operations.some(({ name, errors }) => name === operation && errors.includes(code));
+}
 
 export const ACCOUNT = '123456789012';
 export const OTHER_ACCOUNT = '999999999999';
@@ -124,6 +133,10 @@ export class ServiceBench {
       parameters: request,
       signal: new AbortController().signal,
       ...(body === undefined ? {} : { body }),
+    }).catch(async (error: unknown) => {
+      if (error instanceof S3Error && !(await isDeclared(operation, error.code)))
+        throw new Error(`${operation} does not declare ${error.code}`, { cause: error });
+      throw error;
     });
     const wrong = validateReply(operation, reply.result);
     if (wrong !== undefined) throw new Error(`reply of ${operation}: ${wrong}`);

@@ -10,6 +10,14 @@ import {
   requestPayer,
 } from '../members.ts';
 import { text, oneOf, list, object } from '../shape.ts';
+import {
+  BUCKET_ERRORS,
+  BUCKET_CHANGE_ERRORS,
+  VERSION_READ_ERRORS,
+  VERSION_CHANGE_ERRORS,
+  GRANT_ERRORS,
+  cannedBucketAcl,
+} from './shared.ts';
 
 const owner = object({
   ID: text(128, 'Canonical user id: the account id.').optional(),
@@ -38,13 +46,20 @@ const shownVersion = text(1024, 'Version of the object; absent: the current one.
   .header('x-amz-version-id')
   .optional();
 
+const ofObjectAcl = {
+  ...ofBucket,
+  Key: text([1, 1024], 'Key of the object.'),
+  RequestPayer: requestPayer,
+  VersionId: text(1024, 'Version of the object; absent: the current one.').query('versionId').optional(),
+} as const;
+
 export const getBucketAcl = operation('GetBucketAcl', {
   about: 'Returns the access control list of a bucket.',
   support: { remark: 'canonical ids are account ids' },
   http: 'GET bucket?acl',
   action: 's3:GetBucketAcl',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket'],
+  errors: BUCKET_ERRORS,
   request: ofBucket,
   reply: { Owner: owner, Grants: list(100, grant).wrapping('Grant') },
 });
@@ -54,25 +69,17 @@ export const putBucketAcl = operation('PutBucketAcl', {
   http: 'PUT bucket?acl',
   action: 's3:PutBucketAcl',
   errors: [
-    'AccessDenied',
-    'NoSuchBucket',
+    ...BUCKET_CHANGE_ERRORS,
+    ...GRANT_ERRORS,
     'AccessControlListNotSupported',
     'InvalidArgument',
     'InvalidRequest',
-    'MalformedACLError',
     'MissingSecurityHeader',
     'UnexpectedContent',
-    'UnresolvableGrantByEmailAddress',
-    'OperationAborted',
   ],
   request: {
     ...ofBucket,
-    ACL: text(
-      64,
-      'Canned ACL: private, public-read, public-read-write, authenticated-read, aws-exec-read, log-delivery-write.',
-    )
-      .header('x-amz-acl')
-      .optional(),
+    ACL: cannedBucketAcl,
     AccessControlPolicy: accessControlPolicy.document('AccessControlPolicy').optional(),
     ...grants,
     ...digestOfDocument,
@@ -85,13 +92,8 @@ export const getObjectAcl = operation('GetObjectAcl', {
   http: 'GET object?acl',
   action: 's3:GetObjectAcl',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchKey', 'NoSuchVersion', 'MethodNotAllowed'],
-  request: {
-    ...ofBucket,
-    Key: text([1, 1024], 'Key of the object.'),
-    RequestPayer: requestPayer,
-    VersionId: text(1024, 'Version of the object; absent: the current one.').query('versionId').optional(),
-  },
+  errors: VERSION_READ_ERRORS,
+  request: ofObjectAcl,
   reply: {
     RequestCharged: requestCharged,
     Owner: owner,
@@ -105,25 +107,15 @@ export const putObjectAcl = operation('PutObjectAcl', {
   http: 'PUT object?acl',
   action: 's3:PutObjectAcl',
   errors: [
-    'AccessDenied',
-    'NoSuchBucket',
+    ...VERSION_CHANGE_ERRORS,
+    ...GRANT_ERRORS,
     'AccessControlListNotSupported',
-    'InvalidArgument',
     'InvalidRequest',
-    'MalformedACLError',
     'MissingSecurityHeader',
     'UnexpectedContent',
-    'UnresolvableGrantByEmailAddress',
-    'OperationAborted',
-    'NoSuchKey',
-    'NoSuchVersion',
-    'MethodNotAllowed',
   ],
   request: {
-    ...ofBucket,
-    Key: text([1, 1024], 'Key of the object.'),
-    RequestPayer: requestPayer,
-    VersionId: text(1024, 'Version of the object; absent: the current one.').query('versionId').optional(),
+    ...ofObjectAcl,
     ACL: text(
       64,
       'Canned ACL: private, public-read, public-read-write, authenticated-read, aws-exec-read, bucket-owner-read, bucket-owner-full-control.',

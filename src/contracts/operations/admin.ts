@@ -276,7 +276,7 @@ export const adminMembership = operation('AdminMembership', {
     'Lists or changes the nodes that store shards. Every node replies on the general subject, so send a change to one node.',
   subject: 's3.admin.membership',
   everyNode: true,
-  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
   request: {
     action: oneOf(
       ['add', 'drain', 'remove', 'accept'],
@@ -350,7 +350,7 @@ const accessKey = {
 export const adminCreateKey = operation('AdminCreateKey', {
   about: 'Creates an S3 access key, valid on every node at once.',
   subject: 's3.admin.createkey',
-  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
   request: {
     account: text([12, 12], 'Owner: twelve digits.', '^[0-9]{12}$'),
     name: text(128, 'Display name.').optional(),
@@ -369,7 +369,7 @@ export const adminCreateKey = operation('AdminCreateKey', {
 export const adminKms = operation('AdminKms', {
   about: 'Lists or changes the KMS keys that encrypt objects (SSE-KMS).',
   subject: 's3.admin.kms',
-  errors: ['InvalidRequest', 'NotImplemented', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'NotImplemented', 'ServiceUnavailable'],
   request: {
     action: oneOf(
       ['create', 'rotate', 'disable', 'enable', 'delete', 'restore'],
@@ -468,7 +468,7 @@ export const adminListKeys = operation('AdminListKeys', {
 export const adminLimitKey = operation('AdminLimitKey', {
   about: 'Changes the permissions or expiry of an access key. Omitted fields are kept.',
   subject: 's3.admin.limitkey',
-  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
   request: {
     access_key_id: accessKeyId,
     policy: keyPolicy.optional(),
@@ -481,7 +481,7 @@ export const adminLimitKey = operation('AdminLimitKey', {
 export const adminRevokeKey = operation('AdminRevokeKey', {
   about: 'Permanently revokes an access key on every node at once.',
   subject: 's3.admin.revokekey',
-  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
   request: { access_key_id: accessKeyId },
   reply: accessKey,
 });

@@ -2,7 +2,16 @@
 
 import { operation } from '../declaration.ts';
 import { bucket, grants, identity, ofBucket } from '../members.ts';
-import { text, oneOf, integer, flag, list, object } from '../shape.ts';
+import { text, integer, flag, list, object } from '../shape.ts';
+import {
+  BUCKET_ERRORS,
+  BUCKET_CHANGE_ERRORS,
+  GRANT_ERRORS,
+  timestamp,
+  continuationToken,
+  cannedBucketAcl,
+  objectOwnership,
+} from './shared.ts';
 
 const owner = identity('Owner of what is listed.');
 
@@ -16,7 +25,7 @@ export const listBuckets = operation('ListBuckets', {
   replyDocument: 'ListAllMyBucketsResult',
   request: {
     Prefix: text(255, 'Only names that start with this.').query('prefix').optional(),
-    ContinuationToken: text(32_768, 'Opaque pagination token.').query('continuation-token').optional(),
+    ContinuationToken: continuationToken.query('continuation-token').optional(),
     MaxBuckets: integer([1, 10_000], 'Page size; all buckets when absent.').query('max-buckets').optional(),
     BucketRegion: text(64, 'Only buckets of this region.').query('bucket-region').optional(),
     OwnerAccountId: text(
@@ -30,14 +39,14 @@ export const listBuckets = operation('ListBuckets', {
       10_000,
       object({
         Name: text([1, 255], 'Name.'),
-        CreationDate: text([20, 64], 'ISO 8601 with milliseconds.'),
+        CreationDate: timestamp,
         BucketRegion: text(64, 'Region.'),
       }),
       'In name order.',
     ).wrapping('Bucket'),
     Owner: owner,
     Prefix: text(255, 'As requested.').optional(),
-    ContinuationToken: text(32_768, 'Opaque pagination token.').optional(),
+    ContinuationToken: continuationToken.optional(),
   },
 });
 
@@ -46,12 +55,18 @@ export const createBucket = operation('CreateBucket', {
   http: 'PUT bucket',
   action: 's3:CreateBucket',
   errors: [
+    ...GRANT_ERRORS,
     'AccessDenied',
+    'BadRequest',
     'BucketAlreadyExists',
     'BucketAlreadyOwnedByYou',
     'IllegalLocationConstraintException',
     'InsufficientStorage',
+    'InvalidArgument',
+    'InvalidBucketAclWithObjectOwnership',
     'InvalidBucketName',
+    'InvalidLocationConstraint',
+    'InvalidTag',
     'TooManyBuckets',
   ],
   request: {
@@ -75,19 +90,9 @@ export const createBucket = operation('CreateBucket', {
       .lacking('Location', 'Bucket')
       .document('CreateBucketConfiguration')
       .optional(),
-    ACL: text(
-      64,
-      'Canned ACL: private, public-read, public-read-write, authenticated-read, aws-exec-read, log-delivery-write.',
-    )
-      .header('x-amz-acl')
-      .optional(),
+    ACL: cannedBucketAcl,
     ...grants,
-    ObjectOwnership: oneOf(
-      ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'],
-      'Who owns new objects, and whether ACLs apply. BucketOwnerEnforced disables them.',
-    )
-      .header('x-amz-object-ownership')
-      .optional(),
+    ObjectOwnership: objectOwnership.header('x-amz-object-ownership').optional(),
     ObjectLockEnabledForBucket: flag('Enables Object Lock, and versioning that cannot be suspended.')
       .header('x-amz-bucket-object-lock-enabled')
       .optional(),
@@ -103,7 +108,7 @@ export const headBucket = operation('HeadBucket', {
   http: 'HEAD bucket',
   action: 's3:ListBucket',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket'],
+  errors: BUCKET_ERRORS,
   request: ofBucket,
   reply: { BucketRegion: text(64, 'Region.').header('x-amz-bucket-region') },
 });
@@ -113,7 +118,7 @@ export const deleteBucket = operation('DeleteBucket', {
   support: { remark: 'aborts open uploads; configured buckets: 403' },
   http: 'DELETE bucket',
   action: 's3:DeleteBucket',
-  errors: ['AccessDenied', 'BucketNotEmpty', 'NoSuchBucket', 'OperationAborted'],
+  errors: [...BUCKET_CHANGE_ERRORS, 'BucketNotEmpty'],
   request: ofBucket,
   reply: {},
 });
@@ -123,7 +128,7 @@ export const getBucketLocation = operation('GetBucketLocation', {
   http: 'GET bucket?location',
   action: 's3:GetBucketLocation',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket'],
+  errors: BUCKET_ERRORS,
   request: ofBucket,
   reply: { LocationConstraint: text(64, 'Region; absent for us-east-1, as at AWS.').optional() },
 });

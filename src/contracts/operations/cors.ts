@@ -3,6 +3,7 @@
 import { operation } from '../declaration.ts';
 import { bucket, ofBucket } from '../members.ts';
 import { text, integer, flag, list, object, INT32_MAX } from '../shape.ts';
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
 /** `leastAgeS`: what is asked for may be less than what is kept. */
 const corsRule = (leastAgeS: number) =>
@@ -33,7 +34,7 @@ export const getBucketCors = operation('GetBucketCors', {
   http: 'GET bucket?cors',
   action: 's3:GetBucketCORS',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchCORSConfiguration'],
+  errors: [...BUCKET_ERRORS, 'NoSuchCORSConfiguration'],
   request: ofBucket,
   replyDocument: 'CORSConfiguration',
   reply: { CORSRules: list(1000, corsRule(0), 'Rules; the first match applies.').element('CORSRule') },
@@ -44,7 +45,7 @@ export const putBucketCors = operation('PutBucketCors', {
   support: { remark: '100 rules' },
   http: 'PUT bucket?cors',
   action: 's3:PutBucketCORS',
-  errors: ['AccessDenied', 'InvalidRequest', 'MalformedXML', 'NoSuchBucket', 'OperationAborted'],
+  errors: [...BUCKET_CHANGE_ERRORS, 'InvalidRequest', 'MalformedXML'],
   request: {
     ...ofBucket,
     CORSConfiguration: object(
@@ -61,7 +62,7 @@ export const deleteBucketCors = operation('DeleteBucketCors', {
   about: 'Deletes the CORS configuration of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?cors',
   action: 's3:PutBucketCORS',
-  errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
+  errors: BUCKET_CHANGE_ERRORS,
   request: ofBucket,
   reply: {},
 });
@@ -70,7 +71,7 @@ export const optionsObject = operation('OptionsObject', {
   about: 'Asks what a browser may do from another origin (CORS preflight). Needs no account.',
   support: { remark: 'the CORS preflight' },
   readOnly: true,
-  errors: ['AccessForbidden', 'BadRequest', 'NoSuchBucket'],
+  errors: [...BUCKET_ERRORS, 'AccessForbidden', 'BadRequest'],
   request: {
     Bucket: bucket,
     Origin: text(2048, 'Origin of the script.'),

@@ -1,8 +1,9 @@
 // Declares the operations on a bucket's default encryption, and UpdateObjectEncryption.
 
 import { operation } from '../declaration.ts';
-import { chosenVersion, KMS_ERRORS, ofBucket, ofObject, requestCharged, VERSION_ERRORS } from '../members.ts';
+import { chosenVersion, KMS_ERRORS, ofBucket, ofObject, requestCharged } from '../members.ts';
 import { text, oneOf, flag, list, object } from '../shape.ts';
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS, BUCKET_RULES_ERRORS, VERSION_CHANGE_ERRORS } from './shared.ts';
 
 export const getBucketEncryption = operation('GetBucketEncryption', {
   about: 'Reads the default encryption of a bucket.',
@@ -10,7 +11,7 @@ export const getBucketEncryption = operation('GetBucketEncryption', {
   http: 'GET bucket?encryption',
   action: 's3:GetEncryptionConfiguration',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'ServerSideEncryptionConfigurationNotFoundError'],
+  errors: [...BUCKET_ERRORS, 'ServerSideEncryptionConfigurationNotFoundError'],
   request: ofBucket,
   reply: {
     ServerSideEncryptionConfiguration: object(
@@ -55,15 +56,7 @@ export const putBucketEncryption = operation('PutBucketEncryption', {
   about: 'Sets the default encryption of a bucket. Every object is encrypted with AES-256 in any case.',
   http: 'PUT bucket?encryption',
   action: 's3:PutEncryptionConfiguration',
-  errors: [
-    'AccessDenied',
-    'InvalidArgument',
-    'InvalidRequest',
-    'MalformedXML',
-    'NoSuchBucket',
-    'NotImplemented',
-    'OperationAborted',
-  ],
+  errors: [...BUCKET_RULES_ERRORS, 'NotImplemented'],
   request: {
     ...ofBucket,
     ServerSideEncryptionConfiguration: object(
@@ -110,7 +103,7 @@ export const deleteBucketEncryption = operation('DeleteBucketEncryption', {
   support: { remark: 'SSE-C stays blocked if it was' },
   http: 'DELETE bucket?encryption',
   action: 's3:PutEncryptionConfiguration',
-  errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
+  errors: BUCKET_CHANGE_ERRORS,
   request: ofBucket,
   reply: {},
 });
@@ -120,15 +113,7 @@ export const updateObjectEncryption = operation('UpdateObjectEncryption', {
   support: { remark: 'an object without a KMS key is rewritten on the server' },
   http: 'PUT object?encryption',
   action: 's3:UpdateObjectEncryption',
-  errors: [
-    ...VERSION_ERRORS,
-    ...KMS_ERRORS,
-    'InsufficientStorage',
-    'InvalidRequest',
-    'MalformedXML',
-    'NotImplemented',
-    'OperationAborted',
-  ],
+  errors: [...VERSION_CHANGE_ERRORS, ...KMS_ERRORS, 'InvalidRequest', 'MalformedXML', 'NotImplemented'],
   request: {
     ...ofObject,
     VersionId: chosenVersion,

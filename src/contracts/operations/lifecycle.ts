@@ -3,8 +3,7 @@
 import { operation } from '../declaration.ts';
 import { ofBucket } from '../members.ts';
 import { flag, INT32_MAX, integer, list, object, text, type Shape } from '../shape.ts';
-
-const tag = object({ Key: text(1024, 'Name.'), Value: text(1024, 'Value.') }, 'A tag.');
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS, BUCKET_RULES_ERRORS, tag } from './shared.ts';
 
 const abortIncompleteMultipartUpload = object(
   { DaysAfterInitiation: integer([-2_147_483_647, INT32_MAX], 'Days after initiation.').optional() },
@@ -111,7 +110,7 @@ export const getBucketLifecycleConfiguration = operation('GetBucketLifecycleConf
   http: 'GET bucket?lifecycle',
   action: 's3:GetLifecycleConfiguration',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchLifecycleConfiguration'],
+  errors: [...BUCKET_ERRORS, 'NoSuchLifecycleConfiguration'],
   request: ofBucket,
   replyDocument: 'LifecycleConfiguration',
   reply: {
@@ -125,15 +124,7 @@ export const putBucketLifecycleConfiguration = operation('PutBucketLifecycleConf
   support: { partly: 'transitions are stored but move no data' },
   http: 'PUT bucket?lifecycle',
   action: 's3:PutLifecycleConfiguration',
-  errors: [
-    'AccessDenied',
-    'InvalidArgument',
-    'InvalidRequest',
-    'InvalidStorageClass',
-    'MalformedXML',
-    'NoSuchBucket',
-    'OperationAborted',
-  ],
+  errors: [...BUCKET_RULES_ERRORS, 'InvalidStorageClass'],
   request: {
     ...ofBucket,
     LifecycleConfiguration: bucketLifecycleConfiguration.document('LifecycleConfiguration'),
@@ -148,7 +139,7 @@ export const deleteBucketLifecycle = operation('DeleteBucketLifecycle', {
   about: 'Deletes the lifecycle rules of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?lifecycle',
   action: 's3:PutLifecycleConfiguration',
-  errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
+  errors: BUCKET_CHANGE_ERRORS,
   request: ofBucket,
   reply: {},
 });

@@ -11,57 +11,68 @@ import {
   requestCharged,
 } from '../members.ts';
 import { text, oneOf, integer, flag, list, object, INT32_MAX } from '../shape.ts';
+import { BUCKET_ERRORS, timestamp, quotedEtag, continuationToken } from './shared.ts';
 
 const owner = identity('Owner of what is listed.');
 
-const listedObject = object({
-  Key: text([1, 16_384], 'Key of the object.'),
-  LastModified: text([20, 64], 'ISO 8601 with milliseconds.'),
-  ETag: text([2, 128], 'Entity tag, quoted.'),
-  Size: integer(Number.MAX_SAFE_INTEGER, 'Bytes.'),
-  StorageClass: text(64, 'Storage class.'),
-  Owner: owner.optional(),
+const listedChecksums = {
   ChecksumAlgorithm: list(5, oneOf(CHECKSUM_ALGORITHMS), 'Algorithms of the stored checksums.')
     .element('ChecksumAlgorithm')
     .optional(),
   ChecksumType: oneOf(['COMPOSITE', 'FULL_OBJECT'], 'How the stored checksum was made.').optional(),
+} as const;
+
+const listedObject = object({
+  Key: text([1, 16_384], 'Key of the object.'),
+  LastModified: timestamp,
+  ETag: quotedEtag,
+  Size: integer(Number.MAX_SAFE_INTEGER, 'Bytes.'),
+  StorageClass: text(64, 'Storage class.'),
+  Owner: owner.optional(),
+  ...listedChecksums,
 });
+
+const maxKeys = integer(
+  [-INT32_MAX - 1, INT32_MAX],
+  'Objects and common prefixes in a page; above 1000 counts as 1000, below 0 is InvalidArgument.',
+)
+  .query('max-keys')
+  .optional();
+
+const objectPage = {
+  RequestCharged: requestCharged,
+  Name: text([1, 255], 'Bucket.'),
+  ...listedKeys,
+  MaxKeys: integer(100_000, 'The page size that was used.'),
+  IsTruncated: isTruncated,
+  Contents: list(100_000, listedObject, 'Objects in UTF-8 byte order of their keys.')
+    .element('Contents')
+    .optional(),
+} as const;
 
 export const listObjectsV2 = operation('ListObjectsV2', {
   about: 'Lists the objects of a bucket, page by page.',
   http: 'GET bucket?list-type',
   action: 's3:ListBucket',
   readOnly: true,
-  errors: ['AccessDenied', 'InvalidArgument', 'NoSuchBucket', 'ServiceUnavailable'],
+  errors: [...BUCKET_ERRORS, 'InvalidArgument', 'ServiceUnavailable'],
   request: {
     ...ofBucket,
     ...namedKeys,
     StartAfter: text(16_384, 'Only keys after this one; ignored with a token.')
       .query('start-after')
       .optional(),
-    ContinuationToken: text(32_768, 'Opaque pagination token.').query('continuation-token').optional(),
-    MaxKeys: integer(
-      [-INT32_MAX - 1, INT32_MAX],
-      'Objects and common prefixes in a page; above 1000 counts as 1000, below 0 is InvalidArgument.',
-    )
-      .query('max-keys')
-      .optional(),
+    ContinuationToken: continuationToken.query('continuation-token').optional(),
+    MaxKeys: maxKeys,
     FetchOwner: flag('Adds the owner to each object.').query('fetch-owner').optional(),
   },
   replyDocument: 'ListBucketResult',
   reply: {
-    RequestCharged: requestCharged,
-    Name: text([1, 255], 'Bucket.'),
-    ...listedKeys,
-    MaxKeys: integer(100_000, 'The page size that was used.'),
-    IsTruncated: isTruncated,
-    Contents: list(100_000, listedObject, 'Objects in UTF-8 byte order of their keys.')
-      .element('Contents')
-      .optional(),
+    ...objectPage,
     KeyCount: integer(100_000, 'Objects and common prefixes of this page.'),
     StartAfter: text(16_384, 'As requested.').optional(),
-    ContinuationToken: text(32_768, 'Opaque pagination token.').optional(),
-    NextContinuationToken: text(32_768, 'Opaque pagination token.').optional(),
+    ContinuationToken: continuationToken.optional(),
+    NextContinuationToken: continuationToken.optional(),
   },
 });
 
@@ -70,39 +81,34 @@ export const listObjects = operation('ListObjects', {
   http: 'GET bucket',
   action: 's3:ListBucket',
   readOnly: true,
-  errors: ['AccessDenied', 'InvalidArgument', 'NoSuchBucket', 'ServiceUnavailable'],
+  errors: [...BUCKET_ERRORS, 'InvalidArgument', 'ServiceUnavailable'],
   request: {
     ...ofBucket,
     ...namedKeys,
     Marker: text(16_384, 'Only keys after this one.').query('marker').optional(),
-    MaxKeys: integer(
-      [-INT32_MAX - 1, INT32_MAX],
-      'Objects and common prefixes in a page; above 1000 counts as 1000, below 0 is InvalidArgument.',
-    )
-      .query('max-keys')
-      .optional(),
+    MaxKeys: maxKeys,
   },
   replyDocument: 'ListBucketResult',
   reply: {
-    RequestCharged: requestCharged,
-    Name: text([1, 255], 'Bucket.'),
-    ...listedKeys,
-    MaxKeys: integer(100_000, 'The page size that was used.'),
-    IsTruncated: isTruncated,
-    Contents: list(100_000, listedObject, 'Objects in UTF-8 byte order of their keys.')
-      .element('Contents')
-      .optional(),
+    ...objectPage,
     Marker: text(16_384, 'As requested.'),
     NextMarker: text(16_384, 'Marker of the next page; set on every truncated page.').optional(),
   },
 });
+
+const listedVersion = {
+  Key: text([1, 16_384], 'Key.'),
+  VersionId: text([1, 1024], 'Its id, or `null`.'),
+  IsLatest: flag('It is the current version of its key.'),
+  LastModified: timestamp,
+} as const;
 
 export const listObjectVersions = operation('ListObjectVersions', {
   about: 'Lists the versions of all objects: by key, newest first.',
   http: 'GET bucket?versions',
   action: 's3:ListBucketVersions',
   readOnly: true,
-  errors: ['AccessDenied', 'InvalidArgument', 'NoSuchBucket', 'ServiceUnavailable'],
+  errors: [...BUCKET_ERRORS, 'InvalidArgument', 'ServiceUnavailable'],
   request: {
     ...ofBucket,
     ...namedKeys,
@@ -115,12 +121,7 @@ export const listObjectVersions = operation('ListObjectVersions', {
     VersionIdMarker: text(1024, 'Only versions of KeyMarker that are older than this one.')
       .query('version-id-marker')
       .optional(),
-    MaxKeys: integer(
-      [-INT32_MAX - 1, INT32_MAX],
-      'Objects and common prefixes in a page; above 1000 counts as 1000, below 0 is InvalidArgument.',
-    )
-      .query('max-keys')
-      .optional(),
+    MaxKeys: maxKeys,
   },
   replyDocument: 'ListVersionsResult',
   reply: {
@@ -139,17 +140,11 @@ export const listObjectVersions = operation('ListObjectVersions', {
     Versions: list(
       100_000,
       object({
-        Key: text([1, 16_384], 'Key.'),
-        VersionId: text([1, 1024], 'Its id, or `null`.'),
-        IsLatest: flag('It is the current version of its key.'),
-        LastModified: text([20, 64], 'ISO 8601 with milliseconds.'),
-        ETag: text([2, 128], 'Entity tag, quoted.'),
+        ...listedVersion,
+        ETag: quotedEtag,
         Size: integer(Number.MAX_SAFE_INTEGER, 'Bytes.'),
         StorageClass: text(64, 'Storage class.'),
-        ChecksumAlgorithm: list(5, oneOf(CHECKSUM_ALGORITHMS), 'Algorithms of the stored checksums.')
-          .element('ChecksumAlgorithm')
-          .optional(),
-        ChecksumType: oneOf(['COMPOSITE', 'FULL_OBJECT'], 'How the stored checksum was made.').optional(),
+        ...listedChecksums,
         Owner: owner.optional(),
       }),
       'Objects, by key, newest first.',
@@ -158,13 +153,7 @@ export const listObjectVersions = operation('ListObjectVersions', {
       .optional(),
     DeleteMarkers: list(
       100_000,
-      object({
-        Key: text([1, 16_384], 'Key.'),
-        VersionId: text([1, 1024], 'Its id, or `null`.'),
-        IsLatest: flag('It is the current version of its key.'),
-        LastModified: text([20, 64], 'ISO 8601 with milliseconds.'),
-        Owner: owner.optional(),
-      }),
+      object({ ...listedVersion, Owner: owner.optional() }),
       'Delete markers, by key, newest first.',
     )
       .element('DeleteMarker')

@@ -3,6 +3,7 @@
 import { operation } from '../declaration.ts';
 import { ofBucket } from '../members.ts';
 import { object, oneOf, text } from '../shape.ts';
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
 const keyFormat = object(
   {
@@ -30,7 +31,7 @@ export const getBucketLogging = operation('GetBucketLogging', {
   http: 'GET bucket?logging',
   action: 's3:GetBucketLogging',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket'],
+  errors: BUCKET_ERRORS,
   request: ofBucket,
   replyDocument: 'BucketLoggingStatus',
   reply: enabled,
@@ -42,7 +43,13 @@ export const putBucketLogging = operation('PutBucketLogging', {
   support: { partly: 'no grants for the logs' },
   http: 'PUT bucket?logging',
   action: 's3:PutBucketLogging',
-  errors: ['AccessDenied', 'InvalidTargetBucketForLogging', 'MalformedXML', 'NoSuchBucket', 'NotImplemented'],
+  errors: [
+    ...BUCKET_CHANGE_ERRORS,
+    'InvalidArgument',
+    'InvalidTargetBucketForLogging',
+    'MalformedXML',
+    'NotImplemented',
+  ],
   request: {
     ...ofBucket,
     BucketLoggingStatus: object(enabled, 'Empty: no logging.').document('BucketLoggingStatus'),

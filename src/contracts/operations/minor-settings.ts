@@ -4,6 +4,7 @@
 import { operation } from '../declaration.ts';
 import { ofBucket } from '../members.ts';
 import { flag, object, oneOf, text } from '../shape.ts';
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
 export const getBucketAccelerateConfiguration = operation('GetBucketAccelerateConfiguration', {
   about: 'Reports that a bucket has no accelerated endpoint.',
@@ -11,7 +12,7 @@ export const getBucketAccelerateConfiguration = operation('GetBucketAccelerateCo
   http: 'GET bucket?accelerate',
   action: 's3:GetAccelerateConfiguration',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket'],
+  errors: BUCKET_ERRORS,
   request: ofBucket,
   replyDocument: 'AccelerateConfiguration',
   reply: {},
@@ -22,7 +23,7 @@ export const putBucketAccelerateConfiguration = operation('PutBucketAccelerateCo
   support: { partly: 'only `Suspended`' },
   http: 'PUT bucket?accelerate',
   action: 's3:PutAccelerateConfiguration',
-  errors: ['AccessDenied', 'MalformedXML', 'NoSuchBucket', 'NotImplemented'],
+  errors: [...BUCKET_ERRORS, 'MalformedXML', 'NotImplemented'],
   request: {
     ...ofBucket,
     AccelerateConfiguration: object({
@@ -44,7 +45,7 @@ export const getBucketRequestPayment = operation('GetBucketRequestPayment', {
   http: 'GET bucket?requestPayment',
   action: 's3:GetBucketRequestPayment',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket'],
+  errors: BUCKET_ERRORS,
   request: ofBucket,
   replyDocument: 'RequestPaymentConfiguration',
   reply: { Payer: payer },
@@ -55,7 +56,7 @@ export const putBucketRequestPayment = operation('PutBucketRequestPayment', {
   support: { remark: 'other accounts need `x-amz-request-payer`; there is no billing' },
   http: 'PUT bucket?requestPayment',
   action: 's3:PutBucketRequestPayment',
-  errors: ['AccessDenied', 'MalformedXML', 'NoSuchBucket', 'OperationAborted'],
+  errors: [...BUCKET_CHANGE_ERRORS, 'MalformedXML'],
   request: {
     ...ofBucket,
     RequestPaymentConfiguration: object({ Payer: payer }).document('RequestPaymentConfiguration'),
@@ -66,7 +67,7 @@ export const putBucketRequestPayment = operation('PutBucketRequestPayment', {
 /** AWS keeps many of these in a bucket, each with an id. Here are none, which is what a list says. */
 const listed = {
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchConfiguration'],
+  errors: [...BUCKET_ERRORS, 'NoSuchConfiguration'],
   request: {
     ...ofBucket,
     Id: text(64, 'Asks for one of them: NoSuchConfiguration.').query('id').optional(),

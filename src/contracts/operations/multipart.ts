@@ -3,7 +3,6 @@
 import { OBJECT_SIZE_HEADER } from '../access-log.ts';
 import { operation } from '../declaration.ts';
 import {
-  KMS_ERRORS,
   usedContext,
   bucket,
   CHECKSUM_ALGORITHMS,
@@ -35,6 +34,17 @@ import {
   usedKey,
 } from '../members.ts';
 import { text, oneOf, integer, list, object, INT32_MAX } from '../shape.ts';
+import {
+  BUCKET_ERRORS,
+  OBJECT_ERRORS,
+  WRITE_ERRORS,
+  NEW_OBJECT_ERRORS,
+  BODY_ERRORS,
+  timestamp,
+  quotedEtag,
+  checksumType,
+  copySourceVersion,
+} from './shared.ts';
 
 const initiator = identity('Upload initiator.');
 
@@ -42,8 +52,8 @@ const owner = identity('Who will own the object.');
 
 const part = object({
   PartNumber: integer([1, 10_000], 'Number of the part.'),
-  LastModified: text([20, 64], 'ISO 8601 with milliseconds.'),
-  ETag: text([2, 128], 'Entity tag, quoted.'),
+  LastModified: timestamp,
+  ETag: quotedEtag,
   Size: integer(Number.MAX_SAFE_INTEGER, 'Bytes.'),
   ...checksumElements('Of the part: %, base64.'),
 });
@@ -65,25 +75,24 @@ const completedMultipartUpload = object(
   'The parts in ascending order. Without any: all that were uploaded.',
 );
 
+const uploadChecksumType = oneOf(
+  ['FULL_OBJECT', 'COMPOSITE'],
+  'How the checksum of the object will be made.',
+);
+
+const abortRule = {
+  AbortDate: text(64, 'When a lifecycle rule will abort the upload, if any. ISO 8601.')
+    .header('x-amz-abort-date')
+    .optional(),
+  AbortRuleId: text(1024, 'Id of that rule.').header('x-amz-abort-rule-id').optional(),
+} as const;
+
 export const createMultipartUpload = operation('CreateMultipartUpload', {
   about: 'Starts a multipart upload.',
   aliases: ['s3.multipart.init'],
   http: 'POST object?uploads',
   action: 's3:PutObject',
-  errors: [
-    ...KMS_ERRORS,
-    'AccessDenied',
-    'BadRequest',
-    'InsufficientStorage',
-    'InvalidArgument',
-    'InvalidRequest',
-    'InvalidTag',
-    'KeyTooLongError',
-    'MetadataTooLarge',
-    'NoSuchBucket',
-    'QuotaExceeded',
-    'ServiceUnavailable',
-  ],
+  errors: NEW_OBJECT_ERRORS,
   request: {
     ...ofObject,
     ...newObject,
@@ -110,13 +119,8 @@ export const createMultipartUpload = operation('CreateMultipartUpload', {
     ChecksumAlgorithm: oneOf(CHECKSUM_ALGORITHMS, 'As requested.')
       .header('x-amz-checksum-algorithm')
       .optional(),
-    ChecksumType: oneOf(['FULL_OBJECT', 'COMPOSITE'], 'How the checksum of the object will be made.')
-      .header('x-amz-checksum-type')
-      .optional(),
-    AbortDate: text(64, 'When a lifecycle rule will abort the upload, if any. ISO 8601.')
-      .header('x-amz-abort-date')
-      .optional(),
-    AbortRuleId: text(1024, 'Id of that rule.').header('x-amz-abort-rule-id').optional(),
+    ChecksumType: uploadChecksumType.header('x-amz-checksum-type').optional(),
+    ...abortRule,
     ...usedKey,
     ...usedContext,
   },
@@ -129,25 +133,7 @@ export const uploadPart = operation('UploadPart', {
   action: 's3:PutObject',
   takesBody: true,
   replyHeaders: ['X-Spx-Degraded-Write', 'X-Predastore-Pool-Pressure'],
-  errors: [
-    ...KMS_ERRORS,
-    'AccessDenied',
-    'BadDigest',
-    'EntityTooLarge',
-    'IncompleteBody',
-    'InsufficientStorage',
-    'InvalidArgument',
-    'InvalidDigest',
-    'InvalidRequest',
-    'KeyTooLongError',
-    'MissingContentLength',
-    'NoSuchBucket',
-    'NoSuchUpload',
-    'QuotaExceeded',
-    'ServiceUnavailable',
-    'SlowDown',
-    'XAmzContentSHA256Mismatch',
-  ],
+  errors: [...WRITE_ERRORS, ...BODY_ERRORS, 'NoSuchUpload'],
   request: {
     ...ofObject,
     UploadId: uploadId,
@@ -164,21 +150,13 @@ export const uploadPartCopy = operation('UploadPartCopy', {
   action: 's3:PutObject',
   replyHeaders: ['X-Spx-Degraded-Write', 'X-Predastore-Pool-Pressure', OBJECT_SIZE_HEADER],
   errors: [
-    ...KMS_ERRORS,
-    'AccessDenied',
+    ...WRITE_ERRORS,
     'EntityTooLarge',
-    'InsufficientStorage',
-    'InvalidArgument',
     'InvalidRange',
-    'InvalidRequest',
-    'KeyTooLongError',
-    'NoSuchBucket',
     'NoSuchKey',
     'NoSuchUpload',
     'NoSuchVersion',
     'PreconditionFailed',
-    'QuotaExceeded',
-    'ServiceUnavailable',
     'SlowDown',
   ],
   request: {
@@ -195,18 +173,13 @@ export const uploadPartCopy = operation('UploadPartCopy', {
     RequestCharged: requestCharged,
     CopyPartResult: object(
       {
-        ETag: text([2, 128], 'Entity tag, quoted.'),
-        LastModified: text([20, 64], 'ISO 8601 with milliseconds.'),
+        ETag: quotedEtag,
+        LastModified: timestamp,
         ...checksumElements('Computed %, base64.'),
       },
       'The part.',
     ).document('CopyPartResult'),
-    CopySourceVersionId: text(
-      [1, 1024],
-      'The version that was copied; absent when the bucket of the source was never versioned.',
-    )
-      .header('x-amz-copy-source-version-id')
-      .optional(),
+    CopySourceVersionId: copySourceVersion,
     ...usedKey,
   },
 });
@@ -219,24 +192,17 @@ export const completeMultipartUpload = operation('CompleteMultipartUpload', {
   action: 's3:PutObject',
   replyHeaders: [OBJECT_SIZE_HEADER],
   errors: [
-    'AccessDenied',
+    ...WRITE_ERRORS,
     'BadDigest',
     'ConditionalRequestConflict',
     'EntityTooLarge',
     'EntityTooSmall',
-    'InsufficientStorage',
-    'InvalidArgument',
     'InvalidPart',
     'InvalidPartOrder',
-    'InvalidRequest',
-    'KeyTooLongError',
     'MalformedXML',
-    'NoSuchBucket',
     'NoSuchKey',
     'NoSuchUpload',
     'PreconditionFailed',
-    'QuotaExceeded',
-    'ServiceUnavailable',
   ],
   request: {
     ...ofObject,
@@ -263,9 +229,9 @@ export const completeMultipartUpload = operation('CompleteMultipartUpload', {
     Location: text(32_768, 'Path of the object, `/bucket/key`, percent-encoded.'),
     Bucket: bucket,
     Key: key,
-    ETag: text([2, 128], 'Entity tag, quoted.'),
+    ETag: quotedEtag,
     ...checksumElements('Of the object: %, base64.'),
-    ChecksumType: oneOf(['FULL_OBJECT', 'COMPOSITE'], 'How the checksum was made.').optional(),
+    ChecksumType: checksumType.optional(),
     VersionId: storedVersion,
     Expiration: expiration,
     ServerSideEncryption: usedKey.ServerSideEncryption,
@@ -280,7 +246,7 @@ export const abortMultipartUpload = operation('AbortMultipartUpload', {
   aliases: ['s3.multipart.abort'],
   http: 'DELETE object?uploadId',
   action: 's3:AbortMultipartUpload',
-  errors: ['AccessDenied', 'KeyTooLongError', 'NoSuchBucket', 'NoSuchUpload', 'ServiceUnavailable'],
+  errors: [...OBJECT_ERRORS, 'InsufficientStorage', 'NoSuchUpload', 'PreconditionFailed'],
   request: {
     ...ofObject,
     UploadId: uploadId,
@@ -299,14 +265,7 @@ export const listParts = operation('ListParts', {
   http: 'GET object?uploadId',
   action: 's3:ListMultipartUploadParts',
   readOnly: true,
-  errors: [
-    'AccessDenied',
-    'InvalidArgument',
-    'KeyTooLongError',
-    'NoSuchBucket',
-    'NoSuchUpload',
-    'ServiceUnavailable',
-  ],
+  errors: [...OBJECT_ERRORS, 'NoSuchUpload'],
   request: {
     ...ofObject,
     UploadId: uploadId,
@@ -335,14 +294,8 @@ export const listParts = operation('ListParts', {
     Owner: owner.optional(),
     StorageClass: text(64, 'Storage class.'),
     ChecksumAlgorithm: oneOf(CHECKSUM_ALGORITHMS, 'Of the upload.').optional(),
-    ChecksumType: oneOf(
-      ['FULL_OBJECT', 'COMPOSITE'],
-      'How the checksum of the object will be made.',
-    ).optional(),
-    AbortDate: text(64, 'When a lifecycle rule will abort the upload, if any. ISO 8601.')
-      .header('x-amz-abort-date')
-      .optional(),
-    AbortRuleId: text(1024, 'Id of that rule.').header('x-amz-abort-rule-id').optional(),
+    ChecksumType: uploadChecksumType.optional(),
+    ...abortRule,
   },
 });
 
@@ -351,7 +304,7 @@ export const listMultipartUploads = operation('ListMultipartUploads', {
   http: 'GET bucket?uploads',
   action: 's3:ListBucketMultipartUploads',
   readOnly: true,
-  errors: ['AccessDenied', 'InvalidArgument', 'NoSuchBucket', 'ServiceUnavailable'],
+  errors: [...BUCKET_ERRORS, 'InvalidArgument', 'ServiceUnavailable'],
   request: {
     ...ofBucket,
     ...namedKeys,
@@ -390,10 +343,7 @@ export const listMultipartUploads = operation('ListMultipartUploads', {
         Initiator: initiator.optional(),
         Owner: owner.optional(),
         ChecksumAlgorithm: oneOf(CHECKSUM_ALGORITHMS, 'Of the upload.').optional(),
-        ChecksumType: oneOf(
-          ['FULL_OBJECT', 'COMPOSITE'],
-          'How the checksum of the object will be made.',
-        ).optional(),
+        ChecksumType: uploadChecksumType.optional(),
       }),
       'By key in UTF-8 byte order, then by time.',
     )

@@ -3,6 +3,7 @@
 import { operation } from '../declaration.ts';
 import { ofBucket } from '../members.ts';
 import { flag, list, object, text, type Shape } from '../shape.ts';
+import { BUCKET_ERRORS, BUCKET_RULES_ERRORS } from './shared.ts';
 
 const filterRule = object(
   { Name: text(64, '`prefix` or `suffix`.'), Value: text(1024, 'The text.') },
@@ -51,7 +52,7 @@ export const getBucketNotificationConfiguration = operation('GetBucketNotificati
   http: 'GET bucket?notification',
   action: 's3:GetBucketNotification',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket'],
+  errors: BUCKET_ERRORS,
   request: ofBucket,
   replyDocument: 'NotificationConfiguration',
   reply: configurations(id),
@@ -62,14 +63,7 @@ export const putBucketNotificationConfiguration = operation('PutBucketNotificati
   support: { remark: '[to NATS](nats-api.md#events); others only stored' },
   http: 'PUT bucket?notification',
   action: 's3:PutBucketNotification',
-  errors: [
-    'AccessDenied',
-    'InvalidArgument',
-    'InvalidRequest',
-    'MalformedXML',
-    'NoSuchBucket',
-    'OperationAborted',
-  ],
+  errors: BUCKET_RULES_ERRORS,
   request: {
     ...ofBucket,
     NotificationConfiguration: object(configurations(id.optional()), 'The configuration.').document(

@@ -8,16 +8,18 @@ import {
   ofObject,
   replicatedChange,
   requestCharged,
-  VERSION_ERRORS,
 } from '../members.ts';
 import { text, oneOf, integer, object, INT32_MAX } from '../shape.ts';
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS, VERSION_READ_ERRORS, VERSION_CHANGE_ERRORS } from './shared.ts';
+
+const retentionMode = oneOf(
+  ['GOVERNANCE', 'COMPLIANCE'],
+  'GOVERNANCE can be lifted with s3:BypassGovernanceRetention. COMPLIANCE cannot be lifted.',
+);
 
 const defaultRetention = object(
   {
-    Mode: oneOf(
-      ['GOVERNANCE', 'COMPLIANCE'],
-      'GOVERNANCE can be lifted with s3:BypassGovernanceRetention. COMPLIANCE cannot be lifted.',
-    ),
+    Mode: retentionMode,
     Days: integer([-INT32_MAX - 1, INT32_MAX], '1 to 36500; others are InvalidArgument.').optional(),
     Years: integer(
       [-INT32_MAX - 1, INT32_MAX],
@@ -32,21 +34,20 @@ const objectLockRule = object(
   'Default retention of new versions that specify none; optional.',
 );
 
+const lockConfiguration = {
+  ObjectLockEnabled: oneOf(['Enabled'], 'Object Lock cannot be disabled.'),
+  Rule: objectLockRule.optional(),
+} as const;
+
 export const getObjectLockConfiguration = operation('GetObjectLockConfiguration', {
   about: 'Returns the object lock configuration of a bucket.',
   http: 'GET bucket?object-lock',
   action: 's3:GetBucketObjectLockConfiguration',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'ObjectLockConfigurationNotFoundError', 'ServiceUnavailable'],
+  errors: [...BUCKET_ERRORS, 'ObjectLockConfigurationNotFoundError', 'ServiceUnavailable'],
   request: ofBucket,
   reply: {
-    ObjectLockConfiguration: object(
-      {
-        ObjectLockEnabled: oneOf(['Enabled'], 'Object Lock cannot be disabled.'),
-        Rule: objectLockRule.optional(),
-      },
-      'As it was set.',
-    ).document('ObjectLockConfiguration'),
+    ObjectLockConfiguration: object(lockConfiguration, 'As it was set.').document('ObjectLockConfiguration'),
   },
 });
 
@@ -56,21 +57,16 @@ export const putObjectLockConfiguration = operation('PutObjectLockConfiguration'
   http: 'PUT bucket?object-lock',
   action: 's3:PutBucketObjectLockConfiguration',
   errors: [
-    'AccessDenied',
+    ...BUCKET_CHANGE_ERRORS,
     'InvalidArgument',
     'InvalidBucketState',
     'MalformedXML',
-    'NoSuchBucket',
-    'OperationAborted',
     'ServiceUnavailable',
   ],
   request: {
     ...ofBucket,
     ObjectLockConfiguration: object(
-      {
-        ObjectLockEnabled: oneOf(['Enabled'], 'Object Lock cannot be disabled.'),
-        Rule: objectLockRule.optional(),
-      },
+      lockConfiguration,
       'Enables Object Lock and sets the default retention. Versioning must be Enabled.',
     ).document('ObjectLockConfiguration'),
     Token: text(8192, 'Ignored. AWS used to require a token for existing buckets.')
@@ -85,15 +81,12 @@ export const getObjectRetention = operation('GetObjectRetention', {
   http: 'GET object?retention',
   action: 's3:GetObjectRetention',
   readOnly: true,
-  errors: [...VERSION_ERRORS, 'InvalidRequest', 'NoSuchObjectLockConfiguration'],
+  errors: [...VERSION_READ_ERRORS, 'InvalidRequest', 'NoSuchObjectLockConfiguration'],
   request: { ...ofObject, VersionId: lockedVersion },
   reply: {
     Retention: object(
       {
-        Mode: oneOf(
-          ['GOVERNANCE', 'COMPLIANCE'],
-          'GOVERNANCE can be lifted with s3:BypassGovernanceRetention. COMPLIANCE cannot be lifted.',
-        ),
+        Mode: retentionMode,
         RetainUntilDate: text([1, 64], 'End of the retention period: ISO 8601.').trimmed(),
       },
       'The retention of the version, even if expired.',
@@ -106,17 +99,14 @@ export const putObjectRetention = operation('PutObjectRetention', {
   support: { remark: 'both modes; an empty document removes it' },
   http: 'PUT object?retention',
   action: 's3:PutObjectRetention',
-  errors: [...VERSION_ERRORS, 'InvalidRequest', 'MalformedXML', 'OperationAborted'],
+  errors: [...VERSION_CHANGE_ERRORS, 'InvalidRequest', 'MalformedXML'],
   request: {
     ...ofObject,
     ...replicatedChange,
     VersionId: lockedVersion,
     Retention: object(
       {
-        Mode: oneOf(
-          ['GOVERNANCE', 'COMPLIANCE'],
-          'GOVERNANCE can be lifted with s3:BypassGovernanceRetention. COMPLIANCE cannot be lifted.',
-        ).optional(),
+        Mode: retentionMode.optional(),
         RetainUntilDate: text([1, 64], 'End of the retention period: ISO 8601.').trimmed().optional(),
       },
       'Both fields, or neither to remove the retention.',
@@ -133,7 +123,7 @@ export const getObjectLegalHold = operation('GetObjectLegalHold', {
   http: 'GET object?legal-hold',
   action: 's3:GetObjectLegalHold',
   readOnly: true,
-  errors: [...VERSION_ERRORS, 'InvalidRequest', 'NoSuchObjectLockConfiguration'],
+  errors: [...VERSION_READ_ERRORS, 'InvalidRequest', 'NoSuchObjectLockConfiguration'],
   request: { ...ofObject, VersionId: lockedVersion },
   reply: {
     LegalHold: object(
@@ -147,7 +137,7 @@ export const putObjectLegalHold = operation('PutObjectLegalHold', {
   about: 'Places or lifts the legal hold of a version.',
   http: 'PUT object?legal-hold',
   action: 's3:PutObjectLegalHold',
-  errors: [...VERSION_ERRORS, 'InvalidRequest', 'OperationAborted'],
+  errors: [...VERSION_CHANGE_ERRORS, 'InvalidRequest'],
   request: {
     ...ofObject,
     ...replicatedChange,

@@ -3,7 +3,6 @@
 import { OBJECT_SIZE_HEADER } from '../access-log.ts';
 import { operation } from '../declaration.ts';
 import {
-  KMS_ERRORS,
   replica,
   replicaWithBody,
   usedContext,
@@ -25,16 +24,26 @@ import {
   storedChecksums,
   storedVersion,
   usedKey,
-  VERSION_ERRORS,
 } from '../members.ts';
 import { text, oneOf, integer, flag, list, object, INT32_MAX } from '../shape.ts';
+import {
+  BUCKET_ERRORS,
+  OBJECT_ERRORS,
+  VERSION_READ_ERRORS,
+  NEW_OBJECT_ERRORS,
+  BODY_ERRORS,
+  timestamp,
+  quotedEtag,
+  checksumType,
+  copySourceVersion,
+} from './shared.ts';
 
 const copyObjectResult = object(
   {
-    ETag: text([2, 128], 'Entity tag, quoted.'),
-    LastModified: text([20, 64], 'ISO 8601 with milliseconds.'),
+    ETag: quotedEtag,
+    LastModified: timestamp,
     ...checksumElements('Of the object: %, base64.'),
-    ChecksumType: oneOf(['FULL_OBJECT', 'COMPOSITE'], 'How the checksum was made.').optional(),
+    ChecksumType: checksumType.optional(),
   },
   'The new object.',
 );
@@ -47,28 +56,11 @@ export const putObject = operation('PutObject', {
   takesBody: true,
   replyHeaders: ['X-Spx-Degraded-Write', 'X-Predastore-Pool-Pressure'],
   errors: [
-    ...KMS_ERRORS,
-    'AccessDenied',
-    'BadDigest',
-    'BadRequest',
+    ...NEW_OBJECT_ERRORS,
+    ...BODY_ERRORS,
     'ConditionalRequestConflict',
-    'EntityTooLarge',
-    'IncompleteBody',
-    'InsufficientStorage',
-    'InvalidArgument',
-    'InvalidDigest',
-    'InvalidRequest',
-    'InvalidTag',
-    'KeyTooLongError',
-    'MetadataTooLarge',
-    'MissingContentLength',
-    'NoSuchBucket',
     'NoSuchKey',
     'PreconditionFailed',
-    'QuotaExceeded',
-    'ServiceUnavailable',
-    'SlowDown',
-    'XAmzContentSHA256Mismatch',
   ],
   request: {
     ...ofObject,
@@ -99,22 +91,11 @@ export const copyObject = operation('CopyObject', {
   action: 's3:PutObject',
   replyHeaders: ['X-Spx-Degraded-Write', OBJECT_SIZE_HEADER],
   errors: [
-    ...KMS_ERRORS,
-    'AccessDenied',
-    'BadRequest',
+    ...NEW_OBJECT_ERRORS,
     'ConditionalRequestConflict',
-    'InsufficientStorage',
-    'InvalidArgument',
-    'InvalidRequest',
-    'InvalidTag',
-    'KeyTooLongError',
-    'MetadataTooLarge',
-    'NoSuchBucket',
     'NoSuchKey',
     'NoSuchVersion',
     'PreconditionFailed',
-    'QuotaExceeded',
-    'ServiceUnavailable',
   ],
   request: {
     ...ofObject,
@@ -145,12 +126,7 @@ export const copyObject = operation('CopyObject', {
     RequestCharged: requestCharged,
     CopyObjectResult: copyObjectResult.document('CopyObjectResult'),
     VersionId: storedVersion,
-    CopySourceVersionId: text(
-      [1, 1024],
-      'The version that was copied; absent when the bucket of the source was never versioned.',
-    )
-      .header('x-amz-copy-source-version-id')
-      .optional(),
+    CopySourceVersionId: copySourceVersion,
     Expiration: expiration,
     ...usedKey,
     ...usedContext,
@@ -163,15 +139,13 @@ export const deleteObject = operation('DeleteObject', {
   http: 'DELETE object',
   action: 's3:DeleteObject',
   errors: [
-    'AccessDenied',
+    ...OBJECT_ERRORS,
     'ConditionalRequestConflict',
-    'InvalidArgument',
+    'InsufficientStorage',
     'InvalidRequest',
-    'KeyTooLongError',
-    'NoSuchBucket',
+    'NoSuchKey',
     'PreconditionFailed',
     'QuotaExceeded',
-    'ServiceUnavailable',
   ],
   request: {
     ...ofObject,
@@ -213,7 +187,7 @@ export const deleteObjects = operation('DeleteObjects', {
   support: { remark: '1000 keys, with versions and conditions for each' },
   http: 'POST bucket?delete',
   action: 's3:DeleteObject',
-  errors: ['AccessDenied', 'NoSuchBucket'],
+  errors: BUCKET_ERRORS,
   replyDocument: 'DeleteResult',
   request: {
     ...ofBucket,
@@ -276,7 +250,7 @@ export const restoreObject = operation('RestoreObject', {
   status: 202,
   action: 's3:RestoreObject',
   readOnly: true,
-  errors: [...VERSION_ERRORS, 'InvalidObjectState'],
+  errors: [...VERSION_READ_ERRORS, 'InvalidObjectState'],
   request: {
     ...ofObject,
     VersionId: lockedVersion,

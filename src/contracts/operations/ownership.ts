@@ -2,13 +2,11 @@
 
 import { operation } from '../declaration.ts';
 import { ofBucket, digestOfDocument } from '../members.ts';
-import { oneOf, list, object } from '../shape.ts';
+import { list, object } from '../shape.ts';
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS, objectOwnership } from './shared.ts';
 
 const ownershipControlsRule = object({
-  ObjectOwnership: oneOf(
-    ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'],
-    'Who owns new objects, and whether ACLs apply. BucketOwnerEnforced disables them.',
-  ),
+  ObjectOwnership: objectOwnership,
 });
 
 const ownershipControls = object({ Rules: list([1, 1], ownershipControlsRule).element('Rule') });
@@ -18,7 +16,7 @@ export const getBucketOwnershipControls = operation('GetBucketOwnershipControls'
   http: 'GET bucket?ownershipControls',
   action: 's3:GetBucketOwnershipControls',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'OwnershipControlsNotFoundError'],
+  errors: [...BUCKET_ERRORS, 'OwnershipControlsNotFoundError'],
   request: ofBucket,
   reply: { OwnershipControls: ownershipControls.document('OwnershipControls') },
 });
@@ -27,7 +25,7 @@ export const putBucketOwnershipControls = operation('PutBucketOwnershipControls'
   about: 'Sets who owns new objects of a bucket, and whether ACLs apply.',
   http: 'PUT bucket?ownershipControls',
   action: 's3:PutBucketOwnershipControls',
-  errors: ['AccessDenied', 'NoSuchBucket', 'InvalidBucketAclWithObjectOwnership', 'OperationAborted'],
+  errors: [...BUCKET_CHANGE_ERRORS, 'InvalidBucketAclWithObjectOwnership', 'MalformedXML'],
   request: {
     ...ofBucket,
     OwnershipControls: ownershipControls.document('OwnershipControls', { whenMissing: 'MalformedXML' }),
@@ -40,7 +38,7 @@ export const deleteBucketOwnershipControls = operation('DeleteBucketOwnershipCon
   about: 'Deletes the ownership controls of a bucket.',
   http: 'DELETE bucket?ownershipControls',
   action: 's3:PutBucketOwnershipControls',
-  errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
+  errors: BUCKET_CHANGE_ERRORS,
   request: ofBucket,
   reply: {},
 });

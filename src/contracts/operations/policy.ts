@@ -3,13 +3,14 @@
 import { operation } from '../declaration.ts';
 import { ofBucket, digestOfDocument } from '../members.ts';
 import { text, flag, object } from '../shape.ts';
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
 export const getBucketPolicy = operation('GetBucketPolicy', {
   about: 'Returns the policy of a bucket as it was put.',
   http: 'GET bucket?policy',
   action: 's3:GetBucketPolicy',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchBucketPolicy'],
+  errors: [...BUCKET_ERRORS, 'MethodNotAllowed', 'NoSuchBucketPolicy'],
   request: ofBucket,
   reply: { Policy: text(20_480, 'The policy as JSON text.').document('Policy') },
 });
@@ -19,7 +20,7 @@ export const putBucketPolicy = operation('PutBucketPolicy', {
   support: { remark: '20 KiB; enforced over HTTP and NATS' },
   http: 'PUT bucket?policy',
   action: 's3:PutBucketPolicy',
-  errors: ['AccessDenied', 'NoSuchBucket', 'MalformedPolicy', 'OperationAborted'],
+  errors: [...BUCKET_CHANGE_ERRORS, 'MalformedPolicy', 'MethodNotAllowed'],
   request: {
     ...ofBucket,
     Policy: text([1, 20_480], 'The policy as JSON text, at most 20 KiB.').document('Policy'),
@@ -37,7 +38,7 @@ export const deleteBucketPolicy = operation('DeleteBucketPolicy', {
   about: 'Deletes the policy of a bucket.',
   http: 'DELETE bucket?policy',
   action: 's3:DeleteBucketPolicy',
-  errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
+  errors: [...BUCKET_CHANGE_ERRORS, 'MethodNotAllowed'],
   request: ofBucket,
   reply: {},
 });
@@ -47,7 +48,7 @@ export const getBucketPolicyStatus = operation('GetBucketPolicyStatus', {
   http: 'GET bucket?policyStatus',
   action: 's3:GetBucketPolicyStatus',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchBucketPolicy'],
+  errors: [...BUCKET_ERRORS, 'NoSuchBucketPolicy'],
   request: ofBucket,
   reply: { PolicyStatus: object({ IsPublic: flag() }).document('PolicyStatus') },
 });

@@ -3,6 +3,7 @@
 import { operation } from '../declaration.ts';
 import { ofBucket, digestOfDocument } from '../members.ts';
 import { flag, object } from '../shape.ts';
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
 const publicAccessBlockConfiguration = object(
   {
@@ -19,7 +20,7 @@ export const getPublicAccessBlock = operation('GetPublicAccessBlock', {
   http: 'GET bucket?publicAccessBlock',
   action: 's3:GetBucketPublicAccessBlock',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchPublicAccessBlockConfiguration'],
+  errors: [...BUCKET_ERRORS, 'NoSuchPublicAccessBlockConfiguration'],
   request: ofBucket,
   reply: {
     PublicAccessBlockConfiguration: publicAccessBlockConfiguration.document('PublicAccessBlockConfiguration'),
@@ -31,7 +32,7 @@ export const putPublicAccessBlock = operation('PutPublicAccessBlock', {
   support: { remark: 'per bucket, not per account' },
   http: 'PUT bucket?publicAccessBlock',
   action: 's3:PutBucketPublicAccessBlock',
-  errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
+  errors: BUCKET_CHANGE_ERRORS,
   request: {
     ...ofBucket,
     PublicAccessBlockConfiguration: publicAccessBlockConfiguration.document(
@@ -47,7 +48,7 @@ export const deletePublicAccessBlock = operation('DeletePublicAccessBlock', {
   about: 'Deletes the public access block of a bucket.',
   http: 'DELETE bucket?publicAccessBlock',
   action: 's3:PutBucketPublicAccessBlock',
-  errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
+  errors: BUCKET_CHANGE_ERRORS,
   request: ofBucket,
   reply: {},
 });

@@ -3,6 +3,7 @@
 import { operation } from '../declaration.ts';
 import { integer, list, object, text } from '../shape.ts';
 import { USAGE_PER_PAGE_MAX } from '../../core/limits.ts';
+import { continuationToken } from './shared.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;
 const bucketName = text(255, 'The bucket.');
@@ -48,7 +49,7 @@ export const adminUsage = operation('AdminUsage', {
 export const adminSetQuota = operation('AdminSetQuota', {
   about: 'Replaces the quota of a bucket or an account. A request without numbers removes it.',
   subject: 's3.admin.setquota',
-  errors: ['InvalidRequest', 'NoSuchBucket', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'NoSuchBucket', 'ServiceUnavailable'],
   request: { bucket: bucketName.optional(), account: accountId.optional(), ...quota },
   reply: {},
 });
@@ -64,7 +65,7 @@ export const listBucketUsage = operation('ListBucketUsage', {
   replyDocument: 'ListBucketUsageResult',
   request: {
     BucketName: text(255, 'Only this one.').query('bucket').optional(),
-    ContinuationToken: text(32_768, 'Opaque pagination token.').query('continuation-token').optional(),
+    ContinuationToken: continuationToken.query('continuation-token').optional(),
   },
   reply: {
     Buckets: list(

@@ -19,7 +19,7 @@ const limit = {
 export const adminSetRateLimit = operation('AdminSetRateLimit', {
   about: 'Replaces the rate limit of a bucket or an account. A request without numbers lifts it.',
   subject: 's3.admin.setratelimit',
-  errors: ['InvalidRequest', 'NoSuchBucket', 'OperationAborted', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'NoSuchBucket', 'OperationAborted', 'ServiceUnavailable'],
   request: { bucket: bucket.optional(), account: account.optional(), ...limit },
   reply: {},
 });

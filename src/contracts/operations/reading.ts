@@ -16,9 +16,9 @@ import {
   requestCharged,
   storedVersion,
   usedKey,
-  VERSION_ERRORS,
 } from '../members.ts';
 import { text, oneOf, integer, flag, list, dictionary, object, INT32_MAX, HEADER_TEXT } from '../shape.ts';
+import { VERSION_READ_ERRORS, timestamp, checksumType } from './shared.ts';
 
 const getObjectAttributesParts = object(
   {
@@ -52,7 +52,7 @@ const objectHead = {
     .header('content-range')
     .optional(),
   ETag: etag,
-  LastModified: text([20, 64], 'ISO 8601 with milliseconds.').header('last-modified'),
+  LastModified: timestamp.header('last-modified'),
   ContentType: text(8192, 'Media type.', HEADER_TEXT).header('content-type'),
   ...contentHeaders,
   Metadata: dictionary(1024, text(16_384, undefined, HEADER_TEXT), {
@@ -60,9 +60,7 @@ const objectHead = {
     about: 'User metadata, lower-case names without `x-amz-meta-`.',
   }).headers('x-amz-meta-'),
   ...checksums('Of the whole object: %, base64.'),
-  ChecksumType: oneOf(['FULL_OBJECT', 'COMPOSITE'], 'How the checksum was made.')
-    .header('x-amz-checksum-type')
-    .optional(),
+  ChecksumType: checksumType.header('x-amz-checksum-type').optional(),
   PartsCount: integer(
     10_000,
     'Parts of the object; set when PartNumber was asked for and the object was uploaded in parts.',
@@ -103,6 +101,13 @@ const objectHead = {
   RequestCharged: requestCharged,
 } as const;
 
+const readVersion = text(
+  [1, 1024],
+  'The version to read, `null` for the one without an id; absent: the current one.',
+)
+  .query('versionId')
+  .optional();
+
 /** Which bytes of which version, and on which conditions. */
 const read = {
   ...ofObject,
@@ -122,12 +127,7 @@ const read = {
   )
     .query('partNumber')
     .optional(),
-  VersionId: text(
-    [1, 1024],
-    'The version to read, `null` for the one without an id; absent: the current one.',
-  )
-    .query('versionId')
-    .optional(),
+  VersionId: readVersion,
   ...customerKey,
 } as const;
 
@@ -140,8 +140,9 @@ export const getObject = operation('GetObject', {
   returnsBody: true,
   replyHeaders: ['X-Spx-Degraded'],
   errors: [
+    ...VERSION_READ_ERRORS,
     ...KMS_ERRORS,
-    ...VERSION_ERRORS,
+    'InvalidEncryptionAlgorithmError',
     'InvalidPartNumber',
     'InvalidRange',
     'InvalidRequest',
@@ -158,7 +159,8 @@ export const headObject = operation('HeadObject', {
   action: 's3:GetObject',
   readOnly: true,
   errors: [
-    ...VERSION_ERRORS,
+    ...VERSION_READ_ERRORS,
+    'InvalidEncryptionAlgorithmError',
     'InvalidPartNumber',
     'InvalidRange',
     'InvalidRequest',
@@ -174,7 +176,7 @@ export const getObjectAttributes = operation('GetObjectAttributes', {
   http: 'GET object?attributes',
   action: 's3:GetObjectAttributes',
   readOnly: true,
-  errors: VERSION_ERRORS,
+  errors: [...VERSION_READ_ERRORS, 'InvalidEncryptionAlgorithmError'],
   request: {
     ...ofObject,
     ObjectAttributes: list(
@@ -191,23 +193,18 @@ export const getObjectAttributes = operation('GetObjectAttributes', {
     PartNumberMarker: text(32, 'A number: only parts after it.')
       .header('x-amz-part-number-marker')
       .optional(),
-    VersionId: text(
-      [1, 1024],
-      'The version to read, `null` for the one without an id; absent: the current one.',
-    )
-      .query('versionId')
-      .optional(),
+    VersionId: readVersion,
     ...customerKey,
   },
   replyDocument: 'GetObjectAttributesResponse',
   reply: {
     RequestCharged: requestCharged,
-    LastModified: text([20, 64], 'ISO 8601 with milliseconds.').header('last-modified'),
+    LastModified: timestamp.header('last-modified'),
     ETag: text([2, 128], 'Entity tag, without quotes, as on AWS.').optional(),
     Checksum: object(
       {
         ...checksumElements('Of the object: %, base64.'),
-        ChecksumType: oneOf(['FULL_OBJECT', 'COMPOSITE'], 'How the checksum was made.').optional(),
+        ChecksumType: checksumType.optional(),
       },
       'Stored checksum of the object.',
     ).optional(),

@@ -133,7 +133,7 @@ export const adminReplicationRetry = operation('AdminReplicationRetry', {
   about:
     'Makes one page of failed versions pending again. The replicating node also retries delayed versions at once.',
   subject: 's3.admin.replicationretry',
-  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
   request: selection,
   reply: { retried: integer(COUNT, 'Versions that are pending again.'), next },
 });

@@ -4,8 +4,8 @@ import { operation } from '../declaration.ts';
 import { ofBucket } from '../members.ts';
 import { INT32_MAX, integer, list, object, oneOf, text } from '../shape.ts';
 import { SITE_CA_BYTES_MAX, SITE_USERS_MAX } from '../sites.ts';
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS, BUCKET_RULES_ERRORS, tag } from './shared.ts';
 
-const tag = object({ Key: text(1024, 'Name.'), Value: text(1024, 'Value.') }, 'A tag.');
 const status = object({ Status: oneOf(['Enabled', 'Disabled'], 'Whether they are copied.') });
 
 const rule = object(
@@ -83,7 +83,7 @@ export const getBucketReplication = operation('GetBucketReplication', {
   http: 'GET bucket?replication',
   action: 's3:GetReplicationConfiguration',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'ReplicationConfigurationNotFoundError'],
+  errors: [...BUCKET_ERRORS, 'ReplicationConfigurationNotFoundError'],
   request: ofBucket,
   reply: { ReplicationConfiguration: configuration.document('ReplicationConfiguration').optional() },
 });
@@ -94,15 +94,7 @@ export const putBucketReplication = operation('PutBucketReplication', {
   support: { partly: 'no time guarantee (`ReplicationTime`)' },
   http: 'PUT bucket?replication',
   action: 's3:PutReplicationConfiguration',
-  errors: [
-    'AccessDenied',
-    'InvalidArgument',
-    'InvalidRequest',
-    'MalformedXML',
-    'NoSuchBucket',
-    'NotImplemented',
-    'OperationAborted',
-  ],
+  errors: [...BUCKET_RULES_ERRORS, 'NotImplemented'],
   request: {
     ...ofBucket,
     ReplicationConfiguration: configuration.document('ReplicationConfiguration'),
@@ -114,7 +106,7 @@ export const deleteBucketReplication = operation('DeleteBucketReplication', {
   about: 'Stops replication. Replicas are kept.',
   http: 'DELETE bucket?replication',
   action: 's3:PutReplicationConfiguration',
-  errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
+  errors: BUCKET_CHANGE_ERRORS,
   request: ofBucket,
   reply: {},
 });
@@ -166,7 +158,7 @@ const site = {
 export const adminAddSite = operation('AdminAddSite', {
   about: 'Adds a site that buckets may replicate to.',
   subject: 's3.admin.addsite',
-  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
   request: {
     name: siteName,
     endpoint: siteEndpoint,
@@ -182,7 +174,7 @@ export const adminSetSite = operation('AdminSetSite', {
   about:
     'Changes the named settings of a site. Of a `[[site]]`, only `accounts` and `buckets` that the file omits.',
   subject: 's3.admin.setsite',
-  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
   request: {
     name: siteName,
     endpoint: siteEndpoint.optional(),
@@ -211,7 +203,7 @@ export const adminListSites = operation('AdminListSites', {
 export const adminRemoveSite = operation('AdminRemoveSite', {
   about: 'Removes a site that was added at run time. Rules that name it stop, and its replicas are kept.',
   subject: 's3.admin.removesite',
-  errors: ['InvalidRequest', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
   request: { name: siteName },
   reply: {},
 });

@@ -1,17 +1,15 @@
 // Declares the operations on the tags of buckets and objects.
 
 import { operation } from '../declaration.ts';
-import {
-  chosenVersion,
-  ofBucket,
-  ofObject,
-  replicatedChange,
-  storedVersion,
-  VERSION_ERRORS,
-} from '../members.ts';
+import { chosenVersion, ofBucket, ofObject, replicatedChange, storedVersion } from '../members.ts';
 import { text, list, object } from '../shape.ts';
-
-const bucketTag = object({ Key: text(1024, 'Name.'), Value: text(1024, 'Value.') }, 'A tag.');
+import {
+  BUCKET_ERRORS,
+  BUCKET_CHANGE_ERRORS,
+  VERSION_READ_ERRORS,
+  VERSION_CHANGE_ERRORS,
+  tag,
+} from './shared.ts';
 
 const objectTag = object({
   Key: text(1024, 'Name, at most 128 characters.'),
@@ -23,10 +21,10 @@ export const getBucketTagging = operation('GetBucketTagging', {
   http: 'GET bucket?tagging',
   action: 's3:GetBucketTagging',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchTagSet'],
+  errors: [...BUCKET_ERRORS, 'NoSuchTagSet'],
   request: ofBucket,
   replyDocument: 'Tagging',
-  reply: { TagSet: list(1000, bucketTag, 'The tags.').wrapping('Tag') },
+  reply: { TagSet: list(1000, tag, 'The tags.').wrapping('Tag') },
 });
 
 export const putBucketTagging = operation('PutBucketTagging', {
@@ -34,19 +32,11 @@ export const putBucketTagging = operation('PutBucketTagging', {
   support: { remark: '50 tags' },
   http: 'PUT bucket?tagging',
   action: 's3:PutBucketTagging',
-  errors: [
-    'AccessDenied',
-    'BadRequest',
-    'InvalidRequest',
-    'InvalidTag',
-    'MalformedXML',
-    'NoSuchBucket',
-    'OperationAborted',
-  ],
+  errors: [...BUCKET_CHANGE_ERRORS, 'BadRequest', 'InvalidRequest', 'InvalidTag', 'MalformedXML'],
   status: 204,
   request: {
     ...ofBucket,
-    Tagging: object({ TagSet: list(1000, bucketTag, 'The tags.').wrapping('Tag') }, 'The tags.').document(
+    Tagging: object({ TagSet: list(1000, tag, 'The tags.').wrapping('Tag') }, 'The tags.').document(
       'Tagging',
     ),
   },
@@ -57,7 +47,7 @@ export const deleteBucketTagging = operation('DeleteBucketTagging', {
   about: 'Deletes the tags of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?tagging',
   action: 's3:PutBucketTagging',
-  errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
+  errors: BUCKET_CHANGE_ERRORS,
   request: ofBucket,
   reply: {},
 });
@@ -67,7 +57,7 @@ export const getObjectTagging = operation('GetObjectTagging', {
   http: 'GET object?tagging',
   action: 's3:GetObjectTagging',
   readOnly: true,
-  errors: VERSION_ERRORS,
+  errors: VERSION_READ_ERRORS,
   request: { ...ofObject, VersionId: chosenVersion },
   replyDocument: 'Tagging',
   reply: { TagSet: list(50, objectTag, 'Tags, each name once.').wrapping('Tag'), VersionId: storedVersion },
@@ -78,7 +68,7 @@ export const putObjectTagging = operation('PutObjectTagging', {
   support: { remark: 'ten tags' },
   http: 'PUT object?tagging',
   action: 's3:PutObjectTagging',
-  errors: [...VERSION_ERRORS, 'BadRequest', 'InvalidTag'],
+  errors: [...VERSION_CHANGE_ERRORS, 'BadRequest', 'InvalidTag'],
   request: {
     ...ofObject,
     ...replicatedChange,
@@ -95,7 +85,7 @@ export const deleteObjectTagging = operation('DeleteObjectTagging', {
   about: 'Removes the tags of an object.',
   http: 'DELETE object?tagging',
   action: 's3:DeleteObjectTagging',
-  errors: VERSION_ERRORS,
+  errors: VERSION_CHANGE_ERRORS,
   request: { ...ofObject, ...replicatedChange, VersionId: chosenVersion },
   reply: { VersionId: storedVersion },
 });

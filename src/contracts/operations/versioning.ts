@@ -4,13 +4,14 @@ import { operation } from '../declaration.ts';
 import { ofBucket } from '../members.ts';
 import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../replica.ts';
 import { text, oneOf, object } from '../shape.ts';
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
 export const getBucketVersioning = operation('GetBucketVersioning', {
   about: 'Reports whether a bucket is versioned.',
   http: 'GET bucket?versioning',
   action: 's3:GetBucketVersioning',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'ServiceUnavailable'],
+  errors: [...BUCKET_ERRORS, 'ServiceUnavailable'],
   request: ofBucket,
   replyHeaders: [BUCKET_ID_HEADER, BUCKET_CREATED_HEADER],
   replyDocument: 'VersioningConfiguration',
@@ -23,12 +24,10 @@ export const putBucketVersioning = operation('PutBucketVersioning', {
   http: 'PUT bucket?versioning',
   action: 's3:PutBucketVersioning',
   errors: [
-    'AccessDenied',
+    ...BUCKET_CHANGE_ERRORS,
     'IllegalVersioningConfigurationException',
     'InvalidBucketState',
-    'NoSuchBucket',
     'NotImplemented',
-    'OperationAborted',
     'ServiceUnavailable',
   ],
   request: {

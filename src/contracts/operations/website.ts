@@ -4,6 +4,7 @@ import { operation } from '../declaration.ts';
 import { ofBucket } from '../members.ts';
 import { WEBSITE_DOCUMENT_BYTES_MAX } from '../../core/limits.ts';
 import { text, list, object } from '../shape.ts';
+import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS, BUCKET_RULES_ERRORS } from './shared.ts';
 
 const errorDocument = object({ Key: text(2048, 'Key.') }, 'Page for 4xx errors.');
 
@@ -52,7 +53,7 @@ export const getBucketWebsite = operation('GetBucketWebsite', {
   http: 'GET bucket?website',
   action: 's3:GetBucketWebsite',
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchWebsiteConfiguration'],
+  errors: [...BUCKET_ERRORS, 'NoSuchWebsiteConfiguration'],
   request: ofBucket,
   replyDocument: 'WebsiteConfiguration',
   reply: settings,
@@ -62,7 +63,7 @@ export const resolveWebsite = operation('ResolveWebsite', {
   about:
     "Gives a gateway's website listener the configuration of a bucket that it is to serve. Other callers are refused.",
   readOnly: true,
-  errors: ['AccessDenied', 'NoSuchBucket', 'NoSuchWebsiteConfiguration'],
+  errors: [...BUCKET_ERRORS, 'NoSuchWebsiteConfiguration'],
   request: { Bucket: ofBucket.Bucket },
   reply: settings,
 });
@@ -72,14 +73,7 @@ export const putBucketWebsite = operation('PutBucketWebsite', {
   support: { remark: 'served where `[website]` is configured' },
   http: 'PUT bucket?website',
   action: 's3:PutBucketWebsite',
-  errors: [
-    'AccessDenied',
-    'InvalidArgument',
-    'InvalidRequest',
-    'MalformedXML',
-    'NoSuchBucket',
-    'OperationAborted',
-  ],
+  errors: BUCKET_RULES_ERRORS,
   request: {
     ...ofBucket,
     WebsiteConfiguration: websiteConfiguration.document('WebsiteConfiguration', {
@@ -93,7 +87,7 @@ export const deleteBucketWebsite = operation('DeleteBucketWebsite', {
   about: 'Deletes the website configuration of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?website',
   action: 's3:DeleteBucketWebsite',
-  errors: ['AccessDenied', 'NoSuchBucket', 'OperationAborted'],
+  errors: BUCKET_CHANGE_ERRORS,
   request: ofBucket,
   reply: {},
 });

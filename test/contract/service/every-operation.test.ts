@@ -70,6 +70,19 @@ describe.each(operationNames)('%s', (name) => {
     }
   });
 
+  test('declares the errors for an invalid bucket name and an invalid key', async () => {
+    const document = await example<Record<string, unknown>>(of().requestSchema, 'valid');
+    const changes = [
+      ['Bucket', 'NOT_A_NAME'],
+      ['Key', 'é'.repeat(1000)],
+      ['Key', '\ud800'],
+    ];
+    for (const [member, value] of changes.filter(([member]) => member in document)) {
+      const reply = await request(of().subject, { ...document, Bucket: 'photos', [member]: value });
+      expect({ member, problem: problemOf(name, of(), reply) }).toEqual({ member, problem: undefined });
+    }
+  });
+
   test('refuses its invalid examples for the reason they give', async () => {
     const cases = await example<{ reason: string; document: unknown }[]>(of().requestSchema, 'invalid');
     for (const { reason, document } of cases) {
