@@ -100,7 +100,13 @@ module.exports = {
       from: { path: '^src/[^/]+/', pathNot: `^src/(${Object.keys(MAY_IMPORT).join('|')})/` },
       to: {},
     },
-    { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
+    {
+      name: 'no-cycles',
+      severity: 'error',
+      from: {},
+      // A command table imports its handlers on demand, and they take the type of their input from it.
+      to: { circular: true, viaOnly: { pathNot: '^src/cli/(command-table|s3d-flags)\\.ts$' } },
+    },
     {
       name: 'src-never-imports-test',
       severity: 'error',

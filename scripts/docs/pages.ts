@@ -2,7 +2,8 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { flagsHelp } from '../../src/cli/s3d-flags.ts';
+import { columns } from '../../src/cli/help.ts';
+import { S3D_OPTIONS } from '../../src/cli/s3d-flags.ts';
 import { SETTINGS, type Known } from '../../src/config/known-settings.ts';
 import { operationNames, operations } from '../../src/contracts/operations.ts';
 
@@ -11,7 +12,7 @@ export async function renderPages(root: string): Promise<ReadonlyMap<string, str
   const parts = {
     'docs/configuration.md': {
       settings: settingLists(),
-      flags: `\`\`\`text\n${flagsHelp().trimEnd()}\n\`\`\`\n`,
+      flags: `\`\`\`text\n${columns(S3D_OPTIONS)}\n\`\`\`\n`,
     },
     'docs/monitoring.md': { metrics: await metricList(root) },
     'docs/s3-compatibility.md': { operations: operationLists() },

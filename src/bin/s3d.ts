@@ -1,140 +1,36 @@
 #!/usr/bin/env node
-// Entry point of `s3d`, which runs one node of a cluster or one maintenance command. SIGTERM and SIGINT start
-// a graceful shutdown, and SIGHUP reloads the encryption key and the certificate.
+// Entry point of `s3d`, which runs one node of a cluster or one maintenance command. Both are imported on
+// demand, so that `--help` and `--version` do not load the server.
 //
 // Exit codes: 0 after a graceful shutdown, 1 after a runtime failure, 2 for invalid flags, configuration or
 // key files.
 
-import { availableParallelism } from 'node:os';
-import { setFlagsFromString } from 'node:v8';
+import { EXIT, say } from '../cli/command.ts';
+import { commandHelp } from '../cli/help.ts';
+import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../cli/s3d-flags.ts';
 import { messageOf, isPredastoreError } from '../core/errors.ts';
-import { natsEnvironment } from '../nats-server/nats-environment.ts';
-import { NatsSupervisor } from '../nats-server/nats-supervisor.ts';
-import { startNodes } from '../host/node-process.ts';
-import type { RunningNode } from '../host/node.ts';
-import { v8FlagsFor, warningsAboutNode } from '../host/node-release.ts';
-import type { Runtime } from '../config/node-settings.ts';
-import { startTracing } from '../observability/tracing/start-tracing.ts';
 import { predastoreVersion } from '../platform/version.ts';
-import { systemClock } from '../platform/clock.ts';
-import { createLogger } from '../platform/json-logger.ts';
-import type { Logger } from '../platform/log.ts';
-import { memoryLimitBytes } from '../platform/process-usage.ts';
-import { createMetrics } from '../platform/prometheus.ts';
-import { systemRandom } from '../platform/random.ts';
-import { supervise } from '../platform/supervise.ts';
-import { S3D_USAGE, parseS3dCommand } from '../cli/s3d-settings.ts';
 
-/** A collector that does not answer must not keep the process. */
-const LAST_TRACES_MS = 2_000;
-const FAILED = 1;
-const MISUSED = 2;
 const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
 
-/** It brings most of the program, which a node loads when its NATS server runs. */
-const loadMaintenance = () => import('../cli/maintenance/maintenance.ts');
-
-async function main(): Promise<number> {
-  const [first, ...rest] = process.argv.slice(2);
-  if (first?.startsWith('-') === false) {
-    const { maintenanceCommand, runMaintenance } = await loadMaintenance();
-    const maintenance = maintenanceCommand(first);
-    if (maintenance !== undefined) return runMaintenance(maintenance, rest, process.env);
+async function main(args: readonly string[]): Promise<number> {
+  const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];
+  const flags = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command?.options);
+  const details = 'It also takes the options of s3d, which select the node; see s3d --help.';
+  if (flags['help'] === true) say(command ? commandHelp(`s3d ${name}`, { ...command, details }) : s3dHelp());
+  else if (flags['version'] === true) say(`s3d ${predastoreVersion()}`);
+  else {
+    const resolved = (await import('../cli/s3d-settings.ts')).resolveSettings(flags, process.env);
+    if (command !== undefined) return (await command.load())(resolved.settings, flags);
+    await (await import('../cli/run-node.ts')).runNode(resolved);
   }
-  await runNode();
-  return 0;
+  return EXIT.ok;
 }
 
-async function runNode(): Promise<void> {
-  const command = parseS3dCommand(process.argv.slice(2), process.env);
-  if (command.kind === 'help') {
-    process.stdout.write(S3D_USAGE + (await loadMaintenance()).maintenanceUsage());
-    return;
-  }
-  if (command.kind === 'version') {
-    process.stdout.write(`s3d ${predastoreVersion()}\n`);
-    return;
-  }
-  for (const flag of v8FlagsFor(process.versions.node)) setFlagsFromString(flag);
-  const { logLevel } = command;
-  const natsServerEnvironment = natsEnvironment(process.env, {
-    cores: availableParallelism(),
-    memoryBytes: memoryLimitBytes(),
-  });
-  const settings = { ...command.settings, natsServerEnvironment };
-  const log = createLogger(logLevel, { node: settings.node.id });
-  exitOnBugs(log);
-  const tracing = await startTracing(process.env, settings.node.id, log);
-  const runtime: Runtime = {
-    clock: systemClock,
-    random: systemRandom,
-    log,
-    metrics: createMetrics(),
-    tracer: tracing?.tracer,
-  };
-  const asked = signalled();
-  const readAgain = (node: RunningNode): void => {
-    supervise(node.rotateMasterKey(), log, 'reading the encryption key again');
-    supervise(node.renewCertificate(), log, 'reading the certificate again');
-  };
-  let ready: RunningNode | undefined = undefined as RunningNode | undefined;
-  let hasOldFiles = false as boolean;
-  process.on('SIGHUP', () => {
-    // A start may take long, and has read its files at the beginning.
-    if (ready === undefined) hasOldFiles = true;
-    else readAgain(ready);
-  });
-  log.info('starting', { version: predastoreVersion(), pid: process.pid, config: settings.config.file });
-  for (const warning of warningsAboutNode(process.versions.node, systemClock.nowMs())) log.warn(warning);
-  for (const notice of command.notices) log.warn(notice);
-  const node = await Promise.race([startNodes(settings, runtime), asked]);
-  if (typeof node === 'string') {
-    // Nothing was served yet, so there is nothing to drain. Only a nats-server may have to write before it
-    // ends.
-    log.info('told to end while starting', { signal: node });
-    await NatsSupervisor.stopAll();
-    return;
-  }
-  log.info('ready');
-  ready = node;
-  if (hasOldFiles) readAgain(node);
-  const signal = await asked;
-  log.info('draining', { signal });
-  await node.stop();
-  await Promise.race([tracing?.stop(), systemClock.sleep(LAST_TRACES_MS)]);
-  log.info('stopped');
-}
-
-/** Resolves with the first signal to end; the second one ends the process at once. */
-function signalled(): Promise<NodeJS.Signals> {
-  return new Promise((resolve) => {
-    let asked = false;
-    const listen = (signal: NodeJS.Signals): void => {
-      if (asked) process.exit(FAILED);
-      asked = true;
-      resolve(signal);
-    };
-    process.on('SIGTERM', listen);
-    process.on('SIGINT', listen);
-  });
-}
-
-/**
- * After a bug nothing that this process believes can be trusted: it ends, and its supervisor starts it again.
- */
-function exitOnBugs(log: Logger): void {
-  const end = (what: string) => (error: unknown) => {
-    log.error(what, { error });
-    process.exit(FAILED);
-  };
-  process.on('uncaughtException', end('uncaught exception'));
-  process.on('unhandledRejection', end('unhandled rejection'));
-}
-
-main().then(
+main(process.argv.slice(2)).then(
   (code) => process.exit(code),
   (error: unknown) => {
     process.stderr.write(`s3d: ${messageOf(error)}\n`);
-    process.exit(isPredastoreError(error) && MISUSES.includes(error.code) ? MISUSED : FAILED);
+    process.exit(isPredastoreError(error) && MISUSES.includes(error.code) ? EXIT.misused : EXIT.failed);
   },
 );

@@ -1,93 +1,114 @@
-// Declares each flag of `s3d` once, with its environment variables and its help text.
+// Declares the flags and maintenance commands of `s3d` once, with their variables and help text.
 //
 // Flags override variables, and variables override the configuration file. Every flag has the variable
 // PREDASTORE_<FLAG>. If that is not set, `s3d` falls back to older names that other programs also use (PORT,
 // NODE), and then to the variables of Spinifex's systemd unit.
 
-import { parseArgs, type ParseArgsConfig } from 'node:util';
-import { PredastoreError, messageOf, systemCodeOf } from '../core/errors.ts';
 import { nearestWord } from '../core/nearest-word.ts';
-import { helpEntry } from './help-columns.ts';
+import { namesOf, parseOptions, suggest, misuse, type Flags, type FlagsOf, type Options } from './command.ts';
+import { columns, commandList } from './help.ts';
 
-interface Declaration {
-  /** What follows the flag; absent: it is a switch. */
-  readonly argument?: string;
-  readonly help: readonly string[];
-  /** Other names of the flag, as the Go version has them. */
-  readonly aliases?: readonly string[];
-  /** Other names of its variable. */
-  readonly variables?: readonly string[];
+export const S3D_OPTIONS = {
+  '--config FILE': 'cluster configuration (TOML)',
+  '--node N': 'ID of the node to run; default: the node\nwhose address belongs to this machine',
+  '--base-path DIR': 'store data in DIR/node-N (alias: --data-dir)',
+  '--data-dir DIR': '',
+  '--encryption-key-file FILE': '32 raw bytes, mode 0600 (predastore keygen FILE)',
+  '--encryption-key FILE': '',
+  '--previous-encryption-key-file FILE': 'the old key, during key rotation',
+  '--cluster-key-file FILE': `key of the embedded NATS servers, the same on every node;
+default: the encryption key, or the [iam] key with [[host]] entries`,
+  '--beside-go-data': 'start an empty store next to data of the Go version',
+  '--bind-system-key': "restrict Spinifex's system key to its policy and account",
+  '--host ADDR': 'override the listen address of the S3 endpoint;\na number is treated as --node',
+  '--port P': 'override the port of the S3 endpoint',
+  '--bind-addr ADDR': 'override bind_addr of the [[host]] entry',
+  '--gate-bind-addr ADDR': 'same as --host ADDR',
+  '--tls-cert FILE': 'certificate chain of the S3 endpoint (PEM)',
+  '--tls-key FILE': `private key for --tls-cert (PEM); if both are omitted,
+a certificate is generated in the data directory`,
+  '--log-level LEVEL': 'trace, debug, info, warn, error, silent; default info',
+  '--debug': 'same as --log-level debug',
+  '--version': 'print the version',
+  '-h, --help': 'print this help',
+} as const;
+
+export type Flag = keyof FlagsOf<keyof typeof S3D_OPTIONS>;
+
+/** The names that the Go version uses. */
+const ALIASES: Partial<Record<Flag, Flag>> = {
+  'base-path': 'data-dir',
+  'encryption-key-file': 'encryption-key',
+};
+
+const FALLBACK_VARIABLES: Partial<Record<Flag, readonly string[]>> = {
+  config: ['CONFIG', 'SPINIFEX_PREDASTORE_CONFIG_PATH'],
+  node: ['NODE', 'SPINIFEX_PREDASTORE_HOST_ID'],
+  'encryption-key-file': ['ENCRYPTION_KEY_FILE', 'SPINIFEX_PREDASTORE_ENCRYPTION_KEY_FILE'],
+  'previous-encryption-key-file': ['PREVIOUS_ENCRYPTION_KEY_FILE'],
+  'cluster-key-file': ['CLUSTER_KEY_FILE'],
+  host: ['SPINIFEX_PREDASTORE_HOST'],
+  port: ['PORT', 'SPINIFEX_PREDASTORE_PORT'],
+  'tls-cert': ['TLS_CERT', 'SPINIFEX_PREDASTORE_TLS_CERT'],
+  'tls-key': ['TLS_KEY', 'SPINIFEX_PREDASTORE_TLS_KEY'],
+};
+
+export const REBUILD_OPTIONS = {
+  '--from-copies': 'restore from a metadata backup and newer shards, if every view is lost',
+  '--from-shards': 'restore from the shards alone, if there is no backup either',
+  '--complete-uploads': 'make objects of multipart uploads whose completion is not known',
+  '--apply': 'restore at the next start, instead of only reporting',
+} as const;
+
+/** Each command works on the data directory of one node, without starting the node. */
+export const S3D_COMMANDS = {
+  'rotate-key': {
+    summary: 'switch to the new key in the encryption key file',
+    options: {},
+    load: async () => (await import('./maintenance/rotate-key.ts')).rotate,
+  },
+  'rebuild-index': {
+    summary: 'rebuild the shard index of a stopped node from its sidecars',
+    options: { '--compare': 'compare the new index with the old one', '--json': 'print JSON' },
+    load: async () => (await import('./maintenance/rebuild-index.ts')).rebuild,
+  },
+  'rebuild-metadata': {
+    summary: 'recover lost JetStream metadata from a stopped node; a dry run without --apply',
+    options: { ...REBUILD_OPTIONS, '--json': 'print JSON' },
+    load: async () => (await import('./maintenance/rebuild-metadata.ts')).rebuildMetadata,
+  },
+  'export-records': {
+    summary: "export a stopped node's shard records, for rebuild-metadata on another machine",
+    options: {},
+    load: async () => (await import('./maintenance/export-records.ts')).exportRecords,
+  },
+  segscan: {
+    summary: 'show the live, dead and orphaned bytes of every segment',
+    options: { '--json': 'print JSON' },
+    load: async () => (await import('./maintenance/segscan.ts')).segscan,
+  },
+} as const;
+
+type Table = typeof S3D_COMMANDS;
+export type S3dFlags<Name extends keyof Table> = FlagsOf<keyof Table[Name]['options'] & string>;
+
+export function s3dHelp(): string {
+  return `Usage: s3d --config FILE --node N --base-path DIR --encryption-key-file FILE [options]
+
+Runs one node of a Predastore cluster. Every node has the same configuration and the same encryption key.
+
+${columns(S3D_OPTIONS)}
+
+Flags also work with a single dash: -config FILE. Every flag has an environment variable, such as
+PREDASTORE_BASE_PATH for --base-path. Flags override variables, and variables override the configuration.
+Fallback variables: CONFIG, NODE, PORT, TLS_CERT, TLS_KEY, ENCRYPTION_KEY_FILE, PREVIOUS_ENCRYPTION_KEY_FILE,
+CLUSTER_KEY_FILE, and the SPINIFEX_PREDASTORE_… variables of Spinifex's systemd units.
+
+Maintenance commands for the data directory of a node. They take the same options; see s3d COMMAND --help.
+
+${commandList(S3D_COMMANDS)}`;
 }
 
-const FLAGS = {
-  config: {
-    argument: 'FILE',
-    help: ['cluster configuration (TOML)'],
-    variables: ['CONFIG', 'SPINIFEX_PREDASTORE_CONFIG_PATH'],
-  },
-  node: {
-    argument: 'N',
-    help: ['ID of the node to run; default: the node', 'whose address belongs to this machine'],
-    variables: ['NODE', 'SPINIFEX_PREDASTORE_HOST_ID'],
-  },
-  'base-path': {
-    argument: 'DIR',
-    help: ['store data in DIR/node-N (alias: --data-dir)'],
-    aliases: ['data-dir'],
-  },
-  'encryption-key-file': {
-    argument: 'FILE',
-    help: ['32 raw bytes, mode 0600 (predastore keygen FILE)'],
-    aliases: ['encryption-key'],
-    variables: ['ENCRYPTION_KEY_FILE', 'SPINIFEX_PREDASTORE_ENCRYPTION_KEY_FILE'],
-  },
-  'previous-encryption-key-file': {
-    argument: 'FILE',
-    help: ['the old key, during key rotation'],
-    variables: ['PREVIOUS_ENCRYPTION_KEY_FILE'],
-  },
-  'cluster-key-file': {
-    argument: 'FILE',
-    help: [
-      'key of the embedded NATS servers, the same on every node;',
-      'default: the encryption key, or the [iam] key with [[host]] entries',
-    ],
-    variables: ['CLUSTER_KEY_FILE'],
-  },
-  'beside-go-data': { help: ['start an empty store next to data of the Go version'] },
-  'bind-system-key': { help: ["restrict Spinifex's system key to its policy and account"] },
-  host: {
-    argument: 'ADDR',
-    help: ['override the listen address of the S3 endpoint;', 'a number is treated as --node'],
-    variables: ['SPINIFEX_PREDASTORE_HOST'],
-  },
-  port: {
-    argument: 'P',
-    help: ['override the port of the S3 endpoint'],
-    variables: ['PORT', 'SPINIFEX_PREDASTORE_PORT'],
-  },
-  'bind-addr': { argument: 'ADDR', help: ['override bind_addr of the [[host]] entry'] },
-  'gate-bind-addr': { argument: 'ADDR', help: ['same as --host ADDR'] },
-  'tls-cert': {
-    argument: 'FILE',
-    help: ['certificate chain of the S3 endpoint (PEM)'],
-    variables: ['TLS_CERT', 'SPINIFEX_PREDASTORE_TLS_CERT'],
-  },
-  'tls-key': {
-    argument: 'FILE',
-    help: [
-      'private key for --tls-cert (PEM); if both are omitted,',
-      'a certificate is generated in the data directory',
-    ],
-    variables: ['TLS_KEY', 'SPINIFEX_PREDASTORE_TLS_KEY'],
-  },
-  'log-level': { argument: 'LEVEL', help: ['trace, debug, info, warn, error, silent; default info'] },
-  debug: { help: ['same as --log-level debug'] },
-  version: { help: ['print the version'] },
-  help: { help: ['print this help'] },
-} as const satisfies Readonly<Record<string, Declaration>>;
-
-export type Flag = keyof typeof FLAGS;
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** A value, and the flag or variable it came from, for messages. */
@@ -99,30 +120,10 @@ export interface Given {
 /** What one source says of a flag. */
 export type Source = (flag: Flag) => Given | undefined;
 
-const OPTIONS: NonNullable<ParseArgsConfig['options']> = Object.fromEntries(
-  Object.entries<Declaration>(FLAGS).flatMap(([flag, { argument, aliases = [] }]) =>
-    [flag, ...aliases].map(
-      (name) => [name, { type: argument === undefined ? 'boolean' : 'string' }] as const,
-    ),
-  ),
-);
-OPTIONS['help'] = { type: 'boolean', short: 'h' };
-const HELP_COLUMN = 32;
-
-export function flagsHelp(): string {
-  return Object.entries<Declaration>(FLAGS)
-    .map(([flag, { argument, help }]) => {
-      const words = argument === undefined ? `--${flag}` : `--${flag} ${argument}`;
-      return helpEntry(words, help, HELP_COLUMN);
-    })
-    .join('\n');
-}
-
 /** The sources of settings, the stronger one first. */
-export function sourcesOf(args: readonly string[], environment: Environment): readonly Source[] {
-  const flags = parseFlags(args);
+export function sourcesOf(flags: Flags, environment: Environment): readonly Source[] {
   return [
-    (flag) => firstOf(namesOf(flag), (name) => given(flags[name], `--${name}`)),
+    (flag) => firstOf(spellingsOf(flag), (name) => given(flags[name]?.toString(), `--${name}`)),
     (flag) => firstOf(variablesOf(flag), (name) => ofVariable(flag, name, environment[name])),
   ];
 }
@@ -135,7 +136,7 @@ const OTHER_VARIABLE =
 
 /** One sentence for each variable that looks like a setting of `s3d` and is none. */
 export function unknownVariables(environment: Environment): readonly string[] {
-  const known = (Object.keys(FLAGS) as Flag[]).flatMap(variablesOf);
+  const known = (namesOf(S3D_OPTIONS) as Flag[]).flatMap(variablesOf);
   return Object.keys(environment)
     .filter((name) => name.startsWith('PREDASTORE_') && !known.includes(name) && !OTHER_VARIABLE.test(name))
     .map((name) => {
@@ -153,17 +154,14 @@ export function firstOf<T, R>(items: readonly T[], ask: (item: T) => R | undefin
   return undefined;
 }
 
-function namesOf(flag: Flag): readonly string[] {
-  const { aliases = [] }: Declaration = FLAGS[flag];
-  return [flag, ...aliases];
+function spellingsOf(flag: Flag): readonly string[] {
+  const alias = ALIASES[flag];
+  return alias === undefined ? [flag] : [flag, alias];
 }
 
 function variablesOf(flag: Flag): readonly string[] {
-  const { variables = [] }: Declaration = FLAGS[flag];
-  return [
-    ...namesOf(flag).map((name) => `PREDASTORE_${name.toUpperCase().replaceAll('-', '_')}`),
-    ...variables,
-  ];
+  const own = spellingsOf(flag).map((name) => `PREDASTORE_${name.toUpperCase().replaceAll('-', '_')}`);
+  return [...own, ...(FALLBACK_VARIABLES[flag] ?? [])];
 }
 
 function given(text: string | undefined, from: string): Given | undefined {
@@ -180,21 +178,15 @@ function ofVariable(flag: Flag, name: string, value: string | undefined): Given 
   return value === '' || isOfNpm || isOfKubernetes ? undefined : given(value, name);
 }
 
-function parseFlags(args: readonly string[]): Readonly<Record<string, string | undefined>> {
+/** `own` are the additional options of a maintenance command. */
+export function parseS3dFlags(args: readonly string[], own: Options = {}): Flags {
   // Go's flag package takes one dash as well as two.
   const doubled = args.map((arg) => (/^-[a-z][a-z-]+(=|$)/.test(arg) ? `-${arg}` : arg));
-  try {
-    const { values } = parseArgs({ args: doubled, options: OPTIONS, strict: true, allowPositionals: false });
-    return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, String(value)]));
-  } catch (error) {
-    throw new PredastoreError('invalid-config', `${problemOf(error)} See s3d --help.`, error);
-  }
-}
-
-function problemOf(error: unknown): string {
-  const unknown = /^Unknown option '--?([^']+)'/.exec(messageOf(error))?.[1];
-  if (systemCodeOf(error) !== 'ERR_PARSE_ARGS_UNKNOWN_OPTION' || unknown === undefined)
-    return messageOf(error);
-  const meant = nearestWord(unknown, Object.keys(OPTIONS));
-  return `Unknown option --${unknown}.${meant === undefined ? '' : ` Did you mean --${meant}?`}`;
+  const { values, positionals } = parseOptions('s3d', doubled, { ...S3D_OPTIONS, ...own });
+  const [word] = positionals;
+  if (word === undefined) return values;
+  const hint = Object.hasOwn(S3D_COMMANDS, word)
+    ? ' A command must come first.'
+    : suggest(word, Object.keys(S3D_COMMANDS));
+  throw misuse(`Unexpected argument "${word}".${hint} See s3d --help.`);
 }

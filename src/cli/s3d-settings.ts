@@ -4,12 +4,11 @@ import { hostname, networkInterfaces } from 'node:os';
 import { isLoopback } from '../config/address.ts';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../config/config.ts';
 import { loadConfig } from '../config/load-config.ts';
-import { PredastoreError } from '../core/errors.ts';
 import type { NodeSettings } from '../config/node-settings.ts';
 import type { LogLevel } from '../platform/log.ts';
+import { misuse, type Flags } from './command.ts';
 import {
   firstOf,
-  flagsHelp,
   sourcesOf,
   unknownVariables,
   type Environment,
@@ -18,48 +17,28 @@ import {
   type Source,
 } from './s3d-flags.ts';
 
-export const S3D_USAGE = `Usage: s3d --config FILE --node N --base-path DIR --encryption-key-file FILE [options]
-
-Runs one node of a Predastore cluster. Every node has the same configuration and the same encryption key.
-
-${flagsHelp()}
-
-Flags also work with a single dash: -config FILE. Every flag has an environment variable, such as
-PREDASTORE_BASE_PATH for --base-path. Flags override variables, and variables override the configuration.
-Fallback variables: CONFIG, NODE, PORT, TLS_CERT, TLS_KEY, ENCRYPTION_KEY_FILE, PREVIOUS_ENCRYPTION_KEY_FILE,
-CLUSTER_KEY_FILE, and the SPINIFEX_PREDASTORE_… variables of Spinifex's systemd units.
-`;
-
 const LOG_LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'silent'];
 const NUMBER = /^\d{1,5}$/;
 const NUMBER_MAX = 65_535;
 
-export type S3dCommand =
-  | { readonly kind: 'help' }
-  | { readonly kind: 'version' }
-  | {
-      readonly kind: 'run';
-      readonly settings: NodeSettings;
-      readonly logLevel: LogLevel;
-      /** For the log: flags and variables that have no effect. */
-      readonly notices: readonly string[];
-    };
+export interface ResolvedSettings {
+  readonly settings: NodeSettings;
+  readonly logLevel: LogLevel;
+  /** For the log: flags and variables that have no effect. */
+  readonly notices: readonly string[];
+}
 
 /**
  * Throws `invalid-config` with one line that says what to change. `machineNames`: addresses and name of this
  * machine, by which a process finds its node when it is not told.
  */
-export function parseS3dCommand(
-  args: readonly string[],
+export function resolveSettings(
+  flags: Flags,
   environment: Environment,
   machineNames: readonly string[] = namesOfThisMachine(),
-): S3dCommand {
-  const sources = sourcesOf(args, environment);
+): ResolvedSettings {
+  const sources = sourcesOf(flags, environment);
   const textOf = (flag: Flag): string | undefined => firstOf(sources, (source) => source(flag))?.text;
-  // A variable PREDASTORE_VERSION is that of a container's image.
-  const [flags] = sources;
-  if (flags?.('help') !== undefined) return { kind: 'help' };
-  if (flags?.('version') !== undefined) return { kind: 'version' };
   const s3Host = firstOf(sources, addressOfS3)?.text;
   const s3Port = integerOf(firstOf(sources, (source) => source('port')));
   const bindHost = textOf('bind-addr');
@@ -73,7 +52,6 @@ export function parseS3dCommand(
   const settings = settingsOf({ config, node, environment }, textOf);
   const binary = environment['NATS_SERVER_BIN'];
   return {
-    kind: 'run',
     settings: binary === undefined ? settings : { ...settings, natsServerBinary: binary },
     logLevel: logLevelOf(firstOf(sources, levelOf)),
     notices: [...unknownVariables(environment), ...unusedCertificate(settings)],
@@ -143,10 +121,6 @@ function settingsOf(
   };
 }
 
-function misuse(message: string): PredastoreError {
-  return new PredastoreError('invalid-config', message);
-}
-
 function required(flag: string, value: string | undefined): string {
   if (value !== undefined && value !== '') return value;
   throw misuse(`${flag} is missing. See s3d --help.`);
@@ -168,8 +142,8 @@ function chooseNode(config: Config, id: number | undefined, machineNames: readon
   const [own, ambiguous] = nodes.filter(({ host }) => machineNames.includes(host));
   if (own !== undefined && ambiguous === undefined) return own;
   const ids = nodes.map((node) => node.id).join(', ');
-  const mend = `Use --node with one of: ${ids}; or run them all with \`predastore dev\``;
-  throw misuse(`${config.file} has several nodes. ${mend}.`);
+  const remedy = `Use --node with one of: ${ids}; or run them all with \`predastore dev\``;
+  throw misuse(`${config.file} has several nodes. ${remedy}.`);
 }
 
 /** Loopback addresses are those of every machine. */

@@ -11,31 +11,16 @@ import { isLoopback } from '../../config/address.ts';
 import { natsEncrypted, natsUrls, type Config } from '../../config/config.ts';
 import { PredastoreError, messageOf, systemCodeOf } from '../../core/errors.ts';
 import { dataDirectoryOf, isUsed } from '../../data-directory/data-directory.ts';
-import type { LocalCluster } from '../local/local-cluster.ts';
 import { clusterKeyFileOf, loadClusterKey } from '../../data-directory/node-keys.ts';
+import type { LocalCluster } from '../local/local-cluster.ts';
+import type { Input } from '../command-table.ts';
+import { misuse } from '../command.ts';
 import { clusterNamed } from './clusters.ts';
 
-export const ACCESS_OPTIONS = {
-  'encryption-key-file': { type: 'string' },
-  'cluster-key-file': { type: 'string' },
-  nkey: { type: 'string' },
-  nats: { type: 'string' },
-  ca: { type: 'string' },
-} as const;
+const ACCESS_OPTIONS = ['encryption-key-file', 'cluster-key-file', 'nkey', 'nats', 'ca'] as const;
 
-type AccessOption = keyof typeof ACCESS_OPTIONS;
-type AccessValues = Partial<Readonly<Record<AccessOption, string>>>;
-
-export const ACCESS_HELP = `Connection options. A cluster of \`predastore up\` or \`dev\` needs none; PREDA_DIR names its directory.
-  CLUSTER                     configuration file of the nodes                 PREDASTORE_CONFIG
-  --encryption-key-file FILE  encryption key of the nodes                     PREDASTORE_ENCRYPTION_KEY_FILE
-  --cluster-key-file FILE     cluster key, if the nodes use a separate one    PREDASTORE_CLUSTER_KEY_FILE
-  --nkey FILE                 operator key, instead of the two keys above     PREDASTORE_NKEY
-  --nats URL[,URL]            NATS servers, instead of the configured ones    PREDASTORE_NATS
-  --ca FILE                   additional CA certificates to trust             PREDASTORE_CA
-\`predastore client-key --role operator FILE\` writes an operator key and prints the variables to set. With
-that key, neither the configuration nor the encryption key has to leave the nodes.
-`;
+type AccessValues = Input<'ca'>['flags'];
+export type AccessInput = Pick<Input<'ca'>, 'flags' | 'cluster'>;
 
 export class ClusterAccess {
   /** Absent: only addresses of servers are known, and the cluster has to say who its nodes are. */
@@ -57,11 +42,11 @@ export class ClusterAccess {
     const named = this.#given['encryption-key-file'];
     if (named !== undefined) return named;
     if (local === undefined) {
-      const mend =
+      const remedy =
         this.#given.nkey === undefined
           ? 'Use --nkey or --encryption-key-file.'
           : 'Use --encryption-key-file.';
-      throw refusal('no encryption key is named', mend);
+      throw refusal('no encryption key is named', remedy);
     }
     const configured = local.nodes.flatMap(({ locations }) => locations.encryptionKeyFile ?? []);
     const found = [local.encryptionKeyFile, ...configured].find((file) => existsSync(file));
@@ -145,26 +130,23 @@ async function requireKeyFile(file: string): Promise<void> {
   } catch (error) {
     if (systemCodeOf(error) !== 'ENOENT')
       throw refusal(`${file}: ${messageOf(error)}`, 'Run this as the user of the nodes.', error);
-    const mend =
+    const remedy =
       'Name the one that the nodes were started with (--encryption-key-file FILE), or set PREDA_DIR to the folder of `predastore up` or `dev`.';
-    throw refusal(`there is no key at ${file}`, mend, error);
+    throw refusal(`there is no key at ${file}`, remedy, error);
   }
 }
 
 /** Builds a one-line usage error that ends with a pointer to the help. */
-export function refusal(problem: string, mend: string, cause?: unknown): PredastoreError {
-  return new PredastoreError('invalid-config', `${problem}. ${mend} See predastore status --help.`, cause);
+export function refusal(problem: string, remedy: string, cause?: unknown): PredastoreError {
+  return misuse(`${problem}. ${remedy} See predastore status --help.`, cause);
 }
 
-/** What the line of a command names, or its environment does. */
-export function clusterAccess(values: AccessValues, names: readonly string[]): ClusterAccess {
-  const options = Object.keys(ACCESS_OPTIONS) as AccessOption[];
-  const given = options.map((option) => [option, values[option] ?? variable(option)] as const);
+/** Reads the connection options from the command line, or else from the environment. */
+export function clusterAccess({ flags, cluster = variable('config') }: AccessInput): ClusterAccess {
+  const given = ACCESS_OPTIONS.map((option) => [option, flags[option] ?? variable(option)] as const);
   const known = Object.fromEntries(given.filter(([, value]) => value !== undefined)) as AccessValues;
-  const config = variable('config');
-  const chosen = names.length > 0 || config === undefined ? names : [config];
-  const isByAddress = chosen.length === 0 && known.nats !== undefined;
-  return new ClusterAccess(isByAddress ? undefined : clusterNamed(chosen), known);
+  const isByAddress = cluster === undefined && known.nats !== undefined;
+  return new ClusterAccess(isByAddress ? undefined : clusterNamed(cluster), known);
 }
 
 /**
@@ -183,7 +165,7 @@ function hostOf(url: string): string {
   try {
     return new URL(withScheme).hostname.replaceAll(/[[\]]/g, '');
   } catch (error) {
-    throw new PredastoreError('invalid-config', `--nats: ${url} is not a valid URL`, error);
+    throw misuse(`--nats: ${url} is not a valid URL`, error);
   }
 }
 
@@ -191,6 +173,6 @@ async function readAuthority(file: string): Promise<string> {
   try {
     return await readFile(file, 'utf8');
   } catch (error) {
-    throw new PredastoreError('invalid-config', `--ca: ${messageOf(error)}`, error);
+    throw misuse(`--ca: ${messageOf(error)}`, error);
   }
 }

@@ -179,13 +179,13 @@ export function describeNode({ id, condition, pid, status, freeFraction }: NodeS
 
 function pendingWorkOf(status: NodeState['status']): readonly string[] {
   const {
-    repairs_owed: owed = 0,
+    repairs_owed: pending = 0,
     shards_missing: missing = 0,
     metadata_replicas: all = 0,
     metadata_replicas_following: following = 0,
   } = status ?? {};
   return [
-    ...(owed > 0 ? [`repairs owed: ${owed}`] : []),
+    ...(pending > 0 ? [`repairs pending: ${pending}`] : []),
     ...(missing > 0 ? [`shards missing: ${missing}`] : []),
     ...(following < all ? [`${following} of ${all} metadata replicas follow`] : []),
   ];

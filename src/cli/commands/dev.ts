@@ -1,51 +1,41 @@
 // `predastore dev` runs a local cluster in the foreground with a live status line, until Ctrl-C.
 
 import type { NodeId } from '../../core/ids.ts';
-import type { LocalCluster } from '../local/local-cluster.ts';
 import { systemClock } from '../../platform/clock.ts';
+import type { LocalCluster } from '../local/local-cluster.ts';
+import type { Input } from '../command-table.ts';
+import { say } from '../command.ts';
 import { ClusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeCluster, requestsOf } from './cluster-state.ts';
-import { endpointsOf, namedCluster, servingNodes } from './clusters.ts';
-import { say, type Command } from './command.ts';
-import { ensureNats } from './ensure-nats.ts';
+import { endpointsOf, clusterNamed, servingNodes } from './clusters.ts';
+import { prepare } from './local.ts';
 import { awsLines } from './shell-lines.ts';
 
-/** On a terminal the line is drawn anew; elsewhere it is printed now and then, for a log. */
+/** On a terminal the line is redrawn; elsewhere it is printed now and then, for a log. */
 const TERMINAL_INTERVAL_MS = 1_000;
 const PLAIN_INTERVAL_MS = 30_000;
 const ERASE_LINE = '\r\u001b[2K';
 
-export const dev: Command = {
-  parameters: '[CLUSTER]',
-  summary: 'run a cluster on this machine until Ctrl-C',
-  run: async (args) => {
-    const cluster = namedCluster(args);
-    await cluster.requireSpaceAndAddresses();
-    const interrupted = new AbortController();
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-      process.on(signal, () => interrupted.abort());
-    const ended = new Promise<void>((resolve) =>
-      interrupted.signal.addEventListener('abort', () => resolve()),
-    );
-    const started: NodeId[] = [];
-    try {
-      await Promise.race([prepare(cluster), ended]);
-      // Not given up half-way: what has been started has to be known when it is stopped.
-      await launch(cluster, started, interrupted.signal);
-      await Promise.race([showReady(cluster, started), ended]);
-      await watch(cluster, interrupted.signal);
-    } finally {
-      say('stopping');
-      await Promise.all(started.map((id) => cluster.stop(id)));
-      say('stopped');
-    }
-    return 0;
-  },
-};
-
-async function prepare(cluster: LocalCluster): Promise<void> {
-  await cluster.prepare();
-  await ensureNats(cluster);
+export async function dev(input: Input<'dev'>): Promise<number> {
+  const cluster = clusterNamed(input.cluster);
+  await cluster.requireSpaceAndAddresses();
+  const interrupted = new AbortController();
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+    process.on(signal, () => interrupted.abort());
+  const ended = new Promise<void>((resolve) => interrupted.signal.addEventListener('abort', () => resolve()));
+  const started: NodeId[] = [];
+  try {
+    await Promise.race([prepare(cluster), ended]);
+    // Not given up half-way: what has been started has to be known when it is stopped.
+    await launch(cluster, started, interrupted.signal);
+    await Promise.race([showReady(cluster, started), ended]);
+    await watch(cluster, interrupted.signal);
+  } finally {
+    say('stopping');
+    await Promise.all(started.map((id) => cluster.stop(id)));
+    say('stopped');
+  }
+  return 0;
 }
 
 /** Starts the nodes that do not run yet; the others are not stopped. */
@@ -66,9 +56,7 @@ async function showReady(cluster: LocalCluster, started: readonly NodeId[]): Pro
   say(`console    ${endpoints[0] ?? ''}/-/console`);
   say(`authority  ${cluster.certificates.caFile}`);
   say(`logs       ${cluster.directory}/logs`);
-  say('');
-  for (const line of awsLines(cluster)) say(line);
-  say('');
+  say('', ...awsLines(cluster), '');
   const isAll = started.length === cluster.nodes.length;
   say(`Ctrl-C stops ${isAll ? 'everything' : 'what was started here'}; the data stays.`);
 }

@@ -1,40 +1,19 @@
 // `predastore kms` manages the KMS keys that encrypt objects (SSE-KMS).
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
-import { parseLine, say, type Command } from './command.ts';
+import { counted } from '../../health/phrases.ts';
 import { definedFields } from '../../service/handler.ts';
+import type { NodeId } from '../../core/ids.ts';
 import { bytesText } from '../store/progress.ts';
-import { erasureLines, withErasure, type ListedKey } from './kms-erasure.ts';
-import { NodeCalls } from './node-calls.ts';
+import type { Input } from '../command-table.ts';
+import { report, say } from '../command.ts';
+import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 
 type Request = RequestOf<'AdminKms'>;
-type Key = ReplyOf<'AdminKms'>['keys'][number];
+type Reply = ReplyOf<'AdminKms'>;
+type Key = Reply['keys'][number];
 type Use = Omit<ReplyOf<'AdminKmsUse'>, 'arn' | 'next'>;
 
-const OPTIONS = {
-  ...ACCESS_OPTIONS,
-  account: { type: 'string' },
-  alias: { type: 'string' },
-  description: { type: 'string' },
-  days: { type: 'string' },
-  'vault-key': { type: 'string' },
-  guard: { type: 'string' },
-  json: { type: 'boolean' },
-} as const;
-/** The action that each subcommand requests. */
-const ACTIONS: ReadonlyMap<string, Request['action']> = new Map([
-  ['list', undefined],
-  ['create', 'create'],
-  ['describe', undefined],
-  ['show', undefined],
-  ['rotate', 'rotate'],
-  ['disable', 'disable'],
-  ['enable', 'enable'],
-  ['delete', 'delete'],
-  ['restore', 'restore'],
-]);
 const DELETION = `Until then the key is disabled, and \`predastore kms restore\` cancels the deletion. Afterwards its
 objects are unreadable and the nodes erase the key; \`predastore kms list\` shows when that is complete.
 Erasure does not reach:
@@ -43,87 +22,44 @@ Erasure does not reach:
   - blocks that the file system has freed or an SSD has remapped, swap and core dumps
   - damaged or old-format views, damaged metadata copies, and NATS stores that were moved aside
 NATS servers outside the storage nodes are truncated, but their files are not checked.`;
-const WITHOUT_KEY: ReadonlySet<string> = new Set(['list', 'create']);
 /** These first count what is encrypted under the key. */
 const COUNTING: ReadonlySet<string> = new Set(['describe', 'show', 'delete']);
 
-export const kms: Command = {
-  parameters: '[list|create|describe KEY|rotate KEY|disable KEY|enable KEY|delete KEY|restore KEY] [CLUSTER]',
-  summary: 'manage the KMS keys for server-side encryption (SSE-KMS)',
-  details: `  --account DIGITS      owner account; default: the account of the first key in the configuration
-  --alias NAME          create: an alias, used as alias/NAME
-  --description TEXT    create: a description
-  --vault-key NAME      create: the transit key in Vault that wraps the key (also --guard)
-  --days N              delete: the waiting period, 7 to 30 days; default 30
-  --json                print JSON
-KEY is an id, an ARN, or an alias of the account. rotate gives new objects a new secret; old ones stay
-readable. describe (or show) and delete count what is encrypted under the key.
-DELETE MAKES EVERY OBJECT UNDER THE KEY PERMANENTLY UNREADABLE. During the waiting period the key is
-disabled, so that you notice what still needs it, and restore cancels the deletion. For a deleted key, list
-and describe show whether every node has erased it from its files.
-
-${ACCESS_HELP}`,
-  run: async (args) => {
-    const { values, positionals } = parseLine(args, OPTIONS);
-    const { word, key, names } = askedIn(positionals);
-    const access = clusterAccess(values, names);
-    const calls = await NodeCalls.connect(access);
-    try {
-      const defaultAccount = word === 'list' ? undefined : access.config?.credentials[0]?.accountId;
-      const account = values.account ?? defaultAccount;
-      const asJson = values.json === true;
-      const use = COUNTING.has(word) ? await useOf(calls, key, account) : undefined;
-      if (use !== undefined && !asJson) say(useText(use));
-      const asked = requestOf({ ...values, account }, word, key);
-      const keys = await withErasure(calls, await allPages(calls, asked), asked);
-      print(use === undefined ? keys : keys.map((one) => ({ ...one, use })), asJson);
-      if (word === 'delete' && !asJson) say(DELETION);
-      return 0;
-    } finally {
-      await calls.close();
-    }
-  },
-};
-
-/** `predastore kms 3node` lists, as the other commands have it. */
-function askedIn(positionals: readonly string[]): { word: string; key: string | undefined; names: string[] } {
-  const [first = 'list', ...rest] = positionals;
-  if (!ACTIONS.has(first)) return { word: 'list', key: undefined, names: [...positionals] };
-  if (WITHOUT_KEY.has(first)) return { word: first, key: undefined, names: rest };
-  const [key, ...names] = rest;
-  if (key === undefined)
-    throw new PredastoreError('invalid-config', `missing key. Usage: predastore kms ${first} KEY [CLUSTER]`);
-  return { word: first, key, names };
+export function kms(input: Input<'kms'>): Promise<number> {
+  const { flags, subcommand, args } = input;
+  return withCalls(input, async (calls, access) => {
+    const defaultAccount = subcommand === 'list' ? undefined : access.config?.credentials[0]?.accountId;
+    const asked = requestOf(input, flags.account ?? defaultAccount);
+    const use = COUNTING.has(subcommand) ? await useOf(calls, args[0], asked.account) : undefined;
+    if (use !== undefined && flags.json !== true) say(useText(use));
+    const pages = await allPages((cursor) => calls.askAny('AdminKms', { ...asked, ...cursor }));
+    const keys = await withErasure(
+      calls,
+      pages.flatMap((page) => page.keys),
+      asked,
+    );
+    report(
+      flags,
+      keys.map((one) => ({ ...one, use })),
+      linesOf(keys),
+    );
+    if (subcommand === 'delete' && flags.json !== true) say(DELETION);
+    return 0;
+  });
 }
 
-function requestOf(
-  flags: Partial<
-    Record<'account' | 'alias' | 'description' | 'days' | 'guard' | 'vault-key', string | undefined>
-  >,
-  word: string,
-  key: string | undefined,
-): Request {
-  const { account, alias, description, days } = flags;
+function requestOf({ flags, subcommand, args }: Input<'kms'>, account: string | undefined): Request {
+  const { alias, description, days } = flags;
+  const isQuery = subcommand === 'list' || subcommand === 'describe' || subcommand === 'show';
   return definedFields<Request>({
-    action: ACTIONS.get(word),
-    key,
+    action: isQuery ? undefined : subcommand,
+    key: subcommand === 'list' || subcommand === 'create' ? undefined : args[0],
     account,
     alias,
     description,
     guard: flags['vault-key'] ?? flags.guard,
     days: days === undefined ? undefined : Number(days),
   });
-}
-
-async function allPages(calls: NodeCalls, asked: Request): Promise<readonly Key[]> {
-  const keys: Key[] = [];
-  let after = '';
-  do {
-    const page = await calls.askAny('AdminKms', after === '' ? asked : { ...asked, after });
-    keys.push(...page.keys);
-    after = page.next;
-  } while (after !== '');
-  return keys;
 }
 
 async function useOf(calls: NodeCalls, key = '', account: string | undefined): Promise<Use> {
@@ -150,26 +86,13 @@ function useText(use: Use): string {
   return buckets.length === 0 ? text : `${text}\nbuckets that encrypt under it: ${buckets.join(', ')}`;
 }
 
-function counted(count: number, what: string): string {
-  return `${count} ${what}${count === 1 ? '' : 's'}`;
+function linesOf(keys: readonly ListedKey[]): readonly string[] {
+  if (keys.length === 0) return ['no keys yet: the first object that asks for aws:kms makes one'];
+  return keys.map((key) => [lineOf(key), ...erasureLines(key)].join('\n  '));
 }
 
-function print(keys: readonly ListedKey[], asJson: boolean): void {
-  if (asJson) say(JSON.stringify(keys, undefined, 2));
-  else if (keys.length === 0) say('no keys yet: the first object that asks for aws:kms makes one');
-  else for (const key of keys) say([lineOf(key), ...erasureLines(key)].join('\n  '));
-}
-
-function lineOf({
-  key_id: id,
-  account,
-  alias,
-  description,
-  state,
-  deletes,
-  rotations,
-  guard,
-}: ListedKey): string {
+function lineOf(key: ListedKey): string {
+  const { key_id: id, account, alias, description, state, deletes, rotations, guard } = key;
   return [
     id,
     `account ${account}`,
@@ -179,4 +102,72 @@ function lineOf({
     ...(rotations === 0 ? [] : [`rotated ${rotations} times`]),
     ...(description === '' ? [] : [description]),
   ].join('  ');
+}
+
+interface ListedKey extends Omit<Key, 'erasure'> {
+  /** Only for deleted keys. `complete` is true if every storage node has answered and found nothing. */
+  readonly erasure?: {
+    readonly complete: boolean;
+    readonly pending: readonly { readonly node: NodeId; readonly reason: string }[];
+    readonly other_nats_servers: boolean;
+  };
+}
+
+interface NodeReport {
+  readonly node: NodeId;
+  readonly keys: ReadonlyMap<string, Key>;
+  /** Why the node's answer is missing or incomplete. */
+  readonly failure?: string;
+}
+
+/**
+ * Asks every storage node whether it has erased the deleted keys from its files. The request is the one that
+ * returned `keys`. No action returns a deleted key, so none is repeated.
+ */
+async function withErasure(
+  calls: NodeCalls,
+  keys: readonly Key[],
+  { key, account }: RequestOf<'AdminKms'>,
+): Promise<readonly ListedKey[]> {
+  const nodes = keys.some(({ state }) => state === 'deleted') ? await calls.storageNodes() : [];
+  const query = { ...(key !== undefined && { key }), ...(account !== undefined && { account }) };
+  const reports = await Promise.all(nodes.map((node) => reportOf(calls, node, query)));
+  return keys.map(({ erasure, ...listed }) => {
+    if (listed.state !== 'deleted') return listed;
+    const pending = reports.flatMap((report) =>
+      reasonsIn(report, listed.key_id).map((reason) => ({ node: report.node, reason })),
+    );
+    const other = erasure?.other_nats_servers ?? false;
+    return { ...listed, erasure: { complete: pending.length === 0, pending, other_nats_servers: other } };
+  });
+}
+
+function erasureLines({ erasure }: ListedKey): readonly string[] {
+  if (erasure === undefined) return [];
+  return [
+    erasure.complete ? 'Erased: no storage node finds the key in its files.' : 'Erasure is not complete:',
+    ...erasure.pending.map(({ node, reason }) => `  node ${node}: ${reason}`),
+    ...(erasure.other_nats_servers
+      ? ['The files of NATS servers outside the storage nodes are not checked.']
+      : []),
+  ];
+}
+
+async function reportOf(calls: NodeCalls, node: NodeId, query: object): Promise<NodeReport> {
+  const keys = new Map<string, Key>();
+  let after = '';
+  do {
+    const answer = await calls.ask<Reply>(node, 'AdminKms', after === '' ? query : { ...query, after });
+    if (answer.kind === 'silent') return { node, keys, failure: answer.reason };
+    for (const key of answer.result.keys) keys.set(key.key_id, key);
+    after = answer.result.next;
+  } while (after !== '');
+  return { node, keys };
+}
+
+function reasonsIn({ keys, failure }: NodeReport, id: string): readonly string[] {
+  const key = keys.get(id);
+  if (key === undefined && failure !== undefined) return [`It does not answer (${failure}).`];
+  if (key?.state !== 'deleted') return ['It has not seen the deletion yet.'];
+  return key.erasure?.pending ?? ['It runs an earlier release, which does not erase keys.'];
 }

@@ -1,24 +1,53 @@
 // The CLI's client for the admin API. It sends requests over NATS as an operator, either to a specific node
 // (`s3.admin.<id>.…`) or to any node.
 
-import type { Bus } from '../../bus/connection.ts';
+import { connectBus, type Bus, type BusOptions } from '../../bus/connection.ts';
 import { createClient } from '../../client/client.ts';
 import { storageNodes } from '../../config/config.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
+import { messageOf, PredastoreError, isPredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { askOverBus, firstAnswer, membersOf, type AskNode } from '../../health/observe.ts';
 import type { Membership } from '../../health/verdict.ts';
 import { systemRandom } from '../../platform/random.ts';
-import type { ClusterAccess } from './cluster-access.ts';
-import { connectOperator } from './operator-bus.ts';
+import { deriveNkey } from '../../bus/nkey.ts';
+import { INBOX_PREFIX } from '../../nats-server/nats-permissions.ts';
+import { loginOf } from '../../nats-server/start-bus.ts';
+import { systemClock } from '../../platform/clock.ts';
+import { silentLogger } from '../../platform/log.ts';
+import { readPrivateText } from '../../platform/text-file.ts';
+import { refusal, clusterAccess, type ClusterAccess, type AccessInput } from './cluster-access.ts';
 
 const CONNECT_TIMEOUT_MS = 5_000;
 
 export type NodeAnswer<T> =
   | { readonly node: NodeId; readonly kind: 'answer'; readonly result: T }
   | { readonly node: NodeId; readonly kind: 'silent'; readonly reason: string };
+
+/** Connects to the cluster that the command line names, runs `use`, and closes the connection. */
+export async function withCalls(
+  input: AccessInput,
+  use: (calls: NodeCalls, access: ClusterAccess) => Promise<number>,
+): Promise<number> {
+  const access = clusterAccess(input);
+  const calls = await NodeCalls.connect(access);
+  try {
+    return await use(calls, access);
+  } finally {
+    await calls.close();
+  }
+}
+
+/** Fetches every page of an admin listing. The cursor of the first page is empty. */
+export async function allPages<Page extends { readonly next: string }>(
+  fetchPage: (cursor: { readonly after?: string }) => Promise<Page>,
+): Promise<Page[]> {
+  const pages: Page[] = [];
+  for (let after: string | undefined; after !== ''; after = pages.at(-1)?.next)
+    pages.push(await fetchPage(after === undefined ? {} : { after }));
+  return pages;
+}
 
 export class NodeCalls {
   /** Asks one node for a report, with a short timeout. */
@@ -108,4 +137,54 @@ export class NodeCalls {
       client.close();
     }
   }
+}
+
+async function connectOperator(access: ClusterAccess, connectPatienceMs: number): Promise<Bus> {
+  const { source, ...login } = await loginFor(access);
+  const tls = access.natsEncrypted
+    ? { ca: (await access.authorities('nats')).join('') }
+    : access.config?.nats.tls;
+  try {
+    return await connectBus({
+      servers: access.natsUrls,
+      name: 'predastore operator',
+      connectPatienceMs,
+      ...login,
+      ...(tls === undefined ? {} : { tls }),
+      clock: systemClock,
+      random: systemRandom,
+      log: silentLogger,
+    });
+  } catch (error) {
+    // Another key gives another login, and another authority. Any other error says itself what is wrong.
+    const isOtherKey =
+      isPredastoreError(error) && (error.code === 'invalid-config' || error.message.includes('certificate'));
+    if (!isOtherKey) throw error;
+    throw refusal(error.message, `Is ${source} the key of these nodes?`, error);
+  }
+}
+
+interface Login extends Pick<BusOptions, 'auth' | 'inboxPrefix'> {
+  /** The file that it comes from. */
+  readonly source: string;
+}
+
+async function loginFor(access: ClusterAccess): Promise<Login> {
+  const { nkeyFile, config } = access;
+  if (nkeyFile !== undefined) return nkeyLogin(readPrivateText(nkeyFile), nkeyFile);
+  if (config === undefined || config.nats.urls.length === 0) {
+    const seed = await access.withClusterKey((key) => deriveNkey(key, 'operator').seed);
+    return nkeyLogin(seed, access.clusterKeyFile);
+  }
+  const { login, inboxPrefix } = config.nats;
+  const auth = loginOf(login, silentLogger);
+  return {
+    source: config.file,
+    ...(auth === undefined ? {} : { auth }),
+    ...(inboxPrefix === undefined ? {} : { inboxPrefix }),
+  };
+}
+
+function nkeyLogin(seed: string, source: string): Login {
+  return { source, auth: { kind: 'nkey', seed }, inboxPrefix: INBOX_PREFIX.operator };
 }

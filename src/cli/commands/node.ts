@@ -5,58 +5,36 @@ import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { nodeId, type NodeId } from '../../core/ids.ts';
 import type { Membership } from '../../health/verdict.ts';
-import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
-import { parseLine, say, type Command } from './command.ts';
-import { NodeCalls, type NodeAnswer } from './node-calls.ts';
-
-const WORDS = ['list', 'add', 'drain', 'remove', 'accept'] as const;
-type Word = (typeof WORDS)[number];
+import type { Input } from '../command-table.ts';
+import { misuse, say } from '../command.ts';
+import { NodeCalls, withCalls, type NodeAnswer } from './node-calls.ts';
 
 const MIB = 1024 * 1024;
 const MINUTE_S = 60;
 /** Counting reads every record: a minute for a million. */
 const COUNTED_OBJECTS_MAX = 100_000;
 
-export const node: Command = {
-  parameters: '[list [--count]|add ID|drain ID|remove ID [--force]|accept ID] [CLUSTER]',
-  summary: 'list, add, drain or remove storage nodes',
-  details: `  list [--count]        list the nodes; --count counts their shards even in a large cluster
-  add ID                start placing shards on a node, or cancel its drain
-  drain ID              move all shards off a node, to decommission it
-  remove ID [--force]   remove a drained node; --force removes a lost one and rebuilds its shards elsewhere
-  accept ID             accept a new key from a node whose node.key was lost
-
-${ACCESS_HELP}`,
-  run: async (args) => {
-    const { values, positionals } = parseLine(args, {
-      ...ACCESS_OPTIONS,
-      force: { type: 'boolean' },
-      count: { type: 'boolean' },
-    });
-    const { word, request, names } = parse(positionals, values.force === true);
-    const access = clusterAccess(values, names);
-    const calls = await NodeCalls.connect(access);
-    try {
-      const { ids: nodes, membership } = await calls.members();
-      if (word !== 'list') await first(calls, nodes, withPlacement(request, access.config, membership));
-      // Programs read the counts, however long they take.
-      const count = values.count === true || !process.stdout.isTTY || (await isSoonCounted(calls, nodes));
-      const ring = await first(calls, nodes, { count });
-      const ids = [...new Set([...nodes, ...ring.nodes.map((member) => nodeId(member.node))])];
-      const states = await Promise.all(
-        ids.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', {})),
+export async function node(input: Input<'node'>): Promise<number> {
+  const request = requestOf(input);
+  return withCalls(input, async (calls, access) => {
+    const { ids: nodes, membership } = await calls.members();
+    if (request.action !== undefined)
+      await first(calls, nodes, withPlacement(request, access.config, membership));
+    // Programs read the counts, however long they take.
+    const count = input.flags.count === true || !process.stdout.isTTY || (await isSoonCounted(calls, nodes));
+    const ring = await first(calls, nodes, { count });
+    const ids = [...new Set([...nodes, ...ring.nodes.map((member) => nodeId(member.node))])];
+    const states = await Promise.all(
+      ids.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', {})),
+    );
+    say(...describeRing(ring, states));
+    if (!count)
+      say(
+        'Shard counts are omitted because counting this many objects is slow. Use --count to include them.',
       );
-      for (const line of describeRing(ring, states)) say(line);
-      if (!count)
-        say(
-          'Shard counts are omitted because counting this many objects is slow. Use --count to include them.',
-        );
-      return 0;
-    } finally {
-      await calls.close();
-    }
-  },
-};
+    return 0;
+  });
+}
 
 /**
  * A node joins with the weight and failure domain of the file. One that is only draining keeps those of the
@@ -84,24 +62,11 @@ async function isSoonCounted(calls: NodeCalls, nodes: readonly NodeId[]): Promis
   return true;
 }
 
-interface Parsed {
-  readonly word: Word;
-  readonly request: RequestOf<'AdminMembership'>;
-  readonly names: readonly string[];
-}
-
-function parse(args: readonly string[], force: boolean): Parsed {
-  const word = WORDS.find((known) => known === args[0]) ?? 'list';
-  if (force && word !== 'remove')
-    throw new PredastoreError('invalid-config', '--force belongs to: predastore node remove ID --force');
-  if (word === 'list') return { word, request: {}, names: args[0] === 'list' ? args.slice(1) : args };
-  const [id, ...names] = args.slice(1);
-  if (id === undefined || !/^[1-9]\d{0,4}$/.test(id))
-    throw new PredastoreError(
-      'invalid-config',
-      `missing or invalid node ID. Usage: predastore node ${word} ID [CLUSTER]`,
-    );
-  return { word, request: { action: word, node: Number(id), ...(force ? { force } : {}) }, names };
+function requestOf({ subcommand, flags, args: [id = ''] }: Input<'node'>): RequestOf<'AdminMembership'> {
+  if (subcommand === 'list') return {};
+  if (!/^[1-9]\d{0,4}$/.test(id))
+    throw misuse(`invalid node ID. Usage: predastore node ${subcommand} ID [CLUSTER]`);
+  return { action: subcommand, node: Number(id), ...(flags.force === true && { force: true }) };
 }
 
 /** The answer of the first node that gives one; a refusal is an answer too, and thrown. */
@@ -114,15 +79,14 @@ async function first(
   for (const id of nodes) {
     const answer = await calls.ask<ReplyOf<'AdminMembership'>>(id, 'AdminMembership', request);
     if (answer.kind === 'answer') return answer.result;
-    if (answer.reason.startsWith('InvalidRequest'))
-      throw new PredastoreError('invalid-config', answer.reason);
+    if (answer.reason.startsWith('InvalidRequest')) throw misuse(answer.reason);
     reasons.push(`node ${id}: ${answer.reason}`);
   }
   throw new PredastoreError('peer-unreachable', `no node answers. ${reasons.join('; ')}`);
 }
 
 /** The ring, a line per node, with the pass that is under way there. */
-export function describeRing(
+function describeRing(
   { epoch, source, changed, nodes }: ReplyOf<'AdminMembership'>,
   states: readonly NodeAnswer<ReplyOf<'AdminMaintenance'>>[],
 ): readonly string[] {

@@ -3,79 +3,29 @@
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
-import { parseLine, say, type Command } from './command.ts';
-import { NodeCalls } from './node-calls.ts';
-import { isCaughtUp, listLines, statusLines, type Status } from './replication-text.ts';
+import { bytesText } from '../store/progress.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, report, say } from '../command.ts';
+import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 
-const OPTIONS = {
-  json: { type: 'boolean' },
-  'caught-up': { type: 'boolean' },
-  refill: { type: 'boolean' },
-  bucket: { type: 'string' },
-  site: { type: 'string' },
-  state: { type: 'string' },
-  limit: { type: 'string' },
-  after: { type: 'string' },
-} as const;
-
-/** The flags that each action takes besides --json. */
-const ACTION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
-  ['status', ['caught-up', 'site']],
-  ['list', ['bucket', 'site', 'state', 'limit', 'after']],
-  ['retry', ['bucket', 'site']],
-  ['pause', []],
-  ['resume', []],
-  ['verify', ['refill', 'site', 'bucket']],
-]);
 const STATES = ['pending', 'failed', 'excluded'] as const;
 const LIST_LIMIT = 1000;
 
-type Flags = ReturnType<typeof parseLine<typeof OPTIONS>>['values'];
+type Flags = Input<'replication'>['flags'];
 
-export const replication: Command = {
-  parameters: '[status|list|retry|pause|resume|verify] [--json] [CLUSTER]',
-  summary: 'monitor and control replication to other sites',
-  details: `status [--caught-up [--site NAME]]
-                       counts pending, failed and excluded versions; with --caught-up it exits 1 unless there are
-                       none, and with --site only that site decides the exit code
-list [--bucket NAME] [--site NAME] [--state pending|failed|excluded] [--limit N] [--after TOKEN]
-                       lists these versions with the reason, ${LIST_LIMIT} at a time
-retry [--bucket NAME] [--site NAME]
-                       sends failed versions again
-pause, resume          apply to the whole cluster, also after a restart; writes during a pause stay pending
-verify                 checks that the destinations have every replicated version, and resends missing ones
-verify --refill --site NAME [--bucket NAME]
-                       also sends back the replicas that came from that site, even those deleted there on purpose;
-                       for a site that was restored from a backup
-
-${ACCESS_HELP}`,
-  run: async (args) => {
-    const { values, positionals } = parseLine(args, { ...ACCESS_OPTIONS, ...OPTIONS });
-    const [first = 'status', ...rest] = positionals;
-    const [action, names] = ACTION_FLAGS.has(first) ? [first, rest] : ['status', positionals];
-    checkFlags(action, values);
-    const calls = await NodeCalls.connect(clusterAccess(values, names));
-    try {
-      if (action === 'list') return await list(calls, values);
-      if (action === 'retry') return await retry(calls, values);
-      if (action === 'pause' || action === 'resume') await calls.askAny('AdminReplication', { action });
-      if (action === 'verify') await verify(calls, values);
-      const { status } = await findStatus(calls);
-      say(values.json === true ? JSON.stringify(status, undefined, 2) : statusLines(status).join('\n'));
-      return values['caught-up'] === true ? caughtUpCode(status, values.site) : 0;
-    } finally {
-      await calls.close();
-    }
-  },
-};
-
-function checkFlags(action: string, flags: Flags): void {
-  const allowed = ['json', ...(ACTION_FLAGS.get(action) ?? [])];
-  const stray = Object.keys(OPTIONS).find((flag) => flag in flags && !allowed.includes(flag));
-  if (stray !== undefined) throw usageError(`replication ${action} has no flag --${stray}`);
+export function replication(input: Input<'replication'>): Promise<number> {
+  const { flags, subcommand: action } = input;
   if (action === 'status' && flags.site !== undefined && flags['caught-up'] !== true)
     throw usageError('replication status takes --site only with --caught-up');
+  return withCalls(input, async (calls) => {
+    if (action === 'list') return list(calls, flags);
+    if (action === 'retry') return retry(calls, flags);
+    if (action === 'pause' || action === 'resume') await calls.askAny('AdminReplication', { action });
+    if (action === 'verify') await verify(calls, flags);
+    const { status } = await findStatus(calls);
+    report(flags, status, statusLines(status));
+    return flags['caught-up'] === true ? caughtUpCode(status, flags.site) : 0;
+  });
 }
 
 /** Refuses an unknown site, because a script would wait for it forever. Only the leader lists every site. */
@@ -131,19 +81,16 @@ async function list(calls: NodeCalls, flags: Flags): Promise<number> {
     versions.push(...page.versions);
     next = page.next;
   } while (next !== '' && versions.length < limit);
-  if (flags.json === true) say(JSON.stringify({ versions, next }, undefined, 2));
-  else say(listLines({ versions, next }).join('\n'));
+  report(flags, { versions, next }, listLines({ versions, next }));
   return 0;
 }
 
 async function retry(calls: NodeCalls, flags: Flags): Promise<number> {
   const { leader } = await findStatus(calls);
-  let [retried, after] = [0, ''];
-  do {
-    const page = await ask(calls, leader, 'AdminReplicationRetry', { ...selectionOf(flags), after });
-    retried += page.retried;
-    after = page.next;
-  } while (after !== '');
+  const pages = await allPages(({ after = '' }) =>
+    ask(calls, leader, 'AdminReplicationRetry', { ...selectionOf(flags), after }),
+  );
+  const retried = pages.reduce((sum, page) => sum + page.retried, 0);
   say(flags.json === true ? JSON.stringify({ retried }) : `${retried} failed versions are pending again`);
   return 0;
 }
@@ -160,5 +107,110 @@ function selectionOf({ bucket, site }: Flags): RequestOf<'AdminReplicationRetry'
 }
 
 function usageError(message: string): PredastoreError {
-  return new PredastoreError('invalid-config', `${message}; see --help.`);
+  return misuse(`${message}; see --help.`);
+}
+
+/**
+ * Without a leader, the counts are those of the last report and `exact` is false. Earlier releases omit
+ * `exact`.
+ */
+type Status = ReplyOf<'AdminReplication'>;
+type Counts = Pick<
+  Status,
+  'waiting_keys' | 'waiting_bytes' | 'oldest' | 'pending_versions' | 'failed_versions' | 'excluded'
+>;
+
+/** Whether every version that matches a rule is known to be at its destination, at one site or at all. */
+export function isCaughtUp(status: Status, site?: string): boolean {
+  const counts = site === undefined ? status : status.by_site?.find((one) => one.site === site);
+  if (counts === undefined || status.exact !== true || status.verifying === true) return false;
+  return counts.waiting_keys === 0 && counts.failed_versions === 0 && counts.excluded_versions === 0;
+}
+
+export function statusLines(status: Status): readonly string[] {
+  const { state, exact, by_site: bySite = [] } = status;
+  if (state === 'elsewhere' && exact === undefined) return ['nothing is copied to other sites'];
+  const lacking = bySite.filter(
+    (site) => site.pending_versions + site.failed_versions + site.excluded_versions > 0,
+  );
+  const details = bySite.length < 2 ? [] : lacking;
+  return [
+    [...headOf(status), ...(state === 'elsewhere' ? [] : activityOf(status))].join('  '),
+    ...details.map((site) =>
+      ['', `${site.site || 'unknown site'}:`, ...countsOf(site), site.problem].join('  ').trimEnd(),
+    ),
+    ...(lacking.length === 0
+      ? []
+      : ['predastore replication list names the versions and gives the reasons.']),
+  ];
+}
+
+function headOf(status: Status): readonly string[] {
+  const { state, exact, verifying, waiting_keys: waiting } = status;
+  if (state === 'elsewhere')
+    return [
+      'no node replicates (a failover takes up to 30 s)',
+      'newer writes are not counted',
+      ...countsOf(status),
+    ];
+  const isIdle = waiting === 0 && !needsOperator(status) && (exact ?? state !== 'paused');
+  return [
+    state,
+    ...(isIdle ? ['nothing waits'] : []),
+    ...(verifying === true ? ['verifying'] : []),
+    ...(exact === false ? ['still counting'] : []),
+    ...countsOf(status),
+  ];
+}
+
+/**
+ * Scripts take "nothing waits" to mean complete. The exclusions that count here are those that the alert
+ * PredastoreReplicationExcludes reports; the others are usually intended.
+ */
+function needsOperator({ failed_versions: failed = 0, excluded = {} }: Status): boolean {
+  return failed > 0 || ['no-access', 'sse-kms', 'sse-c'].some((cause) => cause in excluded);
+}
+
+function countsOf(counts: Counts): readonly string[] {
+  const {
+    waiting_keys: keys,
+    waiting_bytes: bytes,
+    oldest,
+    failed_versions: failed = 0,
+    excluded = {},
+  } = counts;
+  const size = bytes === undefined ? '' : ` (${bytesText(bytes)})`;
+  return [
+    ...((counts.pending_versions ?? keys) === 0
+      ? []
+      : [`${keys} keys wait${size}, the first since ${oldest}`]),
+    ...(failed === 0 ? [] : [`${failed} versions failed`]),
+    ...Object.entries(excluded).map(([cause, count]) => `${count} versions excluded (${cause})`),
+  ];
+}
+
+function activityOf({
+  copied,
+  copied_bytes: bytes,
+  refused,
+  sites = [],
+  problem,
+}: Status): readonly string[] {
+  return [
+    `${copied} versions copied (${bytesText(bytes)}) since the node started`,
+    ...(refused === 0 ? [] : [`${refused} refused`]),
+    ...sites.map(({ name, way }) => `${name} over ${way.toUpperCase()}`),
+    ...(problem === '' ? [] : [`last problem: ${problem}`]),
+  ];
+}
+
+function listLines({ versions, next }: ReplyOf<'AdminReplicationList'>): readonly string[] {
+  if (next !== '') return [...versions.map(versionLine), `For the next page add --after ${next}`];
+  return versions.length === 0 ? ['no versions found'] : versions.map(versionLine);
+}
+
+/** The key is quoted as in JSON, because tenants choose it and it may contain control characters. */
+function versionLine(version: ReplyOf<'AdminReplicationList'>['versions'][number]): string {
+  const { state, bucket, key, version_id: id, site, reason } = version;
+  return [state.padEnd(8), JSON.stringify(`${bucket}/${key}`), id, `to ${site}`, reason].join('  ').trimEnd();
 }

@@ -3,27 +3,12 @@
 import { text as streamText } from 'node:stream/consumers';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { SITE_CA_BYTES_MAX } from '../../contracts/sites.ts';
-import { PredastoreError } from '../../core/errors.ts';
 import { openTextFile, readPrivateText, textIn } from '../../platform/text-file.ts';
-import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
-import { parseLine, say, type Command } from './command.ts';
-import { NodeCalls } from './node-calls.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, report } from '../command.ts';
+import { NodeCalls, withCalls } from './node-calls.ts';
 
-const SETTINGS = {
-  endpoint: { type: 'string' },
-  'access-key-id': { type: 'string' },
-  'secret-file': { type: 'string' },
-  account: { type: 'string', multiple: true },
-  bucket: { type: 'string', multiple: true },
-  'site-ca': { type: 'string' },
-  region: { type: 'string' },
-  'quic-port': { type: 'string' },
-  'rate-mib': { type: 'string' },
-  'full-speed': { type: 'string' },
-} as const;
-const OPTIONS = { ...ACCESS_OPTIONS, ...SETTINGS, json: { type: 'boolean' } } as const;
-
-type Values = ReturnType<typeof parseLine<typeof OPTIONS>>['values'];
+type Flags = Input<'site'>['flags'];
 type Entry = ReplyOf<'AdminAddSite'>;
 type Settings = Omit<RequestOf<'AdminSetSite'>, 'name'>;
 type Action = (calls: NodeCalls, name: string, settings: Settings) => Promise<Outcome>;
@@ -35,55 +20,21 @@ interface Outcome {
 
 const NONE = 'none';
 
-export const site: Command = {
-  parameters: '[list|add NAME|set NAME|remove NAME] [CLUSTER]',
-  summary: 'manage replication destinations and the accounts that may use them',
-  details: `site add needs the first four flags. site set changes only what is named; "none" clears an optional setting.
-  --endpoint URL       the S3 endpoint, such as https://10.9.0.1:8443
-  --access-key-id ID   an access key at that site
-  --secret-file FILE   its secret: a file with mode 0600, or - for standard input
-  --account DIGITS     an account that may use the site; repeatable, replaces the list; '*' for all, or "none"
-  --bucket PATTERN     a source bucket that may use the site; repeatable, replaces the list; default '*'
-  --site-ca FILE       the CA certificate of that site; default: the CAs that the system trusts
-  --region NAME        default: the region of this cluster
-  --quic-port PORT     default: the port of the endpoint; 0 uses HTTPS only
-  --rate-mib N         the most MiB per second to send
-  --full-speed HOURS   when that limit does not apply, such as 22:00-06:00
-  --json               print JSON
-Every account of a site can write whatever its key can. Add one site for each tenant, with a key of its own.
-For a [[site]] of the configuration file, site set changes only accounts and buckets that the file does not name.
+export async function site(input: Input<'site'>): Promise<number> {
+  const { flags, subcommand, args } = input;
+  const settings = { ...connectionIn(flags), ...optionsIn(flags), ...(await secretIn(flags)) };
+  return withCalls(input, async (calls) => {
+    const { json, text } = await ACTIONS[subcommand](calls, args[0] ?? '', settings);
+    report(flags, json, [text]);
+    return 0;
+  });
+}
 
-${ACCESS_HELP}`,
-  run: async (args) => {
-    const { values, positionals } = parseLine(args, OPTIONS);
-    const [first = 'list', ...rest] = positionals;
-    const word = Object.hasOwn(ACTIONS, first) ? first : 'list';
-    const cluster = word === first ? rest : positionals;
-    const name = word === 'list' ? '' : cluster.shift();
-    if (name === undefined) throw misuse(`name the site: predastore site ${word} NAME [CLUSTER]`);
-    const flag = Object.keys(values).find((key) => key in SETTINGS);
-    if (flag !== undefined && word !== 'add' && word !== 'set')
-      throw misuse(`site ${word} does not take --${flag}`);
-    const access = clusterAccess(values, cluster);
-    const settings = { ...connectionIn(values), ...optionsIn(values), ...(await secretIn(values)) };
-    const calls = await NodeCalls.connect(access);
-    try {
-      const { json, text } = await (ACTIONS[word] ?? list)(calls, name, settings);
-      say(values.json === true ? JSON.stringify(json, undefined, 2) : text);
-      return 0;
-    } finally {
-      await calls.close();
-    }
+const ACTIONS: Readonly<Record<Input<'site'>['subcommand'], Action>> = {
+  list: async (calls) => {
+    const json = await calls.askAny('AdminListSites', {});
+    return { json, text: json.sites.length === 0 ? 'no sites' : json.sites.map(describe).join('\n') };
   },
-};
-
-const list: Action = async (calls) => {
-  const json = await calls.askAny('AdminListSites', {});
-  return { json, text: json.sites.length === 0 ? 'no sites' : json.sites.map(describe).join('\n') };
-};
-
-const ACTIONS: Readonly<Record<string, Action>> = {
-  list,
   add: async (
     calls,
     name,
@@ -106,7 +57,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 };
 
-function connectionIn({ endpoint, 'access-key-id': id, account, bucket }: Values): Settings {
+function connectionIn({ endpoint, 'access-key-id': id, account, bucket }: Flags): Settings {
   const accounts = account?.filter((one) => one !== NONE);
   const wrong = accounts?.find((one) => !/^(\d{12}|\*)$/.test(one));
   if (wrong !== undefined) throw misuse(`--account takes twelve digits, '*' or "none", not "${wrong}"`);
@@ -119,13 +70,13 @@ function connectionIn({ endpoint, 'access-key-id': id, account, bucket }: Values
 }
 
 /** The settings that "none" clears. */
-function optionsIn(values: Values): Settings {
+function optionsIn(flags: Flags): Settings {
   const unset: NonNullable<Settings['unset']> = [];
   const given = (name: (typeof unset)[number], value: string | undefined): value is string => {
     if (value === NONE) unset.push(name);
     return value !== undefined && value !== NONE;
   };
-  const { region, 'site-ca': ca, 'quic-port': port, 'rate-mib': rate, 'full-speed': hours } = values;
+  const { region, 'site-ca': ca, 'quic-port': port, 'rate-mib': rate, 'full-speed': hours } = flags;
   const settings = {
     ...(given('region', region) && { region }),
     ...(given('ca', ca) && { ca: certificateIn(ca) }),
@@ -136,7 +87,7 @@ function optionsIn(values: Values): Settings {
   return unset.length === 0 ? settings : { ...settings, unset };
 }
 
-async function secretIn({ 'secret-file': file }: Values): Promise<Settings> {
+async function secretIn({ 'secret-file': file }: Flags): Promise<Settings> {
   if (file === undefined) return {};
   const secret = file === '-' ? (await streamText(process.stdin)).trim() : readPrivateText(file);
   if (secret === '') throw misuse('the secret is empty');
@@ -172,8 +123,4 @@ function describe(entry: Entry): string {
       : [`  rate      ${rate} MiB/s${hours === undefined ? '' : `, unlimited ${hours}`}`]),
     ...(warning === undefined ? [] : [`  warning   ${warning}`]),
   ].join('\n');
-}
-
-function misuse(message: string): PredastoreError {
-  return new PredastoreError('invalid-config', message);
 }

@@ -1,53 +1,34 @@
 // predastore status [CLUSTER]: the state of every node, and the health verdict of the cluster.
 
 import type { Config } from '../../config/config.ts';
-import { PredastoreError } from '../../core/errors.ts';
 import { counted, nodeList } from '../../health/phrases.ts';
 import type { Health } from '../../health/verdict.ts';
-import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, report } from '../command.ts';
+import { clusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeNode, type NodeState } from './cluster-state.ts';
-import { parseLine, say, type Command } from './command.ts';
 
 const UNPROTECTED =
   '  Replace no disk while objects have no parity. For a restart, wait with --caught-up --allow-unprotected.';
 
-export const status: Command = {
-  parameters: '[--json] [--caught-up [--allow-unprotected]] [CLUSTER]',
-  summary: 'show every node and how many failures the cluster tolerates',
-  details: `Exits with 1 while a node is not ready. With --caught-up it also exits with 1 while a shard or a
-metadata replica is missing, or a node has not checked its shards yet. Wait for 0 before you stop
-the next node. It also exits with 1 while objects of an earlier [rs] setting have no parity, because
-losing a disk would destroy them. --allow-unprotected accepts that, for restarts that keep every disk.
-
-${ACCESS_HELP}`,
-  run: async (args) => {
-    const { values, positionals } = parseLine(args, {
-      ...ACCESS_OPTIONS,
-      json: { type: 'boolean' },
-      'caught-up': { type: 'boolean' },
-      'allow-unprotected': { type: 'boolean' },
-    });
-    const [waits, allowsUnprotected] = [values['caught-up'] === true, values['allow-unprotected'] === true];
-    if (allowsUnprotected && !waits)
-      throw new PredastoreError(
-        'invalid-config',
-        '--allow-unprotected belongs to: predastore status --caught-up',
-      );
-    const access = clusterAccess(values, positionals);
-    const watcher = new ClusterWatcher(access);
-    try {
-      const { nodes, health } = await watcher.assess();
-      const findings = { nodes, health, natsProblem: watcher.natsProblem, config: access.config };
-      if (values.json === true) say(JSON.stringify(documentOf(findings), undefined, 2));
-      else for (const line of describe(findings)) say(line);
-      const isAtRisk = health.unprotected_objects === true && !allowsUnprotected;
-      const isBehind = waits && (!health.caught_up || isAtRisk);
-      return nodes.every((node) => node.ready) && !isBehind ? 0 : 1;
-    } finally {
-      await watcher.close();
-    }
-  },
-};
+export async function status(input: Input<'status'>): Promise<number> {
+  const { flags } = input;
+  const [waits, allowsUnprotected] = [flags['caught-up'] === true, flags['allow-unprotected'] === true];
+  if (allowsUnprotected && !waits)
+    throw misuse('--allow-unprotected belongs to: predastore status --caught-up');
+  const access = clusterAccess(input);
+  const watcher = new ClusterWatcher(access);
+  try {
+    const { nodes, health } = await watcher.assess();
+    const findings = { nodes, health, natsProblem: watcher.natsProblem, config: access.config };
+    report(flags, documentOf(findings), describe(findings));
+    const isAtRisk = health.unprotected_objects === true && !allowsUnprotected;
+    const isBehind = waits && (!health.caught_up || isAtRisk);
+    return nodes.every((node) => node.ready) && !isBehind ? 0 : 1;
+  } finally {
+    await watcher.close();
+  }
+}
 
 interface Findings {
   readonly nodes: readonly NodeState[];

@@ -1,63 +1,63 @@
 // `predastore top` shows live request rates, latency and throughput for every node, until Ctrl-C.
 
-import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { bytesText } from '../store/progress.ts';
-import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, say } from '../command.ts';
+import { clusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeCluster, type NodeState } from './cluster-state.ts';
-import { parseLine, say, type Command } from './command.ts';
 import { hourLine, ratesBetween, type Rates, type Traffic } from './traffic.ts';
 
 const DEFAULT_SECONDS = 2;
 const LONGEST_SECONDS = 3_600;
 const CLEAR_SCREEN = '\u001b[H\u001b[J';
-const COLUMNS = ['NODE', 'REQUESTS/S', 'MEAN', 'ERRORS/S', 'IN/S', 'OUT/S', 'FREE', 'OWED', 'STATE'] as const;
+const COLUMNS = [
+  'NODE',
+  'REQUESTS/S',
+  'MEAN',
+  'ERRORS/S',
+  'IN/S',
+  'OUT/S',
+  'FREE',
+  'PENDING',
+  'STATE',
+] as const;
 
 interface Look {
   readonly traffic: ReadonlyMap<NodeId, Traffic>;
   readonly atMs: number;
 }
 
-export const top: Command = {
-  parameters: '[--seconds N] [CLUSTER]',
-  summary: 'show live request rates, latency and throughput of every node',
-  details: `  --seconds N    refresh interval; default ${DEFAULT_SECONDS}
-
-The OWED column counts the shards that a node is missing and has yet to repair.
-
-${ACCESS_HELP}`,
-  run: async (args) => {
-    const { values, positionals } = parseLine(args, { ...ACCESS_OPTIONS, seconds: { type: 'string' } });
-    const intervalMs = secondsIn(values.seconds) * 1000;
-    const watcher = new ClusterWatcher(clusterAccess(values, positionals));
-    const interrupted = new AbortController();
-    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interrupted.abort());
-    try {
-      let before: Look | undefined;
-      while (!interrupted.signal.aborted) {
-        const [nodes, hour] = await Promise.all([watcher.look(), watcher.lookBack()]);
-        const now = lookAt(nodes);
-        const past = hour === undefined || hour.samples.length === 0 ? [] : ['', hourLine(hour)];
-        if (before !== undefined) draw([...pictureOf(nodes, before, now), ...past]);
-        // Rates need two looks: the first picture does not wait a whole interval for them.
-        await systemClock.sleep(
-          before === undefined ? Math.min(1_000, intervalMs) : intervalMs,
-          interrupted.signal,
-        );
-        before = now;
-      }
-      return 0;
-    } finally {
-      await watcher.close();
+export async function top(input: Input<'top'>): Promise<number> {
+  const intervalMs = secondsIn(input.flags.seconds) * 1000;
+  const watcher = new ClusterWatcher(clusterAccess(input));
+  const interrupted = new AbortController();
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interrupted.abort());
+  try {
+    let before: Look | undefined;
+    while (!interrupted.signal.aborted) {
+      const [nodes, hour] = await Promise.all([watcher.look(), watcher.lookBack()]);
+      const now = lookAt(nodes);
+      const past = hour === undefined || hour.samples.length === 0 ? [] : ['', hourLine(hour)];
+      if (before !== undefined) draw([...pictureOf(nodes, before, now), ...past]);
+      // Rates need two looks: the first picture does not wait a whole interval for them.
+      await systemClock.sleep(
+        before === undefined ? Math.min(1_000, intervalMs) : intervalMs,
+        interrupted.signal,
+      );
+      before = now;
     }
-  },
-};
+    return 0;
+  } finally {
+    await watcher.close();
+  }
+}
 
 function secondsIn(text: string | undefined): number {
   const seconds = Number(text ?? DEFAULT_SECONDS);
   if (seconds >= 1 && seconds <= LONGEST_SECONDS) return seconds;
-  throw new PredastoreError('invalid-config', `--seconds takes 1 to ${LONGEST_SECONDS}, not "${text}"`);
+  throw misuse(`--seconds takes 1 to ${LONGEST_SECONDS}, not "${text}"`);
 }
 
 function lookAt(nodes: readonly NodeState[]): Look {

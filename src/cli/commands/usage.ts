@@ -1,108 +1,61 @@
 // `predastore du` shows the storage usage of buckets, and `predastore quota` sets bucket and account quotas.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { PredastoreError } from '../../core/errors.ts';
 import { bytesText } from '../store/progress.ts';
-import { ACCESS_HELP, ACCESS_OPTIONS, clusterAccess } from './cluster-access.ts';
-import { parseLine, say, type Command } from './command.ts';
-import { NodeCalls } from './node-calls.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, report } from '../command.ts';
+import { clusterAccess } from './cluster-access.ts';
 import { ownUsage } from './own-usage.ts';
+import { allPages, withCalls } from './node-calls.ts';
 
 type Page = ReplyOf<'AdminUsage'>;
 type BucketUsage = Page['buckets'][number];
 type Row = Omit<BucketUsage, 'account'>;
 type Quota = Pick<BucketUsage, 'quota_bytes' | 'quota_objects'>;
 
-const OPTIONS = {
-  ...ACCESS_OPTIONS,
-  bucket: { type: 'string' },
-  account: { type: 'string' },
-  json: { type: 'boolean' },
-} as const;
 const SIZE = /^([0-9]+)([KMGTP]?)$/i;
 const POWERS = ['', 'K', 'M', 'G', 'T', 'P'];
 
-export const du: Command = {
-  parameters: '[--bucket NAME] [--account DIGITS] [--own] [CLUSTER]',
-  summary: 'show the storage usage of each bucket',
-  details: `  --json    print JSON
-  --own     show your own buckets, using only an S3 access key with s3:ListBucket. Set AWS_ENDPOINT_URL,
-            AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_CA_BUNDLE; or set NATS_URL and the
-            other variables of the object commands. This is the default if no cluster key is available.
+export async function du(input: Input<'du'>): Promise<number> {
+  const { flags, cluster } = input;
+  const show = (buckets: readonly Row[], accounts: Page['accounts'] = []): number => {
+    report(flags, { buckets, accounts }, [...tableOf(buckets, accounts)]);
+    return 0;
+  };
+  if (flags.own === true || (cluster === undefined && !clusterAccess(input).hasLogin))
+    return show((await ownUsage(flags.bucket, process.env)).map(rowOf));
+  return withCalls(input, async (calls) => {
+    const pages = await allPages((cursor) => calls.askAny('AdminUsage', { ...targetOf(flags), ...cursor }));
+    const buckets = pages.flatMap((page) => page.buckets);
+    return show(buckets, pages.at(-1)?.accounts);
+  });
+}
 
-${ACCESS_HELP}`,
-  run: async (args) => {
-    const { values, positionals } = parseLine(args, { ...OPTIONS, own: { type: 'boolean' } });
-    const { bucket, account } = values;
-    const access = clusterAccess(values, positionals);
-    if (values.own === true || (positionals.length === 0 && !access.hasLogin)) {
-      const buckets = (await ownUsage(bucket, process.env)).map(rowOf);
-      show(buckets, [], values.json === true);
-      return 0;
-    }
-    const filter = { ...(bucket !== undefined && { bucket }), ...(account !== undefined && { account }) };
-    const calls = await NodeCalls.connect(access);
-    try {
-      const buckets: BucketUsage[] = [];
-      let page: Page = await calls.askAny('AdminUsage', filter);
-      buckets.push(...page.buckets);
-      while (page.next !== '') {
-        page = await calls.askAny('AdminUsage', { ...filter, after: page.next });
-        buckets.push(...page.buckets);
-      }
-      show(buckets, page.accounts, values.json === true);
-      return 0;
-    } finally {
-      await calls.close();
-    }
-  },
-};
+export function quota(input: Input<'quota'>): Promise<number> {
+  const { bucket, account, size, objects } = input.flags;
+  if ((bucket === undefined) === (account === undefined))
+    throw misuse('a quota needs either --bucket NAME or --account DIGITS');
+  const request = {
+    ...targetOf(input.flags),
+    ...(size !== undefined && { quota_bytes: numberIn('--size', size) }),
+    ...(objects !== undefined && { quota_objects: numberIn('--objects', objects) }),
+  };
+  return withCalls(input, async (calls) => {
+    await calls.askAny('AdminSetQuota', request);
+    const isRemoved = size === undefined && objects === undefined;
+    report(input.flags, request, [isRemoved ? 'no quota any more' : 'the quota counts on every node']);
+    return 0;
+  });
+}
 
-export const quota: Command = {
-  parameters: '--bucket NAME|--account DIGITS [--size SIZE] [--objects N] [CLUSTER]',
-  summary: 'set or remove the storage quota of a bucket or an account',
-  details: `  --size SIZE    maximum size in bytes, or with a suffix: 500M, 10G, 2T
-  --objects N    maximum number of objects, including versions
-An omitted value is unlimited; omit both to remove the quota. A write over the quota gets 403 QuotaExceeded.
-
-${ACCESS_HELP}`,
-  run: async (args) => {
-    const more = { size: { type: 'string' }, objects: { type: 'string' } } as const;
-    const { values, positionals } = parseLine(args, { ...OPTIONS, ...more });
-    const { bucket, account, size, objects } = values;
-    if ((bucket === undefined) === (account === undefined))
-      throw slip('a quota needs either --bucket NAME or --account DIGITS');
-    const calls = await NodeCalls.connect(clusterAccess(values, positionals));
-    try {
-      await calls.askAny('AdminSetQuota', {
-        ...(bucket !== undefined && { bucket }),
-        ...(account !== undefined && { account }),
-        ...(size !== undefined && { quota_bytes: numberIn('--size', size) }),
-        ...(objects !== undefined && { quota_objects: numberIn('--objects', objects) }),
-      });
-      say(
-        size === undefined && objects === undefined ? 'no quota any more' : 'the quota counts on every node',
-      );
-      return 0;
-    } finally {
-      await calls.close();
-    }
-  },
-};
+function targetOf({ bucket, account }: Input<'du'>['flags']): { bucket?: string; account?: string } {
+  return { ...(bucket !== undefined && { bucket }), ...(account !== undefined && { account }) };
+}
 
 export function numberIn(flag: string, text: string): number {
   const [, digits, unit = ''] = SIZE.exec(text) ?? [];
-  if (digits === undefined) throw slip(`${flag} takes a number, such as 500M or 10G, not "${text}"`);
+  if (digits === undefined) throw misuse(`${flag} takes a number, such as 500M or 10G, not "${text}"`);
   return Number(digits) * 1024 ** POWERS.indexOf(unit.toUpperCase());
-}
-
-function slip(message: string): PredastoreError {
-  return new PredastoreError('invalid-config', message);
-}
-
-function show(buckets: readonly Row[], accounts: Page['accounts'], isForPrograms: boolean): void {
-  if (isForPrograms) say(JSON.stringify({ buckets, accounts }, undefined, 2));
-  else for (const line of tableOf(buckets, accounts)) say(line);
 }
 
 /** What users are told in the words of S3, as operators have it. */
@@ -122,17 +75,17 @@ function rowOf(usage: ReplyOf<'ListBucketUsage'>['Buckets'][number]): Row {
 
 function* tableOf(buckets: readonly Row[], accounts: Page['accounts']): Generator<string> {
   const width = Math.max(6, ...buckets.map(({ bucket }) => bucket.length));
-  yield `${'BUCKET'.padEnd(width)}  ${'SIZE'.padStart(10)}  ${'OBJECTS'.padStart(10)}  BESIDE THEM`;
+  yield `${'BUCKET'.padEnd(width)}  ${'SIZE'.padStart(10)}  ${'OBJECTS'.padStart(10)}  OTHER`;
   for (const usage of buckets) {
     const { bucket, bytes, objects } = usage;
-    yield `${bucket.padEnd(width)}  ${bytesText(bytes).padStart(10)}  ${String(objects).padStart(10)}  ${besides(usage)}`.trimEnd();
+    yield `${bucket.padEnd(width)}  ${bytesText(bytes).padStart(10)}  ${String(objects).padStart(10)}  ${otherUsageOf(usage)}`.trimEnd();
   }
   const total = buckets.reduce((sum, usage) => sum + usage.bytes + usage.version_bytes + usage.part_bytes, 0);
   yield `${buckets.length} ${buckets.length === 1 ? 'bucket' : 'buckets'}, ${bytesText(total)} with versions and uploads`;
   for (const account of accounts) yield `account ${account.account}: ${limitsOf(account)}`;
 }
 
-function besides(usage: Row): string {
+function otherUsageOf(usage: Row): string {
   const { versions, version_bytes: versionBytes, uploads, part_bytes: partBytes } = usage;
   return [
     ...(versions === 0 ? [] : [`${versions} versions of ${bytesText(versionBytes)}`]),

@@ -10,32 +10,29 @@ import { systemFiles } from '../../platform/files.ts';
 import { createLogger } from '../../platform/json-logger.ts';
 import { openLmdbTables } from '../../segments/index/lmdb-tables.ts';
 import { rebuildIndex, type RebuildReport } from '../../segments/index/rebuild-index.ts';
-import type { MaintenanceCommand } from './maintenance-command.ts';
+import type { NodeSettings } from '../../config/node-settings.ts';
+import type { S3dFlags } from '../s3d-flags.ts';
 
-export const rebuild: MaintenanceCommand = {
-  summary: 'rebuild the shard index of a stopped node from its sidecars',
-  flags: ['--compare', '--json'],
-  run: async (settings, flags) => {
-    const directory = dataDirectoryOf(settings.basePath, settings.node.id);
-    await claimDataDirectory(directory);
-    try {
-      const report = await withStoreKeys(settings, (keys) =>
-        rebuildIndex({
-          ...keys,
-          directory: directory.segments,
-          files: systemFiles,
-          openIndexTables: openLmdbTables,
-          logger: createLogger('warn', { node: settings.node.id }),
-          compare: flags.has('--compare'),
-        }),
-      );
-      process.stdout.write(flags.has('--json') ? `${JSON.stringify(report)}\n` : textOf(report));
-      return 0;
-    } finally {
-      await releaseDataDirectory(directory);
-    }
-  },
-};
+export async function rebuild(settings: NodeSettings, flags: S3dFlags<'rebuild-index'>): Promise<number> {
+  const directory = dataDirectoryOf(settings.basePath, settings.node.id);
+  await claimDataDirectory(directory);
+  try {
+    const report = await withStoreKeys(settings, (keys) =>
+      rebuildIndex({
+        ...keys,
+        directory: directory.segments,
+        files: systemFiles,
+        openIndexTables: openLmdbTables,
+        logger: createLogger('warn', { node: settings.node.id }),
+        compare: flags.compare === true,
+      }),
+    );
+    process.stdout.write(flags.json === true ? `${JSON.stringify(report)}\n` : textOf(report));
+    return 0;
+  } finally {
+    await releaseDataDirectory(directory);
+  }
+}
 
 function textOf({ comparison, ...report }: RebuildReport): string {
   const lines = [

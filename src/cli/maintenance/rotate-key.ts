@@ -17,26 +17,22 @@ import { systemClock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { systemRandom } from '../../platform/random.ts';
 import { isWrappedWith, rotateMasterKeyOffline } from '../../segments/master-key-rotation.ts';
-import type { MaintenanceCommand } from './maintenance-command.ts';
+import type { NodeSettings } from '../../config/node-settings.ts';
 
 /** How long a running node may take: one small file, but its disk may be busy. */
 const ANSWER_LIMIT_MS = 30_000;
 const POLL_MS = 100;
 
-export const rotate: MaintenanceCommand = {
-  summary: 'switch to the new key in the encryption key file',
-  flags: [],
-  run: async (settings) => {
-    const directory = dataDirectoryOf(settings.basePath, settings.node.id);
-    const keys = await loadNodeKeys(settings, directory);
-    try {
-      process.stdout.write(`node ${settings.node.id}: ${await rotateNode(directory, keys)}\n`);
-      return 0;
-    } finally {
-      zeroizeKeys(keys);
-    }
-  },
-};
+export async function rotate(settings: NodeSettings): Promise<number> {
+  const directory = dataDirectoryOf(settings.basePath, settings.node.id);
+  const keys = await loadNodeKeys(settings, directory);
+  try {
+    process.stdout.write(`node ${settings.node.id}: ${await rotateNode(directory, keys)}\n`);
+    return 0;
+  } finally {
+    zeroizeKeys(keys);
+  }
+}
 
 async function rotateNode(directory: DataDirectory, keys: NodeKeys): Promise<string> {
   if (await isWrappedWith(systemFiles, directory.segments, keys.masterKey))
@@ -47,8 +43,9 @@ async function rotateNode(directory: DataDirectory, keys: NodeKeys): Promise<str
   const limitMs = systemClock.monotonicMs() + ANSWER_LIMIT_MS;
   while (!(await isWrappedWith(systemFiles, directory.segments, keys.masterKey))) {
     if (systemClock.monotonicMs() > limitMs) {
-      const mend = 'See its log, and check that --encryption-key-file is the file that it was started with.';
-      throw new PredastoreError('store-failed', `process ${running.pid} did not take the new key. ${mend}`);
+      const remedy =
+        'See its log, and check that --encryption-key-file is the file that it was started with.';
+      throw new PredastoreError('store-failed', `process ${running.pid} did not take the new key. ${remedy}`);
     }
     await systemClock.sleep(POLL_MS);
   }

@@ -5,25 +5,22 @@ import { withStoreKeys } from '../../data-directory/node-keys.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { openLmdbTablesReadOnly } from '../../segments/index/lmdb-tables.ts';
 import { scanStore, type StoreScan } from '../../segments/segment-scan.ts';
-import type { MaintenanceCommand } from './maintenance-command.ts';
+import type { NodeSettings } from '../../config/node-settings.ts';
+import type { S3dFlags } from '../s3d-flags.ts';
 
-export const segscan: MaintenanceCommand = {
-  summary: 'show the live, dead and orphaned bytes of every segment',
-  flags: ['--json'],
-  run: async (settings, flags) => {
-    const directory = dataDirectoryOf(settings.basePath, settings.node.id);
-    const scan = await withStoreKeys(settings, (keys) =>
-      scanStore({
-        ...keys,
-        directory: directory.segments,
-        files: systemFiles,
-        openIndexTables: openLmdbTablesReadOnly,
-      }),
-    );
-    process.stdout.write(flags.has('--json') ? `${JSON.stringify(scan)}\n` : textOf(scan));
-    return 0;
-  },
-};
+export async function segscan(settings: NodeSettings, flags: S3dFlags<'segscan'>): Promise<number> {
+  const directory = dataDirectoryOf(settings.basePath, settings.node.id);
+  const scan = await withStoreKeys(settings, (keys) =>
+    scanStore({
+      ...keys,
+      directory: directory.segments,
+      files: systemFiles,
+      openIndexTables: openLmdbTablesReadOnly,
+    }),
+  );
+  process.stdout.write(flags.json === true ? `${JSON.stringify(scan)}\n` : textOf(scan));
+  return 0;
+}
 
 function textOf({ segments, totals }: StoreScan): string {
   const head = ['segment', 'live', 'bytes', 'dead', 'bytes', 'orphan bytes'];

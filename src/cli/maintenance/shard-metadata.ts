@@ -8,7 +8,7 @@
 import { existsSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
+import { messageOf } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import {
   claimDataDirectory,
@@ -33,6 +33,8 @@ import { systemFiles } from '../../platform/files.ts';
 import { createLogger } from '../../platform/json-logger.ts';
 import { liveRows } from '../../segments/store-inspection.ts';
 import { openLmdbTables } from '../../segments/index/lmdb-tables.ts';
+import { misuse } from '../command.ts';
+import type { S3dFlags } from '../s3d-flags.ts';
 import { readRecordFile, RECORD_FILE_END } from './record-file.ts';
 import { markForRestoring } from './view-report.ts';
 
@@ -145,8 +147,7 @@ async function chooseCopy(
     }
   }
   const passedOver = refused.map(({ path, reason }) => `${path}: ${reason}`).join('; ');
-  throw new PredastoreError(
-    'invalid-config',
+  throw misuse(
     `no copy of the metadata can be used${passedOver === '' ? '' : ` (${passedOver})`}: use --from-shards instead`,
   );
 }
@@ -187,8 +188,7 @@ async function gather({ nodes, target, keys }: ShardMetadataPlan, seals: Embedde
   }
   for (const file of await recordFilesOf(target)) {
     const isNew = (id: NodeId): void => {
-      if (found.nodes.includes(id))
-        throw new PredastoreError('invalid-config', `${file} is of node ${id}, which was read already`);
+      if (found.nodes.includes(id)) throw misuse(`${file} is of node ${id}, which was read already`);
       found.nodes.push(id);
     };
     await readRecordFile(file, { node: isNew, shard: add });
@@ -213,8 +213,7 @@ async function refuseKnownView({ id, directory }: StoppedNode): Promise<void> {
   const { stream, position } = view;
   await view.close();
   if (stream === '' && position.applied === 0) return;
-  throw new PredastoreError(
-    'invalid-config',
+  throw misuse(
     `node ${id} has a view of the metadata, which knows more than shards and copies: restore from it (without --from-shards, --from-copies), or move ${directory.view} aside`,
   );
 }
@@ -282,4 +281,15 @@ function describeCopied(copied: BackupRestoreReport): readonly string[] {
         ...(count > NAMES_SHOWN ? [`  … (s3d rebuild-metadata --json names up to 1000)`] : []),
       ]),
   ];
+}
+
+export function rebuildModeOf(
+  flags: S3dFlags<'rebuild-metadata'>,
+): Record<'applies' | 'completesUploads' | 'fromCopies', boolean> {
+  const {
+    apply = false,
+    'complete-uploads': completesUploads = false,
+    'from-copies': fromCopies = false,
+  } = flags;
+  return { applies: apply, completesUploads, fromCopies };
 }

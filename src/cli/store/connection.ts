@@ -8,20 +8,11 @@ import {
   type FoundOptions,
   type Store,
 } from '../../client/index.ts';
+import type { Input } from '../command-table.ts';
 
 const CONNECT_TIMEOUT_MS = 5_000;
 
-/** Options that every command on the store has. */
-export interface ConnectionOptions {
-  readonly nats?: string;
-  readonly nkey?: string;
-  readonly creds?: string;
-  readonly account?: string;
-  readonly ca?: string;
-  readonly 'inbox-prefix'?: string;
-  readonly sign?: boolean;
-  readonly quic?: boolean;
-}
+type ConnectionOptions = Omit<Input<'mb'>['flags'], 'json' | 'quiet'>;
 
 const VARIABLES: Readonly<Record<keyof ConnectionOptions, string>> = {
   nats: 'NATS_URL',

@@ -1,51 +1,29 @@
 // `predastore cp` copies objects on the server, so no object data passes through the client.
 
-import { basename } from 'node:path';
-import type { Store } from '../../client/index.ts';
+import type { Input } from '../command-table.ts';
 import { folderOf, objectsBelow } from './objects.ts';
 import { inParallel } from './parallel.ts';
-import { parseLocation, parseObject, show, type Location } from './location.ts';
+import { parseLocation, parseObject, show, targetOf, type Location } from './location.ts';
 import { result } from './output.ts';
-import type { Session, StoreCommandSpec } from './store-command.ts';
+import { withStore, type Session } from './store-command.ts';
 
-export const cp: StoreCommandSpec = {
-  parameters: '[-r] [--version-id ID] BUCKET/KEY BUCKET[/KEY]',
-  summary: 'copy an object or a version on the server; -r copies a prefix',
-  flags: ['recursive'],
-  takesVersion: true,
-  argsMax: 2,
-  check: ([from, to]) => {
-    parseLocation(from, 'source');
-    parseLocation(to, 'target');
-  },
-  run: async (session) => {
-    const [from, to] = session.args;
-    const target = parseLocation(to, 'target');
-    if (session.has('recursive')) {
-      await copyFolder(session, folderOf(parseLocation(from, 'source')), folderOf(target));
-      return;
-    }
-    const source = parseObject(from, 'source');
-    const isFolder = target.key === '' || target.key.endsWith('/');
-    const key = isFolder ? `${target.key}${basename(source.key)}` : target.key;
-    await copy(session, source, { bucket: target.bucket, key });
-  },
-};
-
-async function copy({ store, output, version }: Session, source: Location, target: Location): Promise<void> {
-  await copyObject(store, { ...source, ...version }, target);
-  const document = { From: show(source), Bucket: target.bucket, Key: target.key };
-  await result(output, document, `${show(source)} -> ${show(target)}`);
+export function cp(input: Input<'cp'>): Promise<number> {
+  const isRecursive = input.flags.recursive === true;
+  const source = (isRecursive ? parseLocation : parseObject)(input.args[0], 'source');
+  const target = parseLocation(input.args[1], 'target');
+  return withStore(input, (session) =>
+    isRecursive
+      ? copyFolder(session, folderOf(source), folderOf(target))
+      : copy(session, source, targetOf(source.key, target)),
+  );
 }
 
-async function copyObject(
-  store: Store,
-  { bucket, key, VersionId: version }: Location & { readonly VersionId?: string },
-  target: Location,
-): Promise<void> {
-  const asked = version === undefined ? '' : `?versionId=${encodeURIComponent(version)}`;
-  const CopySource = `${bucket}/${encodeURIComponent(key)}${asked}`;
+async function copy({ store, output, version }: Session, source: Location, target: Location): Promise<void> {
+  const query = version.VersionId === undefined ? '' : `?versionId=${encodeURIComponent(version.VersionId)}`;
+  const CopySource = `${source.bucket}/${encodeURIComponent(source.key)}${query}`;
   await store.copyObject({ Bucket: target.bucket, Key: target.key, CopySource }, { idempotencyKey: 'auto' });
+  const document = { From: show(source), Bucket: target.bucket, Key: target.key };
+  await result(output, document, `${show(source)} -> ${show(target)}`);
 }
 
 async function copyFolder(session: Session, from: Location, to: Location): Promise<void> {

@@ -4,28 +4,25 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, open, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
+import type { Input } from '../command-table.ts';
+import { misuse } from '../command.ts';
 import { folderOf, objectsBelow } from './objects.ts';
 import { inParallel } from './parallel.ts';
-import { misuse, parseLocation, parseObject, show, type Location } from './location.ts';
+import { parseLocation, parseObject, show, type Location } from './location.ts';
 import { result } from './output.ts';
 import { Progress } from './progress.ts';
-import type { Session, StoreCommandSpec } from './store-command.ts';
+import { withStore, type Session } from './store-command.ts';
 
-export const get: StoreCommandSpec = {
-  parameters: '[-r] [--version-id ID] BUCKET/KEY [FILE]',
-  summary: 'download an object (- is standard output); -r downloads a prefix',
-  flags: ['recursive'],
-  takesVersion: true,
-  argsMax: 2,
-  check: ([source]) => void parseLocation(source, 'object'),
-  run: async (session) => {
-    const [source, target] = session.args;
-    if (session.has('recursive')) return getFolder(session, parseLocation(source, 'prefix'), target ?? '.');
-    const object = parseObject(source, 'object');
-    if (target === '-') return getToOutput(session, object);
-    return getFile(session, object, await fileFor(object, target));
-  },
-};
+export function get(input: Input<'get'>): Promise<number> {
+  const [source, target] = input.args;
+  const isRecursive = input.flags.recursive === true;
+  const location = isRecursive ? parseLocation(source, 'prefix') : parseObject(source, 'object');
+  return withStore(input, async (session) => {
+    if (isRecursive) return getFolder(session, location, target ?? '.');
+    if (target === '-') return getToOutput(session, location);
+    return getFile(session, location, await fileFor(location, target));
+  });
+}
 
 async function fileFor({ key }: Location, target: string | undefined): Promise<string> {
   const name = basename(key);
@@ -47,17 +44,17 @@ async function getFile({ store, output, version }: Session, object: Location, fi
   const { Body, ETag } = await store.getObject(asked);
   const progress = new Progress(output, basename(file), Body.lengthBytes);
   await mkdir(dirname(file), { recursive: true });
-  const beside = `${file}.${randomUUID()}.part`;
+  const temporary = `${file}.${randomUUID()}.part`;
   try {
-    const part = await open(beside, 'wx');
+    const part = await open(temporary, 'wx');
     try {
       for await (const piece of progress.count(Body)) await part.writeFile(piece);
     } finally {
       await part.close();
     }
-    await rename(beside, file);
+    await rename(temporary, file);
   } finally {
-    await rm(beside, { force: true });
+    await rm(temporary, { force: true });
   }
   const document = { ...asked, File: file, Size: Body.lengthBytes, ETag };
   await result(output, document, `${show(object)} -> ${file}`);

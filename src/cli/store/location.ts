@@ -1,7 +1,8 @@
 // Parses a command-line location, `photos/2026/cat.jpg` or `s3://photos/2026/cat.jpg`, into bucket and key.
 
-import { PredastoreError } from '../../core/errors.ts';
+import { basename } from 'node:path';
 import { isBucketName } from '../../core/bucket-name.ts';
+import { misuse } from '../command.ts';
 
 export interface Location {
   readonly bucket: string;
@@ -33,11 +34,12 @@ export function parseBucket(text: string | undefined): string {
   return bucket;
 }
 
-/** A mistake on the command line. */
-export function misuse(message: string): PredastoreError {
-  return new PredastoreError('invalid-config', message);
-}
-
 export function show({ bucket, key }: Location): string {
   return key === '' ? bucket : `${bucket}/${key}`;
+}
+
+/** `photos/` and `photos` take the name of the file. */
+export function targetOf(file: string, location: Location): Location {
+  const isFolder = location.key === '' || location.key.endsWith('/');
+  return isFolder ? { ...location, key: `${location.key}${basename(file)}` } : location;
 }

@@ -1,47 +1,48 @@
-// `predastore ls` lists buckets, or the objects or versions under a prefix.
+// `predastore ls` lists buckets, objects or versions, and `stat` shows the metadata of a bucket or an object.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
+import type { Input } from '../command-table.ts';
 import { pagesOf, versionPagesOf, type ListedObject } from './objects.ts';
-import { parseLocation, type Location } from './location.ts';
+import { parseLocation, show, type Location } from './location.ts';
 import { result, type Output } from './output.ts';
 import { bytesText } from './progress.ts';
-import type { Session, StoreCommandSpec } from './store-command.ts';
+import { withStore, type Session } from './store-command.ts';
 
 /** Where the names begin in a long listing. */
 const PREFIX_COLUMN = 36;
 
-export const ls: StoreCommandSpec = {
-  parameters: '[-rl] [--versions] [BUCKET[/PREFIX]]',
-  summary: 'list buckets or objects; -r recursively, -l with sizes, --versions all versions',
-  flags: ['recursive', 'long', 'versions'],
-  argsMax: 1,
-  check: ([name]) => {
-    if (name !== undefined) parseLocation(name, 'prefix');
-  },
-  run: (session) => {
-    const [name] = session.args;
-    if (name === undefined) return listBuckets(session);
-    const location = parseLocation(name, 'prefix');
-    return session.has('versions') ? listVersions(session, location) : listObjects(session, location);
-  },
-};
+export function ls(input: Input<'ls'>): Promise<number> {
+  const [name] = input.args;
+  if (name === undefined) return withStore(input, listBuckets);
+  const location = parseLocation(name, 'prefix');
+  const list = input.flags.versions === true ? listVersions : listObjects;
+  return withStore(input, (session) => list(session, location));
+}
 
-async function listBuckets({ store, output, has }: Session): Promise<void> {
+async function listBuckets({ store, output, flags }: Session): Promise<void> {
   let token: string | undefined;
   do {
     const page = await store.listBuckets(token === undefined ? {} : { ContinuationToken: token });
     for (const bucket of page.Buckets) {
-      await result(output, bucket, has('long') ? `${bucket.CreationDate}  ${bucket.Name}` : bucket.Name);
+      await result(
+        output,
+        bucket,
+        flags.long === true ? `${bucket.CreationDate}  ${bucket.Name}` : bucket.Name,
+      );
     }
     token = page.ContinuationToken;
   } while (token !== undefined);
 }
 
-async function listObjects({ store, output, has }: Session, location: Location): Promise<void> {
-  for await (const page of pagesOf(store, location, has('recursive') ? undefined : '/')) {
+async function listObjects({ store, output, flags }: Session, location: Location): Promise<void> {
+  for await (const page of pagesOf(store, location, flags.recursive === true ? undefined : '/')) {
     for (const { Prefix } of page.CommonPrefixes ?? [])
-      await result(output, { Prefix }, has('long') ? `${' '.repeat(PREFIX_COLUMN)}${Prefix}` : Prefix);
-    for (const object of page.Contents ?? []) await listObject(output, object, has('long'));
+      await result(
+        output,
+        { Prefix },
+        flags.long === true ? `${' '.repeat(PREFIX_COLUMN)}${Prefix}` : Prefix,
+      );
+    for (const object of page.Contents ?? []) await listObject(output, object, flags.long === true);
   }
 }
 
@@ -51,14 +52,18 @@ function listObject(output: Output, object: ListedObject, long: boolean): Promis
 }
 
 /** A line for each version and each delete marker: its id, its key, and whether it is current. */
-async function listVersions({ store, output, has }: Session, location: Location): Promise<void> {
-  for await (const page of versionPagesOf(store, location, has('recursive') ? undefined : '/')) {
+async function listVersions({ store, output, flags }: Session, location: Location): Promise<void> {
+  for await (const page of versionPagesOf(store, location, flags.recursive === true ? undefined : '/')) {
     for (const { Prefix } of page.CommonPrefixes ?? []) await result(output, { Prefix }, Prefix);
     for (const entry of inOrder(page)) {
       const { Key, VersionId, IsLatest, LastModified } = entry;
       const size = 'Size' in entry ? bytesText(entry.Size) : 'deleted';
       const name = `${VersionId}  ${Key}${IsLatest ? '  (current)' : ''}`;
-      await result(output, entry, has('long') ? `${LastModified} ${size.padStart(10)}  ${name}` : name);
+      await result(
+        output,
+        entry,
+        flags.long === true ? `${LastModified} ${size.padStart(10)}  ${name}` : name,
+      );
     }
   }
 }
@@ -77,4 +82,21 @@ function inOrder({ Versions = [], DeleteMarkers = [] }: ReplyOf<'ListObjectVersi
       Number(other.IsLatest) - Number(one.IsLatest) ||
       Date.parse(other.LastModified) - Date.parse(one.LastModified),
   );
+}
+
+export function stat(input: Input<'stat'>): Promise<number> {
+  const location = parseLocation(input.args[0], 'bucket or object');
+  return withStore(input, async ({ store, output, version }) => {
+    const { bucket: Bucket, key: Key } = location;
+    const found: object =
+      Key === ''
+        ? await store.headBucket({ Bucket })
+        : await store.headObject({ Bucket, Key, ...version, ChecksumMode: 'ENABLED' });
+    const document = { Bucket, ...(Key === '' ? {} : { Key }), ...found };
+    const lines = Object.entries(document).map(
+      ([field, value]) =>
+        `  ${field.padEnd(20)} ${typeof value === 'string' ? value : JSON.stringify(value)}`,
+    );
+    await result(output, document, [show(location), ...lines].join('\n'));
+  });
 }

@@ -5,43 +5,29 @@ import { mkdtemp, open, opendir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join, relative, sep } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import type { Input } from '../command-table.ts';
+import { misuse } from '../command.ts';
 import { folderOf } from './objects.ts';
 import { inParallel } from './parallel.ts';
-import { misuse, parseLocation, show, type Location } from './location.ts';
+import { parseLocation, show, targetOf, type Location } from './location.ts';
 import { result } from './output.ts';
 import { Progress } from './progress.ts';
-import type { Session, StoreCommandSpec } from './store-command.ts';
+import { withStore, type Session } from './store-command.ts';
 
-export const put: StoreCommandSpec = {
-  parameters: '[-r] FILE BUCKET[/KEY]',
-  summary: 'upload a file (- is standard input); -r uploads a directory',
-  flags: ['recursive'],
-  argsMax: 2,
-  check: ([file, target]) => {
-    if (file === undefined) throw misuse('name the file: put FILE BUCKET/KEY');
-    parseLocation(target, 'target');
-  },
-  run: async (session) => {
-    const [file = '', target] = session.args;
-    const location = parseLocation(target, 'target');
-    if (file === '-') await putStandardInput(session, location);
-    else if (session.has('recursive')) await putFolder(session, file, location);
-    else await putFile(session, file, targetOf(file, location));
-  },
-};
-
-/** `photos/` and `photos` take the name of the file. */
-function targetOf(file: string, location: Location): Location {
-  const isFolder = location.key === '' || location.key.endsWith('/');
-  return isFolder ? { ...location, key: `${location.key}${basename(file)}` } : location;
+export function put(input: Input<'put'>): Promise<number> {
+  const [file = '', target] = input.args;
+  const location = parseLocation(target, 'target');
+  return withStore(input, (session) => {
+    if (file === '-') return putStandardInput(session, location);
+    if (input.flags.recursive === true) return putFolder(session, file, location);
+    return putFile(session, file, targetOf(file, location));
+  });
 }
 
 async function putFile({ store, output }: Session, file: string, { bucket, key }: Location): Promise<void> {
-  const { size, isDirectory } = await stat(file).then((found) => ({
-    size: found.size,
-    isDirectory: found.isDirectory(),
-  }));
-  if (isDirectory) throw misuse(`${file} is a folder: use put -r to upload its contents`);
+  const found = await stat(file);
+  const { size } = found;
+  if (found.isDirectory()) throw misuse(`${file} is a folder: use put -r to upload its contents`);
   const progress = new Progress(output, basename(file), size);
   const Body = progress.count(createReadStream(file));
   const { ETag } = await store.putObject(

@@ -3,10 +3,12 @@
 import type { Store } from '../../client/index.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { S3Error, isS3Error, isS3ErrorCode } from '../../contracts/s3-errors.ts';
+import type { Input } from '../command-table.ts';
+import { misuse } from '../command.ts';
 import { folderOf, pagesOf, versionPagesOf } from './objects.ts';
-import { misuse, parseLocation, parseObject, show, type Location } from './location.ts';
+import { parseLocation, parseObject, show, type Location } from './location.ts';
 import { result } from './output.ts';
-import type { Session, StoreCommandSpec } from './store-command.ts';
+import { withStore, type Session } from './store-command.ts';
 
 type Bypass = Pick<RequestOf<'DeleteObjects'>, 'BypassGovernanceRetention'>;
 
@@ -15,29 +17,21 @@ type Bypass = Pick<RequestOf<'DeleteObjects'>, 'BypassGovernanceRetention'>;
  */
 const EXISTS_UNREADABLE: ReadonlySet<string> = new Set(['MethodNotAllowed', 'InvalidRequest']);
 
-export const rm: StoreCommandSpec = {
-  parameters: '[-r [--versions]] [--version-id ID] [--bypass-governance] BUCKET/KEY',
-  summary: 'delete an object, or a version permanently; -r deletes a prefix, --versions all its versions',
-  flags: ['recursive', 'versions', 'bypass-governance'],
-  takesVersion: true,
-  argsMax: 1,
-  check: ([name]) => void parseLocation(name, 'object'),
-  run: async (session) => {
-    const { args, has, store, output } = session;
-    const bypass: Bypass = has('bypass-governance') ? { BypassGovernanceRetention: true } : {};
-    if (!has('recursive')) {
-      if (has('versions')) throw misuse('--versions goes with -r; --version-id names one');
-      return removeOne(session, parseObject(args[0], 'object'), bypass);
-    }
-    const folder = folderOf(parseLocation(args[0], 'prefix'));
-    const isAll = has('versions');
-    const removed = isAll
-      ? await removeVersionsBelow(store, folder, bypass)
-      : await removeBelow(store, folder);
-    const words = `${removed} ${isAll ? 'versions' : 'objects'} removed below ${show(folder)}`;
+export function rm(input: Input<'rm'>): Promise<number> {
+  const { recursive = false, versions = false, 'bypass-governance': bypasses = false } = input.flags;
+  const bypass: Bypass = bypasses ? { BypassGovernanceRetention: true } : {};
+  if (versions && !recursive) throw misuse('--versions goes with -r; --version-id names one');
+  const location = (recursive ? parseLocation : parseObject)(input.args[0], 'object');
+  if (!recursive) return withStore(input, (session) => removeOne(session, location, bypass));
+  const folder = folderOf(location);
+  return withStore(input, async ({ store, output }) => {
+    const removed = await (versions
+      ? removeVersionsBelow(store, folder, bypass)
+      : removeBelow(store, folder));
+    const words = `${removed} ${versions ? 'versions' : 'objects'} removed below ${show(folder)}`;
     await result(output, { Removed: removed }, words);
-  },
-};
+  });
+}
 
 async function removeOne(
   { store, output, version }: Session,
@@ -56,7 +50,7 @@ async function removeOne(
 }
 
 /** Removes every object below a prefix, a page at a time; resolves with their number. */
-export async function removeBelow(store: Store, folder: Location): Promise<number> {
+async function removeBelow(store: Store, folder: Location): Promise<number> {
   let removed = 0;
   for await (const { Contents = [] } of pagesOf(store, folder)) {
     removed += await removeAll(store, folder.bucket, { Objects: Contents.map(({ Key }) => ({ Key })) });

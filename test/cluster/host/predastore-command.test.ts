@@ -87,7 +87,7 @@ test('a flag that a command does not have is refused before anything is done', a
     const config = join(directory, 'cluster.toml');
     await writeFile(config, oneNode(8443));
     const { code, said } = await endOf(inDirectory(directory, 'clean', '--dry-run', config));
-    expect({ code, said }).toEqual({ code: 2, said: expect.stringContaining('no flag --dry-run') });
+    expect({ code, said }).toEqual({ code: 2, said: expect.stringContaining('Unknown option --dry-run') });
   } finally {
     await rm(directory, { recursive: true });
   }

@@ -40,7 +40,7 @@ test('it says what it owes while it cannot rebuild that', async () => {
   await cluster.killProcess(3);
   await cluster.restart(2);
   await until(
-    async () => /node 2 .* repairs owed: 1/.test((await cluster.predastore('status')).text),
+    async () => /node 2 .* repairs pending: 1/.test((await cluster.predastore('status')).text),
     30_000,
   );
   expect(await cluster.ask(2, 'AdminStatus')).toMatchObject({ caught_up: false });

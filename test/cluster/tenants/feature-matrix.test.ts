@@ -7,13 +7,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFile, rm as removeFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { cp } from '../../../src/cli/store/cp.ts';
-import { get } from '../../../src/cli/store/get.ts';
-import { runImport } from '../../../src/cli/store/import/run-import.ts';
-import { put } from '../../../src/cli/store/put.ts';
-import { rm } from '../../../src/cli/store/rm.ts';
-import { stat } from '../../../src/cli/store/stat.ts';
-import { runStoreCommand } from '../../../src/cli/store/store-command.ts';
+import { runCommand } from '../../../src/cli/run-command.ts';
 import { connectStore, optionsFrom } from '../../../src/client/index.ts';
 import { findBrowser, openBrowser } from '../../support/browser.ts';
 import { TEST_REGION } from '../../support/cluster.ts';
@@ -240,7 +234,7 @@ describe.each(['HTTP', 'NATS', 'library'])('%s', (path) => {
 describe('CLI', () => {
   async function run(command, ...args) {
     const { printed, output } = capturedOutput();
-    const code = await runStoreCommand(command, args, { environment: environments.home, output });
+    const code = await runCommand([command, ...args], { environment: environments.home, output });
     return { code, ...printed };
   }
   const file = () => join(sites.home.directory, 'download');
@@ -249,15 +243,15 @@ describe('CLI', () => {
   test.each(CELLS.filter(([encryption]) => encryption !== 'SSE-C'))('%s, %s', async (encryption, kind) => {
     const { Bucket, expected, olderVersion } = written.get(`${encryption} ${kind}`);
     const { bytes, ...described } = expected;
-    expect(JSON.parse((await run(stat, `${Bucket}/${Key}`)).out)).toMatchObject(described);
-    expect(await run(get, `${Bucket}/${Key}`, file())).toMatchObject(done);
+    expect(JSON.parse((await run('stat', `${Bucket}/${Key}`)).out)).toMatchObject(described);
+    expect(await run('get', `${Bucket}/${Key}`, file())).toMatchObject(done);
     expect(digest('sha256', await readFile(file()))).toBe(bytes);
 
     const target = bucketOf('cli', encryption, kind);
     const defaults = await createBucketWithDefaults(calls.HTTP, target, encryption, kind);
     const isCopy = kind === 'copied' || kind === 'multipart';
     expect(
-      await run(isCopy ? cp : put, isCopy ? `${Bucket}/${Key}` : file(), `${target}/${Key}`),
+      await run(isCopy ? 'cp' : 'put', isCopy ? `${Bucket}/${Key}` : file(), `${target}/${Key}`),
     ).toMatchObject(done);
     expect(await readCell(calls.library, target, encryption)).toMatchObject({
       bytes,
@@ -265,14 +259,17 @@ describe('CLI', () => {
       ...(isCopy && CONTENT),
     });
     if (kind !== 'versioned') return;
-    expect((await run(get, '--version-id', olderVersion, `${Bucket}/${Key}`, '-')).out).toBe('older');
+    expect((await run('get', '--version-id', olderVersion, `${Bucket}/${Key}`, '-')).out).toBe('older');
   });
 
   test.each(Object.keys(KINDS))('SSE-C, %s: cannot be read, but can be removed', async (kind) => {
     const object = `${bucketOf('library', 'SSE-C', kind)}/${Key}`;
-    expect(await run(get, object, file())).toMatchObject({ code: 1, err: expect.stringMatching(KEY_NEEDED) });
-    expect(await run(rm, object)).toMatchObject(done);
-    expect(await run(stat, object)).toMatchObject({ code: 3 });
+    expect(await run('get', object, file())).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(KEY_NEEDED),
+    });
+    expect(await run('rm', object)).toMatchObject(done);
+    expect(await run('stat', object)).toMatchObject({ code: 3 });
   });
 });
 
@@ -295,7 +292,7 @@ describe('import', () => {
       stateOf(buckets),
       ...more,
     ];
-    const code = await runImport(args, environments.remote, output);
+    const code = await runCommand(['import', ...args], { environment: environments.remote, output });
     return { code, ...JSON.parse(printed.out), err: printed.err };
   }
   const buckets = CELLS.map((cell) => bucketOf('written', ...cell));

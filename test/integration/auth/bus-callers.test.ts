@@ -5,9 +5,9 @@ import { GetObjectCommand, PutBucketPolicyCommand, PutObjectCommand } from '@aws
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { headers, type NatsConnection } from '@nats-io/transport-node';
 import { OriginSigner } from '../../../src/bus/rpc/origin-signature.ts';
-import { EXIT, runStoreCommand } from '../../../src/cli/store/store-command.ts';
+import { EXIT } from '../../../src/cli/command.ts';
+import { runCommand } from '../../../src/cli/run-command.ts';
 import type { Output } from '../../../src/cli/store/output.ts';
-import { stat } from '../../../src/cli/store/stat.ts';
 import { Client } from '../../../src/client/client.ts';
 import { storeOver } from '../../../src/client/store.ts';
 import { nodeId } from '../../../src/core/ids.ts';
@@ -352,7 +352,7 @@ describe('the client library and the command sign', () => {
       AWS_REGION: REGION,
     };
     const run = (more: object): Promise<number> =>
-      runStoreCommand(stat, ['--sign', 'photos/cat'], { environment: { ...environment, ...more }, output });
+      runCommand(['stat', '--sign', 'photos/cat'], { environment: { ...environment, ...more }, output });
     expect(await run({})).toBe(EXIT.ok);
     expect(await run({ AWS_SECRET_ACCESS_KEY: 'no' })).toBe(EXIT.denied);
     expect(told.join()).toMatch(/SignatureDoesNotMatch/);

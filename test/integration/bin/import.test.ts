@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import { runImport } from '../../../src/cli/store/import/run-import.ts';
+import { runCommand } from '../../../src/cli/run-command.ts';
 import { createBucketStore } from '../../../src/buckets/stored-buckets.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
@@ -62,7 +62,7 @@ async function run(...args: readonly string[]): Promise<Ran> {
   });
   const environment = { NATS_URL: nats.urls.join(','), PREDASTORE_ACCOUNT: ACCOUNT, ...KEY };
   const all = ['--from', source.url, '--state', join(folder, 'state'), ...args];
-  const code = await runImport(all, environment, output);
+  const code = await runCommand(['import', ...all], { environment, output });
   return { ...(JSON.parse(out.join('')) as Record<string, number>), code };
 }
 

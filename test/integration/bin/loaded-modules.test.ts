@@ -2,7 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { expect, test } from '@jest/globals';
-import { PREDASTORE } from '../../support/cluster.ts';
+import { ENTRY, PREDASTORE } from '../../support/cluster.ts';
 import { freePort } from '../../support/nats-server.ts';
 
 /** Prints the address of every module that is imported. */
@@ -16,16 +16,19 @@ register('data:text/javascript,' + encodeURIComponent(${JSON.stringify(REPORT)})
 const PART = /\/node_modules\/((?:@[^/]+\/)?[^/]+)|\/dist\/src\/(\w+)/;
 
 /** The rooms and packages that a command loads, as `segments` and `lmdb`. */
-async function loadedBy(args: readonly string[]): Promise<ReadonlySet<string | undefined>> {
+async function loadedBy(
+  args: readonly string[],
+  program = PREDASTORE,
+): Promise<ReadonlySet<string | undefined>> {
   const preload = `data:text/javascript,${encodeURIComponent(HOOKS)}`;
   // Nobody listens there: how the command ends does not matter.
   const env = { ...process.env, NATS_URL: `nats://127.0.0.1:${await freePort()}` };
   const said = await new Promise((resolve) => {
-    const command = ['--no-warnings', '--import', preload, PREDASTORE, ...args];
+    const command = ['--no-warnings', '--import', preload, program, ...args];
     execFile(process.execPath, command, { env }, (_error, _stdout, stderr) => resolve(stderr));
   });
   const urls = [...String(said).matchAll(/^LOADED (.*)$/gm)].map(([, url]) => String(url));
-  expect(urls).toContainEqual(expect.stringContaining('dist/src/bin/predastore.js'));
+  expect(urls).toContainEqual(expect.stringContaining('dist/src/bin/'));
   return new Set(urls.map((url) => PART.exec(url)?.slice(1).find(Boolean)));
 }
 
@@ -52,6 +55,22 @@ test.each([
   async (args, unneeded) => {
     const loaded = await loadedBy(args);
     expect(unneeded.filter((name) => loaded.has(name))).toEqual([]);
+  },
+  60_000,
+);
+
+test.each([
+  [PREDASTORE, ['--help']],
+  [PREDASTORE, ['help', 'kms']],
+  [PREDASTORE, ['completion', 'bash']],
+  [ENTRY, ['--help']],
+  [ENTRY, ['-version']],
+  [ENTRY, ['segscan', '--help']],
+])(
+  '%s %j loads no package and no handler',
+  async (program, args) => {
+    const loaded = [...(await loadedBy(args, program))].filter(Boolean);
+    expect(loaded.sort()).toEqual(['bin', 'cli', 'core', 'platform']);
   },
   60_000,
 );

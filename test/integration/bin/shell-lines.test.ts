@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from '@jest/globals';
-import { namedCluster } from '../../../src/cli/commands/clusters.ts';
+import { clusterNamed } from '../../../src/cli/commands/clusters.ts';
 import { awsLines, exportLine } from '../../../src/cli/commands/shell-lines.ts';
 import { isInstalled } from '../../support/outside-client.ts';
 
@@ -18,7 +18,7 @@ writeFileSync(
   '#!/bin/sh\necho "$AWS_ENDPOINT_URL ${AWS_SESSION_TOKEN-none}"\nprintf "%s|" "$@"\n',
   { mode: 0o755 },
 );
-const lines = awsLines(namedCluster(['3node'])).join('\n');
+const lines = awsLines(clusterNamed('3node')).join('\n');
 
 const SHELLS = ['sh', 'bash --norc', 'bash --norc --posix', 'zsh -f', 'busybox sh', 'mksh'].map((shell) =>
   shell.split(' '),

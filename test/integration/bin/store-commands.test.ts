@@ -5,16 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Output } from '../../../src/cli/store/output.ts';
-import { cp } from '../../../src/cli/store/cp.ts';
-import { get } from '../../../src/cli/store/get.ts';
-import { ls } from '../../../src/cli/store/ls.ts';
-import { mb } from '../../../src/cli/store/mb.ts';
-import { put } from '../../../src/cli/store/put.ts';
-import { rb } from '../../../src/cli/store/rb.ts';
-import { rm } from '../../../src/cli/store/rm.ts';
-import { stat } from '../../../src/cli/store/stat.ts';
 import { Progress, bytesText } from '../../../src/cli/store/progress.ts';
-import { runStoreCommand, type StoreCommandSpec } from '../../../src/cli/store/store-command.ts';
+import { runCommand } from '../../../src/cli/run-command.ts';
 import { operationNames } from '../../../src/contracts/operations.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { BusFixture, inPieces, patternBytes, serve } from '../../support/bus-fixture.ts';
@@ -48,7 +40,7 @@ interface Ran {
   readonly told: string;
 }
 
-async function run(spec: StoreCommandSpec, args: string[], extra: Record<string, string> = {}): Promise<Ran> {
+async function run(name: string, args: string[], extra: Record<string, string> = {}): Promise<Ran> {
   const out: Buffer[] = [];
   const told: string[] = [];
   const output = (json: boolean, quiet: boolean): Output => ({
@@ -59,7 +51,7 @@ async function run(spec: StoreCommandSpec, args: string[], extra: Record<string,
     draw: () => undefined,
   });
   const environment = { NATS_URL: nats.urls.join(','), PREDASTORE_ACCOUNT: ACCOUNT, ...extra };
-  const code = await runStoreCommand(spec, args, { environment, output });
+  const code = await runCommand([name, ...args], { environment, output });
   return { code, out: Buffer.concat(out).toString(), told: told.join('\n') };
 }
 
@@ -69,63 +61,63 @@ describe('the commands on the store', () => {
   test('make a bucket, store, show, fetch, copy, list and remove', async () => {
     const file = join(folder, 'cat.txt');
     await writeFile(file, 'meow');
-    expect(await run(mb, ['films'])).toMatchObject({ code: 0, out: 'films: made\n' });
-    expect(await run(put, [file, 'photos/2026/'])).toMatchObject({ code: 0 });
-    expect((await run(stat, ['photos/2026/cat.txt'])).out).toMatch(/ContentLength +4\n/);
-    expect((await run(get, ['photos/2026/cat.txt', '-'])).out).toBe('meow');
-    await run(get, ['s3://photos/2026/cat.txt', join(folder, 'back')]);
+    expect(await run('mb', ['films'])).toMatchObject({ code: 0, out: 'films: made\n' });
+    expect(await run('put', [file, 'photos/2026/'])).toMatchObject({ code: 0 });
+    expect((await run('stat', ['photos/2026/cat.txt'])).out).toMatch(/ContentLength +4\n/);
+    expect((await run('get', ['photos/2026/cat.txt', '-'])).out).toBe('meow');
+    await run('get', ['s3://photos/2026/cat.txt', join(folder, 'back')]);
     expect(await readFile(join(folder, 'back'), 'utf8')).toBe('meow');
-    await run(cp, ['photos/2026/cat.txt', 'photos/a b+c.txt']);
-    expect(lines((await run(ls, ['-r', 'photos'])).out)).toEqual(['2026/cat.txt', 'a b+c.txt']);
-    expect((await run(ls, ['-l', 'photos'])).out).toContain('4 B  a b+c.txt');
-    expect((await run(ls, [])).out).toBe('films\nphotos\n');
-    expect((await run(rm, ['photos/a b+c.txt'])).code).toBe(0);
-    expect((await run(rb, ['films'])).out).toBe('films: removed\n');
-    expect((await run(rb, ['--force', 'photos'])).out).toBe('photos: removed, with 1 objects\n');
-    expect((await run(ls, [])).out).toBe('');
+    await run('cp', ['photos/2026/cat.txt', 'photos/a b+c.txt']);
+    expect(lines((await run('ls', ['-r', 'photos'])).out)).toEqual(['2026/cat.txt', 'a b+c.txt']);
+    expect((await run('ls', ['-l', 'photos'])).out).toContain('4 B  a b+c.txt');
+    expect((await run('ls', [])).out).toBe('films\nphotos\n');
+    expect((await run('rm', ['photos/a b+c.txt'])).code).toBe(0);
+    expect((await run('rb', ['films'])).out).toBe('films: removed\n');
+    expect((await run('rb', ['--force', 'photos'])).out).toBe('photos: removed, with 1 objects\n');
+    expect((await run('ls', [])).out).toBe('');
   });
 
   test('know versions', async () => {
     const file = join(folder, 'cat.txt');
     const store = async (text: string): Promise<void> => {
       await writeFile(file, text);
-      await run(put, [file, 'photos/cat']);
+      await run('put', [file, 'photos/cat']);
     };
     await bench.ask('PutBucketVersioning', {
       Bucket: 'photos',
       VersioningConfiguration: { Status: 'Enabled' },
     });
     for (const text of ['one', 'two']) await store(text);
-    await run(rm, ['photos/cat']);
-    const listed = lines((await run(ls, ['--versions', 'photos'])).out);
+    await run('rm', ['photos/cat']);
+    const listed = lines((await run('ls', ['--versions', 'photos'])).out);
     expect(listed.map((line) => line.split(/ +/).slice(1))).toEqual([['cat', '(current)'], ['cat'], ['cat']]);
-    expect((await run(ls, ['-l', '--versions', 'photos'])).out).toMatch(
+    expect((await run('ls', ['-l', '--versions', 'photos'])).out).toMatch(
       / deleted {2}\S+ {2}cat {2}\(current\)\n/,
     );
     const [marker = '', two = '', one = ''] = listed.map((line) => line.split(' ')[0] ?? '');
 
-    expect((await run(get, ['--version-id', one, 'photos/cat', '-'])).out).toBe('one');
-    expect((await run(stat, ['--version-id', two, 'photos/cat'])).out).toContain(two);
-    expect((await run(cp, ['--version-id', one, 'photos/cat', 'photos/old'])).code).toBe(0);
-    expect((await run(get, ['photos/old', '-'])).out).toBe('one');
-    expect((await run(rm, ['--version-id', marker, 'photos/cat'])).out).toContain(
+    expect((await run('get', ['--version-id', one, 'photos/cat', '-'])).out).toBe('one');
+    expect((await run('stat', ['--version-id', two, 'photos/cat'])).out).toContain(two);
+    expect((await run('cp', ['--version-id', one, 'photos/cat', 'photos/old'])).code).toBe(0);
+    expect((await run('get', ['photos/old', '-'])).out).toBe('one');
+    expect((await run('rm', ['--version-id', marker, 'photos/cat'])).out).toContain(
       `version ${marker} removed`,
     );
-    expect((await run(get, ['photos/cat', '-'])).out).toBe('two');
-    expect((await run(rm, ['--version-id', two, 'photos/cat'])).code).toBe(0);
-    expect((await run(rm, ['--version-id', two, 'photos/cat'])).code).toBe(3);
-    expect((await run(get, ['photos/cat', '-'])).out).toBe('one');
-    await expect(run(rm, ['-r', '--version-id', two, 'photos/'])).rejects.toThrow('one object');
-    await expect(run(rm, ['--versions', 'photos/cat'])).rejects.toThrow('goes with -r');
+    expect((await run('get', ['photos/cat', '-'])).out).toBe('two');
+    expect((await run('rm', ['--version-id', two, 'photos/cat'])).code).toBe(0);
+    expect((await run('rm', ['--version-id', two, 'photos/cat'])).code).toBe(3);
+    expect((await run('get', ['photos/cat', '-'])).out).toBe('one');
+    await expect(run('rm', ['-r', '--version-id', two, 'photos/'])).rejects.toThrow('one object');
+    await expect(run('rm', ['--versions', 'photos/cat'])).rejects.toThrow('goes with -r');
 
     await store('three');
-    await run(rm, ['-r', 'photos/']);
-    const current = lines((await run(ls, ['-l', '--versions', 'photos'])).out).filter((line) =>
+    await run('rm', ['-r', 'photos/']);
+    const current = lines((await run('ls', ['-l', '--versions', 'photos'])).out).filter((line) =>
       line.endsWith('(current)'),
     );
     expect(current.every((line) => line.includes(' deleted '))).toBe(true);
-    expect((await run(rm, ['-r', '--versions', 'photos/old/'])).out).toContain('0 versions');
-    expect((await run(rb, ['--force', 'photos'])).out).toMatch(/^photos: removed, with 5 objects\n$/);
+    expect((await run('rm', ['-r', '--versions', 'photos/old/'])).out).toContain('0 versions');
+    expect((await run('rb', ['--force', 'photos'])).out).toMatch(/^photos: removed, with 5 objects\n$/);
   });
 
   test('work through folders', async () => {
@@ -134,58 +126,60 @@ describe('the commands on the store', () => {
     await writeFile(join(source, 'one'), '1');
     await writeFile(join(source, 'deep', 'two'), '2');
     await writeFile(join(source, 'deep', 'er', 'three'), '3');
-    expect((await run(put, ['-r', source, 'photos/all'])).told).toBe('3 files stored below photos/all/');
-    await run(cp, ['-r', 'photos/all', 'photos/copy']);
+    expect((await run('put', ['-r', source, 'photos/all'])).told).toBe('3 files stored below photos/all/');
+    await run('cp', ['-r', 'photos/all', 'photos/copy']);
     const target = join(folder, 'out');
-    expect((await run(get, ['-r', 'photos/copy', target])).told).toBe('3 objects fetched from photos/copy/');
+    expect((await run('get', ['-r', 'photos/copy', target])).told).toBe(
+      '3 objects fetched from photos/copy/',
+    );
     expect(await readFile(join(target, 'deep', 'er', 'three'), 'utf8')).toBe('3');
-    expect((await run(rm, ['-r', 'photos/all'])).out).toBe('3 objects removed below photos/all/\n');
-    expect(lines((await run(ls, ['-r', 'photos'])).out)).toHaveLength(3);
+    expect((await run('rm', ['-r', 'photos/all'])).out).toBe('3 objects removed below photos/all/\n');
+    expect(lines((await run('ls', ['-r', 'photos'])).out)).toHaveLength(3);
   });
 
   test('never write outside of the folder they were given', async () => {
     const file = join(folder, 'x');
     await writeFile(file, 'evil');
-    await run(put, [file, 'photos/p/../../escape']);
-    await expect(run(get, ['-r', 'photos/p', join(folder, 'inner')])).rejects.toThrow('outside of');
+    await run('put', [file, 'photos/p/../../escape']);
+    await expect(run('get', ['-r', 'photos/p', join(folder, 'inner')])).rejects.toThrow('outside of');
     expect(await readdir(folder)).not.toContain('escape');
   });
 
   test('print one JSON document per result for scripts', async () => {
     const file = join(folder, 'cat');
     await writeFile(file, 'meow');
-    const stored = await run(put, ['--json', file, 'photos/cat']);
+    const stored = await run('put', ['--json', file, 'photos/cat']);
     expect(JSON.parse(stored.out)).toEqual({
       Bucket: 'photos',
       Key: 'cat',
       Size: 4,
       ETag: expect.stringMatching(/^"/),
     });
-    expect(JSON.parse((await run(ls, ['--json', 'photos'])).out)).toMatchObject({ Key: 'cat', Size: 4 });
-    const missing = await run(stat, ['--json', 'photos/dog']);
+    expect(JSON.parse((await run('ls', ['--json', 'photos'])).out)).toMatchObject({ Key: 'cat', Size: 4 });
+    const missing = await run('stat', ['--json', 'photos/dog']);
     expect(JSON.parse(missing.told)).toMatchObject({ Code: 'NoSuchKey' });
     expect(missing.out).toBe('');
-    expect((await run(stat, ['-q', 'photos/dog'])).told).toContain('NoSuchKey');
+    expect((await run('stat', ['-q', 'photos/dog'])).told).toContain('NoSuchKey');
   });
 
   test('end with a code that tells what happened', async () => {
-    expect((await run(stat, ['films/x'])).code).toBe(3);
-    expect((await run(rm, ['photos/none'])).code).toBe(3);
-    const stranger = await run(ls, ['photos'], { PREDASTORE_ACCOUNT: '999999999999' });
+    expect((await run('stat', ['films/x'])).code).toBe(3);
+    expect((await run('rm', ['photos/none'])).code).toBe(3);
+    const stranger = await run('ls', ['photos'], { PREDASTORE_ACCOUNT: '999999999999' });
     expect(stranger).toMatchObject({ code: 4 });
     expect(stranger.told).toContain('--account');
     await fixture.close();
-    expect((await run(stat, ['photos'])).code).toBe(5);
+    expect((await run('stat', ['photos'])).code).toBe(5);
   });
 
-  test.each<[string, StoreCommandSpec, string[], RegExp]>([
-    ['a missing target', put, ['file'], /name the target/],
-    ['a bucket that is none', mb, ['NO'], /not the name of a bucket/],
-    ['an unknown option', ls, ['--fast'], /--fast/],
-    ['too many words', mb, ['one-bucket', 'two'], /too many/],
-    ['an account that is none', ls, ['--account', '12'], /12 digits/],
-  ])('refuse %s before anything happens', async (_what, spec, args, words) => {
-    await expect(run(spec, args)).rejects.toMatchObject({
+  test.each<[string, string, string[], RegExp]>([
+    ['a missing target', 'put', ['file'], /missing BUCKET/],
+    ['a bucket that is none', 'mb', ['NO'], /not the name of a bucket/],
+    ['an unknown option', 'ls', ['--fast'], /--fast/],
+    ['too many words', 'mb', ['one-bucket', 'two'], /too many/],
+    ['an account that is none', 'ls', ['--account', '12'], /12 digits/],
+  ])('refuse %s before anything happens', async (_what, name, args, words) => {
+    await expect(run(name, args)).rejects.toMatchObject({
       code: 'invalid-config',
       message: expect.stringMatching(words),
     });
@@ -195,13 +189,13 @@ describe('the commands on the store', () => {
     const key = join(folder, 'key');
     await writeFile(key, 'SUAAAA');
     await chmod(key, 0o644);
-    await expect(run(ls, [], { NATS_NKEY: key })).rejects.toThrow(`chmod 600 ${key}`);
+    await expect(run('ls', [], { NATS_NKEY: key })).rejects.toThrow(`chmod 600 ${key}`);
   });
 
   test('leave the old file when a transfer fails', async () => {
     const file = join(folder, 'kept');
     await writeFile(file, 'old');
-    expect((await run(get, ['photos/none', file])).code).toBe(3);
+    expect((await run('get', ['photos/none', file])).code).toBe(3);
     expect(await readFile(file, 'utf8')).toBe('old');
     expect(await readdir(folder)).toEqual(['kept']);
   });

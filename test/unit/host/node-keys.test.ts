@@ -49,7 +49,8 @@ test('commands take the key that the nodes have', async () => {
   const file = join(base, 'predastore.toml');
   const machines = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
   await writeFile(file, spinifexFile({ machines, settings: base, dataDirectory: base }));
-  const keyOf = () => clusterAccess({ 'encryption-key-file': files.encryptionKeyFile }, [file]);
+  const keyOf = () =>
+    clusterAccess({ flags: { 'encryption-key-file': files.encryptionKeyFile }, cluster: file });
   expect(await keyOf().withClusterKey(([first]) => first)).toBe(2);
   await mkdir(directory.segments, { recursive: true });
   expect(await keyOf().withClusterKey(([first]) => first)).toBe(1);

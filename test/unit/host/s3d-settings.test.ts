@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, test } from '@jest/globals';
-import { maintenanceUsage } from '../../../src/cli/maintenance/maintenance.ts';
-import { S3D_USAGE, parseS3dCommand, type S3dCommand } from '../../../src/cli/s3d-settings.ts';
+import { parseS3dFlags, s3dHelp } from '../../../src/cli/s3d-flags.ts';
+import { resolveSettings } from '../../../src/cli/s3d-settings.ts';
 import { unusedTracingVariables } from '../../../src/observability/tracing/unused-variables.ts';
 
 const CONFIG = fileURLToPath(new URL('../../../config/3node.toml', import.meta.url));
@@ -38,10 +38,8 @@ const ONE_HOST = hostFile(1);
 const THREE_HOSTS = hostFile(3);
 const HOST_FILE = ['--config', ONE_HOST];
 
-function run(args: string[], environment: Record<string, string> = {}): Extract<S3dCommand, { kind: 'run' }> {
-  const command = parseS3dCommand(args, environment);
-  if (command.kind !== 'run') throw new Error(command.kind);
-  return command;
+function run(args: string[], environment: Record<string, string> = {}, names?: string[]) {
+  return resolveSettings(parseS3dFlags(args), environment, names);
 }
 
 describe('flags', () => {
@@ -63,9 +61,9 @@ describe('flags', () => {
   });
 
   test('--help and --version need nothing else', () => {
-    expect(parseS3dCommand(['-help'], {}).kind).toBe('help');
-    expect(parseS3dCommand(['-h'], {}).kind).toBe('help');
-    expect(parseS3dCommand(['--version'], {}).kind).toBe('version');
+    expect(parseS3dFlags(['-help']).help).toBe(true);
+    expect(parseS3dFlags(['-h']).help).toBe(true);
+    expect(parseS3dFlags(['--version']).version).toBe(true);
   });
 });
 
@@ -182,8 +180,7 @@ describe('the command line of the Go version', () => {
 test('a process that is not told which node it is finds it by the address of its machine', () => {
   const args = ['-config', THREE_HOSTS, '-data-dir', '/d', '-encryption-key', '/k'];
   const nodeAt = (...names: string[]) => {
-    const command = parseS3dCommand(args, {}, names);
-    return command.kind === 'run' ? command.settings.node.id : undefined;
+    return run(args, {}, names).settings.node.id;
   };
   expect(nodeAt('host-b', '10.0.0.3', 'fe80::1')).toBe(3);
   expect(() => nodeAt('10.0.0.9')).toThrow(/Use --node with one of: 1, 2, 3/);
@@ -220,7 +217,7 @@ test.each([
 });
 
 test('the help has every flag on a line, and two columns', () => {
-  const lines = (S3D_USAGE + maintenanceUsage()).split('\n');
+  const lines = s3dHelp().split('\n');
   for (const flag of ['--config FILE', '--gate-bind-addr ADDR', '--log-level LEVEL', 'rebuild-index']) {
     expect(lines.filter((line) => line.startsWith(`  ${flag}`))).toHaveLength(1);
   }
@@ -237,8 +234,9 @@ test.each([
   ['a node that is no number', ['--config', CONFIG, '--node', 'one'], /--node must be a number/],
   ['an unknown flag', ['--nonsense'], /Unknown option --nonsense\. See s3d --help/],
   ['a misspelt flag', ['-basepath', '/data'], /Did you mean --base-path\?/],
+  ['a misspelt command', ['segscna'], /Did you mean segscan\?/],
   ['an unknown level', [...COMPLETE, '--log-level', 'loud'], /--log-level must be one of/],
 ])('%s is refused in one line', (_what, args, message) => {
-  expect(() => parseS3dCommand(args, {}, [])).toThrow(message);
-  expect(() => parseS3dCommand(args, {})).toThrow(expect.objectContaining({ code: 'invalid-config' }));
+  expect(() => run(args, {}, [])).toThrow(message);
+  expect(() => run(args, {})).toThrow(expect.objectContaining({ code: 'invalid-config' }));
 });

@@ -1,7 +1,7 @@
 // One failure delays nothing else, and the status tells the truth about what has not been replicated.
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { isCaughtUp, statusLines } from '../../../src/cli/commands/replication-text.ts';
+import { isCaughtUp, statusLines } from '../../../src/cli/commands/replication.ts';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { validateReply } from '../../../src/contracts/validators.ts';
 import { bodyOf } from '../../../src/core/body.ts';

@@ -4,41 +4,24 @@ import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs, type ParseArgsConfig } from 'node:util';
 import { matchesUnits, patternUnits } from '../../../auth/wildcard.ts';
 import type { ConnectOptions } from '../../../client/connect-client.ts';
 import type { Config } from '../../../config/config.ts';
 import { loadConfig } from '../../../config/load-config.ts';
-import { messageOf } from '../../../core/errors.ts';
 import { accountsOfIam } from '../../../host/start/start-identities.ts';
 import { systemClock } from '../../../platform/clock.ts';
 import { silentLogger } from '../../../platform/log.ts';
 import { systemRandom } from '../../../platform/random.ts';
 import { trustedAuthorities } from '../../../platform/trusted-authorities.ts';
 import type { Environment } from '../../../client/environment.ts';
-import { misuse } from '../location.ts';
-import { CONNECTION_OPTIONS } from '../store-command.ts';
+import type { Input } from '../../command-table.ts';
+import { misuse } from '../../command.ts';
 import { S3Source } from './s3-source.ts';
 
 const AT_ONCE = 16;
 const AT_ONCE_MAX = 256;
 
-const OPTIONS = {
-  ...CONNECTION_OPTIONS,
-  from: { type: 'string' },
-  config: { type: 'string' },
-  bucket: { type: 'string', multiple: true },
-  accounts: { type: 'string' },
-  region: { type: 'string' },
-  'from-ca': { type: 'string' },
-  immutable: { type: 'string', multiple: true },
-  parallel: { type: 'string' },
-  state: { type: 'string' },
-  overwrite: { type: 'boolean' },
-  delete: { type: 'boolean' },
-} as const satisfies ParseArgsConfig['options'];
-
-type Options = ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>>['values'];
+type Options = Input<'import'>['flags'];
 
 export interface ImportOptions extends Options {
   readonly endpoint: URL;
@@ -49,8 +32,7 @@ export interface ImportOptions extends Options {
 }
 
 /** Throws for a mistake on the command line. */
-export function parseImport(args: readonly string[]): ImportOptions {
-  const options = parse(args);
+export function parseImport(options: Options): ImportOptions {
   return {
     ...options,
     endpoint: endpointOf(options.from),
@@ -58,14 +40,6 @@ export function parseImport(args: readonly string[]): ImportOptions {
     source: options.config === undefined ? undefined : loadConfig(options.config),
     isImmutable: immutableKeys(options.immutable ?? []),
   };
-}
-
-function parse(args: readonly string[]): Options {
-  try {
-    return parseArgs({ args: [...args], options: OPTIONS, allowPositionals: false }).values;
-  } catch (error) {
-    throw misuse(`${messageOf(error)}; see predastore import --help`);
-  }
 }
 
 function endpointOf(from: string | undefined): URL {

@@ -1,7 +1,7 @@
 // Determines which buckets an import copies, and the account that owns each.
 
 import type { BucketConfig } from '../../../config/config.ts';
-import { misuse } from '../location.ts';
+import { misuse } from '../../command.ts';
 import type { S3Source } from './s3-source.ts';
 
 export interface PlannedBucket {

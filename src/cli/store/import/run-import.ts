@@ -4,11 +4,10 @@ import { join } from 'node:path';
 import { connectClient, type ConnectedClient, type ConnectOptions } from '../../../client/connect-client.ts';
 import { storeOver, type Store, type StoreOptions } from '../../../client/store.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
-import type { Environment } from '../../../client/environment.ts';
+import type { Input } from '../../command-table.ts';
+import { EXIT, misuse } from '../../command.ts';
 import { storeOptionsOf } from '../connection.ts';
-import { misuse } from '../location.ts';
 import type { Output } from '../output.ts';
-import { EXIT } from '../store-command.ts';
 import { Copier } from './copier.ts';
 import { importBucket } from './import-bucket.ts';
 import {
@@ -27,12 +26,8 @@ import type { S3Source } from './s3-source.ts';
 type Target = ConnectOptions & StoreOptions;
 
 /** Resolves with the exit code: zero when everything that the source has is here. */
-export async function runImport(
-  args: readonly string[],
-  environment: Environment,
-  outputFor: (json: boolean, quiet: boolean) => Output,
-): Promise<number> {
-  const options = parseImport(args);
+export async function runImport({ flags, environment, output: outputFor }: Input<'import'>): Promise<number> {
+  const options = parseImport(flags);
   const output = outputFor(options.json === true, options.quiet === true);
   const target = storeOptionsOf(options, environment);
   const source = await openSource(options, environment);
