@@ -27,6 +27,17 @@ export interface InspectionOptions {
   readonly openIndexTables: OpenIndexTables;
 }
 
+/** Throws `store-damaged` if there is no state file, and `invalid-key-file` if no master key opens it. */
+export async function loadStateAndKeys(
+  options: InspectionOptions,
+): Promise<{ state: StateFile; keys: KeyRing }> {
+  const state = await StateFile.load(options.files, options.directory);
+  if (state === undefined)
+    throw new PredastoreError('store-damaged', `${options.directory} has no state file`);
+  const { storeId, keySlots } = state.current;
+  return { state, keys: unwrapWith(masterKeysOf(options), storeId, keySlots).keys };
+}
+
 export class StoreInspection {
   readonly storeId: Buffer;
   readonly keys: KeyRing;
@@ -42,17 +53,11 @@ export class StoreInspection {
     this.index = ShardIndex.open(join(options.directory, INDEX_DIRECTORY), options.openIndexTables);
   }
 
-  /**
-   * Throws `store-damaged` where there is no state file, `invalid-key-file` where no key opens it. The caller
-   * closes it.
-   */
+  /** Throws as `loadStateAndKeys` does. The caller closes the result. */
   static async open(options: InspectionOptions): Promise<StoreInspection> {
-    const { directory, files } = options;
-    const state = await StateFile.load(files, directory);
-    if (state === undefined) throw new PredastoreError('store-damaged', `${directory} has no state file`);
-    const { storeId, keySlots } = state.current;
-    const { keys } = unwrapWith(masterKeysOf(options), storeId, keySlots);
-    const store = new StoreInspection(options, { storeId, keys });
+    const { files } = options;
+    const { state, keys } = await loadStateAndKeys(options);
+    const store = new StoreInspection(options, { storeId: state.current.storeId, keys });
     try {
       await findLateRows({ files, directory: store.#segments, keys, index: store.index, syncs: false });
       return store;

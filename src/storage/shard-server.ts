@@ -180,7 +180,7 @@ async function answer(request: ShardRequest, exchange: Exchange, shards: ShardPe
   await exchange.expectEnd();
   switch (request.kind) {
     case 'get':
-      return deliver(request.key, request.range, { exchange, shards });
+      return deliver(request.key, request.range, exchange, shards);
     case 'stat':
       return exchange.finish(encodeStatReply(await shards.stat(request.keys)));
     case 'remove':
@@ -224,12 +224,12 @@ async function receiveBody(
   return record;
 }
 
-interface Delivery {
-  readonly exchange: Exchange;
-  readonly shards: ShardPeer;
-}
-
-async function deliver(key: ShardKey, range: ByteRange, { exchange, shards }: Delivery): Promise<void> {
+async function deliver(
+  key: ShardKey,
+  range: ByteRange,
+  exchange: Exchange,
+  shards: ShardPeer,
+): Promise<void> {
   const outcome = await shards.get(key, range);
   if (outcome.kind === 'absent') return exchange.finish(ABSENT_REPLY);
   const { download } = outcome;

@@ -1,7 +1,7 @@
 // Creates the transport of the requested kind: QUIC or TLS.
 
 import { createQuicTransport } from './quic/quic-transport.ts';
-import { createTlsTransport } from './tls/tls-transport.ts';
+import { TlsTransport } from './tls/tls-transport.ts';
 import type { AdapterOptions } from './adapter.ts';
 import type { Transport } from './transport.ts';
 
@@ -14,5 +14,5 @@ export interface TransportOptions extends AdapterOptions {
  * `connect`.
  */
 export function createTransport(options: TransportOptions): Transport {
-  return options.kind === 'quic' ? createQuicTransport(options) : createTlsTransport(options);
+  return options.kind === 'quic' ? createQuicTransport(options) : new TlsTransport(options);
 }

@@ -6,6 +6,8 @@ import { link, open, rm, type FileHandle } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { assert } from '../core/assert.ts';
 import { isPredastoreError, messageOf, PredastoreError, systemCodeOf } from '../core/errors.ts';
+import { createFile, PRIVATE_MODE } from '../platform/atomic-file.ts';
+import { systemFiles } from '../platform/files.ts';
 import type { PeerId } from './transport.ts';
 
 /** An ed25519 private key that was checked to be one. */
@@ -23,7 +25,6 @@ export const NOT_BEFORE = new Date('2000-01-01T00:00:00Z');
 export const NOT_AFTER = new Date('9999-12-31T23:59:59Z');
 
 const GROUP_AND_OTHERS = 0o077;
-const OWNER_ONLY = 0o600;
 /** A PKCS#8 ed25519 PEM is 119 bytes; comments may surround it. */
 const KEY_FILE_BYTES_MAX = 16 * 1024;
 
@@ -67,10 +68,10 @@ export async function createNodeKey(path: string): Promise<NodeKey> {
   const directory = dirname(path);
   const temporary = join(directory, `.${basename(path)}.${key.peerId.slice(0, 16)}.tmp`);
   try {
-    await writeDurably(temporary, pem);
+    await createFile(temporary, pem, PRIVATE_MODE);
     // A link, unlike a rename, never replaces: of two creators one wins, and an old identity is never lost.
     await link(temporary, path);
-    await syncDirectory(directory);
+    await systemFiles.syncDirectory(directory);
   } catch (error) {
     throw invalid(path, `cannot be created: ${messageOf(error)}`, error);
   } finally {
@@ -86,25 +87,6 @@ export async function loadOrCreateNodeKey(path: string): Promise<NodeKey> {
   } catch (error) {
     if (isPredastoreError(error) && systemCodeOf(error.cause) === 'EEXIST') return loadNodeKey(path);
     throw error;
-  }
-}
-
-async function writeDurably(path: string, text: string | Buffer): Promise<void> {
-  const file = await open(path, 'wx', OWNER_ONLY);
-  try {
-    await file.writeFile(text);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, constants.O_RDONLY | constants.O_DIRECTORY);
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
   }
 }
 

@@ -14,27 +14,18 @@
 //       segments dead.
 
 import { join } from 'node:path';
-import { PredastoreError } from '../../core/errors.ts';
 import { ifExists, type Files } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
-import { unwrapWith, type KeyRing } from '../format/data-key.ts';
+import type { KeyRing } from '../format/data-key.ts';
 import { onDisk } from '../disk-errors.ts';
 import { rejectForeignSegments, INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from '../store-directory.ts';
 import { committedEntries, findLateRows } from './late-rows.ts';
-import type { OpenIndexTables } from './index-tables.ts';
 import { segmentNumbersIn } from '../write/segment.ts';
 import { NO_CHANGE, ShardIndex, type IndexEntry } from './shard-index.ts';
-import { StateFile } from '../format/state-file.ts';
-import { masterKeysOf } from '../store-options.ts';
+import type { StateFile } from '../format/state-file.ts';
+import { loadStateAndKeys, type InspectionOptions } from '../store-inspection.ts';
 
-export interface RebuildOptions {
-  /** Of the store, not in use by any process. */
-  readonly directory: string;
-  readonly masterKey: Uint8Array;
-  /** The one before, while the master key is being changed. */
-  readonly previousMasterKey?: Uint8Array | undefined;
-  readonly files: Files;
-  readonly openIndexTables: OpenIndexTables;
+export interface RebuildOptions extends InspectionOptions {
   readonly logger: Logger;
   /**
    * Also opens the old index and says how the new one differs. Only for one that can be opened: a damaged
@@ -75,10 +66,8 @@ const PAGE = 1000;
 
 export async function rebuildIndex(options: RebuildOptions): Promise<RebuildReport> {
   const { directory, files, openIndexTables } = options;
-  const state = await StateFile.load(files, directory);
-  if (state === undefined) throw new PredastoreError('store-damaged', `${directory} has no state file`);
-  const { storeId, keySlots, sequence } = state.current;
-  const { keys } = unwrapWith(masterKeysOf(options), storeId, keySlots);
+  const { state, keys } = await loadStateAndKeys(options);
+  const { storeId, sequence } = state.current;
   await rejectForeignSegments(files, join(directory, SEGMENTS_DIRECTORY), storeId);
   const working = join(directory, WORKING);
   await onDisk('preparing the new index', prepare(files, working));

@@ -80,7 +80,8 @@ export class NodeConnection {
   drop(): void {
     const connection = this.#connection;
     this.#connection = undefined;
-    if (connection !== undefined) this.#discard(connection);
+    if (connection !== undefined)
+      supervise(connection.close(), this.#settings.logger, 'closing a connection');
   }
 
   /** The other end is alive. */
@@ -119,14 +120,10 @@ export class NodeConnection {
       return await within(this.#settings.clock, PEER_OPEN_TIMEOUT_MS, opening, timeout);
     } catch (error) {
       const reason = wrapError('peer-unreachable', `node ${this.#settings.node}`, error);
-      this.#abortWhenOpen(opening, reason);
+      const aborted = opening.then((stream) => stream.abort(reason));
+      settled(aborted, 'the caller gets the error');
       throw reason;
     }
-  }
-
-  #abortWhenOpen(opening: Promise<TransportStream>, reason: Error): void {
-    const aborted = opening.then((stream) => stream.abort(reason));
-    settled(aborted, 'the caller has been told that the stream did not open');
   }
 
   #connect(): Promise<TransportConnection> {
@@ -182,9 +179,5 @@ export class NodeConnection {
     });
     supervise(watching, this.#settings.logger, 'watching a connection');
     return connection;
-  }
-
-  #discard(connection: TransportConnection): void {
-    supervise(connection.close(), this.#settings.logger, 'closing a connection');
   }
 }

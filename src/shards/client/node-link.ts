@@ -22,22 +22,16 @@ import { supervise } from '../../platform/supervise.ts';
 import { CircuitBreaker, type Admission } from './circuit-breaker.ts';
 import { Exchange } from '../exchange.ts';
 import { IdleTimeout, type Activity } from '../idle-timeout.ts';
-import { NodeConnection } from './node-connection.ts';
+import { NodeConnection, type NodeConnectionSettings } from './node-connection.ts';
 import { encodeRequest, STATUS_OK } from '../wire-format.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { lagFree, type Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
-import type { Transport, TransportStream } from '../../transport/transport.ts';
-import type { NodeLocation } from './node-connection.ts';
+import type { TransportStream } from '../../transport/transport.ts';
 import type { NodeCondition } from '../shard-client.ts';
 
-export interface NodeLinkSettings {
-  readonly node: NodeId;
-  readonly transport: Transport;
-  readonly resolve: (node: NodeId) => NodeLocation | undefined;
-  readonly clock: Clock;
+export interface NodeLinkSettings extends Omit<NodeConnectionSettings, 'onLost'> {
   readonly random: Random;
-  readonly logger: Logger;
   readonly onCondition: (condition: NodeCondition) => void;
 }
 

@@ -118,24 +118,18 @@ export class RemotePeer implements ShardPeer {
     try {
       const exchange = await operation.open();
       await exchange.finish(encodeRequest(request));
-      const reply = await this.#reply(operation, exchange, replyBytes);
+      if ((await operation.status(exchange)) === 'absent')
+        throw new PredastoreError(
+          'peer-protocol',
+          `unexpected status "absent" in the reply to a ${request.kind}`,
+        );
+      const reply = await exchange.take(replyBytes);
+      await exchange.expectEnd();
       operation.succeed('ok');
       return decode(reply);
     } catch (error) {
       throw operation.fail(error);
     }
-  }
-
-  async #reply(operation: RemoteOperation, exchange: Exchange, replyBytes: number): Promise<Uint8Array> {
-    if ((await operation.status(exchange)) === 'absent') {
-      throw new PredastoreError(
-        'peer-protocol',
-        `unexpected status "absent" in the reply to a ${operation.kind}`,
-      );
-    }
-    const reply = await exchange.take(replyBytes);
-    await exchange.expectEnd();
-    return reply;
   }
 }
 

@@ -47,11 +47,7 @@ const HANDSHAKES_MAX = 8;
 
 type SharedTlsOptions = SecureContextOptions & CommonConnectionOptions;
 
-export function createTlsTransport(options: AdapterOptions): Transport {
-  return new TlsTransport(options);
-}
-
-class TlsTransport implements Transport {
+export class TlsTransport implements Transport {
   readonly self: PeerId;
   readonly #options: AdapterOptions;
   readonly #open = new OpenEndpoints();
