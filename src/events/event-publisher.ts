@@ -7,7 +7,7 @@
 //   1. Delivery is at least once. The checkpoint moves past a commit only after a quorum has stored its
 //      events.
 //   2. The events of one key are published in stream order, and each batch finishes before the next starts.
-//   3. The cluster has one publisher (publisher-lease.ts). After a failover, the next resumes at the
+//   3. The cluster has one publisher (leader-lease.ts). After a failover, the next resumes at the
 //      checkpoint.
 //   4. While no bucket has notifications, the publisher does not read the stream. It only polls the bucket
 //      list every few seconds.
@@ -35,7 +35,7 @@ import { supervise } from '../platform/supervise.ts';
 import { eventDocument, eventNameOf, eventSubject, type ObjectChange } from './event-document.ts';
 import type { EventLog, OutgoingEvent } from './event-log.ts';
 import { deliveriesOf, NotifiedBuckets } from './event-targets.ts';
-import { LEASE_RENEW_MS, type EventPosition, type PublisherLease } from './publisher-lease.ts';
+import { LEASE_RENEW_MS, type EventPosition, type LeaderLease } from './leader-lease.ts';
 
 const AFTER_FAILURE_MS = 1_000;
 /** Events on their way to the stream at once; of one key at most one. */
@@ -45,7 +45,7 @@ export interface EventPublisherParts {
   readonly connection: BusConnection;
   readonly admin: () => Promise<StreamAdmin>;
   readonly buckets: Pick<BucketTable, 'list'>;
-  readonly lease: PublisherLease;
+  readonly lease: LeaderLease;
   readonly events: EventLog;
   readonly clock: Clock;
   readonly random: Random;

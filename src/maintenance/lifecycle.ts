@@ -111,14 +111,14 @@ export class Lifecycle {
       ...this.#counts,
       running: this.#running,
       examined: this.#examined,
-      holder: this.#lease.holder.split('.')[0] ?? '',
+      holder: this.#lease.record?.holder.split('.')[0] ?? '',
       held: this.#held,
-      completed: this.#lease.lastEnd?.at ?? '',
+      completed: this.#lease.record?.ended?.at ?? '',
     };
   }
 
   get #completedMs(): number {
-    const { lastEnd } = this.#lease;
+    const lastEnd = this.#lease.record?.ended;
     return lastEnd === undefined ? 0 : Date.parse(lastEnd.at);
   }
 

@@ -3,7 +3,7 @@
 import type { KvBucket } from '../bus/jetstream/kv-bucket.ts';
 import type { RequestOf } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
-import type { PublisherLease } from '../events/publisher-lease.ts';
+import type { LeaderLease } from '../events/leader-lease.ts';
 import type { Clock } from '../platform/clock.ts';
 
 /** Holds a value while replication is paused. */
@@ -42,10 +42,10 @@ type Stored = Awaited<ReturnType<Values['read']>>;
 export class Controls {
   readonly #values: Values;
   readonly #clock: Clock;
-  readonly #lease: Pick<PublisherLease, 'position'>;
+  readonly #lease: Pick<LeaderLease, 'position'>;
 
   /** The position of `lease` is the last request that is done. */
-  constructor(values: Values, clock: Clock, lease: Pick<PublisherLease, 'position'>) {
+  constructor(values: Values, clock: Clock, lease: Pick<LeaderLease, 'position'>) {
     this.#values = values;
     this.#clock = clock;
     this.#lease = lease;

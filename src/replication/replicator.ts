@@ -8,7 +8,7 @@
 //      unfinished one.
 
 import { messageOf } from '../core/errors.ts';
-import { LEASE_RENEW_MS, type PublisherLease } from '../events/publisher-lease.ts';
+import { LEASE_RENEW_MS, type LeaderLease } from '../events/leader-lease.ts';
 import { supervise } from '../platform/supervise.ts';
 import { LeaderTerm, type LeaderTermParts } from './leader-term.ts';
 import type { StatusReport } from './status/status-report.ts';
@@ -17,7 +17,7 @@ const AFTER_FAILURE_MS = 1_000;
 const SITES_POLL_MS = 1_000;
 
 export interface ReplicatorParts extends LeaderTermParts {
-  readonly lease: Pick<PublisherLease, 'take' | 'hold'>;
+  readonly lease: Pick<LeaderLease, 'take' | 'hold'>;
   readonly report: StatusReport;
 }
 

@@ -1,6 +1,9 @@
 // Read-only access to NATS KV buckets that other programs write. It reads single keys from the stream leader,
 // with retries, and watches a bucket for changes.
 //
+// Reads use @nats-io/kv. Its watcher is not used, because it does not report when changes may have been missed
+// and it stalls after the loss of a server (stream-session.ts).
+//
 // Invariants:
 //   1. A read returns the value, reports that the key is absent, or throws. A failure is never reported as an
 //      absent key.
@@ -8,16 +11,14 @@
 //      `onInterrupted` when changes may be missed. A watch of a bucket that does not exist is also live: it
 //      polls for the bucket every ABSENT_POLL_MS.
 
-import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import { lagFree, type Clock } from '../../platform/clock.ts';
+import { JetStreamApiCodes, JetStreamApiError } from '@nats-io/jetstream';
+import { messageOf } from '../../core/errors.ts';
 import type { Logger } from '../../platform/log.ts';
-import { backoffMs, type Random } from '../../platform/random.ts';
+import { backoffMs } from '../../platform/random.ts';
 import { supervise } from '../../platform/supervise.ts';
-import type { BusConnection } from '../connection.ts';
 import { StreamAdmin, type StreamState } from './stream-admin.ts';
-import { StreamClient } from './stream-client.ts';
 import { StreamSession } from './stream-session.ts';
+import { getFromLeader, withKvRetry, type KvContext } from './kv-bucket.ts';
 
 /** What NATS allows in a key, so that no wildcard and no empty token reaches a subject. */
 const KEY = /^[-/_=a-zA-Z0-9]+(\.[-/_=a-zA-Z0-9]+)*$/;
@@ -29,24 +30,17 @@ const RETRY_MAX_MS = 1_000;
 const ABSENT_POLL_MS = 1_000;
 const WATCH_BATCH_MESSAGES = 256;
 
-export interface KvReaderOptions {
-  readonly connection: BusConnection;
-  readonly clock: Clock;
-  readonly random: Random;
+export interface KvReaderOptions extends KvContext {
   readonly log: Logger;
 }
 
 export interface KvListener {
-  /** From now on every change is told. */
+  /** From now on every change is reported. */
   onLive(): void;
   onChange(key: string): void;
   /** Changes may be missed until the next `onLive`. */
   onInterrupted(): void;
 }
-
-type ReadOutcome =
-  | { readonly kind: 'answered'; readonly value: Buffer | undefined }
-  | { readonly kind: 'again'; readonly reason: string };
 
 export class KvReader {
   readonly #options: KvReaderOptions;
@@ -57,26 +51,16 @@ export class KvReader {
   }
 
   /** The value of a key; undefined when the key or the bucket does not exist. */
-  async read(bucket: string, key: string): Promise<Buffer | undefined> {
+  async read(bucket: string, key: string): Promise<Uint8Array | undefined> {
     if (key.length > KEY_CHARACTERS_MAX || !KEY.test(key)) return undefined;
-    const { clock, random } = this.#options;
-    const deadlineMs = lagFree(clock).monotonicMs() + READ_TIMEOUT_MS;
-    for (let attempt = 0; ; attempt += 1) {
-      const outcome = await this.#tryRead(
-        bucket,
-        key,
-        Math.max(1, deadlineMs - lagFree(clock).monotonicMs()),
-      );
-      if (outcome.kind === 'answered') return outcome.value;
-      const waitMs = backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS);
-      if (lagFree(clock).monotonicMs() + waitMs >= deadlineMs) {
-        throw new PredastoreError(
-          'metadata-unavailable',
-          `bucket ${bucket} cannot be read: ${outcome.reason}`,
-        );
-      }
-      await clock.sleep(waitMs);
-    }
+    const entry = await withKvRetry(this.#options, bucket, READ_TIMEOUT_MS, (timeoutMs) =>
+      getFromLeader(this.#options.connection, bucket, key, timeoutMs).catch((error: unknown) =>
+        error instanceof JetStreamApiError && error.code === JetStreamApiCodes.StreamNotFound
+          ? null
+          : messageOf(error),
+      ),
+    );
+    return entry?.operation === 'PUT' ? entry.value : undefined;
   }
 
   /** Every key that has a value or had one; none when the bucket does not exist. */
@@ -97,29 +81,9 @@ export class KvReader {
   async close(): Promise<void> {
     await Promise.all(this.#watches.map((watch) => watch.stop()));
   }
-
-  async #tryRead(bucket: string, key: string, limitMs: number): Promise<ReadOutcome> {
-    const timeoutMs = Math.min(limitMs, METADATA_REQUEST_TIMEOUT_MS);
-    try {
-      const client = new StreamClient(this.#options.connection, `KV_${bucket}`);
-      const outcome = await client.last(`$KV.${bucket}.${key}`, timeoutMs);
-      if (outcome.kind === 'none') return { kind: 'answered', value: undefined };
-      if (outcome.kind === 'message') {
-        const { isTombstone, payload } = outcome.message;
-        return { kind: 'answered', value: isTombstone ? undefined : payload };
-      }
-      // A bucket that was never made holds nothing.
-      if (outcome.withoutStream === true) return { kind: 'answered', value: undefined };
-      return { kind: 'again', reason: outcome.reason };
-    } catch (error) {
-      return { kind: 'again', reason: messageOf(error) };
-    }
-  }
 }
 
-/**
- * One bucket, followed for ever: a session after another, each from the end of the stream as it was before.
- */
+/** Follows one bucket with one session after another. Each begins at the current end of the stream. */
 class KvWatch {
   readonly #options: KvReaderOptions;
   readonly #bucket: string;
@@ -161,9 +125,9 @@ class KvWatch {
     return this.#stopping.signal.aborted;
   }
 
-  async #follow(isWell: () => void): Promise<void> {
+  async #follow(resetBackoff: () => void): Promise<void> {
     const admin = await StreamAdmin.open(this.#options.connection);
-    const state = await this.#whenThere(admin, isWell);
+    const state = await this.#waitForStream(admin, resetBackoff);
     if (state === undefined) return;
     const prefix = `$KV.${this.#bucket}.`;
     const session = await StreamSession.open({
@@ -178,7 +142,7 @@ class KvWatch {
     this.#session = session;
     try {
       this.#listener.onLive();
-      isWell();
+      resetBackoff();
       while (!this.#isStopping()) {
         for (const { subject } of await session.next(WATCH_BATCH_MESSAGES)) {
           this.#listener.onChange(subject.slice(prefix.length));
@@ -191,7 +155,7 @@ class KvWatch {
   }
 
   /** The bucket's stream, once there is one; undefined when the watch is to end. */
-  async #whenThere(admin: StreamAdmin, isWell: () => void): Promise<StreamState | undefined> {
+  async #waitForStream(admin: StreamAdmin, resetBackoff: () => void): Promise<StreamState | undefined> {
     for (let isFirst = true; !this.#isStopping(); isFirst = false) {
       const state = await admin.state(`KV_${this.#bucket}`);
       if (state !== undefined) {
@@ -200,7 +164,7 @@ class KvWatch {
         return state;
       }
       if (isFirst) this.#listener.onLive();
-      isWell();
+      resetBackoff();
       await this.#options.clock.sleep(ABSENT_POLL_MS, this.#stopping.signal);
     }
     return undefined;

@@ -74,8 +74,6 @@ export interface LastMessage {
   readonly messageId: string;
   /** When the leader took it, by the leader's clock: milliseconds since 1970. */
   readonly storedMs: number;
-  /** Says that the key is gone, in the words of NATS's own KV clients. */
-  readonly isTombstone: boolean;
 }
 
 export type LastOutcome =
@@ -161,7 +159,6 @@ export const MESSAGE_ID_HEADER = 'Nats-Msg-Id';
 /** The same of every message of a batch, where a server takes each `Nats-Msg-Id` once only. */
 export const BATCH_ID_HEADER = 'Predastore-Batch';
 const NO_QUERY = new Uint8Array(0);
-const TOMBSTONE_LINE = /^KV-Operation: ?(DEL|PURGE)\r?$/m;
 const MESSAGE_ID_LINE = new RegExp(`^(?:${MESSAGE_ID_HEADER}|${BATCH_ID_HEADER}): ?(.*)$`, 'm');
 /** What the server takes of a batch's own id. */
 const BATCH_ID_CHARACTERS_MAX = 64;
@@ -297,7 +294,6 @@ export class StreamClient {
         payload: Buffer.from(data ?? '', 'base64'),
         messageId: messageIdOf(headerText),
         storedMs: Date.parse(time ?? ''),
-        isTombstone: TOMBSTONE_LINE.test(headerText),
       },
     };
   }

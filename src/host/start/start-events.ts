@@ -7,7 +7,7 @@ import type { Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { EventLog } from '../../events/event-log.ts';
 import { EventPublisher } from '../../events/event-publisher.ts';
-import { PublisherLease, leaseSettings, LEASE_PREFIX } from '../../events/publisher-lease.ts';
+import { LeaderLease, leaseSettings } from '../../events/leader-lease.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import { streamReplicas } from '../../nats-server/stream-replicas.ts';
@@ -24,7 +24,7 @@ export function leaseBucket(
   { clock, random }: Runtime,
 ): KvBucket {
   const settings = leaseSettings(streamReplicas(config));
-  return new KvBucket({ connection: bus.control, settings, prefix: LEASE_PREFIX, clock, random });
+  return new KvBucket({ connection: bus.control, settings, clock, random });
 }
 
 export function startEvents(plan: EventsPlan, runtime: Runtime): Promise<EventPublisher> {
@@ -37,7 +37,7 @@ export function startEvents(plan: EventsPlan, runtime: Runtime): Promise<EventPu
     connection,
     admin: () => StreamAdmin.open(connection),
     buckets: plan.metadata.buckets,
-    lease: new PublisherLease({ values, clock, holder }),
+    lease: new LeaderLease({ values, clock, holder }),
     events: new EventLog(connection, replicas),
     clock,
     random,

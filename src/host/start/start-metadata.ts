@@ -8,7 +8,7 @@ import { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
 import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { VIEW_RESERVE_BYTES } from '../../core/limits.ts';
-import { publishedSequence, resumePublisherAt } from '../../events/publisher-lease.ts';
+import { publishedSequence, resumePublisherAt } from '../../events/leader-lease.ts';
 import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
 import { openMetadata } from '../../metadata/open-metadata.ts';
 import type { Peer } from '../../metadata/open-streams.ts';

@@ -6,7 +6,7 @@ import type { Config } from '../../config/config.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { PublisherLease } from '../../events/publisher-lease.ts';
+import { LeaderLease } from '../../events/leader-lease.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
 import { openChangeFeed } from '../../replication/change-feed.ts';
@@ -53,7 +53,7 @@ export function startReplication(plan: ReplicationPlan, runtime: Runtime): Repli
   const newRequestId = (): string => random.bytes(8).toString('hex').toUpperCase();
   const reader = new VersionReader(metadata.versions);
   const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, log };
-  const lease = new PublisherLease({ values, clock, holder, key: LEASE_KEY });
+  const lease = new LeaderLease({ values, clock, holder, key: LEASE_KEY });
   const controls = new Controls(values, clock, lease);
   const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
   const replicator = new Replicator({

@@ -10,29 +10,26 @@ import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { encodeClaim, encodeDone, type Answer, type ClaimRecord } from './idempotency-record.ts';
-import type { KvBucket } from '../../bus/jetstream/kv-bucket.ts';
+import type { KvLease } from '../../platform/kv-lease.ts';
 
 export interface ClaimParts {
-  readonly stream: Pick<KvBucket, 'read' | 'write'>;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
 export class Claim {
   readonly #parts: ClaimParts;
-  readonly #key: string;
+  readonly #lease: KvLease<Uint8Array>;
   readonly #record: ClaimRecord;
-  #sequence: number;
   #timer: Timer | undefined;
   #renewing: Promise<void> = Promise.resolve();
   #lost = false;
   #ended = false;
 
-  constructor(parts: ClaimParts, key: string, record: ClaimRecord, sequence: number) {
+  constructor(parts: ClaimParts, lease: KvLease<Uint8Array>, record: ClaimRecord) {
     this.#parts = parts;
-    this.#key = key;
+    this.#lease = lease;
     this.#record = record;
-    this.#sequence = sequence;
     this.#renewLater();
   }
 
@@ -52,10 +49,10 @@ export class Claim {
 
   /** Forgets the request, which did not succeed: the next one with its key begins anew. */
   release(): Promise<void> {
-    return this.#end(undefined);
+    return this.#end(Buffer.alloc(0));
   }
 
-  async #end(record: Buffer | undefined): Promise<void> {
+  async #end(record: Buffer): Promise<void> {
     this.#ended = true; // a renewal under way sets no further timer, which would take the outcome back
     this.#timer?.cancel();
     await this.#renewing;
@@ -83,16 +80,8 @@ export class Claim {
     if (!this.#lost && !this.#ended) this.#renewLater();
   }
 
-  async #write(record: Buffer | undefined): Promise<void> {
-    const outcome = await this.#parts.stream.write({
-      key: this.#key,
-      value: record,
-      expectedSequence: this.#sequence,
-    });
-    if (outcome.kind === 'written') {
-      this.#sequence = outcome.sequence;
-      return;
-    }
+  async #write(record: Buffer): Promise<void> {
+    if (await this.#lease.write(record)) return;
     this.#lost = true;
     this.#parts.log.warn('a request with an idempotency key was taken over after its lease expired', {
       claim: this.#record.claim,

@@ -11,15 +11,16 @@
 
 import { IDEMPOTENCY_LEASE_MS, IDEMPOTENCY_WAITERS_MAX, IDEMPOTENCY_WAIT_MS } from '../../core/limits.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import type { LastMessage } from '../../bus/jetstream/stream-client.ts';
-import { LeaseWatch } from '../../platform/lease-watch.ts';
 import type { Random } from '../../platform/random.ts';
 import { decodeRecord, encodeClaim, type ClaimRecord, type DoneRecord } from './idempotency-record.ts';
 import { Claim, type ClaimParts } from './claim.ts';
+import { KvLease } from '../../platform/kv-lease.ts';
+import { leaseStore, type KvBucket } from '../../bus/jetstream/kv-bucket.ts';
 
 const LOOK_AGAIN_MS = 200;
 
 export interface IdempotencyStoreParts extends ClaimParts {
+  readonly stream: Pick<KvBucket, 'read' | 'write'>;
   readonly random: Random;
   readonly node: number;
 }
@@ -37,44 +38,41 @@ export class IdempotencyStore {
 
   /** `key` names account, caller, operation and idempotency key; `print` the parameters. */
   async enter(key: string, print: string): Promise<Standing> {
-    const { random, node } = this.#parts;
+    const { stream, clock, random, node } = this.#parts;
     const record: ClaimRecord = {
       state: 'claimed',
       claim: random.bytes(12).toString('base64url'),
       node,
       print,
     };
-    return (await this.#claim(key, record, 0)) ?? this.#repeat(key, record);
+    const lease = new KvLease(leaseStore(stream, key), clock, IDEMPOTENCY_LEASE_MS);
+    return (await this.#claim(lease, record)) ?? this.#repeat(lease, record);
   }
 
-  async #claim(key: string, record: ClaimRecord, expectedSequence: number): Promise<Standing | undefined> {
-    const outcome = await this.#parts.stream.write({ key, value: encodeClaim(record), expectedSequence });
-    if (outcome.kind === 'conflict') return undefined;
-    return { kind: 'first', claim: new Claim(this.#parts, key, record, outcome.sequence) };
+  async #claim(lease: KvLease<Uint8Array>, record: ClaimRecord): Promise<Standing | undefined> {
+    if (!(await lease.write(encodeClaim(record)))) return undefined;
+    return { kind: 'first', claim: new Claim(this.#parts, lease, record) };
   }
 
-  async #repeat(key: string, record: ClaimRecord): Promise<Standing> {
+  async #repeat(lease: KvLease<Uint8Array>, record: ClaimRecord): Promise<Standing> {
     if (this.#waiting >= IDEMPOTENCY_WAITERS_MAX) throw inProgress();
     this.#waiting += 1;
     try {
-      return await this.#wait(key, record);
+      return await this.#wait(lease, record);
     } finally {
       this.#waiting -= 1;
     }
   }
 
-  async #wait(key: string, record: ClaimRecord): Promise<Standing> {
-    const { clock, stream } = this.#parts;
+  async #wait(lease: KvLease<Uint8Array>, record: ClaimRecord): Promise<Standing> {
+    const { clock } = this.#parts;
     const deadlineMs = clock.monotonicMs() + IDEMPOTENCY_WAIT_MS;
-    const watch = new LeaseWatch(clock, IDEMPOTENCY_LEASE_MS);
     for (;;) {
-      const last = await stream.read(key);
-      const seen = standingOf(last, record.print);
+      const hasExpired = await lease.poll();
+      const seen = standingOf(lease.record, record.print);
       if (seen !== undefined && seen !== 'free') return seen;
-      const sequence = last?.sequence ?? 0;
-      const hasEnded = watch.hasEnded(sequence);
-      if (seen === 'free' || hasEnded) {
-        const claimed = await this.#claim(key, record, sequence);
+      if (seen === 'free' || hasExpired) {
+        const claimed = await this.#claim(lease, record);
         if (claimed !== undefined) return claimed;
       }
       if (clock.monotonicMs() >= deadlineMs) throw inProgress();
@@ -84,9 +82,9 @@ export class IdempotencyStore {
 }
 
 /** `free`: the key is not in use. Undefined: the same request is being handled. */
-function standingOf(last: LastMessage | undefined, print: string): Standing | 'free' | undefined {
-  if (last === undefined || last.payload.length === 0) return 'free';
-  const record = decodeRecord(last.payload);
+function standingOf(stored: Uint8Array | undefined, print: string): Standing | 'free' | undefined {
+  if (stored === undefined || stored.length === 0) return 'free';
+  const record = decodeRecord(stored);
   if (record === 'unreadable')
     throw new S3Error('InternalError', 'The stored record of this idempotency key is unreadable.');
   if (record.print !== print) throw new S3Error('IdempotentParameterMismatch');

@@ -2,18 +2,19 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { connectBus, type Bus } from '../../../src/bus/connection.ts';
 import { reconcileReplicas } from '../../../src/bus/jetstream/replica-reconciler.ts';
 import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
-import { leaseSettings } from '../../../src/events/publisher-lease.ts';
+import { leaseSettings } from '../../../src/events/leader-lease.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { busOptions } from '../../support/bus-fixture.ts';
 import { fastClock } from '../../support/fast-clock.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
+import { streamSettingsOf } from '../../../src/bus/jetstream/kv-bucket.ts';
 
 let nats: TestNats;
 let bus: Bus;
 let admin: StreamAdmin;
 const settings = (name: string, replicas: number) => ({
-  ...leaseSettings(replicas),
+  ...streamSettingsOf(leaseSettings(replicas)),
   name,
   subjects: [`${name}.>`],
 });

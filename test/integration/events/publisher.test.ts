@@ -10,12 +10,7 @@ import type { BucketRecord } from '../../../src/contracts/records.ts';
 import { nodeId, NULL_VERSION } from '../../../src/core/ids.ts';
 import { EVENT_STREAM, EventLog, type OutgoingEvent } from '../../../src/events/event-log.ts';
 import { EventPublisher } from '../../../src/events/event-publisher.ts';
-import {
-  PublisherLease,
-  LEASE_PREFIX,
-  leaseSettings,
-  resumePublisherAt,
-} from '../../../src/events/publisher-lease.ts';
+import { LeaderLease, leaseSettings, resumePublisherAt } from '../../../src/events/leader-lease.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -53,13 +48,13 @@ afterAll(async () => {
 function publisher(holder: string, events = new EventLog(bus.control, 1)): EventPublisher {
   const connection = bus.control;
   const parts = { connection, clock, random: systemRandom };
-  const values = new KvBucket({ ...parts, settings: leaseSettings(1), prefix: LEASE_PREFIX });
+  const values = new KvBucket({ ...parts, settings: leaseSettings(1) });
   return new EventPublisher({
     ...parts,
     admin: () => StreamAdmin.open(connection),
     buckets: plane.buckets,
     // The lease of a dead holder ends in a second instead of sixteen.
-    lease: new PublisherLease({ values, clock: fastClock(16), holder }),
+    lease: new LeaderLease({ values, clock: fastClock(16), holder }),
     events,
     log: silentLogger,
     metrics: noMetrics,
@@ -291,7 +286,7 @@ test.each([
     const upTo = (await admin.state('KV_s3'))!.lastSequence;
     await admin.forget('KV_s3', `$KV.s3.b.${bucket.name}`, upTo);
     const parts = { connection: bus.control, clock, random: systemRandom };
-    const values = new KvBucket({ ...parts, settings: leaseSettings(1), prefix: LEASE_PREFIX });
+    const values = new KvBucket({ ...parts, settings: leaseSettings(1) });
     const expectedSequence = (await values.read('publisher'))?.sequence ?? 0;
     await values.write({
       key: 'publisher',

@@ -121,18 +121,11 @@ test('what a full stream took in can still be written over: a claim by its answe
   try {
     let nowMs = 0;
     const clock = Object.assign(Object.create(systemClock) as Clock, { monotonicMs: () => (nowMs += 1_000) });
-    const settings = {
-      ...SETTINGS,
-      name: 'KV_small',
-      subjects: ['$KV.small.>'],
-      replicas: 1,
-      bytesMax: 200_000,
-    };
+    const settings = { bucket: 'small', replicas: 1, messageBytesMax: 4096, bytesMax: 200_000 };
     const connection = bus.control;
     const values = new KvBucket({
       connection,
       settings,
-      prefix: '$KV.small.',
       clock,
       random: systemRandom,
     });

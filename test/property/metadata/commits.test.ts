@@ -170,7 +170,7 @@ class ModelStream {
   #told(entry: (Entry & { sequence: number }) | undefined): Promise<LastOutcome> {
     if (this.#chance.chance(0.1)) return Promise.resolve(UNANSWERED);
     if (entry === undefined) return Promise.resolve({ kind: 'none' });
-    const message = { ...entry, payload: Buffer.from(entry.payload), storedMs: 0, isTombstone: false };
+    const message = { ...entry, payload: Buffer.from(entry.payload), storedMs: 0 };
     return Promise.resolve({ kind: 'message', message });
   }
 }

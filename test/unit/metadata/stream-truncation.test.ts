@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/core/ids.ts';
-import { publishedSequence as positionIn } from '../../../src/events/publisher-lease.ts';
+import { publishedSequence as positionIn } from '../../../src/events/leader-lease.ts';
 import { StreamTruncation } from '../../../src/metadata/space/stream-truncation.ts';
 import { SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { silentLogger } from '../../../src/platform/log.ts';

@@ -1,9 +1,10 @@
 import { expect, test } from '@jest/globals';
-import { IDEMPOTENCY_RENEW_MS } from '../../../src/core/limits.ts';
+import { IDEMPOTENCY_LEASE_MS, IDEMPOTENCY_RENEW_MS } from '../../../src/core/limits.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { Claim } from '../../../src/service/idempotency/claim.ts';
-import type { ValueWrite, WriteOutcome } from '../../../src/bus/jetstream/kv-bucket.ts';
+import { leaseStore, type ValueWrite, type WriteOutcome } from '../../../src/bus/jetstream/kv-bucket.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
+import { KvLease } from '../../../src/platform/kv-lease.ts';
 
 test('a renewal that is under way when the work ends is the last one', async () => {
   const clock = new ManualClock();
@@ -18,7 +19,8 @@ test('a renewal that is under way when the work ends is the last one', async () 
     },
   };
   const record = { state: 'claimed', print: 'print', claim: 'claim', node: 1 } as const;
-  const claim = new Claim({ stream, clock, log: silentLogger }, 'key', record, 1);
+  const lease = new KvLease(leaseStore(stream, 'key'), clock, IDEMPOTENCY_LEASE_MS);
+  const claim = new Claim({ clock, log: silentLogger }, lease, record);
 
   await clock.advance(IDEMPOTENCY_RENEW_MS);
   expect(written).toHaveLength(1);

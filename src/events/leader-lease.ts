@@ -1,26 +1,23 @@
-// The lease that elects the event publisher. One KV record, updated by compare-and-set, holds both the lease
-// and the publisher's checkpoint. Replication uses the same class with its own key.
+// Elects the event publisher and, under another key, the replicator. One KV record holds both the lease and
+// the leader's checkpoint.
 //
 // Invariants:
-//   1. The holder rewrites the record with its checkpoint every LEASE_RENEW_MS. A node that sees the record
-//      unchanged for LEASE_MS on its own monotonic clock takes the lease and resumes at that checkpoint. A
-//      restarted node takes over its own lease at once, because only one process can use a data directory.
-//   2. A holder whose write conflicts has lost the lease and stops. Two overlapping holders publish the same
+//   1. The leader rewrites the record with its checkpoint every LEASE_RENEW_MS, and its successor resumes
+//      there. A restarted node takes over its own lease at once, because only one process can use a data
+//      directory.
+//   2. A leader whose write conflicts has lost the lease and stops. Two overlapping publishers send the same
 //      message ids in the same order, so JetStream drops the duplicates.
 
-import type { StreamSettings } from '../bus/jetstream/stream-admin.ts';
-import type { KvBucket } from '../bus/jetstream/kv-bucket.ts';
+import { leaseStore, type KvSettings, type KvBucket } from '../bus/jetstream/kv-bucket.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';
-import { LeaseWatch } from '../platform/lease-watch.ts';
+import { KvLease, type LeaseStore } from '../platform/kv-lease.ts';
 
 /** How often the position is written down while it moves, and the lease is renewed. */
 export const LEASE_RENEW_MS = 4_000;
 const LEASE_MS = 16_000;
-const LOOK_AGAIN_MS = 2_000;
+const POLL_MS = 2_000;
 const PUBLISHER = 'publisher';
-/** To NATS tools a KV bucket: `nats kv get s3_events publisher`. */
-export const LEASE_PREFIX = '$KV.s3_events.';
 const VERSION = 1;
 
 /** Sequence of the metadata stream up to which every event is in the event stream. */
@@ -30,16 +27,12 @@ export interface EventPosition {
   readonly sequence: number;
 }
 
-export function leaseSettings(replicas: number): StreamSettings {
+/** `nats kv get s3_events publisher` shows the lease. */
+export function leaseSettings(replicas: number): KvSettings {
   return {
-    name: 'KV_s3_events',
-    subjects: [`${LEASE_PREFIX}>`],
+    bucket: 's3_events',
     replicas,
-    purpose: 'key-value',
-    history: 1,
     messageBytesMax: 4 * 1024,
-    duplicateWindowMs: 30_000,
-    consumersMax: 16,
     bytesMax: 1024 * 1024,
   };
 }
@@ -53,52 +46,38 @@ export interface LeaseParts {
   readonly key?: string;
 }
 
-export class PublisherLease {
+export class LeaderLease {
   readonly #parts: LeaseParts;
-  #revision = 0;
+  readonly #store: LeaseStore<Uint8Array>;
+  readonly #lease: KvLease<Uint8Array>;
 
   constructor(parts: LeaseParts) {
     this.#parts = parts;
+    this.#store = leaseStore(parts.values, parts.key ?? PUBLISHER);
+    this.#lease = new KvLease(this.#store, parts.clock, LEASE_MS);
   }
 
-  /**
-   * Waits until the lease is ours; resolves with the position to go on from, undefined when `signal` fires.
-   */
+  /** Waits for the lease and resolves with the checkpoint to resume at, or undefined when `signal` fires. */
   async take(signal: AbortSignal): Promise<EventPosition | undefined> {
-    const { clock, values, key = PUBLISHER } = this.#parts;
-    const watch = new LeaseWatch(clock, LEASE_MS);
+    const { clock, holder: own } = this.#parts;
     while (!signal.aborted) {
-      const last = await values.read(key);
-      const revision = last?.sequence ?? 0;
-      const { holder, ...position } = recordIn(last?.payload);
-      if (revision === 0 || this.#wasOurs(holder) || watch.hasEnded(revision)) {
-        this.#revision = revision;
-        if (await this.hold(position)) return position;
-      }
-      await clock.sleep(LOOK_AGAIN_MS, signal);
+      const hasExpired = await this.#lease.poll();
+      const { holder, ...position } = recordIn(this.#lease.record);
+      const isBeforeRestart = holder !== own && nodeOf(holder) === nodeOf(own);
+      if ((hasExpired || isBeforeRestart) && (await this.hold(position))) return position;
+      await clock.sleep(POLL_MS, signal);
     }
     return undefined;
   }
 
-  /** The position that the holder, whichever node that is, wrote last. */
+  /** The checkpoint that the leader, whichever node that is, wrote last. */
   async position(): Promise<EventPosition> {
-    const { values, key = PUBLISHER } = this.#parts;
-    return recordIn((await values.read(key))?.payload);
+    return recordIn((await this.#store.get())?.record);
   }
 
-  #wasOurs(holder: string): boolean {
-    const { holder: own } = this.#parts;
-    return holder !== own && nodeOf(holder) === nodeOf(own);
-  }
-
-  /** Renews the lease and writes the position down; false when another node has it. */
-  async hold(position: EventPosition): Promise<boolean> {
-    const { values, holder, key = PUBLISHER } = this.#parts;
-    const value = Buffer.from(JSON.stringify({ v: VERSION, holder, ...position }));
-    const outcome = await values.write({ key, value, expectedSequence: this.#revision });
-    if (outcome.kind === 'conflict') return false;
-    this.#revision = outcome.sequence;
-    return true;
+  /** Renews the lease and stores the checkpoint. Resolves with false if another node has the lease. */
+  hold(position: EventPosition): Promise<boolean> {
+    return this.#lease.write(encode(this.#parts.holder, position));
   }
 }
 
@@ -119,10 +98,14 @@ export async function resumePublisherAt(values: KvBucket, self: NodeId, upTo: nu
     const last = await values.read(PUBLISHER);
     const { active, sequence } = recordIn(last?.payload);
     const position = { active: true, sequence: active ? Math.min(sequence, upTo) : upTo };
-    const value = Buffer.from(JSON.stringify({ v: VERSION, holder: `${self}.restore`, ...position }));
+    const value = encode(`${self}.restore`, position);
     const outcome = await values.write({ key: PUBLISHER, value, expectedSequence: last?.sequence ?? 0 });
     if (outcome.kind === 'written') return;
   }
+}
+
+function encode(holder: string, position: EventPosition): Buffer {
+  return Buffer.from(JSON.stringify({ v: VERSION, holder, ...position }));
 }
 
 function nodeOf(holder: string): string {

@@ -1,7 +1,7 @@
 // Who may go on with the work of a node that is gone, and when.
 
 import { expect, test } from '@jest/globals';
-import { PublisherLease } from '../../../src/events/publisher-lease.ts';
+import { LeaderLease } from '../../../src/events/leader-lease.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 test('a node takes its own lease at once after a restart, and that of another one when it has ended', async () => {
@@ -18,12 +18,12 @@ test('a node takes its own lease at once after a restart, and that of another on
   const take = (holder) => {
     const taking = { position: undefined };
     const { signal } = new AbortController();
-    void new PublisherLease({ values, clock, holder })
+    void new LeaderLease({ values, clock, holder })
       .take(signal)
       .then((position) => (taking.position = position));
     return taking;
   };
-  const before = new PublisherLease({ values, clock, holder: 'n1.before' });
+  const before = new LeaderLease({ values, clock, holder: 'n1.before' });
   expect(await before.hold({ active: true, sequence: 7 })).toBe(true);
   const other = take('n12.other');
   const again = take('n1.again');
