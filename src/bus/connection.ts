@@ -219,24 +219,20 @@ export class BusConnection {
       case 'ping':
       case 'reconnecting':
       case 'update':
-      case 'close': {
+      case 'close':
         this.#log.debug(`NATS ${status.type}`);
         return;
-      }
-      case 'error': {
+      case 'error':
         this.#log.warn('NATS reports an error', { reason: status.error.message });
         return;
-      }
       case 'disconnect':
       case 'reconnect':
-      case 'ldm': {
+      case 'ldm':
         this.#log.warn(`NATS ${status.type}`, { server: status.server });
         return;
-      }
-      default: {
+      default:
         this.#log.warn(`NATS ${status.type}`);
         return;
-      }
     }
   }
 

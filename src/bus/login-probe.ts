@@ -29,10 +29,10 @@ export async function probeLogin(options: BusOptions): Promise<LoginProbeResult>
     return 'accepted';
   } catch (error) {
     options.log.debug('the NATS login probe failed', { servers: options.servers, reason: messageOf(error) });
-    return isRefusal(error) || isStranger(error) ? 'refused' : 'silent';
+    return isRefusal(error) || isUntrustedCa(error) ? 'refused' : 'silent';
   }
 }
 
-function isStranger(error: unknown): boolean {
+function isUntrustedCa(error: unknown): boolean {
   return UNTRUSTED_CA_CODES.has(systemCodeOf(error));
 }

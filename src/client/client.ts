@@ -17,13 +17,8 @@ import type { NodeId } from '../core/ids.ts';
 import { CALL_ALIVE_INTERVAL_MS, CALL_SILENCE_TIMEOUT_MS } from '../core/limits.ts';
 import { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
-import {
-  HEADER,
-  PROTOCOL_VERSION,
-  contextHeaders,
-  headerJson,
-  type AcceptHeader,
-} from '../bus/rpc/envelope.ts';
+import { HEADER, PROTOCOL_VERSION, contextHeaders, headerJson } from '../bus/rpc/envelope.ts';
+import type { AcceptHeader } from '../contracts/messages.ts';
 import type { DirectCalls } from '../bus/rpc/direct-call.ts';
 import type { OriginSigner } from '../bus/rpc/origin-signature.ts';
 import { ReplyInbox } from '../bus/rpc/reply-inbox.ts';
@@ -90,7 +85,7 @@ export class Client {
 
   /** Resolves when the server lets us read our replies; rejects with the reason why it does not. */
   hearsReplies(): Promise<void> {
-    return this.#parts.inbox.heard();
+    return this.#parts.inbox.subscribed();
   }
 
   /** Calls an operation and resolves with its result; rejects with an S3Error. */

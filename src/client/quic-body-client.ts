@@ -16,7 +16,8 @@ import {
   ticketFrame,
   type BytePipe,
 } from '../bus/body/byte-pipe.ts';
-import { isObject, type TicketHeader } from '../bus/rpc/envelope.ts';
+import { isObject } from '../bus/rpc/envelope.ts';
+import type { TicketHeader } from '../contracts/messages.ts';
 import { isClientKey } from '../bus/body/ticket-registry.ts';
 import { errorOf, PredastoreError } from '../core/errors.ts';
 import { TICKET_REDIAL_DELAY_MS, TICKET_DIAL_MS, TICKETS_PRESENTED_PER_CLIENT_MAX } from '../core/limits.ts';

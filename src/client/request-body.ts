@@ -13,8 +13,8 @@ import {
   headerMap,
   parseObject,
   wireClaims,
-  type SendHeader,
 } from '../bus/rpc/envelope.ts';
+import type { SendHeader } from '../contracts/messages.ts';
 import type { BusMessage } from '../bus/rpc/reply-inbox.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { settled } from '../platform/supervise.ts';
@@ -80,7 +80,7 @@ async function sendInline(
     const send: SendHeader = {
       v: PROTOCOL_VERSION,
       kind: 'raw',
-      announced: body.announced,
+      announced: [...body.announced],
       claims: wireClaims(claims),
     };
     exchange.headers.append(HEADER.send, headerJson(send));
@@ -102,7 +102,7 @@ async function sendStream(
       kind: 'stream',
       length: body.lengthBytes,
       ack: sender.ack,
-      announced: body.announced,
+      announced: [...body.announced],
       ...(isDocument ? { document: true } : {}),
     };
     exchange.headers.append(HEADER.send, headerJson(send));

@@ -50,6 +50,12 @@ export const acceptHeader = message(
   },
 );
 
+const ticket = {
+  address: text(300, '`host:port` (UDP) of the node.'),
+  peer: text(64, 'The ed25519 public key of the node, in hex.', '^[0-9a-f]{64}$'),
+  ticket: text(43, '32 bytes in base64url; single use, 30 s.', '^[A-Za-z0-9_-]{43}$'),
+};
+
 export const bodyHeader = message(
   'body-header.v1',
   'BodyHeader',
@@ -66,11 +72,7 @@ export const bodyHeader = message(
     window: integer([1, 64], '`stream`: maximum unacknowledged chunks.').optional(),
     token: text(64, '`local`: obsolete.').optional(),
     quic: object(
-      {
-        address: text(300, '`host:port` (UDP) of the node.'),
-        peer: text(64, 'The ed25519 public key of the node, in hex.', '^[0-9a-f]{64}$'),
-        ticket: text(43, '32 bytes in base64url; single use, 30 s.', '^[A-Za-z0-9_-]{43}$'),
-      },
+      ticket,
       '`stream`, for callers that named `quic`: the body may be fetched there instead.',
     ).optional(),
   },
@@ -105,14 +107,7 @@ export const grantHeader = message(
     to: text(512, 'Data subject of the node.'),
     chunk: integer([1024, 1_048_576], 'Maximum bytes per chunk.'),
     window: integer([1, 64], 'Maximum unacknowledged chunks.'),
-    quic: object(
-      {
-        address: text(300, '`host:port` (UDP) of the node.'),
-        peer: text(64, 'The ed25519 public key of the node, in hex.', '^[0-9a-f]{64}$'),
-        ticket: text(43, '32 bytes in base64url; single use, 30 s.', '^[A-Za-z0-9_-]{43}$'),
-      },
-      'For callers that named `quic`: the body may go there instead.',
-    ).optional(),
+    quic: object(ticket, 'For callers that named `quic`: the body may go there instead.').optional(),
   },
 );
 
@@ -226,6 +221,15 @@ export const sendHeader = message(
   },
 );
 
+const nodeAddress = object(
+  {
+    id: integer(65_535, 'Node id.'),
+    host: text(255, 'Its address.'),
+    port: integer([1, 65_535], 'Its port.'),
+  },
+  'One of them.',
+);
+
 export const storageConfigReply = message(
   'storage-config.reply.v1',
   'StorageConfigReply',
@@ -237,28 +241,10 @@ export const storageConfigReply = message(
     ),
     meta_nodes: list(
       1024,
-      object(
-        {
-          id: integer(65_535, 'Node id.'),
-          host: text(255, 'Its address.'),
-          port: integer([1, 65_535], 'Its port.'),
-        },
-        'One of them.',
-      ),
+      nodeAddress,
       'Nodes that run a NATS server of their own; none with an external NATS.',
     ),
-    blob_nodes: list(
-      1024,
-      object(
-        {
-          id: integer(65_535, 'Node id.'),
-          host: text(255, 'Its address.'),
-          port: integer([1, 65_535], 'Its port.'),
-        },
-        'One of them.',
-      ),
-      'Storage nodes.',
-    ),
+    blob_nodes: list(1024, nodeAddress, 'Storage nodes.'),
     buckets: list(
       100_000,
       object({ name: text(63, 'Its name.'), region: text(64, 'Its region.') }, 'One of them.'),
@@ -288,7 +274,7 @@ export const streamStart = message(
   },
 );
 
-/** Every message that no operation declares. */
+/** @internal Every message that no operation declares, for the generator of schemas. */
 export const MESSAGES: readonly Message<unknown>[] = [
   acceptHeader,
   bodyHeader,
@@ -302,5 +288,13 @@ export const MESSAGES: readonly Message<unknown>[] = [
   streamStart,
 ];
 
+export type AcceptHeader = typeof acceptHeader.shape.fitting;
+export type BodyHeader = typeof bodyHeader.shape.fitting;
+export type GrantHeader = typeof grantHeader.shape.fitting;
+export type SendHeader = typeof sendHeader.shape.fitting;
+export type EndRecord = typeof streamEnd.shape.fitting;
+export type WireClaim = (typeof claims.fitting)[number];
+/** Grants one direct transfer: the client connects to `address`, verifies `peer` and presents the ticket. */
+export type TicketHeader = Fitting<typeof ticket>;
 export type ObjectEvent = typeof objectEvent.shape.fitting;
 export type StorageConfigReply = typeof storageConfigReply.shape.fitting;

@@ -131,36 +131,36 @@ export const HEADER_TEXT = '^[^\\u0000-\\u0008\\u000a-\\u001f\\u007f]*$';
 /** Text of bounded length, in UTF-16 units. */
 export function text(length: Bounds, about?: string, pattern?: string): Shape<string> {
   const matching = pattern === undefined ? {} : { pattern };
-  return shape({ type: 'string', ...told(about), ...bounded('Length', length), ...matching });
+  return shape({ type: 'string', ...described(about), ...bounded('Length', length), ...matching });
 }
 
 /** Bytes in base64, bounded by the length of their text. */
 export function base64(length: number, about?: string): Shape<string> {
-  return shape({ type: 'string', ...told(about), maxLength: length, contentEncoding: 'base64' });
+  return shape({ type: 'string', ...described(about), maxLength: length, contentEncoding: 'base64' });
 }
 
 export function oneOf<const Values extends readonly string[]>(
   values: Values,
   about?: string,
 ): Shape<Values[number]> {
-  return shape({ type: 'string', ...told(about), enum: values });
+  return shape({ type: 'string', ...described(about), enum: values });
 }
 
 export function integer(range: Bounds, about?: string): Shape<number> {
   const [minimum, maximum] = typeof range === 'number' ? [0, range] : range;
-  return shape({ type: 'integer', ...told(about), minimum, maximum });
+  return shape({ type: 'integer', ...described(about), minimum, maximum });
 }
 
 export function number(range: readonly [number, number], about?: string): Shape<number> {
-  return shape({ type: 'number', ...told(about), minimum: range[0], maximum: range[1] });
+  return shape({ type: 'number', ...described(about), minimum: range[0], maximum: range[1] });
 }
 
 export function flag(about?: string): Shape<boolean> {
-  return shape({ type: 'boolean', ...told(about) });
+  return shape({ type: 'boolean', ...described(about) });
 }
 
 export function list<T>(length: Bounds, items: Shape<T>, about?: string): Shape<T[]> {
-  const schema = { type: 'array', ...told(about), ...bounded('Items', length), items: items.schema };
+  const schema = { type: 'array', ...described(about), ...bounded('Items', length), items: items.schema };
   return new Shape<T[], true>(schema, { items }, true);
 }
 
@@ -172,7 +172,7 @@ export function dictionary<T>(
 ): Shape<Record<string, T>> {
   const propertyNames = names === undefined ? {} : { propertyNames: names.schema };
   const content = { maxProperties: size, ...propertyNames, additionalProperties: values.schema };
-  return shape({ type: 'object', ...told(about), ...content });
+  return shape({ type: 'object', ...described(about), ...content });
 }
 
 /** An object with these members and no others. */
@@ -185,7 +185,7 @@ function objectSchema(members: Members, about: string | undefined): JsonSchema {
   const required = entries.filter(([, member]) => member.needed).map(([name]) => name);
   return {
     type: 'object',
-    ...told(about),
+    ...described(about),
     additionalProperties: false,
     ...(required.length === 0 ? {} : { required }),
     properties: Object.fromEntries(entries.map(([name, member]) => [name, member.schema])),
@@ -196,7 +196,7 @@ function shape<T>(schema: JsonSchema): Shape<T> {
   return new Shape<T, true>(schema, {}, true);
 }
 
-function told(description: string | undefined): { readonly description?: string } {
+function described(description: string | undefined): { readonly description?: string } {
   return description === undefined ? {} : { description };
 }
 

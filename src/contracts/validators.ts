@@ -19,7 +19,7 @@ export function validateRequest(operation: string, parameters: unknown): string 
   return validate(operations[operation].request, parameters);
 }
 
-/** The same for the result of a reply. */
+/** @internal The same for the result of a reply. Only tests validate replies. */
 export function validateReply(operation: OperationName, result: unknown): string | undefined {
   return validate(operations[operation].reply, result);
 }

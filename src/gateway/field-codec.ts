@@ -185,7 +185,7 @@ interface ReplyPlan {
   readonly fields: readonly { readonly member: string; readonly header: string; readonly isDate: boolean }[];
   /** The dictionary that travels as headers of its own, and how they begin. */
   readonly metadata?: { readonly member: string; readonly prefix: string };
-  readonly tellsEncryption: boolean;
+  readonly reportsEncryption: boolean;
 }
 
 const REPLIES: ReadonlyMap<OperationName, ReplyPlan> = new Map(
@@ -200,7 +200,7 @@ function replyPlanOf(members: Readonly<Record<string, AnyShape>>): ReplyPlan {
   const [metadata] = Object.entries(members).flatMap(([member, { place }]) =>
     place.headers === undefined ? [] : [{ member, prefix: place.headers }],
   );
-  return { fields, tellsEncryption: 'SSECustomerAlgorithm' in members, ...(metadata && { metadata }) };
+  return { fields, reportsEncryption: 'SSECustomerAlgorithm' in members, ...(metadata && { metadata }) };
 }
 
 /** `Content-Type`: old clients look for names as HTTP/1.1 documents write them. */
@@ -211,7 +211,7 @@ function spelled(header: string): string {
 
 export function replyHeaders(name: OperationName, reply: object): Record<string, string> {
   const result = reply as Readonly<Record<string, string | number | boolean | undefined>>;
-  const { fields, metadata, tellsEncryption } = present(REPLIES.get(name), 'a declared operation');
+  const { fields, metadata, reportsEncryption } = present(REPLIES.get(name), 'a declared operation');
   const headers: Record<string, string> = {};
   for (const { member, header, isDate } of fields) {
     const value = result[member];
@@ -219,7 +219,7 @@ export function replyHeaders(name: OperationName, reply: object): Record<string,
     headers[header] = isDate ? new Date(String(value)).toUTCString() : sendableText(String(value));
   }
   // What has no key of its client has one of the store, which is AES-256 too.
-  if (tellsEncryption && (result['SSECustomerAlgorithm'] ?? result['ServerSideEncryption']) === undefined)
+  if (reportsEncryption && (result['SSECustomerAlgorithm'] ?? result['ServerSideEncryption']) === undefined)
     headers['x-amz-server-side-encryption'] = 'AES256';
   if (metadata !== undefined) {
     const values = (result[metadata.member] ?? {}) as Readonly<Record<string, string>>;

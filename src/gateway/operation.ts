@@ -13,7 +13,8 @@ import type { AnnouncedChecksum, Headers } from './checksum-headers.ts';
 import { readText, readXmlBody } from './request-document.ts';
 import type { RequestTarget } from './request-target.ts';
 import type { InFlight, StoreCall } from './running-requests.ts';
-import type { RequestContext, S3Client, StoreReply } from './s3-client.ts';
+import type { CallReply } from '../client/call.ts';
+import type { RequestContext, S3Client } from './s3-client.ts';
 import type { SocketBody } from './socket-body.ts';
 import { describeUpload } from './upload.ts';
 import type { XmlElement } from './xml.ts';
@@ -114,11 +115,7 @@ export class GatewayRequest {
   }
 
   /** Asks one node, or whichever the client asks, with parameters that the store has yet to check. */
-  callAt(
-    node: NodeId | undefined,
-    operation: OperationName,
-    parameters: object,
-  ): Promise<StoreReply<Readonly<Record<string, unknown>>>> {
+  callAt(node: NodeId | undefined, operation: OperationName, parameters: object): Promise<CallReply> {
     const { client, context, signal } = this.#parts;
     return client.call(operation, parameters, { context, signal, ...(node !== undefined && { node }) });
   }
@@ -128,7 +125,7 @@ export class GatewayRequest {
     operation: Name,
     parameters: RequestOf<Name>,
     body?: IncomingBody,
-  ): Promise<StoreReply<ReplyOf<Name>>> {
+  ): Promise<CallReply<ReplyOf<Name>>> {
     const { client, context, signal, entry } = this.#parts;
     const options = body === undefined ? { context, signal } : { context, signal, body };
     const call: StoreCall = {
@@ -145,7 +142,7 @@ export class GatewayRequest {
       if (FORWARDED_HEADER.test(name)) this.#forwarded[name.toLowerCase()] = reply.headers[name] ?? '';
     }
     // The client has checked the reply against the schema that this type is generated from.
-    return reply as StoreReply<unknown> as StoreReply<ReplyOf<Name>>;
+    return reply as CallReply<unknown> as CallReply<ReplyOf<Name>>;
   }
 
   /** The URL of what the request is about, as its sender sees it. */

@@ -82,7 +82,7 @@ const SERVED: ReadonlySet<string> = new Set([
 ]);
 const OPERATION_NAME = /^[A-Z][A-Za-z0-9]+$/;
 
-/** The operations that have a route, for docs/s3-compatibility.md. */
+/** @internal The operations that have a route; tests compare them with the documentation. */
 export function routedOperations(): readonly string[] {
   return [...SERVED];
 }

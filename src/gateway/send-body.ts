@@ -90,11 +90,11 @@ export function endWith(
   response.end(last, onTaken);
   if (last !== undefined) onSent(last.length);
   if (request.socket.writableNeedDrain) readInOrder(request.socket);
-  if (!response.writableFinished) request.socket.setTimeout(patienceMs(request.socket, idleTimeoutMs));
+  if (!response.writableFinished) request.socket.setTimeout(sendTimeoutMs(request.socket, idleTimeoutMs));
 }
 
 /** The time that the slowest accepted client may need before the socket reports that a write is done. */
-function patienceMs(socket: Socket, idleTimeoutMs: number): number {
+function sendTimeoutMs(socket: Socket, idleTimeoutMs: number): number {
   const bytes = WINDOW_BYTES + (socket instanceof SecuredSocket ? 0 : UNREPORTED_BYTES);
   return (idleTimeoutMs * bytes) / PROGRESS_BYTES;
 }
@@ -115,7 +115,7 @@ const inOrder = new WeakSet<Socket>();
 /** Writes a part of a body, and waits until the socket has taken it. */
 function written(exchange: HttpExchange, part: Uint8Array): Promise<void> {
   const { request, response, clock, idleTimeoutMs } = exchange;
-  const timeoutMs = patienceMs(request.socket, idleTimeoutMs);
+  const timeoutMs = sendTimeoutMs(request.socket, idleTimeoutMs);
   if (response.destroyed) return Promise.reject(wentAway());
   return new Promise((resolve, reject) => {
     const settle = (): void => {

@@ -36,10 +36,10 @@ export function senderResolver(trusted: readonly string[]): SenderResolver {
   return ({ socket, headers }) => {
     const nearest = neighbour(socket);
     if (!isIn(ranges, nearest.address)) return nearest;
-    const told = [hopsOfList(headers, nearest.address), hopsOfForwarded(headers.forwarded)]
+    const reported = [hopsOfList(headers, nearest.address), hopsOfForwarded(headers.forwarded)]
       .filter((hops) => hops.length > 0)
       .map((hops) => furthestOf(hops, ranges, nearest));
-    const [sender = nearest, other = sender] = told;
+    const [sender = nearest, other = sender] = reported;
     // A proxy writes one kind and may let the other one through, as the client wrote it.
     return sender.address === other.address && sender.secure === other.secure ? sender : { secure: false };
   };

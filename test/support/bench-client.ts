@@ -2,7 +2,8 @@
 
 import type { OperationName } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
-import type { S3Client, StoreCallOptions, StoreReply } from '../../src/gateway/s3-client.ts';
+import type { CallOptions, CallReply } from '../../src/client/call.ts';
+import type { S3Client } from '../../src/gateway/s3-client.ts';
 import type { ServiceBench } from './service-bench.ts';
 
 export class BenchClient implements S3Client {
@@ -12,11 +13,7 @@ export class BenchClient implements S3Client {
     this.#bench = bench;
   }
 
-  async call(
-    operation: string,
-    parameters: object,
-    { context, body }: StoreCallOptions,
-  ): Promise<StoreReply<Readonly<Record<string, unknown>>>> {
+  async call(operation: string, parameters: object, { context, body }: CallOptions): Promise<CallReply> {
     const { accountId: account } = context;
     const asked = { account, ...(body === undefined ? {} : { body }) };
     const plain = { ...parameters } as Record<string, unknown>;

@@ -4,12 +4,13 @@
 
 import { S3Error } from '../../src/contracts/s3-errors.ts';
 import type { OutgoingBody } from '../../src/core/body.ts';
-import type { S3Client, StoreCallOptions, StoreReply } from '../../src/gateway/s3-client.ts';
+import type { CallOptions, CallReply } from '../../src/client/call.ts';
+import type { S3Client } from '../../src/gateway/s3-client.ts';
 import { inPieces, rangeOf, receive, text, type Stored } from './fake-objects.ts';
 import { FakeUploads } from './fake-uploads.ts';
 
 type Result = Record<string, unknown>;
-type Reply = StoreReply<Result>;
+type Reply = CallReply<Result>;
 
 interface Target {
   readonly Key: string;
@@ -19,9 +20,9 @@ interface Target {
 export class FakeStore implements S3Client {
   readonly buckets = new Map<string, { account: string; public: boolean; objects: Map<string, Stored> }>();
   /** Every call that arrived, for tests that assert what was (not) asked. */
-  readonly calls: { operation: string; parameters: Result; options: StoreCallOptions }[] = [];
+  readonly calls: { operation: string; parameters: Result; options: CallOptions }[] = [];
   /** Replaces an operation for one test. */
-  readonly overrides = new Map<string, (parameters: Result, options: StoreCallOptions) => Promise<Reply>>();
+  readonly overrides = new Map<string, (parameters: Result, options: CallOptions) => Promise<Reply>>();
   readonly region: string;
   readonly uploads = new FakeUploads((parameters, options) => this.#bucket(parameters, options).objects);
 
@@ -33,7 +34,7 @@ export class FakeStore implements S3Client {
     this.buckets.set(name, { account, public: isPublic, objects: new Map() });
   }
 
-  async call(operation: string, parameters: object, options: StoreCallOptions): Promise<Reply> {
+  async call(operation: string, parameters: object, options: CallOptions): Promise<Reply> {
     const given = parameters as Result;
     this.calls.push({ operation, parameters: given, options });
     const override = this.overrides.get(operation);
@@ -45,7 +46,7 @@ export class FakeStore implements S3Client {
     );
   }
 
-  #objectOperation(operation: string, given: Result, options: StoreCallOptions): Promise<Reply> | undefined {
+  #objectOperation(operation: string, given: Result, options: CallOptions): Promise<Reply> | undefined {
     switch (operation) {
       case 'PutObject':
         return this.#put(given, options);
@@ -61,7 +62,7 @@ export class FakeStore implements S3Client {
     }
   }
 
-  #bucketOperation(operation: string, given: Result, options: StoreCallOptions): Reply {
+  #bucketOperation(operation: string, given: Result, options: CallOptions): Reply {
     switch (operation) {
       case 'ListBuckets':
         return this.#reply(this.#listBuckets(options));
@@ -94,14 +95,14 @@ export class FakeStore implements S3Client {
     return body === undefined ? { result, headers: {} } : { result, body, headers: {} };
   }
 
-  #bucket(parameters: Result, { context }: StoreCallOptions): { objects: Map<string, Stored> } {
+  #bucket(parameters: Result, { context }: CallOptions): { objects: Map<string, Stored> } {
     const bucket = this.buckets.get(text(parameters['Bucket']));
     if (bucket === undefined) throw new S3Error('NoSuchBucket');
     if (bucket.account !== context.accountId && !bucket.public) throw new S3Error('AccessDenied');
     return bucket;
   }
 
-  #listBuckets({ context }: StoreCallOptions): Result {
+  #listBuckets({ context }: CallOptions): Result {
     const names = [...this.buckets].filter(([, bucket]) => bucket.account === context.accountId);
     return {
       Buckets: names.map(([Name]) => ({
@@ -113,7 +114,7 @@ export class FakeStore implements S3Client {
     };
   }
 
-  #createBucket(parameters: Result, { context }: StoreCallOptions): Result {
+  #createBucket(parameters: Result, { context }: CallOptions): Result {
     const name = text(parameters['Bucket']);
     const existing = this.buckets.get(name);
     if (existing !== undefined) {
@@ -125,13 +126,13 @@ export class FakeStore implements S3Client {
     return { Location: `/${name}` };
   }
 
-  #deleteBucket(parameters: Result, options: StoreCallOptions): Result {
+  #deleteBucket(parameters: Result, options: CallOptions): Result {
     if (this.#bucket(parameters, options).objects.size > 0) throw new S3Error('BucketNotEmpty');
     this.buckets.delete(text(parameters['Bucket']));
     return {};
   }
 
-  async #put(parameters: Result, options: StoreCallOptions): Promise<Reply> {
+  async #put(parameters: Result, options: CallOptions): Promise<Reply> {
     const { objects } = this.#bucket(parameters, options);
     if (options.body === undefined) throw new Error('PutObject without a body');
     const { bytes, checksums, md5 } = await receive(options.body);
@@ -143,7 +144,7 @@ export class FakeStore implements S3Client {
     return { result, headers: { 'X-Predastore-Pool-Pressure': 'nearfull', 'S3-Status-Code': '200' } };
   }
 
-  async #get(parameters: Result, options: StoreCallOptions): Promise<Reply> {
+  async #get(parameters: Result, options: CallOptions): Promise<Reply> {
     const stored = this.#bucket(parameters, options).objects.get(text(parameters['Key']));
     if (stored === undefined) throw new S3Error('NoSuchKey');
     if (parameters['IfNoneMatch'] === stored.etag) {
@@ -183,7 +184,7 @@ export class FakeStore implements S3Client {
     return { start, end: start + size };
   }
 
-  #deleteObjects(parameters: Result, options: StoreCallOptions): Result {
+  #deleteObjects(parameters: Result, options: CallOptions): Result {
     const { objects } = this.#bucket(parameters, options);
     const request = parameters['Delete'] as { Objects: Target[]; Quiet?: boolean };
     const isThere = ({ VersionId = 'null' }: Target): boolean => VersionId === 'null';
@@ -199,7 +200,7 @@ export class FakeStore implements S3Client {
   }
 
   /** Every object is its only version. */
-  #listVersions(parameters: Result, options: StoreCallOptions): Result {
+  #listVersions(parameters: Result, options: CallOptions): Result {
     const {
       Marker: _marker,
       Contents,
@@ -219,7 +220,7 @@ export class FakeStore implements S3Client {
     };
   }
 
-  #list(operation: string, parameters: Result, options: StoreCallOptions): Result {
+  #list(operation: string, parameters: Result, options: CallOptions): Result {
     const { objects } = this.#bucket(parameters, options);
     const prefix = text(parameters['Prefix']);
     const after = text(parameters['Marker'] ?? parameters['ContinuationToken'] ?? parameters['StartAfter']);

@@ -3,11 +3,11 @@
 import { createHash } from 'node:crypto';
 import { parseCopySource } from '../../src/contracts/copy-source.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
-import type { StoreCallOptions, StoreReply } from '../../src/gateway/s3-client.ts';
+import type { CallOptions, CallReply } from '../../src/client/call.ts';
 import { rangeOf, receive, text, type Stored } from './fake-objects.ts';
 
 type Result = Record<string, unknown>;
-type Reply = StoreReply<Result>;
+type Reply = CallReply<Result>;
 type Objects = Map<string, Stored>;
 
 interface Part {
@@ -27,14 +27,14 @@ const INITIATED = '2026-01-02T03:04:05.678Z';
 
 export class FakeUploads {
   readonly open = new Map<string, Upload>();
-  readonly #objectsOf: (parameters: Result, options: StoreCallOptions) => Objects;
+  readonly #objectsOf: (parameters: Result, options: CallOptions) => Objects;
   #next = 1;
 
-  constructor(objectsOf: (parameters: Result, options: StoreCallOptions) => Objects) {
+  constructor(objectsOf: (parameters: Result, options: CallOptions) => Objects) {
     this.#objectsOf = objectsOf;
   }
 
-  call(operation: string, given: Result, options: StoreCallOptions): Promise<Reply> | undefined {
+  call(operation: string, given: Result, options: CallOptions): Promise<Reply> | undefined {
     const run = this.#operation(operation);
     if (run === undefined) return undefined;
     return Promise.resolve()
@@ -42,9 +42,7 @@ export class FakeUploads {
       .then((result) => ({ result, headers: {} }));
   }
 
-  #operation(
-    name: string,
-  ): ((given: Result, options: StoreCallOptions) => Result | Promise<Result>) | undefined {
+  #operation(name: string): ((given: Result, options: CallOptions) => Result | Promise<Result>) | undefined {
     switch (name) {
       case 'CreateMultipartUpload':
         return (given, options) => this.#create(given, options);
@@ -69,7 +67,7 @@ export class FakeUploads {
     }
   }
 
-  #create(given: Result, options: StoreCallOptions): Result {
+  #create(given: Result, options: CallOptions): Result {
     this.#objectsOf(given, options);
     const id = `upload-${this.#next++}`;
     this.open.set(id, { id, parameters: given, parts: new Map() });
@@ -86,7 +84,7 @@ export class FakeUploads {
     return { Bucket: given['Bucket'], Key: given['Key'] };
   }
 
-  async #uploadPart(given: Result, options: StoreCallOptions): Promise<Result> {
+  async #uploadPart(given: Result, options: CallOptions): Promise<Result> {
     const upload = this.#upload(given);
     if (options.body === undefined) throw new Error('UploadPart without a body');
     const { bytes, md5, checksums } = await receive(options.body);
@@ -95,7 +93,7 @@ export class FakeUploads {
     return { ETag: `"${md5}"`, ...checksums };
   }
 
-  #source(given: Result, options: StoreCallOptions): Stored {
+  #source(given: Result, options: CallOptions): Stored {
     const { bucketName, key, versionId = 'null' } = parseCopySource(text(given['CopySource']));
     if (versionId !== 'null') throw new S3Error('NoSuchVersion');
     const stored = this.#objectsOf({ Bucket: bucketName }, options).get(key);
@@ -107,7 +105,7 @@ export class FakeUploads {
     return stored;
   }
 
-  #uploadPartCopy(given: Result, options: StoreCallOptions): Result {
+  #uploadPartCopy(given: Result, options: CallOptions): Result {
     const upload = this.#upload(given);
     const source = this.#source(given, options).bytes;
     const range = rangeOf(given['CopySourceRange'], source.length);
@@ -118,7 +116,7 @@ export class FakeUploads {
     return { CopyPartResult: { ETag: etag, LastModified: INITIATED } };
   }
 
-  #complete(given: Result, options: StoreCallOptions): Result {
+  #complete(given: Result, options: CallOptions): Result {
     const upload = this.#upload(given);
     const listed = (given['MultipartUpload'] as { Parts: { PartNumber: number; ETag: string }[] }).Parts;
     const chosen = listed.map(({ PartNumber, ETag }) => {
@@ -175,7 +173,7 @@ export class FakeUploads {
     };
   }
 
-  #list(given: Result, options: StoreCallOptions): Result {
+  #list(given: Result, options: CallOptions): Result {
     this.#objectsOf(given, options);
     const prefix = text(given['Prefix']);
     const uploads = [...this.open.values()]
@@ -199,7 +197,7 @@ export class FakeUploads {
     };
   }
 
-  #copy(given: Result, options: StoreCallOptions): Result {
+  #copy(given: Result, options: CallOptions): Result {
     const source = this.#source(given, options);
     const modified = new Date().toISOString();
     const parameters = given['MetadataDirective'] === 'REPLACE' ? given : source.parameters;
@@ -208,7 +206,7 @@ export class FakeUploads {
     return { CopyObjectResult: { ETag: source.etag, LastModified: modified, ...source.checksums } };
   }
 
-  #attributes(given: Result, options: StoreCallOptions): Result {
+  #attributes(given: Result, options: CallOptions): Result {
     const stored = this.#objectsOf(given, options).get(text(given['Key']));
     if (stored === undefined) throw new S3Error('NoSuchKey');
     const wanted = given['ObjectAttributes'] as string[];

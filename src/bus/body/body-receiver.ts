@@ -98,7 +98,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   }
 
   next(): Promise<IteratorResult<Uint8Array>> {
-    this.#rollBack();
+    this.#consumeLent();
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const piece = this.#queue.shift();
     if (piece !== undefined) return Promise.resolve(this.#lend(piece));
@@ -127,12 +127,10 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
    */
   return(): Promise<IteratorResult<Uint8Array>> {
     this.#queue.length = 0;
-    const waiting = this.#waiting;
-    this.#waiting = undefined;
-    waiting?.resolve(DONE);
+    this.#takeWaiting()?.resolve(DONE);
     if (this.#options.ownerFinishes) this.#stopped = true;
     else if (this.#ended) this.#complete();
-    else this.#fail(new PredastoreError('cancelled', 'the reader stopped'), 'tell');
+    else this.#fail(new PredastoreError('cancelled', 'the reader stopped'), 'notify');
     return Promise.resolve(DONE);
   }
 
@@ -180,9 +178,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     if (this.#pipe !== pipe) return;
     if (bytes === null) throw this.#tooShort();
     this.#receivedBytes += bytes.length;
-    const waiting = this.#waiting;
-    this.#waiting = undefined;
-    waiting?.resolve({ done: false, value: bytes });
+    this.#takeWaiting()?.resolve({ done: false, value: bytes });
   }
 
   async #readPipeEnd(pipe: PipeReader): Promise<void> {
@@ -198,7 +194,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     if (this.#pipe !== pipe || this.#closed) return;
     if (this.#leavePipe()) return;
     this.#link.clock.after(PIPE_ERROR_GRACE_MS, () => {
-      this.#fail(errorOf(error), 'tell');
+      this.#fail(errorOf(error), 'notify');
     });
   }
 
@@ -222,24 +218,20 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
       return;
     }
     switch (msg.headers.get(HEADER.stream)) {
-      case 'ping': {
+      case 'ping':
         this.#acked = this.#consumed;
         this.#link.publish(`${this.#options.ack}.p`, String(this.#consumed));
         this.#notePingBeforeData();
         return;
-      }
-      case 'end': {
+      case 'end':
         this.#takeEnd(textOf(msg.data));
         return;
-      }
-      case 'abort': {
+      case 'abort':
         this.#fail(readError(textOf(msg.data)), 'quiet');
         return;
-      }
-      default: {
-        this.#fail(protocolError('a message with headers is ping, end or abort'), 'tell');
+      default:
+        this.#fail(protocolError('a message with headers is ping, end or abort'), 'notify');
         return;
-      }
     }
   }
 
@@ -248,7 +240,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     const quietMs = nowMs - this.#quietSinceMs;
     if (quietMs >= BODY_IDLE_TIMEOUT_MS) {
       const message = `no byte of the body for ${Math.round(quietMs)} ms`;
-      this.#fail(new PredastoreError('body-stalled', message), 'tell');
+      this.#fail(new PredastoreError('body-stalled', message), 'notify');
     } else if (quietMs >= PROBE_AFTER_MS && nowMs - this.#probedMs >= PROBE_AFTER_MS) {
       this.#probedMs = nowMs;
       this.#link.publish(`${this.#options.ack}.q`, EMPTY, { reply: this.subject });
@@ -265,20 +257,16 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   onPiece(piece: ChunkPiece): void {
     if (this.#failure !== undefined || this.#stopped) return;
     if (piece.isFirst && !this.#begin(piece)) return;
-    const waiting = this.#waiting;
-    if (waiting === undefined) {
-      this.#queue.push(piece);
-      return;
-    }
-    this.#waiting = undefined;
-    waiting.resolve(this.#lend(piece));
+    const waiting = this.#takeWaiting();
+    if (waiting === undefined) this.#queue.push(piece);
+    else waiting.resolve(this.#lend(piece));
   }
 
   /** A chunk begins; what is wrong with it shows now. */
   #begin(piece: ChunkPiece): boolean {
     const problem = this.#problemOf(piece);
     if (problem !== undefined) {
-      this.#fail(problem, 'tell');
+      this.#fail(problem, 'notify');
       return false;
     }
     this.#received += 1;
@@ -290,7 +278,8 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     const { shape, lengthBytes, ack } = this.#options;
     const expected = this.#received + 1;
     if (this.#ended) return protocolError('a chunk after the end');
-    if (this.#pipe !== undefined && !this.#leavePipe()) return protocolError('a chunk beside the pipe');
+    if (this.#pipe !== undefined && !this.#leavePipe())
+      return protocolError('a chunk arrived although the body uses a direct transfer');
     if (reply !== `${ack}.${expected}`) return lostChunk(expected);
     if (this.#received - this.#acked >= shape.windowChunks) return protocolError('the window is overrun');
     if (sizeBytes === 0 || sizeBytes > shape.chunkBytes) {
@@ -306,13 +295,11 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     if (this.#failure !== undefined || this.#ended || this.#stopped) return;
     const problem = this.#readEnd(text);
     if (problem !== undefined) {
-      this.#fail(problem, 'tell');
+      this.#fail(problem, 'notify');
       return;
     }
     this.#ended = true;
-    const waiting = this.#waiting;
-    this.#waiting = undefined;
-    waiting?.resolve(DONE);
+    this.#takeWaiting()?.resolve(DONE);
     if (this.#queue.length === 0) this.#complete();
   }
 
@@ -345,7 +332,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   }
 
   /** The reader asked for more, so the previous piece counts as consumed. */
-  #rollBack(): void {
+  #consumeLent(): void {
     const isChunkConsumed = this.#lent?.isLast === true;
     this.#lent = undefined;
     if (!isChunkConsumed) return;
@@ -373,15 +360,19 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     if (!this.#options.ownerFinishes && !this.#closed) this.finish(EMPTY);
   }
 
-  #fail(error: Error, how: 'tell' | 'quiet'): void {
+  #fail(error: Error, how: 'notify' | 'quiet'): void {
     if (this.#failure !== undefined || this.#closed) return;
     this.#failure = error;
     this.#queue.length = 0;
-    if (how === 'tell') this.#link.publish(`${this.#options.ack}.x`, errorPayload(s3ErrorOf(error)));
+    if (how === 'notify') this.#link.publish(`${this.#options.ack}.x`, errorPayload(s3ErrorOf(error)));
     this.#close();
+    this.#takeWaiting()?.reject(error);
+  }
+
+  #takeWaiting(): WaitingReader | undefined {
     const waiting = this.#waiting;
     this.#waiting = undefined;
-    waiting?.reject(error);
+    return waiting;
   }
 
   #close(): void {

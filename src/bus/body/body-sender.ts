@@ -27,10 +27,10 @@ import {
   agreeShape,
   isNoResponders,
   isReplySubject,
-  type EndRecord,
   type LinkedStream,
   type WindowShape,
 } from './body-stream.ts';
+import type { EndRecord } from '../../contracts/messages.ts';
 import {
   HEADER,
   errorPayload,
@@ -136,7 +136,7 @@ export class BodySender implements LinkedStream {
       );
       this.#leavePipe(error);
       if (error instanceof EarlyFinalReply) return error.msg;
-      this.#tellReceiver(error);
+      this.#notifyReceiver(error);
       throw error;
     } finally {
       this.#link.remove(this.ack);
@@ -171,30 +171,25 @@ export class BodySender implements LinkedStream {
     switch (tail) {
       case 'x':
         this.#receiverKnows = true;
-        {
-          this.#fail(readError(textOf(msg.data)));
-          return;
-        }
+        this.#fail(readError(textOf(msg.data)));
+        return;
       case 'f':
         this.#receiverKnows = true;
         this.#finalReply ??= msg;
         this.#interruptSource();
         return this.#wake?.();
-      case 'p': {
+      case 'p':
         this.#acknowledge(Number(textOf(msg.data)));
         return;
-      }
-      case '0': {
+      case '0':
         this.#startAsked(msg);
         return;
-      }
       case 'q': // being here is the answer
       case undefined:
         return;
-      default: {
+      default:
         this.#acknowledge(Number(tail));
         return;
-      }
     }
   }
 
@@ -220,7 +215,7 @@ export class BodySender implements LinkedStream {
     for (;;) {
       const step = await this.#readSource(iterator);
       if (step.done === true) break;
-      await (this.#pipe === undefined ? this.#append(step.value) : this.#pour(this.#pipe, step.value));
+      await (this.#pipe === undefined ? this.#append(step.value) : this.#writeToPipe(this.#pipe, step.value));
       if (this.#bytesSent + this.#partialBytes > this.#body.lengthBytes) {
         throw new PredastoreError('body-too-long', `body goes on past ${this.#body.lengthBytes} bytes`);
       }
@@ -249,7 +244,7 @@ export class BodySender implements LinkedStream {
   }
 
   /** Into the pipe, which copies them. Over-long bodies show before a byte too many was sent. */
-  async #pour(pipe: BytePipe, piece: Uint8Array): Promise<void> {
+  async #writeToPipe(pipe: BytePipe, piece: Uint8Array): Promise<void> {
     this.#bytesSent += piece.length;
     if (this.#bytesSent > this.#body.lengthBytes) return;
     await this.#orReason(pipe.write(piece));
@@ -406,7 +401,7 @@ export class BodySender implements LinkedStream {
     this.#wake?.();
   }
 
-  #tellReceiver(error: unknown): void {
+  #notifyReceiver(error: unknown): void {
     if (this.#receiverKnows) return;
     this.#control('abort', errorPayload(s3ErrorOf(error)), undefined);
   }

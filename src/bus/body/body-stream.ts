@@ -44,12 +44,6 @@ export interface WindowShape {
   readonly windowChunks: number;
 }
 
-export interface EndRecord {
-  readonly chunks: number;
-  readonly bytes: number;
-  readonly claims?: readonly unknown[];
-}
-
 /** Room for subject and control line beside the chunk. */
 const CHUNK_OVERHEAD_BYTES = 4 * 1024;
 const CHUNK_BYTES_MIN = 1024;

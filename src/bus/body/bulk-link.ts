@@ -49,7 +49,7 @@ export class BulkLink {
     this.clock = clock;
     wire.onPiece = (piece) => this.#takePiece(piece);
     this.#sweep = new Sweep(clock, TICK_MS, (nowMs) => this.#tick(nowMs));
-    connection.onLost((error) => this.#failAll(error));
+    connection.onLost((error) => this.abortAll(error));
   }
 
   /** Opens a connection whose streams live under `<prefix>.<random>.`. */
@@ -127,11 +127,6 @@ export class BulkLink {
     if (!this.#wire.send(subject, reply, bytes)) this.#connection.nats.publish(subject, bytes, { reply });
   }
 
-  /** Fails every stream, for closing. */
-  abortAll(error: PredastoreError): void {
-    this.#failAll(error);
-  }
-
   #dispatch(msg: Msg): void {
     const path = msg.subject.slice(this.#base.length);
     const dot = path.indexOf('.');
@@ -168,7 +163,7 @@ export class BulkLink {
       'NATS ended the subscription for body streams; check the permissions of this NATS user',
       cause,
     );
-    this.#failAll(this.#subscriptionError);
+    this.abortAll(this.#subscriptionError);
   }
 
   #tick(nowMs: number): boolean {
@@ -176,7 +171,8 @@ export class BulkLink {
     return this.#streams.size > 0;
   }
 
-  #failAll(error: PredastoreError): void {
+  /** Fails every stream. */
+  abortAll(error: PredastoreError): void {
     for (const stream of [...this.#streams.values()]) stream.onLost(error);
   }
 }

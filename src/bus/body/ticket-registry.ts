@@ -26,7 +26,7 @@ import { noMetrics, type CounterMetric, type Metrics } from '../../platform/metr
 import type { Random } from '../../platform/random.ts';
 import { settled, supervise } from '../../platform/supervise.ts';
 import { PipeReader, TICKET_BYTES, admission, readTicketFrame, type BytePipe } from './byte-pipe.ts';
-import type { TicketHeader } from '../rpc/envelope.ts';
+import type { TicketHeader } from '../../contracts/messages.ts';
 
 /** Where the pipes of one body go. */
 export interface TicketHolder {

@@ -63,7 +63,7 @@ interface RaftReply {
 interface Round {
   readonly group: string;
   /** By name of the server. */
-  readonly heard: Map<string, GroupState>;
+  readonly states: Map<string, GroupState>;
   /** Ids of the servers, likewise. */
   readonly ids: Map<string, string>;
   readonly finish: (leadership: Leadership | undefined) => void;
@@ -86,7 +86,7 @@ export class LeaderProof {
     this.#account = account;
     this.#clock = lagFree(clock);
     this.#inbox = createInbox(connection.inboxPrefix);
-    connection.subscribe(`${this.#inbox}.*`, { onMessage: (message) => this.#hear(message) });
+    connection.subscribe(`${this.#inbox}.*`, { onMessage: (message) => this.#onMessage(message) });
   }
 
   /** Who leads a Raft group; undefined: no quorum says so. */
@@ -108,11 +108,11 @@ export class LeaderProof {
         resolve(leadership);
       };
       const timers = [this.#clock.after(ROUND_MS, () => finish(undefined))];
-      const round: Round = { group, heard: new Map(), ids: new Map(), finish };
+      const round: Round = { group, states: new Map(), ids: new Map(), finish };
       this.#rounds.set(name, round);
-      const request = (servers: readonly string[], patienceMs: number): void => {
+      const request = (servers: readonly string[], timeoutMs: number): void => {
         for (const server of servers) this.#request(server, group, name);
-        timers.push(this.#clock.after(patienceMs, () => request([EVERY_SERVER], 2 * patienceMs)));
+        timers.push(this.#clock.after(timeoutMs, () => request([EVERY_SERVER], 2 * timeoutMs)));
       };
       request(wanted.length === 0 ? [EVERY_SERVER] : wanted, Math.ceil(2 * this.#usualMs + ALONE_MS));
     });
@@ -127,16 +127,16 @@ export class LeaderProof {
     );
   }
 
-  #hear({ subject, data }: Msg): void {
+  #onMessage({ subject, data }: Msg): void {
     const round = this.#rounds.get(subject.slice(this.#inbox.length + 1));
     // Empty: the server that was asked is gone, and another one says so.
     if (round === undefined || data.length === 0) return;
     const { server, data: groups } = JSON.parse(Buffer.from(data).toString('utf8')) as RaftReply;
     const state = groups?.[this.#account]?.[round.group];
     if (server?.name === undefined || server.id === undefined || state === undefined) return;
-    round.heard.set(server.name, state);
+    round.states.set(server.name, state);
     round.ids.set(server.name, server.id);
-    const found = leadershipOf(round.heard);
+    const found = leadershipOf(round.states);
     if (found !== undefined) round.finish(found);
   }
 }
@@ -153,19 +153,19 @@ export async function accountOf(connection: BusConnection): Promise<string> {
 }
 
 /** The leader whose term a quorum is in, as far as the servers have answered. */
-export function leadershipOf(heard: ReadonlyMap<string, GroupState>): Leadership | undefined {
-  for (const [leader, { state, term, quorum_needed: quorum, pindex: logEnd, applied }] of heard) {
+export function leadershipOf(states: ReadonlyMap<string, GroupState>): Leadership | undefined {
+  for (const [leader, { state, term, quorum_needed: quorum, pindex: logEnd, applied }] of states) {
     if (state !== 'LEADER') continue;
-    const followers = [...heard.values()].filter((other) => other.term === term).length;
+    const followers = [...states.values()].filter((other) => other.term === term).length;
     if (followers >= quorum) return { leader, term, logEnd, isApplied: applied >= logEnd };
   }
   return undefined;
 }
 
 /** Ids of the leader and of as many of its followers as make a quorum: those that answered first. */
-function quorumOf({ leader, term }: Leadership, { heard, ids }: Round): readonly string[] {
+function quorumOf({ leader, term }: Leadership, { states, ids }: Round): readonly string[] {
   const isLeader = ([name]: readonly [string, unknown]): number => (name === leader ? 0 : 1);
-  const inTerm = [...heard].filter(([, state]) => state.term === term);
+  const inTerm = [...states].filter(([, state]) => state.term === term);
   inTerm.sort((one, other) => isLeader(one) - isLeader(other));
   return inTerm.slice(0, inTerm[0]?.[1].quorum_needed).flatMap(([name]) => ids.get(name) ?? []);
 }

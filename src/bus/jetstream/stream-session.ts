@@ -71,7 +71,7 @@ export class StreamSession {
   #pending: Msg[] = [];
   #outstanding = 0;
   #delivered = 0;
-  #lastHeardMs: number;
+  #lastMessageMs: number;
   #failure: PredastoreError | undefined;
   #wake: (() => void) | undefined;
 
@@ -80,7 +80,7 @@ export class StreamSession {
     this.#options = options;
     this.#inbox = createInbox(options.connection.inboxPrefix);
     this.#pullSubject = `$JS.API.CONSUMER.MSG.NEXT.${options.stream}.${options.consumer}`;
-    this.#lastHeardMs = lagFree(options.clock).monotonicMs();
+    this.#lastMessageMs = lagFree(options.clock).monotonicMs();
   }
 
   static async open(options: SessionOptions): Promise<StreamSession> {
@@ -124,19 +124,19 @@ export class StreamSession {
 
   #listen(): void {
     this.#subscription = this.#options.connection.subscribe(this.#inbox, {
-      onMessage: (message) => this.#hear(message),
+      onMessage: (message) => this.#onMessage(message),
       onError: (error) => this.#fail(`subscription: ${error.message}`),
     });
     this.#pull();
     this.#watch();
   }
 
-  #hear(message: Msg): void {
-    this.#lastHeardMs = lagFree(this.#options.clock).monotonicMs();
+  #onMessage(message: Msg): void {
+    this.#lastMessageMs = lagFree(this.#options.clock).monotonicMs();
     // Only status messages come without a reply subject; parsing the headers of every record would cost more
     // than the rest.
     if (message.reply === undefined || message.reply === '') {
-      this.#hearStatus(message);
+      this.#onStatus(message);
       return;
     }
     this.#outstanding -= 1;
@@ -144,7 +144,7 @@ export class StreamSession {
     this.#ring();
   }
 
-  #hearStatus(message: Msg): void {
+  #onStatus(message: Msg): void {
     const code = message.headers?.code ?? 0;
     const description = message.headers?.description ?? '';
     if (code === HEARTBEAT) {
@@ -186,8 +186,8 @@ export class StreamSession {
       if (this.#failure !== undefined) return;
       const nowMs = lagFree(this.#options.clock).monotonicMs();
       // With messages waiting it is our side that is slow, and pulls may be paused.
-      if (this.#pending.length > 0) this.#lastHeardMs = nowMs;
-      const silentMs = nowMs - this.#lastHeardMs;
+      if (this.#pending.length > 0) this.#lastMessageMs = nowMs;
+      const silentMs = nowMs - this.#lastMessageMs;
       if (silentMs > SILENCE_MAX_MS) this.#fail('heartbeats missed');
       else this.#watch();
     });

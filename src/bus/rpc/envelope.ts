@@ -5,6 +5,7 @@ import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transpor
 
 import { DIGEST_ALGORITHMS, type DigestAlgorithm, type DigestClaim } from '../../core/body.ts';
 import { REQUEST_HEADER_BYTES_MAX } from '../../core/limits.ts';
+import type { WireClaim } from '../../contracts/messages.ts';
 import { S3Error, isS3ErrorCode } from '../../contracts/s3-errors.ts';
 import type { CallContext } from './operation.ts';
 
@@ -41,71 +42,6 @@ export const HEADER = {
   /** Stream control message: `ping`, `end` or `abort`. */
   stream: 'S3-Stream',
 } as const;
-
-export interface AcceptHeader {
-  readonly v: number;
-  /** The caller can receive a body stream and raw inline bodies. */
-  readonly stream?: boolean;
-  /** The caller wants a sign of life every so many milliseconds. */
-  readonly alive?: number;
-  /** The caller can use a ticket, and proves this identity: the hex of an ed25519 public key. */
-  readonly quic?: string;
-}
-
-/**
- * Grants a direct transfer of one body: the client connects to `address` over QUIC, verifies that it is
- * `peer`, and presents the ticket.
- */
-export interface TicketHeader {
-  readonly address: string;
-  readonly peer: string;
-  /** 32 bytes in base64url. */
-  readonly ticket: string;
-}
-
-export interface SendHeader {
-  readonly v: number;
-  readonly kind: 'raw' | 'stream';
-  /** `stream`: length of the body in bytes. */
-  readonly length?: number;
-  /** `stream`: base subject for acknowledgements. */
-  readonly ack?: string;
-  /** The body is the document of parameters, too large for a message. */
-  readonly document?: boolean;
-  readonly announced?: readonly DigestAlgorithm[];
-  /** `raw`: digests claimed for the payload; a stream claims them at its end. */
-  readonly claims?: readonly WireClaim[];
-}
-
-export interface GrantHeader {
-  readonly v: number;
-  readonly to: string;
-  readonly chunk: number;
-  readonly window: number;
-  /** The body may go there instead. */
-  readonly quic?: TicketHeader;
-}
-
-export interface BodyHeader {
-  readonly v: number;
-  readonly kind: 'inline' | 'stream';
-  readonly length: number;
-  /** `stream`: base subject for acknowledgements. */
-  readonly ack?: string;
-  /** `stream`: most bytes of one chunk and most chunks in flight. */
-  readonly chunk?: number;
-  readonly window?: number;
-  /** `stream`: the body may be fetched there instead. */
-  readonly quic?: TicketHeader;
-}
-
-export interface WireClaim {
-  readonly algorithm: DigestAlgorithm;
-  /** Base64. */
-  readonly digest: string;
-  readonly signedPayload?: boolean;
-  readonly ofChecksum?: boolean;
-}
 
 /** Headers of a message by lower-case name, the first value of each. */
 export type HeaderMap = ReadonlyMap<string, string>;

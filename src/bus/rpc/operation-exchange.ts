@@ -28,11 +28,9 @@ import {
   headerMap,
   readContext,
   singleHeader,
-  type AcceptHeader,
-  type BodyHeader,
-  type GrantHeader,
   type HeaderMap,
 } from './envelope.ts';
+import type { AcceptHeader, BodyHeader, GrantHeader } from '../../contracts/messages.ts';
 import { LazyBytes } from '../body/lazy-bytes.ts';
 import type { CallContext, OperationCall, OperationReply } from './operation.ts';
 import {

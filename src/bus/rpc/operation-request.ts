@@ -19,9 +19,9 @@ import {
   parseObject,
   readAnnounced,
   readClaims,
-  type AcceptHeader,
   type HeaderMap,
 } from './envelope.ts';
+import type { AcceptHeader } from '../../contracts/messages.ts';
 import { isClientKey } from '../body/ticket-registry.ts';
 
 export type RequestBody =

@@ -29,7 +29,7 @@ export interface ReplyListener {
 
 interface PendingCall {
   readonly listener: ReplyListener;
-  heardMs: number;
+  lastMessageMs: number;
 }
 
 const SWEEP_MS = 500;
@@ -60,7 +60,7 @@ export class ReplyInbox {
   }
 
   /** Resolves when the server has taken the subscription; rejects when it has refused it. */
-  async heard(): Promise<void> {
+  async subscribed(): Promise<void> {
     await this.#connection.nats.flush();
     if (this.#refusal !== undefined) throw this.#refusal;
   }
@@ -73,7 +73,7 @@ export class ReplyInbox {
     }
     this.#lastId += 1;
     const id = this.#lastId.toString(36);
-    this.#pending.set(id, { listener, heardMs: this.#clock.monotonicMs() });
+    this.#pending.set(id, { listener, lastMessageMs: this.#clock.monotonicMs() });
     this.#connection.outbox.post(() => this.#publish(id, subject, payload, headers));
     this.#sweep.start();
     return id;
@@ -105,9 +105,9 @@ export class ReplyInbox {
   /** Fails the calls under way at once: no answer will ever reach them. */
   #refuse(error: Error): void {
     const { inboxPrefix } = this.#connection;
-    const mend =
+    const remedy =
       'Set inboxPrefix (NATS_INBOX_PREFIX) to the one that `predastore client-key` printed with this login';
-    const message = `NATS does not let this login read replies below ${inboxPrefix}. ${mend}`;
+    const message = `NATS does not let this login read replies below ${inboxPrefix}. ${remedy}`;
     this.#refusal = new PredastoreError('invalid-config', message, error);
     this.#failAll(this.#refusal);
   }
@@ -115,13 +115,13 @@ export class ReplyInbox {
   #dispatch(msg: Msg): void {
     const call = this.#pending.get(msg.subject.slice(this.#prefix.length));
     if (call === undefined) return; // the caller gave up meanwhile
-    call.heardMs = this.#clock.monotonicMs();
+    call.lastMessageMs = this.#clock.monotonicMs();
     call.listener.onMessage(msg);
   }
 
   #expire(nowMs: number): boolean {
     for (const [id, call] of this.#pending) {
-      if (nowMs - call.heardMs < this.#silenceTimeoutMs) continue;
+      if (nowMs - call.lastMessageMs < this.#silenceTimeoutMs) continue;
       this.#pending.delete(id);
       const message = `no reply or heartbeat from the node for ${this.#silenceTimeoutMs} ms`;
       call.listener.onFailure(new PredastoreError('peer-stalled', message));

@@ -91,8 +91,8 @@ function headOf(
   const isRange = result.ContentRange !== undefined;
   // SDKs compare a checksum with the body: a range has none, a part that was asked for by its number has its
   // own.
-  const tellsChecksums = !isRange || request.query.has('partNumber');
-  const headers = replyHeaders('HeadObject', tellsChecksums ? result : withoutChecksums(result));
+  const hasChecksums = !isRange || request.query.has('partNumber');
+  const headers = replyHeaders('HeadObject', hasChecksums ? result : withoutChecksums(result));
   if (request.query.size > 0) applyOverrides(request, headers);
   return { status: isRange ? 206 : 200, headers };
 }
