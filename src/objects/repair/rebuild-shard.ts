@@ -109,7 +109,7 @@ export async function copyShard(
 const NO_WITNESS = { update: (): void => undefined };
 
 /** The object hash and embedded record, from any node that has a shard of the blob. */
-export async function describeBlob(
+async function describeBlob(
   context: BlobContext,
   blob: BlobRecord,
   except: number,
