@@ -1,10 +1,11 @@
 // Writes logs as JSON lines with pino. Callers must not pass secrets. As a safeguard, the logger removes
-// top-level fields with the names in REDACTED_PATHS.
+// top-level fields with the names in REDACTED_PATHS, and a `key` that is not a string: object keys are
+// strings, and key material is binary.
 
 import { pino, type Logger as PinoLogger } from 'pino';
 import type { LogFields, LogLevel, Logger } from './log.ts';
 
-const REDACTED_PATHS = ['secret', 'secretAccessKey', 'authorization', 'password', 'token', 'key'];
+const REDACTED_PATHS = ['secret', 'secretAccessKey', 'authorization', 'password', 'token'];
 
 class PinoAdapter implements Logger {
   readonly #pino: PinoLogger;
@@ -40,6 +41,7 @@ export function createLogger(level: LogLevel, fields: LogFields = {}): Logger {
     level,
     base: fields,
     redact: { paths: REDACTED_PATHS, remove: true },
+    serializers: { key: (key: unknown) => (typeof key === 'string' ? key : undefined) },
     errorKey: 'error',
   });
   return new PinoAdapter(instance);
