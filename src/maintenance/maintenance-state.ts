@@ -1,8 +1,8 @@
 // Persists maintenance state in one small file of the data directory: the scrub checkpoint, and the identity
 // of the metadata stream under which this node's shards were written.
 //
-// No data depends on the file. If it is lost, scrubbing starts over, and the orphan collector binds the
-// shards to the stream that it sees next.
+// If the file is lost, scrubbing starts over, and the orphan collector adopts the current stream only if no
+// unreferenced shard is older than that stream.
 //
 // Invariants:
 //   1. The file is replaced atomically (platform/atomic-file.ts).
@@ -23,6 +23,9 @@ export interface ScrubCheckpoint {
   /** When the last pass ended; 0: none has. */
   readonly completedMs: number;
 }
+
+/** As `Notes.stream`: every record was carried over, so the next stream is adopted without a check. */
+export const NEXT_STREAM = 'next';
 
 export interface Notes {
   readonly v: 1;

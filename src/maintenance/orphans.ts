@@ -25,6 +25,7 @@ import type { MaintenanceContext } from './maintenance-context.ts';
 import { rowStateOf } from './shard-state.ts';
 import { ScanThrottle } from './scan-throttle.ts';
 import { UnreferencedWrites } from './unreferenced-writes.ts';
+import { NEXT_STREAM } from './maintenance-state.ts';
 
 /** A millisecond or two of the thread. */
 const PAGE_KEYS = 50;
@@ -63,6 +64,10 @@ interface Look {
   readonly unnamed: UnreferencedWrites;
   /** Shards that some record places on another node. Another record may still place them here. */
   readonly candidates: ShardKey[];
+  /** When the stream was created, if it is not known to be that of the shards. Otherwise -Infinity. */
+  readonly newStreamMs: number;
+  /** Whether an unreferenced shard was written before `newStreamMs`. */
+  predatesStream: boolean;
   shards: number;
 }
 
@@ -70,7 +75,7 @@ export class Orphans {
   readonly #context: MaintenanceContext;
   readonly #graceMs: number;
   readonly #stopping: AbortSignal;
-  readonly #share: ScanThrottle;
+  readonly #throttle: ScanThrottle;
   readonly #collected: CounterMetric;
   readonly #suspectGauge: GaugeMetric;
   readonly #heldGauge: GaugeMetric;
@@ -87,7 +92,7 @@ export class Orphans {
     this.#context = context;
     this.#graceMs = options.graceMs;
     this.#stopping = options.stopping;
-    this.#share = new ScanThrottle(context, options.stopping);
+    this.#throttle = new ScanThrottle(context, options.stopping);
     this.#collected = metrics.counter('predastore_orphans_collected_total', 'Orphaned shards deleted');
     this.#suspectGauge = metrics.gauge(
       'predastore_orphans_suspects',
@@ -110,24 +115,28 @@ export class Orphans {
 
   /** Somebody waits for the next pass. */
   hurry(): void {
-    this.#share.hurry();
+    this.#throttle.hurry();
   }
 
   async pass(): Promise<void> {
-    const { clock, metadata } = this.#context;
+    const { clock, metadata, state } = this.#context;
     this.#report = { ...this.#report, running: true, shards: 0 };
     try {
       const held = await this.#reasonToHold();
       this.#hold(held);
       if (held !== '') return;
       await metadata.blobs.catchUp();
-      const { suspects, unnamed, shards } = await this.#look();
-      const doubt = this.#accepted ? '' : await this.#doubtAbout(unnamed, shards);
-      this.#hold(doubt);
+      const { stream } = metadata.blobs;
+      const look = await this.#look(state.notes.stream === '' ? Date.parse(stream) : -Infinity);
+      if (this.#stopping.aborted) return;
+      const { suspects } = look;
+      const reason = this.#accepted ? '' : await this.#whyImplausible(look);
+      if (reason === '' && state.notes.stream === '') await state.update({ stream });
+      this.#hold(reason);
       this.#suspects = suspects;
       // There are more than one pass collects, and their room may be needed.
-      if (doubt === '' && suspects.size === SUSPECTS_MAX) this.hurry();
-      if (doubt === '') await this.#collectRipe();
+      if (reason === '' && suspects.size === SUSPECTS_MAX) this.hurry();
+      if (reason === '') await this.#collectRipe();
       this.#accepted = false;
       this.#suspectGauge.set(this.#suspects.size);
       this.#report = { ...this.#report, suspects: this.#suspects.size, completedMs: clock.nowMs() };
@@ -136,26 +145,25 @@ export class Orphans {
     }
   }
 
-  /**
-   * Returns why collection must be suspended, or ''. The first stream seen is recorded as that of the shards;
-   * a different one needs the operator's confirmation.
-   */
+  /** Returns why collection must be suspended, or ''. A different stream needs the operator's confirmation. */
   async #reasonToHold(): Promise<string> {
     const { metadata, state } = this.#context;
     const { stream, complete } = metadata.blobs;
     if (!complete) return 'the metadata is fenced or has a record that cannot be read';
     if (stream === '') return 'the metadata stream has not been seen yet';
     const known = state.notes.stream;
-    if (known === stream) return '';
-    if (known !== '' && !this.#accepted) {
+    if (known === stream || known === '') return '';
+    if (known !== NEXT_STREAM && !this.#accepted) {
       return `the metadata stream was created at ${stream}, but the shards were written under the one of ${known}`;
     }
     await state.update({ stream });
     return '';
   }
 
-  /** Returns why this many orphans are implausible, or '' if they are plausible. */
-  async #doubtAbout(unnamed: UnreferencedWrites, shards: number): Promise<string> {
+  /** Returns why the orphans are implausible, or '' if they are plausible. */
+  async #whyImplausible({ unnamed, shards, predatesStream }: Look): Promise<string> {
+    if (predatesStream)
+      return 'unreferenced shards are older than the metadata stream, so they were written under another one';
     const usualMax = Math.max(HOLD_SHARDS, shards * HOLD_FRACTION);
     if (unnamed.count <= usualMax) return '';
     const finding = `${unnamed.count} of ${shards} shards are referenced by no record`;
@@ -175,18 +183,25 @@ export class Orphans {
     this.#report = { ...this.#report, held: reason };
   }
 
-  async #look(): Promise<Look> {
+  async #look(newStreamMs: number): Promise<Look> {
     const { metadata, store } = this.#context;
-    const look: Look = { suspects: new Map(), unnamed: new UnreferencedWrites(), candidates: [], shards: 0 };
+    const look: Look = {
+      suspects: new Map(),
+      unnamed: new UnreferencedWrites(),
+      candidates: [],
+      newStreamMs,
+      predatesStream: false,
+      shards: 0,
+    };
     const walk = metadata.blobs.walk();
-    this.#share.begin();
+    this.#throttle.beginScan();
     try {
       let keys = await store.keys(undefined, PAGE_KEYS);
       while (keys.length > 0 && !this.#stopping.aborted) {
         await this.#lookAt(keys, walk, look);
         look.shards += keys.length;
         this.#report = { ...this.#report, shards: look.shards };
-        await this.#share.rest();
+        await this.#throttle.rest();
         keys = await store.keys(keys.at(-1), PAGE_KEYS);
       }
       await this.#judgeCandidates(look);
@@ -197,9 +212,13 @@ export class Orphans {
   }
 
   async #lookAt(keys: readonly ShardKey[], walk: BlobWalk, look: Look): Promise<void> {
+    const { blobs } = this.#context.metadata;
+    look.predatesStream ||= keys.some(
+      ({ writeId }) => writeTimeMs(writeId) < look.newStreamMs && blobs.fateOf(writeId) === 'unknown',
+    );
     const named = new Set<WriteId>();
     for (const key of keys.filter(({ writeId }) => !this.#isYoung(writeId))) {
-      const fate = this.#context.metadata.blobs.fateOf(key.writeId);
+      const fate = blobs.fateOf(key.writeId);
       if (fate === 'named') named.add(key.writeId);
       if (fate !== 'unknown') continue;
       look.unnamed.add(key.writeId);
@@ -210,7 +229,7 @@ export class Orphans {
       for (const names of page) look.candidates.push(...(await this.#placedElsewhere(names, keys)));
       if (look.candidates.length >= CANDIDATES_MAX) await this.#judgeCandidates(look);
       pages += 1;
-      if (pages > 1 || page.length < named.size) await this.#share.rest();
+      if (pages > 1 || page.length < named.size) await this.#throttle.rest();
       if (this.#stopping.aborted) return;
     }
   }

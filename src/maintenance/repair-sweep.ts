@@ -61,7 +61,7 @@ export class RepairSweep {
   readonly #stopping: AbortSignal;
   readonly #workers: number;
   readonly #unhealthy: GaugeMetric;
-  readonly #share: ScanThrottle;
+  readonly #throttle: ScanThrottle;
   #startedMs = 0;
   #report: Omit<SweepReport, 'missing'> = {
     ...NOTHING_FOUND,
@@ -85,7 +85,7 @@ export class RepairSweep {
     this.#context = context;
     this.#mender = mender;
     this.#stopping = limits.stopping;
-    this.#share = new ScanThrottle(context, limits.stopping);
+    this.#throttle = new ScanThrottle(context, limits.stopping);
     this.#workers = limits.workers;
     this.#unhealthy = context.metrics.gauge(
       'predastore_repair_outstanding_shards',
@@ -99,7 +99,7 @@ export class RepairSweep {
 
   /** Somebody waits for the next pass. */
   hurry(): void {
-    this.#share.hurry();
+    this.#throttle.hurry();
   }
 
   async pass(): Promise<void> {
@@ -126,7 +126,7 @@ export class RepairSweep {
     const { metadata, clock } = this.#context;
     const census = new ProtectionCensus();
     let waitedMs = 0;
-    this.#share.begin();
+    this.#throttle.beginScan();
     const batch = new RepairBatch<Finding>({
       mender: this.#mender,
       workers: this.#workers,
@@ -144,7 +144,7 @@ export class RepairSweep {
         const hasRecorded = await batch.recordIfDue();
         waitedMs += clock.monotonicMs() - foundMs;
         this.#progress(page.length, waitedMs);
-        await (findings.length > 0 || hasRecorded ? this.#share.found() : this.#share.rest());
+        await (findings.length > 0 || hasRecorded ? this.#throttle.found() : this.#throttle.rest());
         if (this.#stopping.aborted) break;
       }
     } finally {

@@ -4,64 +4,54 @@
 // hour of CPU time. A scan therefore does its first second of work at 50 % of the event loop, and continues
 // at 2.5 %, or 0.5 % when the CPUs are busy. It runs at 50 % while it finds work or a caller waits for it.
 
-import type { Clock } from '../platform/clock.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
+import { DutyCycle } from '../platform/throttle.ts';
 
-const HASTE_MS = 1_000;
-const HASTY_SHARE = 0.5;
+const FAST_MS = 1_000;
+const FAST_SHARE = 0.5;
 const ROUTINE_SHARE = 0.025;
-/** On a machine that is so busy, all that a walk takes is taken from requests. */
-const CROWDED = 0.75;
-const CROWDED_SHARE = 0.005;
-/** A step that took longer stood still for reasons of its own: a frozen process, a disk that woke up. */
+/** Above this CPU utilization, all the time that a scan takes is taken from requests. */
+const BUSY = 0.75;
+const BUSY_SHARE = 0.005;
+/** A longer step was stalled by something else, such as a frozen process or a disk that spun up. */
 const STEP_MS_MAX = 250;
 
-export class ScanThrottle {
-  readonly #clock: Clock;
+export class ScanThrottle extends DutyCycle {
   readonly #cpuUtilization: () => number;
   readonly #stopping: AbortSignal;
-  #hasteMs = 0;
-  #wokenMs = 0;
+  #fastMs = 0;
   #isNextWanted = false;
 
   constructor(
     { clock, cpuUtilization = () => 0 }: Pick<MaintenanceContext, 'clock' | 'cpuUtilization'>,
     stopping: AbortSignal,
   ) {
+    super(clock, STEP_MS_MAX);
     this.#cpuUtilization = cpuUtilization;
-    this.#clock = clock;
     this.#stopping = stopping;
   }
 
-  /** A walk begins. */
-  begin(): void {
-    this.#hasteMs = this.#isNextWanted ? Infinity : HASTE_MS;
+  beginScan(): void {
+    this.#fastMs = this.#isNextWanted ? Infinity : FAST_MS;
     this.#isNextWanted = false;
-    this.#wokenMs = this.#clock.monotonicMs();
+    this.begin();
   }
 
-  /** Somebody waits for the next walk, and so for the one under way. */
+  /** A caller waits for the next scan, and therefore for the current one. */
   hurry(): void {
-    this.#hasteMs = Infinity;
+    this.#fastMs = Infinity;
     this.#isNextWanted = true;
   }
 
-  /** In place of `rest`, after a step that found work and waited for it: more is likely to be near. */
+  /** Replaces `rest` after a step that found work and waited for it, because more is likely to be near. */
   found(): Promise<void> {
-    this.#hasteMs = Math.max(this.#hasteMs, HASTE_MS);
-    return this.#sleep(0);
+    this.#fastMs = Math.max(this.#fastMs, FAST_MS);
+    return this.pause(1, 1, this.#stopping);
   }
 
-  /** After each step. */
   rest(): Promise<void> {
-    const tookMs = Math.min(STEP_MS_MAX, this.#clock.monotonicMs() - this.#wokenMs);
-    this.#hasteMs -= tookMs;
-    const routine = this.#cpuUtilization() > CROWDED ? CROWDED_SHARE : ROUTINE_SHARE;
-    return this.#sleep(tookMs / (this.#hasteMs > 0 ? HASTY_SHARE : routine) - tookMs);
-  }
-
-  async #sleep(restMs: number): Promise<void> {
-    await this.#clock.sleep(Math.max(1, Math.round(restMs)), this.#stopping);
-    this.#wokenMs = this.#clock.monotonicMs();
+    this.#fastMs -= this.stepMs;
+    const routine = this.#cpuUtilization() > BUSY ? BUSY_SHARE : ROUTINE_SHARE;
+    return this.pause(this.#fastMs > 0 ? FAST_SHARE : routine, 1, this.#stopping);
   }
 }

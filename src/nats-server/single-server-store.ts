@@ -43,8 +43,8 @@ export async function carryOverSingleServer(plan: CarryOverPlan, runtime: Runtim
   await completeView(plan, view, runtime);
   await replaceFile(restoreMarker, '', PRIVATE_MODE);
   // No record is lost, so the collection of orphans need not wait for an operator to accept the new stream.
-  const { MaintenanceState } = await import('../maintenance/maintenance-state.ts');
-  await (await MaintenanceState.open(maintenanceFile, runtime.log)).update({ stream: '' });
+  const { MaintenanceState, NEXT_STREAM } = await import('../maintenance/maintenance-state.ts');
+  await (await MaintenanceState.open(maintenanceFile, runtime.log)).update({ stream: NEXT_STREAM });
   const aside = await moveAside(store, runtime.clock);
   runtime.log.warn('the store of the single NATS server was moved aside', { aside });
 }

@@ -31,6 +31,8 @@ export interface BenchParts {
 export async function maintenanceContext(parts: BenchParts): Promise<MaintenanceContext> {
   const { directory, plane, store, clock = systemClock } = parts;
   const ring = createRing({ epoch: 1, nodes: [1, 2, 3].map((id) => ({ id: nodeId(id), weight: 1 })) });
+  const state = await MaintenanceState.open(join(directory, 'maintenance.json'), silentLogger);
+  await state.update({ stream: plane.blobs.stream });
   return {
     self: SELF,
     metadata: plane,
@@ -47,7 +49,7 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
       logger: silentLogger,
     },
     ring: { epoch: 1, members: new Map(), order: (hash) => ring.order(hash) },
-    state: await MaintenanceState.open(join(directory, 'maintenance.json'), silentLogger),
+    state,
     pace: new Throttle(clock, 1e12),
     clock,
     logger: silentLogger,

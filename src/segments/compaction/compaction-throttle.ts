@@ -9,6 +9,7 @@
 
 import type { Clock } from '../../platform/clock.ts';
 import type { Pressure } from '../free-space.ts';
+import { DutyCycle } from '../../platform/throttle.ts';
 
 export interface CompactionSettings {
   /** The interval between passes. Disk pressure starts a pass early; with zero, only disk pressure does. */
@@ -34,58 +35,36 @@ const DUTY_UNDER_LOAD = 0.08;
 /** The duty cycle under disk pressure, or when there was no append or read since the previous step. */
 const DUTY_WHEN_IDLE = 0.5;
 
-export class CompactionThrottle {
+export class CompactionThrottle extends DutyCycle {
   readonly #parts: CompactionThrottleParts;
-  #begunMs = 0;
   #foregroundBefore = 0;
-  #isHurried = false;
-  /** Aborts the current pause. */
-  #resting: AbortController | undefined;
+  #hurried = new AbortController();
 
   constructor(parts: CompactionThrottleParts) {
+    super(parts.clock);
     this.#parts = parts;
   }
 
   /** Disables throttling and ends the current pause. */
   hurry(): void {
-    this.#isHurried = true;
-    this.#resting?.abort();
+    this.#hurried.abort();
   }
 
   /** Enables throttling again. */
   calm(): void {
-    this.#isHurried = false;
-  }
-
-  /** The first step begins. */
-  begin(): void {
-    this.#begunMs = this.#parts.clock.monotonicMs();
+    if (this.#hurried.signal.aborted) this.#hurried = new AbortController();
   }
 
   /** Pauses after a step that wrote `bytes`. The next step begins when it resolves. */
   async rest(bytes: number): Promise<void> {
-    const { clock, foreground } = this.#parts;
-    const restMs = this.#restMs(bytes);
-    this.#foregroundBefore = foreground();
-    if (restMs > 0 && !this.#isHurried) {
-      this.#resting = new AbortController();
-      await clock.sleep(restMs, this.#resting.signal);
-      this.#resting = undefined;
-    }
-    this.begin();
-  }
-
-  #restMs(bytes: number): number {
-    const { clock, settings, pressure } = this.#parts;
-    if (settings === undefined || pressure() === 'full') return 0;
-    const tookMs = clock.monotonicMs() - this.#begunMs;
-    const atRateMs = (bytes / settings.bytesPerS) * 1000;
-    return Math.max(tookMs / this.#duty(), atRateMs) - tookMs;
-  }
-
-  #duty(): number {
-    const { pressure, foreground } = this.#parts;
+    const { settings, pressure, foreground } = this.#parts;
     const isAlone = foreground() === this.#foregroundBefore;
-    return isAlone || pressure() !== 'none' ? DUTY_WHEN_IDLE : DUTY_UNDER_LOAD;
+    this.#foregroundBefore = foreground();
+    if (settings === undefined || pressure() === 'full') {
+      this.begin();
+      return;
+    }
+    const duty = isAlone || pressure() !== 'none' ? DUTY_WHEN_IDLE : DUTY_UNDER_LOAD;
+    await this.pause(duty, (bytes / settings.bytesPerS) * 1000 - this.stepMs, this.#hurried.signal);
   }
 }

@@ -13,6 +13,7 @@ import { maintenanceContext, oldWrite, storeShard } from '../../support/maintena
 import { MetadataPlanes, someBlob, someObject, type TestPlane } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import { openStore, temporaryDirectory } from '../../support/segment-stores.ts';
+import { NEXT_STREAM } from '../../../src/maintenance/maintenance-state.ts';
 
 const GRACE_MS = 60;
 const planes = new MetadataPlanes();
@@ -128,6 +129,37 @@ test('under another stream nothing is collected until the operator says so', asy
   expect(orphans.report.held).toMatch(/shards were written under the one of 2020/);
   expect(await store.stat(key)).toBeDefined();
   orphans.accept();
+  await looks(orphans);
+  expect(orphans.report).toMatchObject({ held: '', collected: 1 });
+});
+
+test('without a state file, unreferenced shards older than the stream wait for the operator', async () => {
+  await context.state.update({ stream: '' });
+  const key = await storeShard(store, oldWrite());
+  // The first pass comes while the shard is still within the grace period.
+  await new Orphans(context, { graceMs: 24 * 3_600_000, stopping }).pass();
+  const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
+  await looks(orphans);
+  expect(await store.stat(key)).toBeDefined();
+  expect(orphans.report.held).toMatch(/older than the metadata stream/);
+  orphans.accept();
+  await looks(orphans);
+  expect(orphans.report).toMatchObject({ held: '', collected: 1 });
+});
+
+test('without a state file, a stream that references all older shards is adopted', async () => {
+  await context.state.update({ stream: '' });
+  const blob = someBlob({ write: oldWrite() });
+  await plane.objects.put(at('restored'), someObject({ blobs: [blob] }), 'any');
+  await storeShard(store, blob.write);
+  await new Orphans(context, { graceMs: GRACE_MS, stopping }).pass();
+  expect(context.state.notes.stream).toBe(plane.blobs.stream);
+});
+
+test('a stream that the records were carried over to is adopted without the operator', async () => {
+  await context.state.update({ stream: NEXT_STREAM });
+  await storeShard(store, oldWrite());
+  const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
   await looks(orphans);
   expect(orphans.report).toMatchObject({ held: '', collected: 1 });
 });

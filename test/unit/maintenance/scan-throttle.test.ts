@@ -9,7 +9,7 @@ test.each([
   let [nowMs, sleptMs] = [0, 0];
   const clock = { monotonicMs: () => nowMs, sleep: async (ms) => (sleptMs = ms) };
   const share = new ScanThrottle({ clock, cpuUtilization: () => busy }, new AbortController().signal);
-  share.begin();
+  share.beginScan();
   if (isWanted) share.hurry();
   for (nowMs = 10; nowMs < 2_000; nowMs += 10) await share.rest();
   expect(sleptMs).toBe(restMs);
