@@ -4,7 +4,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { columns } from '../../src/cli/help.ts';
 import { S3D_OPTIONS } from '../../src/cli/s3d-flags.ts';
-import { SETTINGS, type Known } from '../../src/config/known-settings.ts';
+import type { Options, Settings } from '../../src/config/schema.ts';
+import { SETTINGS } from '../../src/config/settings/config-file.ts';
 import { operationNames, operations } from '../../src/contracts/operations.ts';
 
 /** The pages as they should be, by file. */
@@ -33,27 +34,13 @@ function withPart(page: string, name: string, text: string): string {
   return `${page.slice(0, start + from.length)}\n\n${text}\n${page.slice(end)}`;
 }
 
-type Settings = Readonly<Record<string, Known>>;
-
-/** Of which files have several: their headers have two brackets. */
-const REPEATED: ReadonlySet<string> = new Set([
-  'db',
-  'storage',
-  'host',
-  'node',
-  'auth',
-  'policy',
-  'bucket',
-  'site',
-]);
-
 function settingLists(): string {
   const parts = [listOf(SETTINGS)];
   const add = (path: string, settings: Settings): void => {
     for (const [name, known] of Object.entries(settings)) {
-      if (!('about' in known) || name === '*') continue;
+      if (known.settings === undefined || name === '*') continue;
       const whole = path === '' ? name : `${path}.${name}`;
-      const header = REPEATED.has(name) ? `[[${whole}]]` : `[${whole}]`;
+      const header = known.repeated ? `[[${whole}]]` : `[${whole}]`;
       parts.push(`### \`${header}\`\n\n${wrapped(known.about)}\n\n${listOf(known.settings)}`);
       add(whole, known.settings);
     }
@@ -64,16 +51,16 @@ function settingLists(): string {
 
 function listOf(settings: Settings): string {
   const items = Object.entries(settings).flatMap(([name, known]) =>
-    'about' in known ? [] : [`\`${name}\`${usualText(known[0])}: ${known[1]}`],
+    known.settings ? [] : [`\`${name}\`${defaultOf(known.options)}: ${known.about}`],
   );
   return list(items);
 }
 
-function usualText(usual: string): string {
-  if (usual === '') return '';
-  return usual === '-'
-    ? ' (required)'
-    : ` (default ${/^["[\d]|^(true|false)$/.test(usual) ? `\`${usual}\`` : usual})`;
+function defaultOf(options: Options): string {
+  if (options.required) return ' (required)';
+  const text = options.default === undefined ? options.defaultText : JSON.stringify(options.default);
+  if (text === undefined) return '';
+  return ` (default ${/^["[\d]|^(true|false)$/.test(text) ? `\`${text}\`` : text})`;
 }
 
 /** Names alone where all of an operation is there, then a list of what there is to say of the others. */

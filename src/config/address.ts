@@ -2,11 +2,12 @@
 // other nodes connect to.
 
 import { isIP, isIPv4 } from 'node:net';
-import type { Section } from './section.ts';
+import type { Check } from './schema.ts';
 
 const HOST_NAME =
   /^(?=.{1,253}$)[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?)*$/;
 const LOOKS_LIKE_IPV4 = /^[0-9.]+$/;
+export const PORT = { min: 1, max: 65_535 };
 
 export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || (isIP(host) === 6 && /^[0:]+$/.test(host));
@@ -27,24 +28,16 @@ export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.'));
 }
 
-/** An address to listen on: wildcards are fine. */
-export function listenHost(section: Section, key: string): string | undefined {
-  const host = section.optionalString(key);
-  if (host === undefined) return undefined;
+/** An address to listen on; it may be a wildcard. */
+export const listenHost: Check = (host) => {
   if (!isHost(host))
-    section.refuse(key, `"${host}" is not an IP address or host name`, 'Write it without port and brackets.');
-  if (isMulticastOrBroadcast(host))
-    section.refuse(key, `"${host}" is a multicast address`, 'Name an address of this machine.');
-  return host;
-}
+    return [`"${host}" is not an IP address or host name`, 'Write it without port and brackets.'];
+  if (!isMulticastOrBroadcast(host)) return undefined;
+  return [`"${host}" is a multicast address`, 'Name an address of this machine.'];
+};
 
-/** An address other nodes dial: it must name one machine. */
-export function dialHost(section: Section, key: string): string {
-  const host =
-    listenHost(section, key) ??
-    section.refuse(key, 'is missing', `Add ${key} = "<address the other nodes dial>".`);
-  if (isWildcard(host)) {
-    section.refuse(key, `"${host}" is a wildcard address`, 'Use the address that other nodes connect to.');
-  }
-  return host;
-}
+/** An address that other nodes connect to; it must name one machine. */
+export const dialHost: Check = (host) =>
+  isWildcard(host)
+    ? [`"${host}" is a wildcard address`, 'Use the address that other nodes connect to.']
+    : listenHost(host);

@@ -3,14 +3,10 @@
 
 import type { Config, NodeConfig } from './config.ts';
 import { natsNodes, storageNodes } from './config.ts';
-import { refuseConfig } from './section.ts';
+import { refuseConfig } from './schema.ts';
 
 type Topology = Pick<Config, 'file' | 'nodes' | 'erasure' | 'nats'>;
 
-/**
- * Refuses a topology that cannot work; the relations between settings live here, single settings in the
- * parsers.
- */
 export function checkTopology(topology: Topology): void {
   checkStorage(topology);
   checkControlPlane(topology);
@@ -36,8 +32,8 @@ function checkStorage({ file, nodes, erasure }: Topology): void {
 
 function checkControlPlane({ file, nodes, nats }: Topology): void {
   if (nats.urls.length === 0 && natsNodes({ nodes, nats }).length === 0) {
-    const mend = 'Add a [[db]] entry for each node that runs a NATS server, or name yours in [nats] urls.';
-    refuseConfig(file, 'there is no NATS server', mend);
+    const remedy = 'Add a [[db]] entry for each node that runs a NATS server, or name yours in [nats] urls.';
+    refuseConfig(file, 'there is no NATS server', remedy);
   }
 }
 

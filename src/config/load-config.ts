@@ -7,45 +7,24 @@ import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { isLoopback } from './address.ts';
 import { checkTopology } from './check-topology.ts';
-import { type Config, natsNodes } from './config.ts';
-import { refuseUnknownSettings } from './known-settings.ts';
-import { parseBuckets, parseCredentials, parseIam, parseVault, parseSites } from './parse-access.ts';
-import { noEffectNotices } from './no-effect-notices.ts';
-import { noticesOfMaintenance, parseMaintenance } from './parse-maintenance.ts';
-import { parseRateLimit } from './parse-rate-limit.ts';
+import { type Config, natsNodes, type SiteConfig } from './config.ts';
 import {
-  noticesOfS3,
-  parseAccessLog,
-  parseCompaction,
-  parseNats,
-  parseQuicTickets,
-  parseReclaim,
-  parseS3,
-  parseSegments,
-  parseWatermark,
+  type ConfigOverrides,
+  type ConfigSource,
   pathIn,
-  type SecretReader,
-} from './parse-services.ts';
-import { parseErasure, parseNodes } from './parse-topology.ts';
-import { parseWebsite } from './parse-website.ts';
-import { refuseConfig, Section } from './section.ts';
+  refuseConfig,
+  refuseUnknownKeys,
+  Section,
+  type TomlTable,
+  withoutUndefined,
+} from './schema.ts';
+import { SITE } from './settings/access.ts';
+import { CONFIG_FILE, SETTINGS } from './settings/config-file.ts';
 import { messageOf } from '../core/errors.ts';
 import { openTextFile, readSecretFile, textIn } from '../platform/text-file.ts';
 
 /** A configuration is written by hand; more than this is another kind of file. */
 const CONFIG_BYTES_MAX = 1024 * 1024;
-const RING_EPOCH_MAX = 2 ** 31 - 1;
-const REGION = /^[a-z0-9-]{1,64}$/;
-
-/** What flags may change in a file, for the process that reads it. */
-export interface ConfigOverrides {
-  readonly s3Host?: string;
-  readonly s3Port?: number;
-  /** Where sockets listen that have no address of their own, instead of `bind_addr`. */
-  readonly bindHost?: string;
-  /** Spinifex's own key is held to its `policy` and its account as well. */
-  readonly bindSystemKey?: boolean;
-}
 
 /** Reads and checks `file`. Throws `invalid-config`, and nothing else, when it cannot be used. */
 export function loadConfig(file: string, overrides: ConfigOverrides = {}): Config {
@@ -53,7 +32,7 @@ export function loadConfig(file: string, overrides: ConfigOverrides = {}): Confi
   const warn = (notice: string): void => void notices.push(notice);
   const text = readConfigText(file, warn);
   const directory = dirname(resolve(file));
-  const readSecret: SecretReader = (path) => readSecretFile(pathIn(directory, path), warn);
+  const readSecret = (path: string): string => readSecretFile(pathIn(directory, path), warn);
   const config = parseConfig(text, { file, directory, overrides, readSecret });
   return notices.length === 0 ? config : deepFreeze({ ...config, notices: [...notices, ...config.notices] });
 }
@@ -76,109 +55,40 @@ function isForeignInCommentsOnly(bytes: Buffer): boolean {
   }
 }
 
-export interface ConfigSource {
-  readonly file: string;
-  /** What relative paths are relative to. */
-  readonly directory: string;
-  readonly overrides: ConfigOverrides;
-  readonly readSecret: SecretReader;
-}
-
 /** The part of `loadConfig` that needs no disk. */
 export function parseConfig(text: string, source: ConfigSource): Config {
-  const { file, directory, overrides } = source;
-  const table = parseToml(text, file);
-  refuseUnknownSettings(file, table);
-  const root = new Section(file, '', table);
-  checkVersion(root);
-  const region = root.matching('region', REGION, 'lower-case letters, digits and hyphens');
-  const { s3, endpoint } = parseS3(root, source.readSecret);
-  const nats = parseNats(root, directory);
-  const iam = parseIam(root, directory);
-  const quicTickets = parseQuicTickets(root);
-  const vault = parseVault(root, directory);
-  const { rateLimit, notices: ofRateLimit } = parseRateLimit(root);
-  const nodes = parseNodes(root, { ...endpoint, bindHost: overrides.bindHost }).map((node) => ({
-    ...node,
-    ...(node.gateway === undefined ? {} : { gateway: moved(node.gateway, overrides) }),
-  }));
-  const website = parseWebsite(root, { s3, nodes });
-  const config = {
-    file,
-    region,
-    transport: root.oneOf('transport', ['quic', 'tls'], 'quic'),
-    erasure: parseErasure(root),
-    ringEpoch: root.integer('ring_epoch', { min: 1, max: RING_EPOCH_MAX }, 1),
-    hostEntries: root.has('host'),
-    nodes,
-    credentials: parseCredentials(root, source.readSecret, overrides.bindSystemKey === true),
-    buckets: parseBuckets(root, region),
-    nats,
-    ...(iam === undefined ? {} : { iam }),
-    s3,
-    reclaim: parseReclaim(root),
-    watermark: parseWatermark(root),
-    compaction: parseCompaction(root),
-    segments: parseSegments(root),
-    accessLog: parseAccessLog(root, directory),
-    ...(vault === undefined ? {} : { vault }),
-    sites: parseSites(root, { directory, region, readSecret: source.readSecret }),
-    maintenance: parseMaintenance(root),
-    ...(quicTickets === undefined ? {} : { quicTickets }),
-    ...(website && { website }),
-    ...(rateLimit && { rateLimit }),
-  };
-  const notices = [
-    ...parseUnused(root),
-    ...ofRateLimit,
-    ...noEffectNotices(root, config),
-    ...noticesOf(config),
-  ];
-  root.finish();
+  const root = new Section(source, parseToml(text, source.file));
+  refuseUnknownKeys(root, SETTINGS);
+  if (!root.has('version')) root.refuse('version', 'is missing', 'Write version = 1.');
+  const config = CONFIG_FILE.read(root);
   checkTopology(config);
-  return deepFreeze({ ...config, notices });
+  return deepFreeze({ ...config, notices: [...root.notices, ...noticesOfNodes(config)] });
 }
 
-function moved(gateway: { host: string; port: number }, overrides: ConfigOverrides): typeof gateway {
-  return { host: overrides.s3Host ?? gateway.host, port: overrides.s3Port ?? gateway.port };
+/** Parses the settings of a site that is added at run time. They are those of `[[site]]`, without files. */
+export function parseSiteSettings(settings: TomlTable, region: string): SiteConfig {
+  const readSecret = (): string =>
+    section.refuse('secret_access_key_file', 'cannot be used at run time', 'Pass the secret itself.');
+  const source = { file: `site ${String(settings['name'])}`, directory: '', overrides: {}, readSecret };
+  const section: Section = new Section(source, withoutUndefined(settings));
+  refuseUnknownKeys(section, SITE.settings ?? {});
+  return { region, ...SITE.read(section) };
 }
 
-function noticesOf(config: Omit<Config, 'notices'>): readonly string[] {
-  const hosts = config.nodes.flatMap((node) => node.gateway?.host ?? []);
-  const idle = config.nats.urls.length > 0 && config.nodes.some((node) => node.natsServer !== undefined);
-  return [
-    ...noticesOfS3(config.s3, hosts),
-    ...noticesOfMaintenance(config.maintenance),
-    ...noticesOfNats(config),
-    ...noticesOfKeys(config),
-    ...(idle ? ['[nats] urls is set: the servers of [[db]] are not started'] : []),
-    ...(config.nats.allowUnsafeSync
-      ? ['[nats] allow_unsafe_sync = true: a power failure may lose acknowledged writes']
-      : []),
-  ];
-}
-
-function noticesOfNats(config: Omit<Config, 'notices'>): readonly string[] {
-  const open = natsNodes(config).find(({ natsServer }) => !isLoopback(natsServer.host));
-  if (open === undefined || config.nats.embeddedTls !== false) return [];
-  const what = 'metadata, requests and the password between servers travel without encryption';
-  return [`[nats] tls = false: ${what} on ${open.natsServer.host}`];
-}
-
-function noticesOfKeys({ credentials }: Omit<Config, 'notices'>): readonly string[] {
-  const free = credentials.find(({ systemKey }) => systemKey === true);
-  if (free === undefined) return [];
-  const what = 'may act in every account and beyond its policy, as Spinifex expects of its own key';
-  return [
-    `[[auth]] ${free.accessKeyId} ${what}; s3d --bind-system-key restricts it to its account and policy`,
-  ];
-}
-
-/** Files for the Go Predastore say 1, older ones "1.0". */
-function checkVersion(root: Section): void {
-  const version = root.value('version');
-  if (version === 1 || version === '1' || version === '1.0') return;
-  root.refuse('version', version === undefined ? 'is missing' : 'is not supported', 'Write version = 1.');
+/** Warnings that depend on the nodes as well as on a setting. */
+function noticesOfNodes({ nodes, nats, s3 }: Omit<Config, 'notices'>): readonly string[] {
+  const notices: string[] = [];
+  const exposed = nodes.flatMap(({ gateway }) => gateway?.host ?? []).find((host) => !isLoopback(host));
+  if (!s3.tls && exposed !== undefined)
+    notices.push(`[s3] tls = false: S3 is served without encryption on ${exposed}`);
+  const open = natsNodes({ nodes, nats }).find(({ natsServer }) => !isLoopback(natsServer.host));
+  if (nats.embeddedTls === false && open !== undefined) {
+    const what = 'metadata, requests and the password between servers travel without encryption';
+    notices.push(`[nats] tls = false: ${what} on ${open.natsServer.host}`);
+  }
+  if (nats.urls.length > 0 && nodes.some((node) => node.natsServer !== undefined))
+    notices.push('[nats] urls is set: the servers of [[db]] are not started');
+  return notices;
 }
 
 function parseToml(text: string, file: string): Record<string, unknown> {
@@ -192,40 +102,9 @@ function parseToml(text: string, file: string): Record<string, unknown> {
 }
 
 /** Freezes a plain value with everything in it. */
-export function deepFreeze<T>(value: T): T {
+function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
   Object.freeze(value);
   for (const part of Object.values(value)) deepFreeze(part);
   return value;
-}
-
-// Settings of the Go version that existing configurations carry. They are checked for their shape, so that a
-// typing error is still found, and reported at start: a setting without effect must not look like one with
-// effect.
-
-type Shape = Readonly<Record<string, 'text' | 'number' | 'flag'>>;
-
-const UNUSED: Readonly<Record<string, Shape>> = {
-  meta: { snapshot_threshold: 'number', trailing_logs: 'number' },
-};
-
-/** Consumes the sections; returns one sentence for each that is present. */
-export function parseUnused(root: Section): readonly string[] {
-  const notices: string[] = [];
-  for (const [name, shape] of Object.entries(UNUSED)) {
-    if (!root.has(name)) continue;
-    checkShape(root.section(name), shape);
-    notices.push(`[${name}] has no effect in this version`);
-  }
-  if (root.section('s3').has('enable_http2')) notices.push('[s3] enable_http2 has no effect in this version');
-  return notices;
-}
-
-function checkShape(section: Section, shape: Shape): void {
-  for (const [key, kind] of Object.entries(shape)) {
-    if (kind === 'text') section.optionalString(key);
-    if (kind === 'number') section.number(key, { min: 0, max: Number.MAX_SAFE_INTEGER }, 0);
-    if (kind === 'flag') section.boolean(key, false);
-  }
-  section.finish();
 }

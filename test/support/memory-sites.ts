@@ -1,7 +1,7 @@
 // The real site management over a table in memory. Records pass through their stored form.
 
 import { SecretCipher } from '../../src/auth/secret-cipher.ts';
-import { parseSiteSettings } from '../../src/config/parse-access.ts';
+import { parseSiteSettings } from '../../src/config/load-config.ts';
 import { decodeSite, encodeRecord } from '../../src/metadata/records/record-codec.ts';
 import { systemClock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';

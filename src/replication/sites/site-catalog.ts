@@ -6,7 +6,7 @@
 
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { SiteConfig } from '../../config/config.ts';
-import { parseSiteSettings } from '../../config/parse-access.ts';
+import { parseSiteSettings } from '../../config/load-config.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import type { SiteConnection, SiteRecord, SiteTable } from '../../contracts/sites.ts';
 import { isPredastoreError } from '../../core/errors.ts';

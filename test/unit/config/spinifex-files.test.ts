@@ -2,7 +2,8 @@
 
 import { describe, expect, test } from '@jest/globals';
 import { natsNodes, processNodes, storageNodes, type Config } from '../../../src/config/config.ts';
-import { parseConfig, type ConfigOverrides } from '../../../src/config/load-config.ts';
+import { parseConfig } from '../../../src/config/load-config.ts';
+import type { ConfigOverrides } from '../../../src/config/schema.ts';
 import { NORTHSTAR_KEY, SYSTEM_KEY, fixtureFile, spinifexFile } from '../../support/spinifex-files.ts';
 
 const parse = (text: string, overrides: ConfigOverrides = {}): Config =>

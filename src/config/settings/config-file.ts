@@ -1,0 +1,107 @@
+// Declares the top level of the configuration file, and combines its tables into a Config.
+//
+// To add a setting, add one entry here or to its table. It becomes a typed field of the Config, and
+// `npm run generate` adds it to docs/configuration.md, in the order of the declarations.
+
+import { PORT } from '../address.ts';
+import {
+  choice,
+  integer,
+  matching,
+  optional,
+  pathIn,
+  repeated,
+  type Setting,
+  table,
+  text,
+} from '../schema.ts';
+import { AUTH, BUCKET, IAM, resolveCredentials, SITE, VAULT } from './access.ts';
+import { checkWebsite, RATE_LIMIT, S3, WEBSITE } from './gateway.ts';
+import { MAINTENANCE } from './maintenance.ts';
+import { NATS } from './nats.ts';
+import { DB, HOST, resolveNodes, RS, STORAGE } from './topology.ts';
+
+/** Files for the Go version say 1, older ones "1.0". */
+const VERSION: Setting<unknown, { required: true }> = {
+  about: 'Format version of this file: 1.',
+  options: { required: true },
+  parse: (value, section, key) =>
+    value === 1 ||
+    value === '1' ||
+    value === '1.0' ||
+    section.refuse(key, 'is not supported', 'Write version = 1.'),
+};
+
+export const SETTINGS = {
+  version: VERSION,
+  region: text('S3 region that clients sign requests for.', {
+    required: true,
+    check: matching(/^[a-z0-9-]{1,64}$/, 'lower-case letters, digits and hyphens'),
+  }),
+  transport: choice(
+    'Shard transport between nodes: "quic", or "tls" if UDP is blocked or QUIC is unavailable.',
+    ['quic', 'tls'],
+    { default: 'quic' },
+  ),
+  ring_epoch: integer(
+    'Increment it when you change the storage nodes in this file. Not needed with `predastore node`.',
+    { min: 1, max: 2 ** 31 - 1, default: 1 },
+  ),
+  rs: RS,
+  db: repeated(DB, 'id'),
+  storage: repeated(STORAGE, 'id'),
+  host: repeated(HOST, 'id'),
+  s3: S3,
+  website: optional(WEBSITE),
+  auth: repeated(AUTH, 'access_key_id'),
+  bucket: repeated(BUCKET, 'name'),
+  nats: NATS,
+  access_log: table(
+    'Access log with one JSON line per request.',
+    { file: text('Log file, or "-" for standard output. Unset disables the log.', {}) },
+    ({ file, ...rest }, { source }) => ({
+      ...rest,
+      file: file === undefined || file === '-' ? file : pathIn(source.directory, file),
+    }),
+  ),
+  vault: optional(VAULT),
+  site: repeated(SITE, 'name'),
+  quic_tickets: optional(
+    table('If this table is present, NATS clients may transfer object bodies directly over QUIC.', {
+      port: integer('UDP port of every node.', { ...PORT, default: 9992 }),
+    }),
+  ),
+  iam: optional(IAM),
+  ...MAINTENANCE,
+  ratelimit: RATE_LIMIT,
+};
+
+export const CONFIG_FILE = table('The configuration file.', SETTINGS, (fields, root) => {
+  const { version: _, meta: __, rs, db, storage, host, auth, bucket, site, ratelimit, ...others } = fields;
+  const { repair: repairFields, scrub, orphans, lifecycle, metadataCopies: copies, ...rest } = others;
+  const { bytesPerSecondMax, ...repair } = repairFields;
+  const { host: s3Host, port, ...s3 } = rest.s3;
+  const { region, website } = rest;
+  const nodes = resolveNodes({ db, storage, host }, { host: s3Host, port }, root);
+  if (website !== undefined) checkWebsite(website, { s3, nodes }, root.child('website'));
+  if (root.has('meta')) root.notices.push('[meta] has no effect in this version');
+  return {
+    ...rest,
+    /** The path of the file, for messages. */
+    file: root.source.file,
+    erasure: rs,
+    /** The file uses `[[host]]` entries, as written and read by Spinifex. */
+    hostEntries: root.has('host'),
+    nodes,
+    s3,
+    credentials: resolveCredentials(auth, root),
+    buckets: withRegion(bucket, region),
+    sites: withRegion(site, region),
+    maintenance: { bytesPerSecondMax, repair, scrub, orphans, lifecycle, copies },
+    rateLimit: ratelimit.limits,
+  };
+});
+
+function withRegion<T>(entries: readonly T[], region: string): readonly (T & { readonly region: string })[] {
+  return entries.map((entry) => ({ region, ...entry }));
+}

@@ -1,0 +1,234 @@
+// Declares the erasure code (`[rs]`) and the nodes. Nodes have two notations: `[[db]]` and `[[storage]]`, or
+// `[[host]]` with `[[host.node]]`. `[[db]]` and `[[storage]]` entries with the same id describe one node.
+// check-topology.ts validates the resulting cluster.
+
+import { NODE_ID_MAX, type NodeId, nodeId } from '../../core/ids.ts';
+import { RING_WEIGHT_MAX, SHARDS_MAX } from '../../core/limits.ts';
+import { dialHost, listenHost, PORT } from '../address.ts';
+import {
+  type Check,
+  choice,
+  flag,
+  integer,
+  matching,
+  number,
+  refuseConfig,
+  repeated,
+  type Section,
+  table,
+  text,
+  type ValueOf,
+  withoutUndefined,
+} from '../schema.ts';
+
+/** NATS usually serves clients on 4222 and routes on 6222. The default cluster port keeps that offset. */
+const CLUSTER_PORT_OFFSET = 2000;
+/** Added to the id of a host's further blob nodes, so that neither new hosts nor new lines change it. */
+const FURTHER_BLOB_IDS = 10_000;
+const ID = { min: 1, max: NODE_ID_MAX, required: true } as const;
+const DIAL_HOST = {
+  required: true,
+  check: dialHost,
+  example: '"<address that other nodes connect to>"',
+} as const;
+
+/** One node: what it runs and where the others find it. Nearly always a process of its own. */
+export interface Node {
+  readonly id: NodeId;
+  /** The node whose process runs this one as well: a further blob node of a `[[host]]`. */
+  readonly runBy?: NodeId;
+  /** The address that other nodes connect to. */
+  readonly host: string;
+  readonly storage?: Omit<ValueOf<typeof STORAGE>, 'id'>;
+  readonly natsServer?: Omit<ValueOf<typeof DB>, 'id'>;
+  /** Where this node serves S3; absent: no gateway. */
+  readonly gateway?: { readonly host: string; readonly port: number };
+  /** The paths of a `[[host]]`. Flags override them. */
+  readonly locations: Omit<ValueOf<typeof HOST>, 'id' | 'addr' | 'bindAddr' | 'node'>;
+}
+
+export const RS = table(
+  'Reed-Solomon erasure coding. Changes apply to new objects only.',
+  {
+    data: integer('Data shards per object.', { min: 1, max: SHARDS_MAX, required: true }),
+    parity: integer(
+      'Parity shards per object: the number of nodes that may fail. data + parity is at most 32.',
+      { min: 0, max: SHARDS_MAX, required: true },
+    ),
+    degraded_writes: flag('Accept writes while nodes are down, and repair the missing shards later.', {
+      default: true,
+    }),
+    // Its range depends on the other three settings.
+    write_floor: {
+      about: 'Write quorum: shards that must be durable before a write is acknowledged.',
+      options: { defaultText: 'data, or data + 1 if parity is 2 or more' },
+      parse: (value: unknown): unknown => value,
+    },
+  },
+  ({ data, parity, degradedWrites, writeFloor: given, ...rest }, section) => {
+    const all = data + parity;
+    if (all > SHARDS_MAX)
+      section.refuse('parity', `data + parity is ${all}, more than ${SHARDS_MAX}`, 'Lower one of them.');
+    if (parity === 0 && data > 1) {
+      const problem = 'is 0 while data is above 1: one lost node would lose everything';
+      section.refuse('parity', problem, 'Use parity of at least 1, or data = 1 with parity = 0.');
+    }
+    const min = degradedWrites ? data : all;
+    const fallback = degradedWrites && parity >= 2 ? data + 1 : min;
+    const writeFloor = integer('', { min, max: all }).parse(given ?? fallback, section, 'write_floor');
+    return { ...rest, dataShards: data, parityShards: parity, writeFloor };
+  },
+);
+
+export const DB = table(
+  'Embedded NATS servers with JetStream, one entry each. `[nats] replicas` of them replicate the metadata.',
+  {
+    id: integer('ID of the node that runs the server.', ID),
+    host: text('Server address.', DIAL_HOST),
+    port: integer('TCP port for clients, usually 4222.', { ...PORT, required: true }),
+    cluster_port: integer('TCP port for routes between servers.', {
+      ...PORT,
+      defaultText: `port + ${CLUSTER_PORT_OFFSET}`,
+    }),
+    monitor_port: integer('HTTP monitoring port of nats-server, on a loopback address.', PORT),
+  },
+  (fields, section) => ({
+    ...fields,
+    clusterPort: fields.clusterPort ?? clusterPortFor(fields.port, section),
+  }),
+);
+
+function clusterPortFor(port: number, section: Section): number {
+  const wanted = port + CLUSTER_PORT_OFFSET;
+  if (wanted <= PORT.max) return wanted;
+  section.refuse('cluster_port', 'is missing', `Add it: the default, ${wanted}, is not a valid port.`);
+}
+
+export const STORAGE = table('Storage nodes, one entry each.', {
+  id: integer('Node ID, 1 to 65535.', ID),
+  host: text('Address that other nodes connect to.', DIAL_HOST),
+  port: integer('Shard port: UDP with "quic", TCP with "tls".', { ...PORT, required: true }),
+  weight: number('Share of the data relative to the others, 0.01 to 64.', {
+    min: 0.01,
+    max: RING_WEIGHT_MAX,
+    default: 1,
+  }),
+  domain: text("Failure domain, such as a rack. An object's shards are spread across domains.", {}),
+  peer_id: text('Pinned public key. The node refuses to start with a different key.', {
+    check: matching(/^[0-9a-f]{64}$/, '64 lower-case hex digits'),
+  }),
+});
+
+const absolute: Check = (file) =>
+  file.startsWith('/') ? undefined : [`"${file}" is not an absolute path`, 'Start it with "/".'];
+
+const ROLE = table(
+  'The roles of the host, one entry each.',
+  {
+    id: integer('Unique ID.', ID),
+    role: choice('"gate" (S3), "meta" (NATS) or "blob" (shards).', ['gate', 'meta', 'blob'], {
+      required: true,
+    }),
+    port: integer('Listen port.', { ...PORT, required: true }),
+    bind_addr: text('Listen address of a gate.', { check: listenHost, defaultText: "the host's bind_addr" }),
+  },
+  (fields, section) => {
+    if (fields.role !== 'gate' && section.has('bind_addr'))
+      section.refuse('bind_addr', 'has no effect here', 'Remove it.');
+    return { ...fields, section };
+  },
+);
+
+export const HOST = table(
+  'The node layout of the Go version, an alternative to `db` and `storage` (docs/from-go-predastore.md).',
+  {
+    id: integer('Node ID.', ID),
+    addr: text('Address that other nodes connect to.', DIAL_HOST),
+    bind_addr: text('Listen address.', { check: listenHost, defaultText: 'addr' }),
+    data_dir: text('Data directory, as an absolute path.', { check: absolute, as: 'dataDirectory' }),
+    tls_cert: text('Certificate chain of the S3 endpoint.', { check: absolute, as: 'tlsCertFile' }),
+    tls_key: text('Private key for `tls_cert`.', { check: absolute, as: 'tlsKeyFile' }),
+    encryption_key: text('Encryption key file.', { check: absolute, as: 'encryptionKeyFile' }),
+    node: repeated(ROLE),
+  },
+);
+
+interface Entries {
+  readonly db: readonly ValueOf<typeof DB>[];
+  readonly storage: readonly ValueOf<typeof STORAGE>[];
+  readonly host: readonly ValueOf<typeof HOST>[];
+}
+
+/** Every node of the file, ordered by id. `s3` is the endpoint of `[[storage]]` nodes. */
+export function resolveNodes(
+  entries: Entries,
+  s3: { host: string | undefined; port: number },
+  root: Section,
+): readonly Node[] {
+  const { s3Host, s3Port, bindHost } = root.source.overrides;
+  if (entries.host.length > 0 && entries.db.length + entries.storage.length > 0)
+    root.refuse('host', 'conflicts with [[db]] or [[storage]]', 'Describe the nodes in one of the two ways.');
+  const nodes = nodesOfHosts(entries.host, bindHost);
+  for (const { id, ...storage } of entries.storage) {
+    const gateway = { host: s3.host ?? bindHost ?? storage.host, port: s3.port };
+    nodes.set(id, { id: nodeId(id), host: storage.host, storage, gateway, locations: {} });
+  }
+  for (const { id, ...natsServer } of entries.db)
+    nodes.set(id, { id: nodeId(id), host: natsServer.host, locations: {}, ...nodes.get(id), natsServer });
+  return [...nodes.values()]
+    .sort((a, b) => a.id - b.id)
+    .map(({ gateway, ...node }) => ({
+      ...node,
+      ...(gateway && { gateway: { host: s3Host ?? gateway.host, port: s3Port ?? gateway.port } }),
+    }));
+}
+
+function nodesOfHosts(hosts: Entries['host'], bindHost: string | undefined): Map<number, Node> {
+  const roleIds = new Set<number>();
+  for (const { id, section } of hosts.flatMap(({ node }) => node)) {
+    if (roleIds.has(id)) section.refuse('id', `${id} is used twice`, 'Give every [[host.node]] a unique id.');
+    roleIds.add(id);
+  }
+  const nodes = new Map<number, Node>();
+  const hostIds = new Set(hosts.map(({ id }) => id));
+  for (const { id, addr: host, bindAddr = host, node: roles, ...locations } of hosts) {
+    const blobs = roles.filter(({ role }) => role === 'blob');
+    // The blob nodes of a host fail together, so the shards of one object go to other hosts first.
+    const store = { host, weight: 1, ...(blobs.length > 1 && { domain: `host-${id}` }) };
+    const [first, ...further] = blobs;
+    const storage = first && { ...store, port: first.port };
+    const services = servicesOf(roles, host, bindHost ?? bindAddr);
+    nodes.set(id, { id: nodeId(id), host, locations, ...(storage && { storage }), ...services });
+    for (const blob of further) {
+      const own = FURTHER_BLOB_IDS + blob.id;
+      const remedy = `Give hosts and their nodes ids below ${FURTHER_BLOB_IDS}.`;
+      if (hostIds.has(own) || own > NODE_ID_MAX)
+        refuseConfig('[[host.node]]', `a further blob node cannot have the id ${own}`, remedy);
+      nodes.set(own, {
+        id: nodeId(own),
+        runBy: nodeId(id),
+        host,
+        storage: { ...store, port: blob.port },
+        locations: {},
+      });
+    }
+  }
+  return nodes;
+}
+
+/** The gateway and the NATS server of a host, which has at most one of each. */
+function servicesOf(
+  roles: readonly ValueOf<typeof ROLE>[],
+  host: string,
+  bindHost: string,
+): Pick<Node, 'gateway' | 'natsServer'> {
+  const [gate, meta] = ['gate', 'meta'].map((name) => {
+    const [first, second] = roles.filter(({ role }) => role === name);
+    const remedy = 'Give the second one a [[host]] of its own.';
+    return second?.section.refuse('role', `"${name}" appears twice on one host`, remedy) ?? first;
+  });
+  return withoutUndefined({
+    gateway: gate && { host: gate.bindAddr ?? bindHost, port: gate.port },
+    natsServer: meta && { host, port: meta.port, clusterPort: clusterPortFor(meta.port, meta.section) },
+  });
+}
