@@ -57,7 +57,7 @@ test-simulation: build ## power cuts in RUNS (2000) random histories of the engi
 test-sanitized: build ## the tests of the native core under AddressSanitizer, RUNS (500) fuzzed connections; wants Rust nightly
 	FUZZ_RUNS=$(or $(RUNS),500) FUZZ_SEED=$(SEED) ./scripts/test-sanitized.sh
 
-check: $(NODE_MODULES) ## format, contracts, types, lint, layers, dead code, prose, Rust and shell
+check: $(NODE_MODULES) ## format, contracts, types, lint, layers, dead code, prose, commit subjects, Rust and shell
 	npm run check
 
 audit: $(NODE_MODULES) ## known vulnerabilities of the dependencies
