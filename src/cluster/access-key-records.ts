@@ -22,7 +22,7 @@ export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {
 
 const METADATA_BUCKET = 's3';
 /**
- * Whoever uses a revoked key for this long gets past the signature, and no further: nodes with a view judge
+ * For this long a revoked key passes the signature check, and no further: nodes with a view judge
  * every request.
  */
 const REMEMBERED_MS = 5_000;

@@ -17,7 +17,7 @@ export interface ListenerAddress extends SocketAddress {
 /** Why a node cannot listen; `problem` ends without a full stop. */
 export interface ListenProblem {
   readonly problem: string;
-  readonly mend: string;
+  readonly remedy: string;
   /** Where the data of the Predastore lies that has the address already. */
   readonly takenFor?: string;
 }
@@ -35,7 +35,7 @@ export async function requireFreeAddresses(
   await requireUnused(directory);
   const obstacle = await findListenProblem(listening, directory);
   if (obstacle === undefined) return;
-  throw new PredastoreError('invalid-config', `${obstacle.problem}. ${obstacle.mend}`);
+  throw new PredastoreError('invalid-config', `${obstacle.problem}. ${obstacle.remedy}`);
 }
 
 /** The first address that the node cannot have. */
@@ -50,7 +50,7 @@ export async function findListenProblem(
     const twin = places.slice(0, index).find((other) => isSame(other, place));
     if (twin !== undefined) {
       const problem = `${nameOf(place)} is also the address for ${twin.what}`;
-      return { problem, mend: 'Give each an address or a port of its own.' };
+      return { problem, remedy: 'Give each an address or a port of its own.' };
     }
     const error = await tryToListen(place);
     if (error !== undefined) return explainListenError(place, error);
@@ -115,30 +115,31 @@ export async function explainListenError(place: ListenerAddress, error: Error): 
     case 'EADDRNOTAVAIL':
       return {
         problem: `${host} for ${what} is not an address of this machine`,
-        mend: 'Correct it in the configuration, or check that --node names a node of this machine.',
+        remedy: 'Correct it in the configuration, or check that --node names a node of this machine.',
       };
     case 'EACCES':
       return {
         problem: `port ${port} for ${what} is a privileged port`,
-        mend: 'Choose one above 1023, or allow it: AmbientCapabilities=CAP_NET_BIND_SERVICE in the systemd unit.',
+        remedy:
+          'Choose one above 1023, or allow it: AmbientCapabilities=CAP_NET_BIND_SERVICE in the systemd unit.',
       };
     default:
       return {
         problem: `${nameOf(place)} cannot be bound (${messageOf(error)})`,
-        mend: 'Correct the address.',
+        remedy: 'Correct the address.',
       };
   }
 }
 
 function taken(place: ListenerAddress, owner: SocketOwner | undefined): ListenProblem {
-  const mend = 'Stop it, or choose another port.';
+  const remedy = 'Stop it, or choose another port.';
   if (owner === undefined) {
     const how = `\`ss -lnp 'sport = :${place.port}'\` as root names it`;
-    return { problem: `${nameOf(place)} is in use by another process (${how})`, mend };
+    return { problem: `${nameOf(place)} is in use by another process (${how})`, remedy };
   }
   const takenFor = dataOf(owner);
   const problem = `${nameOf(place)} is in use by process ${owner.pid}`;
-  return { problem, mend, ...(takenFor === undefined ? {} : { takenFor }) };
+  return { problem, remedy, ...(takenFor === undefined ? {} : { takenFor }) };
 }
 
 function nameOf({ host, port, protocol, what }: ListenerAddress): string {

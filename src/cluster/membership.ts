@@ -16,8 +16,8 @@ import type { PeerId } from '../transport/transport.ts';
 export function requirePinnedKey(node: StorageNode, peerId: PeerId, keyFile: string): void {
   const pinned = node.storage.peerId;
   if (pinned === undefined || pinned === peerId) return;
-  const mend = `Set peer_id = "${peerId}" in [[storage]] of node ${node.id}, or restore the key of the node.`;
-  throw new PredastoreError('invalid-key-file', `${keyFile} is not the key that is pinned. ${mend}`);
+  const remedy = `Set peer_id = "${peerId}" in [[storage]] of node ${node.id}, or restore the key of the node.`;
+  throw new PredastoreError('invalid-key-file', `${keyFile} is not the key that is pinned. ${remedy}`);
 }
 
 export class ClusterMembership {
@@ -46,7 +46,7 @@ export class ClusterMembership {
     return { address: { host: address.host, port: address.port }, peerId };
   };
 
-  /** Tells `listener` of every node that has introduced itself anew, as each does when it starts. */
+  /** Calls `listener` for every node that has registered again, as each does when it starts. */
   readonly onReturn = (listener: (id: NodeId) => void): (() => void) => {
     const startsOf = (): ReadonlyMap<NodeId, string> =>
       new Map(this.#members.list().map(({ id, startedAt }) => [id, startedAt]));

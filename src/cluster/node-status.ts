@@ -37,9 +37,9 @@ export interface StatusSources {
 
 export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'AdminStatus'>> {
   const { config, self, metadata, store, certificate } = sources;
-  // A store that cannot tell is reported by its gauges; the rest is told all the same.
+  // The gauges report a store that cannot answer; the rest of the status is still returned.
   const space = store?.status().catch(() => undefined);
-  const [status, owed] = await Promise.all([metadata.status(), metadata.pendingRepairCount()]);
+  const [status, pending] = await Promise.all([metadata.status(), metadata.pendingRepairCount()]);
   const freeFraction = (await space)?.freeFraction;
   const { ready, reason } = judge(status, sources);
   const leader = natsNodes(config).find((node) => natsServerName(node) === status.leader);
@@ -50,7 +50,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     state: stateOf(status, isLeader),
     leader: status.leader,
     leader_addr: leader === undefined ? '' : `${leader.natsServer.host}:${leader.natsServer.port}`,
-    // JetStream does not tell clients its term.
+    // JetStream does not expose its term to clients.
     term: '0',
     commit_index: String(status.lastRevision),
     applied_index: String(status.safeRevision),
@@ -65,7 +65,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     ...(freeFraction === undefined ? {} : { free_fraction: freeFraction }),
     data_shards: config.erasure.dataShards,
     parity_shards: config.erasure.parityShards,
-    ...redundancyOf(status, owed, sources),
+    ...redundancyOf(status, pending, sources),
     ...vaultOf(sources),
     ...(viewProblem !== undefined && { view_problem: viewProblem }),
     ...(certificate === undefined
@@ -89,10 +89,14 @@ function vaultOf({ vault }: StatusSources): StatusFields {
     : { vault_up: false, vault_problem: problem.slice(0, 1024) };
 }
 
-function redundancyOf(status: PlaneStatus, owed: number | undefined, sources: StatusSources): StatusFields {
+function redundancyOf(
+  status: PlaneStatus,
+  pending: number | undefined,
+  sources: StatusSources,
+): StatusFields {
   const { replicas, servers } = status;
   const shards = shardsOf(sources);
-  const hasShards = owed === 0 && shards.shards_missing === 0 && shards.shards_unchecked === undefined;
+  const hasShards = pending === 0 && shards.shards_missing === 0 && shards.shards_unchecked === undefined;
   const holders = natsNodes(sources.config).filter((node) => servers?.includes(natsServerName(node)));
   return {
     ...(replicas && {
@@ -100,7 +104,7 @@ function redundancyOf(status: PlaneStatus, owed: number | undefined, sources: St
       metadata_replicas_following: replicas.following,
     }),
     ...(servers && { metadata_servers: [...servers].sort(), metadata_nodes: holders.map(({ id }) => id) }),
-    ...(owed !== undefined && { repairs_owed: owed }),
+    ...(pending !== undefined && { repairs_owed: pending }),
     ...shards,
     caught_up: hasShards && replicas !== undefined && replicas.following >= replicas.configured,
   };

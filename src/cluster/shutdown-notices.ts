@@ -6,7 +6,7 @@
 import type { BusConnection } from '../bus/connection.ts';
 import { nodeId, type NodeId } from '../core/ids.ts';
 
-/** Nobody but nodes may publish there. */
+/** Only nodes may publish there. */
 const FAREWELL = 's3.farewell.';
 
 export function announceShutdown(connection: BusConnection, self: NodeId): void {

@@ -24,7 +24,7 @@ const INODE_COLUMN = 9;
 const STATES = { tcp: '0A', udp: '07' } as const;
 const ANY_IPV4 = '00000000';
 
-/** Undefined when nobody is found: it ended meanwhile, or belongs to another user. */
+/** Undefined when no process is found: it ended meanwhile, or belongs to another user. */
 export async function ownerOf(address: SocketAddress): Promise<SocketOwner | undefined> {
   const inodes = await inodesAt(address);
   if (inodes.size === 0) return undefined;

@@ -33,6 +33,6 @@ export interface Runtime {
   readonly random: Random;
   readonly log: Logger;
   readonly metrics: Metrics;
-  /** Absent: nobody wants traces. */
+  /** Absent: tracing is disabled. */
   readonly tracer?: Tracer | undefined;
 }

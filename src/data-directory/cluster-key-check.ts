@@ -109,9 +109,9 @@ async function findStrangers(
 function differentKeys(strangers: readonly NodeId[], clusterKeyFile: string): PredastoreError {
   const ids = strangers.toSorted((a, b) => a - b);
   const who = ids.length === 1 ? `node ${ids.join()} has` : `nodes ${ids.join(', ')} have`;
-  const mend = 'Pass the same key file to every node with --cluster-key-file';
+  const remedy = 'Pass the same key file to every node with --cluster-key-file';
   return new PredastoreError(
     'invalid-key-file',
-    `${who} another cluster key: this node uses ${clusterKeyFile}. ${mend}`,
+    `${who} another cluster key: this node uses ${clusterKeyFile}. ${remedy}`,
   );
 }

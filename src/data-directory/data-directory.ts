@@ -73,10 +73,10 @@ export async function claimDataDirectory(directory: DataDirectory): Promise<void
 export async function requireUnused(directory: DataDirectory): Promise<void> {
   const other = await runningNode(directory);
   if (other === undefined || other.pid === process.pid) return;
-  const mend = 'Stop it first, or use another --base-path or --node';
+  const remedy = 'Stop it first, or use another --base-path or --node';
   throw new PredastoreError(
     'invalid-config',
-    `${directory.path} is in use by process ${other.pid}. ${mend}.`,
+    `${directory.path} is in use by process ${other.pid}. ${remedy}.`,
   );
 }
 

@@ -14,7 +14,7 @@ const NODE_DIRECTORY = /^node-\d+$/;
 const EARLIER_ROOTS = ['distributed/nodes', 'distributed/db'];
 const MOVING = 'docs/from-go-predastore.md';
 
-/** Refuses to start a node beside such data; one that has run here before has been decided about. */
+/** Refuses to start a node next to such data; one that has run here before has been decided about. */
 export async function rejectGoData(basePath: string, directory: DataDirectory): Promise<void> {
   if (isUsed(directory)) return;
   const found = await findGoData(basePath);
@@ -22,7 +22,7 @@ export async function rejectGoData(basePath: string, directory: DataDirectory): 
   const what = `${resolve(basePath)} holds data of the Go Predastore (${found.join(', ')}), which cannot be used here`;
   throw new PredastoreError(
     'invalid-config',
-    `${what}. ${MOVING} says how to move it; --beside-go-data starts empty beside it.`,
+    `${what}. ${MOVING} says how to move it; --beside-go-data starts empty next to it.`,
   );
 }
 
@@ -40,7 +40,7 @@ export async function findGoData(basePath: string): Promise<readonly string[]> {
 }
 
 /**
- * A blob node has its state beside its segments and their index, a meta node the log of Raft. Ours has
+ * A blob node has its state next to its segments and their index, a meta node the log of Raft. Ours has
  * neither at this level.
  */
 function isOfGo(names: readonly string[]): boolean {

@@ -20,7 +20,7 @@ import type { Logger } from '../platform/log.ts';
 import { supervise } from '../platform/supervise.ts';
 
 const MIB = 1024 * 1024;
-/** Enough for some dozens of starts, and nothing beside the 5 % of a disk that writers leave alone. */
+/** Enough for some dozens of starts, and small compared with the 5 % of a disk that writers leave alone. */
 export const RESERVE_BYTES = 8 * MIB;
 /** With less than this a start may fail; it takes some hundred KiB. */
 const START_ROOM_BYTES = 2 * MIB;

@@ -18,10 +18,10 @@ export async function requireStartupSpace(files: Files, directories: readonly st
     const { availableBytes } = await files.statfs(await standing(resolve(directory)));
     if (availableBytes >= STARTUP_SPACE_BYTES_MIN) continue;
     const free = `no space for ${directory}: ${Math.floor(availableBytes / KIB)} KiB are free there`;
-    const mend = 'Free space on that file system, or choose a directory on another one.';
+    const remedy = 'Free space on that file system, or choose a directory on another one.';
     throw new PredastoreError(
       'store-full',
-      `${free}, and a start needs ${STARTUP_SPACE_BYTES_MIN / KIB}. ${mend}`,
+      `${free}, and a start needs ${STARTUP_SPACE_BYTES_MIN / KIB}. ${remedy}`,
     );
   }
 }

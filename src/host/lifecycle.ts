@@ -3,20 +3,20 @@
 // Invariants:
 //   1. A component is stopped before the components that it depends on.
 //   2. Shutdown has a deadline, and a component that hangs or fails does not keep the others from stopping. A
-//      component that detects its own hangs (`patient`) is exempt, and its time does not count against the
-//      deadline.
+//      component that detects its own hangs (`hasWatchdog`) is exempt, and its time does not count against
+//      the deadline.
 
 import { PredastoreError } from '../core/errors.ts';
 import { within, type Clock, type TimeoutClock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 
-/** From the first signal to the end of every part that is not patient. */
+/** From the first signal to the end of every part that has no watchdog. */
 export const DRAIN_LIMIT_MS = 30_000;
 
 interface Part {
   readonly name: string;
   readonly stop: () => Promise<void>;
-  readonly patient: boolean;
+  readonly hasWatchdog: boolean;
 }
 
 export class Lifecycle {
@@ -35,40 +35,40 @@ export class Lifecycle {
     name: string,
     start: () => T | Promise<T>,
     stop?: (part: T) => Promise<void>,
-    { patient = false } = {},
+    { hasWatchdog = false } = {},
   ): Promise<T> {
     if (this.#stopping !== undefined) throw new PredastoreError('store-closed', 'the process is stopping');
     const startedMs = this.#clock.monotonicMs();
     const part = await start();
     this.#log.debug(`started ${name}`, { tookMs: Math.round(this.#clock.monotonicMs() - startedMs) });
-    if (stop !== undefined) this.#parts.push({ name, stop: () => stop(part), patient });
+    if (stop !== undefined) this.#parts.push({ name, stop: () => stop(part), hasWatchdog });
     return part;
   }
 
-  /** Stops everything within `limitMs`, and whatever patient parts need; further calls wait for the first. */
+  /** Stops everything within `limitMs`, plus the time of parts with a watchdog. Later calls wait for it. */
   stop(limitMs: number): Promise<void> {
     this.#stopping ??= this.#stopAll(limitMs);
     return this.#stopping;
   }
 
   async #stopAll(limitMs: number): Promise<void> {
-    // Whoever stops the process waits in real time, so the lag of the event loop counts here.
+    // The service manager waits in real time, so the lag of the event loop counts here.
     const realTime: TimeoutClock = {
       monotonicMs: () => this.#clock.monotonicMs(),
       after: (delayMs, action) => this.#clock.after(delayMs, action),
     };
     let deadlineMs = this.#clock.monotonicMs() + limitMs;
-    for (const { name, stop, patient } of this.#parts.splice(0).reverse()) {
+    for (const { name, stop, hasWatchdog } of this.#parts.splice(0).reverse()) {
       const begunMs = this.#clock.monotonicMs();
       const leftMs = Math.max(1, deadlineMs - begunMs);
       const tooSlow = (): Error => new PredastoreError('cancelled', `${name} did not stop in time`);
       try {
-        await (patient ? stop() : within(realTime, leftMs, stop(), tooSlow));
+        await (hasWatchdog ? stop() : within(realTime, leftMs, stop(), tooSlow));
         this.#log.debug(`stopped ${name}`);
       } catch (error) {
         this.#log.error(`stopping ${name} failed`, { error });
       }
-      if (patient) deadlineMs += this.#clock.monotonicMs() - begunMs;
+      if (hasWatchdog) deadlineMs += this.#clock.monotonicMs() - begunMs;
     }
   }
 }

@@ -52,8 +52,7 @@ import { startTickets } from './start/start-tickets.ts';
 import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
 import { TrafficExchange } from '../observability/traffic/traffic-exchange.ts';
 import { tracedShards } from '../observability/tracing/traced-parts.ts';
-import { startReplication } from './start/start-replication.ts';
-import { startSites } from './start/start-sites.ts';
+import { startReplication, startSites } from './start/start-replication.ts';
 import type { Sites } from '../replication/sites/open-sites.ts';
 import { startStoreGauges } from '../observability/store-gauges.ts';
 import { startUsageGauges } from '../observability/usage-gauges.ts';
@@ -326,7 +325,7 @@ export class NodeParts {
     return { tickets: desk };
   }
 
-  /** What users reach: operations on NATS, S3 over HTTP; and the work that nobody asks for. */
+  /** What users reach: operations on NATS, S3 over HTTP; and background work. */
   async #startEdges(
     { bus, metadata, membership, shards, store }: Planes,
     identities: Identities,
@@ -495,8 +494,8 @@ export class NodeParts {
     const client = withGatewayLimit(logging, { config, refusals: this.#refusals }, this.#runtime);
     const certificate = this.#certificate;
     const access = accessLog ?? (await this.#startAccessLog());
-    const heard = { onAccess: access.add, traffic: this.#traffic?.meter };
-    const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...heard };
+    const hooks = { onAccess: access.add, traffic: this.#traffic?.meter };
+    const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...hooks };
     await this.#parts.start(
       'gateway',
       () => startGateway({ ...plan, buckets }, this.#runtime),

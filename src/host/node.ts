@@ -165,7 +165,7 @@ class NodeBuilder {
       'nats-server',
       () => startNatsServer(this.#settings, plan, this.#runtime),
       (server) => server.stop(),
-      { patient: true },
+      { hasWatchdog: true },
     );
   }
 }

@@ -145,7 +145,7 @@ async function requireTools(): Promise<void> {
 /** The mirror that the system itself is configured to use for its main Debian suite. */
 async function archiveMirror(): Promise<string> {
   const format = ['--format', '$(REPO_URI) $(RELEASE) $(COMPONENT)', 'Created-By: Packages'];
-  // Without the option, apt tells only what `apt-get update` fetched: in a new container that is nothing.
+  // Without the option, apt lists only what `apt-get update` fetched: in a new container that is nothing.
   const all = ['-o', 'APT::Get::IndexTargets::ReleaseInfo=false'];
   const { stdout } = await run('apt-get', ['indextargets', ...all, ...format]);
   for (const line of stdout.split('\n')) {
@@ -258,10 +258,10 @@ async function unpackIntoCache(packageFile: string, job: FetchJob): Promise<stri
   const directory = join(job.cacheDirectory, 'nats-server', version);
   await mkdir(directory, { recursive: true });
   const target = join(directory, 'nats-server');
-  // The work directory may be on another file system: copy beside the target, then rename.
-  const beside = join(directory, `.nats-server-${randomUUID()}`);
-  await run('cp', [binary, beside]);
-  await rename(beside, target);
+  // The work directory may be on another file system: copy next to the target, then rename.
+  const temporary = join(directory, `.nats-server-${randomUUID()}`);
+  await run('cp', [binary, temporary]);
+  await rename(temporary, target);
   job.log.info('fetched nats-server', { version, from: `${job.mirror} ${job.suite}`, to: target });
   return target;
 }

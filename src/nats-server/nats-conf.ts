@@ -27,13 +27,13 @@ const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 const LOG_FILE_BYTES_MAX = 32 * 1024 * 1024;
 const LOG_FILES_MAX = 4;
 /**
- * Whoever connects has this long for each of TLS and login. NATS's own 2 s are missed on a busy machine,
+ * A client has this long for each of TLS and login. NATS's own 2 s are missed on a busy machine,
  * where connections of nodes are made by the dozen; a node that was refused so would take its credentials for
  * wrong.
  */
 const HANDSHAKE_TIMEOUT_S = 30;
 const ROUTE_USER = 'predastore';
-/** Whoever has the key of a node has the master key: there is nothing to keep from it. */
+/** The holder of a node's key also has the master key, so restrictions would protect nothing. */
 const LIMITED_ROLES: readonly NatsRole[] = ['gateway', 'client', 'operator'];
 
 assert(STREAM_CHUNK_BYTES_MAX < MAX_PAYLOAD_BYTES, 'a chunk of a body stream fits a message');
@@ -44,7 +44,7 @@ export interface NatsConfInput {
   /** Where the server keeps JetStream, log and so on. */
   readonly directory: string;
   readonly masterKey: Uint8Array;
-  /** Files of the certificate, where connections are encrypted; nobody gets in without TLS then. */
+  /** Files of the certificate, where connections are encrypted; TLS is then required. */
   readonly tls?: NatsTlsFiles;
 }
 

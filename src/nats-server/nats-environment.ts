@@ -21,7 +21,7 @@ export interface NatsResources {
  * The environment of a nats-server. On a small machine the kernel's scheduler, whose slices are shorter,
  * decides between bulk and small messages: with two Go processors a small one waits up to 10 ms behind a
  * body, the slice of Go's scheduler. Its memory is bounded because Go would else let it grow to twice of what
- * is in use, and a server that the kernel kills for its memory reads all streams anew (docs/operate.md).
+ * is in use, and a server that the kernel kills for its memory reads all streams again (docs/operate.md).
  */
 export function natsEnvironment(
   environment: NodeJS.ProcessEnv,

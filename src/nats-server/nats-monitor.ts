@@ -44,9 +44,9 @@ export async function syncsEveryWrite({ monitorUrls, tls }: NatsConfig, log: Log
     const config = answer?.jetstream?.config;
     if (answer === undefined || config === undefined || config.sync_always === true) continue;
     const problem = `the NATS server at ${answer.url} acknowledges writes before they are on its disk`;
-    const mend =
+    const remedy =
       'Set "sync_interval: always" in its jetstream block, or accept the loss with allow_unsafe_sync = true';
-    throw new PredastoreError('server-unsuitable', `${problem}. ${mend}`);
+    throw new PredastoreError('server-unsuitable', `${problem}. ${remedy}`);
   }
   return answers.length > 0 && !answers.includes(undefined);
 }

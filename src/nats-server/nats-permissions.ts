@@ -66,7 +66,7 @@ const PERMISSIONS: Readonly<Record<NatsRole, NatsPermissions>> = {
     publish: [
       's3.>',
       '$SRV.>',
-      // Replies: to the other roles, and to whoever else has credentials for the same account.
+      // Replies: to the other roles, and to any other client with credentials for the same account.
       '_INBOX.>',
       ...Object.values(INBOX_PREFIX).map((prefix) => `${prefix}.>`),
       '$KV.s3.>',

@@ -20,8 +20,7 @@ import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
 import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
-import { tailOf } from './log-tail.ts';
-import { currentActivityIn } from './nats-log.ts';
+import { currentActivityIn, tailOf } from './log-tail.ts';
 import {
   endProcess,
   recordOf,
@@ -62,11 +61,11 @@ export function natsRecordFile(directory: string): string {
 }
 
 /**
- * How a nats-server is ended: in its own time, as long as it does something. `tell` hears now and then that
+ * A nats-server may take as long to stop as it makes progress. `onWait` is called periodically to report that
  * it still does.
  */
-export function natsStopOptions(clock: Clock, tell: (waitedMs: number) => void): StopOptions {
-  const watch = new ProgressWatchdog(clock, tell);
+export function natsStopOptions(clock: Clock, onWait: (waitedMs: number) => void): StopOptions {
+  const watch = new ProgressWatchdog(clock, onWait);
   return { clock, mayGoOn: async (_waitedMs, pid) => !(await watch.isSilent(pid)) };
 }
 
@@ -92,7 +91,10 @@ export class NatsSupervisor {
     await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
     const supervisor = new NatsSupervisor(options);
     if (
-      await stopRecorded(natsRecordFile(directory), supervisor.#patience('the nats-server of an earlier run'))
+      await stopRecorded(
+        natsRecordFile(directory),
+        supervisor.#stopOptions('the nats-server of an earlier run'),
+      )
     ) {
       options.log.warn('ended the nats-server of an earlier run', { directory });
     }
@@ -120,7 +122,7 @@ export class NatsSupervisor {
     return this.#exits;
   }
 
-  /** Ends every server of this process, also those that are still starting and nobody holds yet. */
+  /** Ends every server of this process, also those that are still starting and have no owner yet. */
   static async stopAll(): Promise<void> {
     await Promise.all([...living].map((supervisor) => supervisor.stop()));
   }
@@ -131,17 +133,17 @@ export class NatsSupervisor {
   async stop(): Promise<void> {
     this.#stopping.abort();
     const child = this.#child?.pid === undefined ? undefined : await recordOf(this.#child.pid);
-    if (child !== undefined) await endProcess(child, this.#patience('nats-server'));
+    if (child !== undefined) await endProcess(child, this.#stopOptions('nats-server'));
     await this.#guarding;
     await rm(natsRecordFile(this.#options.directory), { force: true });
     process.off('exit', this.#endWithUs);
     living.delete(this);
   }
 
-  #patience(whom: string): StopOptions {
+  #stopOptions(name: string): StopOptions {
     const { clock, log } = this.#options;
     return natsStopOptions(clock, (waitedMs) =>
-      log.info(`${whom} is writing its state: waiting for it to exit`, { waitedS: inSeconds(waitedMs) }),
+      log.info(`${name} is writing its state: waiting for it to exit`, { waitedS: inSeconds(waitedMs) }),
     );
   }
 
@@ -249,7 +251,7 @@ function endingOf(child: ChildProcess): Promise<string> {
   });
 }
 
-/** The name a NATS server at this address greets with; undefined when nobody answers like one. */
+/** The name a NATS server at this address greets with; undefined when no NATS server answers. */
 function serverNameAt(host: string, port: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ host, port });

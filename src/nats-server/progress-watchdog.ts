@@ -61,33 +61,33 @@ async function readStat(file: string): Promise<readonly string[] | undefined> {
 const UNREADABLE = ['ESRCH', 'EACCES', 'EPERM'];
 
 /**
- * Waits for a process together with its caller: says when it has been silent for too long, and tells now and
+ * Watches a process that the caller waits for: says when it is silent for too long, and reports now and
  * then that it has not.
  */
 export class ProgressWatchdog {
   readonly #clock: Clock;
-  readonly #tell: (waitedMs: number) => void;
+  readonly #onWait: (waitedMs: number) => void;
   readonly #sinceMs: number;
-  #toldAtMs: number;
+  #reportedAtMs: number;
   #pid = 0;
   #silentMs = 0;
   #lookedAtMs = 0;
   #lastSign: Effort = { cpuMs: 0, movedBytes: 0, waitsForDisk: false };
 
-  /** `tell` hears every ten seconds how long the wait has been: a log line for whoever wonders. */
-  constructor(clock: Clock, tell: (waitedMs: number) => void) {
+  /** Calls `onWait` every ten seconds with the time waited so far, for the log. */
+  constructor(clock: Clock, onWait: (waitedMs: number) => void) {
     this.#clock = clock;
-    this.#tell = tell;
+    this.#onWait = onWait;
     this.#sinceMs = clock.monotonicMs();
-    this.#toldAtMs = this.#sinceMs;
+    this.#reportedAtMs = this.#sinceMs;
   }
 
-  /** To be asked often; it looks once a second. Another process than last time begins anew. */
+  /** To be asked often; it looks once a second. A different process resets the watchdog. */
   async isSilent(pid: number): Promise<boolean> {
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - this.#toldAtMs >= NOTICE_INTERVAL_MS) {
-      this.#toldAtMs = nowMs;
-      this.#tell(nowMs - this.#sinceMs);
+    if (nowMs - this.#reportedAtMs >= NOTICE_INTERVAL_MS) {
+      this.#reportedAtMs = nowMs;
+      this.#onWait(nowMs - this.#sinceMs);
     }
     if (pid !== this.#pid || nowMs - this.#lookedAtMs >= LOOK_INTERVAL_MS) await this.#look(pid, nowMs);
     return this.#silentMs >= SILENCE_MAX_MS;

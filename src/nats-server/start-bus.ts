@@ -52,7 +52,7 @@ async function embeddedTls(masterKey: Uint8Array): Promise<BusTls> {
   return { ca: await natsAuthorityPem(masterKey) };
 }
 
-/** Reads what the login needs from its files; `log` hears of secrets that everybody can read. */
+/** Reads what the login needs from its files; world-readable secrets cause a warning. */
 export function loginOf(login: NatsLogin, log: Logger): BusAuth | undefined {
   const read = (file: string): string => readSecretFile(file, (notice) => log.warn(notice));
   switch (login.kind) {

@@ -18,7 +18,7 @@ export interface Spread {
   readonly holders: readonly NatsNode[];
 }
 
-/** Servers with JetStream, as far as the configuration tells. */
+/** Servers with JetStream, according to the configuration. */
 export function natsServers(config: Layout): number {
   return config.nats.urls.length > 0 ? streamReplicas(config) : natsNodes(config).length;
 }

@@ -36,7 +36,7 @@ const DIRECTORY_MODE = 0o700;
 
 export interface CertificateRequest {
   readonly directory: string;
-  /** Addresses and names clients use, beside those of the loopback. */
+  /** Addresses and names clients use, in addition to those of the loopback. */
   readonly hosts: readonly string[];
   readonly authority: S3Authority;
   readonly clock: Clock;
@@ -62,7 +62,7 @@ interface Issuer extends S3Authority {
 }
 
 /**
- * Makes what is missing or out of date in `directory`; `renewed` tells whether the server certificate is new.
+ * Makes what is missing or out of date in `directory`; `renewed` is true if the server certificate is new.
  */
 export async function ensureCertificates(
   request: CertificateRequest,
@@ -86,7 +86,7 @@ async function issuerFor(request: CertificateRequest, caFile: string): Promise<I
   if (installedPem !== undefined) {
     const installed = openCertificate(installedPem, caFile);
     const lasts = installed.notAfter.getTime() - clock.nowMs() > RENEW_BEFORE_MS;
-    // That of a cluster key that was given up: nobody can sign with it any more.
+    // That of a cluster key that was given up: it can no longer sign.
     if (lasts && !isClusterAuthority(installed)) {
       const key = await openAuthorityKey(join(directory, 'ca.key'), caFile);
       return { certificate: installed, key, bridge: await vouchFor(installed, request) };
@@ -116,8 +116,8 @@ async function openAuthorityKey(keyFile: string, caFile: string): Promise<webcry
 }
 
 function unusable(file: string, problem: string, cause?: unknown): PredastoreError {
-  const mend = `Restore the file, or move ca.pem and ca.key aside and let clients trust the cluster CA (predastore ca)`;
-  return new PredastoreError('invalid-key-file', `${file}: ${problem}. ${mend}.`, cause);
+  const remedy = `Restore the file, or move ca.pem and ca.key aside and let clients trust the cluster CA (predastore ca)`;
+  return new PredastoreError('invalid-key-file', `${file}: ${problem}. ${remedy}.`, cause);
 }
 
 /** The same authority once more, signed by that of the cluster. */

@@ -56,7 +56,7 @@ export class ServedCertificate {
       'Expiry time of the certificate of the S3 endpoint, in seconds since 1970',
     );
     this.#current = current;
-    this.#tell('loaded the TLS certificate of the S3 endpoint');
+    this.#logLoaded('loaded the TLS certificate of the S3 endpoint');
   }
 
   /** Throws `invalid-config` where there is no certificate to begin with. */
@@ -107,7 +107,7 @@ export class ServedCertificate {
       if (!next.cert.equals(this.#current.cert) || !next.key.equals(this.#current.key)) {
         for (const take of this.#followers) take(next);
         this.#current = next;
-        this.#tell('reloaded the TLS certificate of the S3 endpoint');
+        this.#logLoaded('reloaded the TLS certificate of the S3 endpoint');
       }
       this.#problem = '';
     } catch (error) {
@@ -120,7 +120,7 @@ export class ServedCertificate {
     }
   }
 
-  #tell(what: string): void {
+  #logLoaded(what: string): void {
     const { expiresMs } = this;
     this.#expires.set(expiresMs / 1000);
     this.#runtime.log.info(what, { expires: new Date(expiresMs).toISOString() });
@@ -160,9 +160,9 @@ async function load(source: CertificateSource): Promise<TlsMaterial> {
     return { cert, key };
   } catch (error) {
     const { certFile, keyFile } = files;
-    const mend =
+    const remedy =
       'Pass a certificate and its key with --tls-cert and --tls-key, or omit both to have them generated';
-    const problem = `TLS: ${certFile} and ${keyFile} cannot be used: ${messageOf(error)}. ${mend}.`;
+    const problem = `TLS: ${certFile} and ${keyFile} cannot be used: ${messageOf(error)}. ${remedy}.`;
     throw new PredastoreError('invalid-config', problem, error);
   }
 }

@@ -119,11 +119,11 @@ export class LocalCluster {
       if (!existsSync(data.path)) await requireStartupSpace(systemFiles, [data.path]);
       const obstacle = await findListenProblem({ config, node }, data);
       if (obstacle === undefined) continue;
-      const { problem, mend, takenFor } = obstacle;
+      const { problem, remedy, takenFor } = obstacle;
       const isOther = takenFor !== undefined && resolve(takenFor) !== resolve(directory);
       const there = isOther
         ? `${problem}, of the cluster in ${takenFor}. Set PREDA_DIR=${takenFor} if you mean that one, or stop it first.`
-        : `${problem}. ${mend}`;
+        : `${problem}. ${remedy}`;
       throw new PredastoreError('invalid-config', there);
     }
   }

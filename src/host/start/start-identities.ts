@@ -27,7 +27,7 @@ import { RemoteAccessKeys, recordsOfView } from '../../cluster/access-key-record
 import type { Runtime } from '../../config/node-settings.ts';
 import { loginOf } from '../../nats-server/start-bus.ts';
 
-/** Beside the accounts the bucket has the version of its records. */
+/** In addition to the accounts, the bucket has the version of its records. */
 const ACCOUNT_ID = /^\d{12}$/;
 
 export interface Identities {

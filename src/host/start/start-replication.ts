@@ -1,14 +1,17 @@
 // Starts replication on a node. Every node takes part in the election, and answers operators.
 
+import { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { Bus } from '../../bus/connection.ts';
 import type { KvBucket } from '../../bus/jetstream/kv-bucket.ts';
 import type { Config } from '../../config/config.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import type { SiteTable } from '../../contracts/sites.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { LeaderLease } from '../../events/leader-lease.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
+import { deriveSecret } from '../../platform/master-key.ts';
 import { openChangeFeed } from '../../replication/change-feed.ts';
 import { Controls } from '../../replication/controls.ts';
 import { Destinations } from '../../replication/destination.ts';
@@ -18,6 +21,7 @@ import { Replicator } from '../../replication/replicator.ts';
 import { abortUpload } from '../../replication/send-parts.ts';
 import { BandwidthLimit } from '../../replication/bandwidth-limit.ts';
 import { OPEN_UPLOADS, SiteReplicator } from '../../replication/site-replicator.ts';
+import { openSites, type Sites } from '../../replication/sites/open-sites.ts';
 import type { ReplicationSites } from '../../replication/sites/replication-sites.ts';
 import { SavedCounts } from '../../replication/status/saved-counts.ts';
 import { StatusReport } from '../../replication/status/status-report.ts';
@@ -42,6 +46,17 @@ export interface ReplicationPlan {
 export interface Replication {
   readonly answer: AdminReplication;
   stop(): Promise<void>;
+}
+
+/** The sites of the configuration, and those in the metadata. */
+export function startSites(
+  config: Config,
+  table: SiteTable,
+  clusterKey: Uint8Array,
+  runtime: Runtime,
+): Sites {
+  const cipher = new SecretCipher(deriveSecret(clusterKey, 'site secrets v1'));
+  return openSites({ configured: config.sites, region: config.region, table, cipher }, runtime);
 }
 
 export function startReplication(plan: ReplicationPlan, runtime: Runtime): Replication {

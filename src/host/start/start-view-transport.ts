@@ -46,7 +46,7 @@ export class ShardViewTransport implements ViewTransport {
   readonly #runtime: Runtime;
   readonly #pace: Throttle;
   readonly #guests = new LRUCache<PeerId, PieceReader>({ max: GUESTS_MAX });
-  /** Their connections go on while our own view is filled anew, and knows nobody. */
+  /** Their connections stay open while our own view is refilled and lists no nodes. */
   readonly #members = new Set<PeerId>();
   /** Absent until this node listens. */
   door: ViewEndpoint | undefined;
@@ -80,7 +80,7 @@ export class ShardViewTransport implements ViewTransport {
       this.#members.has(peer) ? forMembers(stream, peer) : void this.#serve(stream, peer);
   }
 
-  /** Never rejects: the other end hears why. */
+  /** Never rejects: the peer receives the reason. */
   async #serve(stream: TransportStream, peer: PeerId): Promise<void> {
     try {
       const read = this.#guests.get(peer);
@@ -96,7 +96,7 @@ export class ShardViewTransport implements ViewTransport {
 
   visit(): ViewTransportClient {
     const config = this.#config;
-    // It listens to nobody, and `connect` holds the other end to its key.
+    // It accepts no connections, and `connect` verifies the peer's key.
     const transport = startTransport(
       { config, nodeKey: generateNodeKey(), membership: () => true },
       this.#runtime,

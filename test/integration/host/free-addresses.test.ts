@@ -68,11 +68,14 @@ test.each([
   ['EADDRNOTAVAIL', '192.0.2.1 for S3 is not an address of this machine', '--node'],
   ['EACCES', 'port 443 for S3 is a privileged port', 'above 1023'],
   ['ENOTFOUND', '192.0.2.1:443 for S3 cannot be bound (no luck)', 'Correct the address'],
-])('what stands against listening is named with its mend: %s', async (code, problem, mend) => {
+])('what stands against listening is named with its remedy: %s', async (code, problem, remedy) => {
   // From the block that is kept for documentation.
   const place = { host: '192.0.2.1', port: 443, protocol: 'tcp', what: 'S3' };
   const error = Object.assign(new Error('no luck'), { code });
-  expect(await explainListenError(place, error)).toEqual({ problem, mend: expect.stringContaining(mend) });
+  expect(await explainListenError(place, error)).toEqual({
+    problem,
+    remedy: expect.stringContaining(remedy),
+  });
 });
 
 test('a cluster beside one that runs is told where that one is, and makes nothing', async () => {

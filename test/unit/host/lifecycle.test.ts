@@ -41,7 +41,7 @@ test('a part that fails or hangs costs no more than the bound, and the others ar
   expect(stopped).toBe(true);
 });
 
-test('a patient part takes the time it needs, and takes it from nobody', async () => {
+test('a part with a watchdog takes the time it needs, without shortening that of the others', async () => {
   const parts = new Lifecycle(systemClock, silentLogger);
   const stopped: string[] = [];
   const stopAfter = (name: string, ms: number) => async () => {
@@ -49,9 +49,9 @@ test('a patient part takes the time it needs, and takes it from nobody', async (
     stopped.push(name);
   };
   await parts.start('bottom', () => {}, stopAfter('bottom', 50));
-  await parts.start('patient', () => {}, stopAfter('patient', 500), { patient: true });
+  await parts.start('slow', () => {}, stopAfter('slow', 500), { hasWatchdog: true });
   await parts.stop(400);
-  expect(stopped).toEqual(['patient', 'bottom']);
+  expect(stopped).toEqual(['slow', 'bottom']);
 });
 
 test('nothing is started once stopping has begun', async () => {

@@ -73,7 +73,7 @@ test('a pinned key outranks what a record says, and a node that joined later is 
   expect(membership.isMember(keyOf('e'))).toBe(false);
 });
 
-test('a process whose key is not the pinned one is told how to mend it', () => {
+test('a process whose key is not the pinned one is told how to fix it', () => {
   const [, second] = storageNodes(configOf(keyOf('b')));
   expect(() => requirePinnedKey(second!, keyOf('b'), 'node.key')).not.toThrow();
   expect(() => requirePinnedKey(second!, keyOf('c'), 'node.key')).toThrow(/Set peer_id = "c{64}"/);

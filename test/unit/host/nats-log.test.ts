@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { currentActivityIn } from '../../../src/nats-server/nats-log.ts';
+import { currentActivityIn } from '../../../src/nats-server/log-tail.ts';
 
 const line = (text: string): string => `[7] 2026/12/18 17:42:23.217362 [INF] ${text}\n`;
 const begun = (stream: string): string => line(`  Starting restore for stream '$G > ${stream}'`);
