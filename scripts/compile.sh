@@ -7,3 +7,6 @@ tsc=node_modules/typescript7/bin/tsc
 "$tsc" -p tsconfig.build.json
 "$tsc" -p src/console
 cp src/console/*.html src/console/*.css src/console/*.svg dist/src/console/
+# The console imports these modules of @noble/hashes through the import map in index.html.
+for file in sha2.js hmac.js utils.js _md.js _u64.js; do cp "node_modules/@noble/hashes/$file" dist/src/console/; done
+cp node_modules/@noble/hashes/LICENSE dist/src/console/noble-hashes.LICENSE

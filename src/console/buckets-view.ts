@@ -27,8 +27,8 @@ async function listOf(app: App, account: string | undefined): Promise<Child> {
     return [choice, h('p', { class: 'empty' }, 'This account has no buckets. Choose another one above.')];
   if (found !== undefined) return [choice, bucketTable(found.buckets, usage)];
   // How much is in a bucket is told to operators, and to whoever may list that one.
-  const told = usage.filter((bucket) => bucket.account === shown);
-  const buckets = told.map(({ bucket }) => ({ name: bucket, created: '' }));
+  const owned = usage.filter((bucket) => bucket.account === shown);
+  const buckets = owned.map(({ bucket }) => ({ name: bucket, created: '' }));
   return [choice, buckets.length === 0 ? undefined : bucketTable(buckets, usage), nameForm()];
 }
 
@@ -83,7 +83,7 @@ function nameForm(): Child {
     event.preventDefault();
     location.hash = addressOf('bucket', field.value.trim(), '');
   };
-  const label = h('label', {}, 'This access key may not list all buckets. Name the one to open:', field);
+  const label = h('label', {}, 'This access key cannot list buckets. Enter a bucket name:', field);
   return h('form', { class: 'card naming', submit: open }, label, h('button', { class: 'primary' }, 'Open'));
 }
 
@@ -93,7 +93,7 @@ function accountChoice(accounts: readonly string[], shown: string): Child {
   const options = accounts.map((account) => h('option', { selected: account === shown }, account));
   const choice = h('select', {}, ...options);
   choice.addEventListener('change', () => (location.hash = addressOf('buckets', choice.value)));
-  return h('label', { class: 'check' }, 'Of account', choice);
+  return h('label', { class: 'check' }, 'Account', choice);
 }
 
 function create({ session }: App): void {
@@ -125,7 +125,7 @@ function create({ session }: App): void {
     { submit },
     label,
     h('label', { class: 'check' }, lock, 'Enable Object Lock'),
-    h('footer', {}, h('button', { class: 'primary' }, 'Make bucket')),
+    h('footer', {}, h('button', { class: 'primary' }, 'Create bucket')),
   );
   const dialog = openDialog('New bucket', [form], 'small');
   field.focus();

@@ -38,8 +38,8 @@ export function clusterOverviewOf(health: Health | undefined): ClusterOverview {
 export function pendingRepairShards({ status, maintenance }: ObservedNode): number {
   if (status?.shards_missing !== undefined) return Math.max(status.shards_missing, status.repairs_owed ?? 0);
   if (maintenance === undefined) return 0;
-  const { running, sweep_owed: owed, sweep_lost: lost, sweep_failed: failed } = maintenance.repair;
-  return running ? owed + lost : failed;
+  const { running, sweep_owed: pending, sweep_lost: lost, sweep_failed: failed } = maintenance.repair;
+  return running ? pending + lost : failed;
 }
 
 export function isUp({ status }: ObservedNode): boolean {

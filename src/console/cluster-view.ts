@@ -43,7 +43,7 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
     const now = outlookNow(watch);
     if (sentence.textContent !== now.sentence) sentence.textContent = now.sentence;
     outlook.className = `outlook ${now.tone}`;
-    reason.textContent = [...now.reasons, stockText(nodes), `Asked at ${clockText(lookedMs)}.`].join(' ');
+    reason.textContent = [...now.reasons, stockText(nodes), `Updated at ${clockText(lookedMs)}.`].join(' ');
     const lines = nodes.flatMap(attentionOf);
     attention.hidden = lines.length === 0;
     fill(attention, ...lines.map((line) => h('li', {}, line)));
@@ -118,10 +118,10 @@ function cellsOf(node: ObservedNode): readonly Child[] {
 
 function stateOf(node: ObservedNode): readonly [word: string, tone: string] {
   const { status, state } = node;
-  if (status === undefined) return ['does not answer', 'bad'];
+  if (status === undefined) return ['unreachable', 'bad'];
   if (!isUp(node)) return [status.not_ready ?? 'not ready', 'bad'];
   if (state === 'draining') return ['draining', 'careful'];
-  return state === 'outside' ? ['up, takes no shards', 'careful'] : ['up', 'good'];
+  return state === 'outside' ? ['up, accepts no new shards', 'careful'] : ['up', 'good'];
 }
 
 function freeSpace(fraction: number): HTMLElement {
@@ -152,7 +152,7 @@ function progressOf(nodes: readonly ObservedNode[]): Child {
     const { rebuilt_shards: rebuilt, moved_shards: moved = 0, failures } = repair;
     if (!repair.running && rebuilt + moved + failures === 0) return [];
     const failed = failures === 0 ? '' : `; ${countText(failures, 'try', 'tries')} failed`;
-    const done = `rebuilt ${countText(rebuilt, 'shard')} and took over ${moved.toLocaleString()} since its start${failed}`;
+    const done = `rebuilt ${countText(rebuilt, 'shard')} and received ${moved.toLocaleString()} since it started${failed}`;
     return [
       h(
         'p',
@@ -195,7 +195,7 @@ function attentionOf({ id, status, maintenance }: ObservedNode): readonly string
   const percent = status?.metadata_used_percent ?? 0;
   const endsMs = Date.parse(status?.certificate_expires ?? '') - Date.now();
   const damaged = maintenance?.scrub.damaged ?? 0;
-  const told: readonly (readonly [boolean, string])[] = [
+  const warnings: readonly (readonly [boolean, string])[] = [
     [percent >= METADATA_LOW_PERCENT, `The metadata storage is ${percent} % full.`],
     [
       endsMs < CERTIFICATE_SOON_MS,
@@ -205,7 +205,7 @@ function attentionOf({ id, status, maintenance }: ObservedNode): readonly string
     [damaged > 0, `Its last scrub found ${countText(damaged, 'damaged shard')}.`],
     ...heldOf(maintenance),
   ];
-  return told.filter(([applies]) => applies).map(([, text]) => `Node ${id}: ${text}`);
+  return warnings.filter(([applies]) => applies).map(([, text]) => `Node ${id}: ${text}`);
 }
 
 function heldOf(maintenance: ObservedNode['maintenance']): readonly (readonly [boolean, string])[] {

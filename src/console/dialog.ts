@@ -66,7 +66,7 @@ export function attempt(work: () => Promise<void>): void {
 }
 
 /** Something that is being fetched: first a word, then the thing or why it is not there. */
-export function later(work: Promise<Child>, waiting = 'One moment …'): HTMLElement {
+export function later(work: Promise<Child>, waiting = 'Loading …'): HTMLElement {
   const place = h('div', {}, h('p', { class: 'muted' }, waiting));
   work.then(
     (content) => fill(place, content),
@@ -82,7 +82,7 @@ export function copyable(label: string, value: string): HTMLElement {
     field.select();
     // Browsers have a clipboard for secure contexts only; elsewhere the text is selected.
     const clipboard = (navigator as Partial<Navigator>).clipboard;
-    if (clipboard === undefined) note('Selected: copy it with your keyboard.');
+    if (clipboard === undefined) note('The text is selected. Press Ctrl+C or ⌘C to copy it.');
     else attempt(() => clipboard.writeText(value).then(() => note('Copied.')));
   };
   return h('div', { class: 'copyable' }, h('span', {}, label), field, button('Copy', copy));

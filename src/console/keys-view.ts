@@ -74,7 +74,7 @@ function revoke(session: Session, { access_key_id: id, name }: Key, reload: () =
     const text = `Every node refuses ${name === '' ? id : name} from now on. This cannot be undone.`;
     if (!(await ask({ title: 'Revoke the key?', text, action: 'Revoke', isHarmful: true }))) return;
     await session.admin('AdminRevokeKey', { access_key_id: id });
-    note('The key is revoked.');
+    note('The key was revoked.');
     reload();
   });
 }
@@ -105,7 +105,7 @@ async function openForm(session: Session, key: Key | undefined, reload: () => vo
       if (key !== undefined) {
         await session.admin('AdminLimitKey', { access_key_id: key.access_key_id, ...rights, expires });
         dialog.close();
-        note('The key is changed, on every node.');
+        note('The key was updated on every node.');
       } else {
         const request = { account: account.value, name: name.value, ...rights, expires };
         fill(form, secretOf(await session.admin('AdminCreateKey', request), dialog.close));
@@ -114,10 +114,10 @@ async function openForm(session: Session, key: Key | undefined, reload: () => vo
     });
   };
   const whose = [
-    h('label', {}, 'What it is for', name),
+    h('label', {}, 'Description', name),
     h('label', {}, 'Account', account, h('small', {}, 'twelve digits')),
   ];
-  const action = h('button', { class: 'primary' }, key === undefined ? 'Make key' : 'Change key');
+  const action = h('button', { class: 'primary' }, key === undefined ? 'Create key' : 'Save changes');
   const fields = [key === undefined ? whose : undefined, limits.content, warning, h('footer', {}, action)];
   const form = h('form', { submit, input: warn }, ...fields);
   const title =
@@ -148,9 +148,9 @@ class LimitFields {
       known === undefined ? { policy: text.value.trim() } : rightsOf(buckets.value, readOnly.checked, policy);
     const simple = [
       h('label', {}, 'Only these buckets', buckets, h('small', {}, 'bucket names, separated by spaces')),
-      h('label', { class: 'check' }, readOnly, 'May only read'),
+      h('label', { class: 'check' }, readOnly, 'Read-only'),
     ];
-    const end = h('label', {}, 'Ends on', this.#end, h('small', {}, 'empty: never'));
+    const end = h('label', {}, 'Expires on', this.#end, h('small', {}, 'Leave empty for no expiry.'));
     this.content = [known === undefined ? h('label', {}, 'Policy', text) : simple, end];
   }
 
@@ -184,6 +184,6 @@ function secretOf(made: ReplyOf<'AdminCreateKey'>, close: () => void): Child {
     h('p', {}, 'The secret key is shown only once. Save it now.'),
     copyable('Access key', made.access_key_id),
     copyable('Secret', made.secret_access_key),
-    h('footer', {}, button('I have it', close, { class: 'primary' })),
+    h('footer', {}, button('Done', close, { class: 'primary' })),
   ];
 }

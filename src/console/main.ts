@@ -43,7 +43,7 @@ function showSignIn(): void {
     h('label', {}, 'Secret', secret),
     problem,
     enter,
-    h('small', {}, 'The key stays in this tab, and is forgotten when you close or reload it.'),
+    h('small', {}, 'The key is kept only in this tab, until you close or reload it.'),
   );
   fill(document.body, h('main', { class: 'center' }, form));
   id.focus();
@@ -138,7 +138,7 @@ function viewOf(app: App, [name = '', ...rest]: readonly string[]): HTMLElement 
   if (name === 'buckets' || (name === '' && app.cluster === undefined))
     return bucketsView(app, bucket || undefined);
   if (app.cluster === undefined)
-    return h('p', { class: 'empty' }, 'Only a key that operates the cluster sees this, over HTTPS.');
+    return h('p', { class: 'empty' }, 'This page requires an operator key and HTTPS.');
   return name === 'keys' ? keysView(app) : clusterView(app, app.cluster);
 }
 

@@ -55,7 +55,7 @@ function present(opened: Opened): Child {
   const { entry, app, bucket } = opened;
   const remove = (): void =>
     attempt(async () => {
-      const text = `${nameText(entry.key)} will be gone, unless the bucket keeps old versions.`;
+      const text = `${nameText(entry.key)} will be permanently deleted, unless versioning is enabled.`;
       if (await ask({ title: 'Delete?', text, action: 'Delete', isHarmful: true })) await drop(opened, '');
     });
   return [
@@ -98,7 +98,7 @@ function shareForm(linkFor: (lifeS: number) => string): HTMLElement {
   return h(
     'form',
     { class: 'share', submit: share },
-    h('div', { class: 'row' }, label, h('button', {}, 'Make link')),
+    h('div', { class: 'row' }, label, h('button', {}, 'Create link')),
     place,
   );
 }
@@ -107,9 +107,10 @@ async function contentOf(opened: Opened): Promise<Child> {
   const { app, bucket, entry } = opened;
   const head = await app.session.s3({ method: 'HEAD', bucket, key: entry.key }).catch(explainCustomerKey);
   const type = head.header('content-type');
-  const rows = [['Type', type], ['Entity tag', entry.tag], ...head.metadata].map(
-    ([name = '', value = '']) => [h('dt', {}, name), h('dd', {}, value)],
-  );
+  const rows = [['Type', type], ['ETag', entry.tag], ...head.metadata].map(([name = '', value = '']) => [
+    h('dt', {}, name),
+    h('dd', {}, value),
+  ]);
   return [
     later(preview(opened, type.split(';')[0]?.trim().toLowerCase() ?? ''), ''),
     h('details', {}, h('summary', {}, 'Details'), h('dl', {}, ...rows)),
@@ -129,7 +130,7 @@ function explainCustomerKey(error: unknown): never {
 
 async function preview({ app: { session }, bucket, entry }: Opened, type: string): Promise<Child> {
   const { key, bytes } = entry;
-  if (bytes === 0) return h('p', { class: 'muted' }, 'It is empty.');
+  if (bytes === 0) return h('p', { class: 'muted' }, 'The object is empty.');
   if (PICTURES.has(type) && bytes <= PICTURE_BYTES_MAX) {
     const { blob } = await session.s3({ method: 'GET', bucket, key, as: 'blob' });
     return picture(new Blob([blob], { type }));
@@ -163,7 +164,7 @@ async function versions(opened: Opened): Promise<Child> {
   const page = await listVersions(app.session, { bucket, prefix: entry.key });
   const own = page.entries.filter(({ key }) => key === entry.key);
   if (own.every(({ version }) => version === 'null' || version === ''))
-    return h('p', { class: 'muted' }, 'The bucket keeps no older versions. Its settings can change that.');
+    return h('p', { class: 'muted' }, 'Versioning is not enabled. You can enable it in the bucket settings.');
   return h('table', {}, h('tbody', {}, ...own.map((version) => versionRow(opened, version))));
 }
 
@@ -190,7 +191,7 @@ function versionRow(opened: Opened, { version, isLatest, isDeletion, bytes, modi
       'td',
       { class: 'end' },
       get,
-      button(isDeletion && isLatest ? 'Bring back' : 'Delete', remove, { class: 'link' }),
+      button(isDeletion && isLatest ? 'Restore' : 'Delete', remove, { class: 'link' }),
     ),
   );
 }

@@ -35,7 +35,7 @@ export class ObjectsView {
   readonly #deleted = h('input', { type: 'checkbox', change: () => this.reload() });
   readonly #all = h('input', {
     type: 'checkbox',
-    'aria-label': 'Choose all that are shown',
+    'aria-label': 'Select all shown',
     change: () => this.#chooseAll(),
   });
   readonly #search: HTMLInputElement;
@@ -55,8 +55,8 @@ export class ObjectsView {
     this.#prefix = prefix;
     this.#search = h('input', {
       type: 'search',
-      placeholder: 'Name begins with …',
-      'aria-label': 'Name begins with',
+      placeholder: 'Filter by prefix …',
+      'aria-label': 'Filter by prefix',
       input: () => this.reload(),
     });
     this.#card = h('div', { class: 'card' }, this.#table(), this.#state, this.#more);
@@ -141,7 +141,7 @@ export class ObjectsView {
       next: this.#next,
     };
     this.#more.hidden = true;
-    this.#state.textContent = 'One moment …';
+    this.#state.textContent = 'Loading …';
     const list = this.#deleted.checked ? listVersions : listObjects;
     list(this.#app.session, listing).then(
       (page) => {
@@ -187,8 +187,8 @@ export class ObjectsView {
         : 'No object has this prefix.';
     this.#card.classList.toggle('vacant', this.#count === 0);
     const count = countText(this.#count, 'entry', 'entries');
-    const told = next === undefined ? count : `The first ${count}`;
-    this.#state.textContent = this.#count === 0 ? nothing : told;
+    const summary = next === undefined ? count : `The first ${count}`;
+    this.#state.textContent = this.#count === 0 ? nothing : summary;
   }
 
   #folderRow(folder: string): HTMLElement {
@@ -240,18 +240,18 @@ export class ObjectsView {
   }
 
   async #delete(): Promise<void> {
-    const tell = (progress: string): void => {
+    const showProgress = (progress: string): void => {
       this.#deleteChosen.disabled = true;
       this.#deleteChosen.textContent = progress;
     };
-    tell('Counting …');
-    const doomed = await this.#doomed().finally(() => this.#mark());
-    const count = countText(doomed.length, 'object');
-    const text = `${count} will be gone, unless the bucket keeps old versions.`;
+    showProgress('Counting …');
+    const toDelete = await this.#toDelete().finally(() => this.#mark());
+    const count = countText(toDelete.length, 'object');
+    const text = `${count} will be permanently deleted, unless versioning is enabled.`;
     if (!(await ask({ title: 'Delete?', text, action: 'Delete', isHarmful: true }))) return;
     try {
-      const problems = await deleteObjects(this.#app.session, this.#bucket, doomed, (done) =>
-        tell(`Deleted ${done.toLocaleString()} of ${doomed.length.toLocaleString()} …`),
+      const problems = await deleteObjects(this.#app.session, this.#bucket, toDelete, (done) =>
+        showProgress(`Deleted ${done.toLocaleString()} of ${toDelete.length.toLocaleString()} …`),
       );
       if (problems.length === 0) note(`${count} deleted.`);
       else note(`${countText(problems.length, 'object')} stayed. ${problems[0] ?? ''}`, 'bad');
@@ -260,10 +260,11 @@ export class ObjectsView {
     }
   }
 
-  async #doomed(): Promise<readonly ObjectToDelete[]> {
-    const doomed: ObjectToDelete[] = [];
-    for (const key of this.#chosen) doomed.push(...(key.endsWith('/') ? await this.#below(key) : [{ key }]));
-    return doomed;
+  async #toDelete(): Promise<readonly ObjectToDelete[]> {
+    const toDelete: ObjectToDelete[] = [];
+    for (const key of this.#chosen)
+      toDelete.push(...(key.endsWith('/') ? await this.#below(key) : [{ key }]));
+    return toDelete;
   }
 
   async #below(prefix: string): Promise<readonly ObjectToDelete[]> {

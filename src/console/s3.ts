@@ -190,13 +190,13 @@ const DELETED_AT_ONCE_MAX = 1000;
 export async function deleteObjects(
   session: Session,
   bucket: string,
-  doomed: readonly ObjectToDelete[],
+  toDelete: readonly ObjectToDelete[],
   onProgress: (done: number) => void = () => undefined,
 ): Promise<readonly string[]> {
   const problems: string[] = [];
-  for (let at = 0; at < doomed.length; at += DELETED_AT_ONCE_MAX) {
+  for (let at = 0; at < toDelete.length; at += DELETED_AT_ONCE_MAX) {
     onProgress(at);
-    const objects = doomed.slice(at, at + DELETED_AT_ONCE_MAX).map(({ key, version = '' }) => {
+    const objects = toDelete.slice(at, at + DELETED_AT_ONCE_MAX).map(({ key, version = '' }) => {
       return xml('Object', [xml('Key', key), ...(version === '' ? [] : [xml('VersionId', version)])]);
     });
     const body = xml('Delete', [xml('Quiet', 'true'), ...objects]).text;

@@ -3,9 +3,18 @@
 // Invariant: the secret key is kept only in the memory of the session, never in browser storage. Objects are
 // served from the same origin as the console, so only their sandbox would protect that storage.
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { OperationName, ReplyOf, RequestOf } from '../contracts/operations.ts';
-import { base64, bytesOf, digestOf, hex } from './sha256.ts';
-import { pathOf, presigned, queryText, signedHeaders, type Keys, type Signer } from './sign.ts';
+import {
+  base64,
+  digestOf,
+  pathOf,
+  presigned,
+  queryText,
+  signedHeaders,
+  type Keys,
+  type Signer,
+} from './sign.ts';
 import { parseXml, textIn } from './xml.ts';
 
 export interface Call {
@@ -92,14 +101,14 @@ export class Session {
   }
 
   async #send(path: string, call: Call): Promise<Answer> {
-    const body = typeof call.body === 'string' ? bytesOf(call.body) : call.body;
+    const body = typeof call.body === 'string' ? new TextEncoder().encode(call.body) : call.body;
     const digest = await digestOf(body ?? new Uint8Array());
     const checksum =
       body === undefined || call.sumsObject === true ? {} : { 'x-amz-checksum-sha256': base64(digest) };
     const query = call.query ?? {};
     const target = Object.keys(query).length === 0 ? path : `${path}?${queryText(query)}`;
     const headers = { ...call.headers, ...checksum };
-    const unsigned = { method: call.method, path, query, headers, payload: hex(digest) };
+    const unsigned = { method: call.method, path, query, headers, payload: bytesToHex(digest) };
     return exchange(target, signedHeaders(unsigned, this.#signer), { ...call, body });
   }
 }
@@ -126,7 +135,7 @@ function exchange(
     request.onload = end(() => {
       answerOf(request, as).then(resolve, reject);
     });
-    request.onerror = end(() => reject(new Refusal('Silence', 0, 'The store does not answer.')));
+    request.onerror = end(() => reject(new Refusal('Silence', 0, 'The server is not responding.')));
     request.onabort = end(() => reject(new Refusal('Stopped', 0, 'Stopped.')));
     if (signal?.aborted === true) {
       reject(new Refusal('Stopped', 0, 'Stopped.'));
@@ -171,19 +180,19 @@ function refusalIn(status: number, text: string): Refusal {
   // Replies to HEAD have a status and no words.
   const code = error === undefined ? (CODES[status] ?? '') : textIn(error, 'Code');
   const message = error === undefined ? '' : textIn(error, 'Message');
-  return new Refusal(code, status, message === '' ? `The store answered ${status}.` : message);
+  return new Refusal(code, status, message === '' ? `The server returned status ${status}.` : message);
 }
 
 const PLAIN_WORDS: Readonly<Record<string, string>> = {
-  AccessDenied: 'This access key may not do that.',
+  AccessDenied: 'Access denied: this access key does not have the permission.',
   InvalidAccessKeyId: 'There is no such access key.',
-  SignatureDoesNotMatch: 'The secret does not belong to this access key.',
+  SignatureDoesNotMatch: 'The secret key does not match this access key.',
   RequestTimeTooSkewed: 'The clock of this computer was changed. Reload the page.',
-  SlowDown: 'The store is busy. Try again in a moment.',
-  ServiceUnavailable: 'The store cannot do that now. Try again in a moment.',
-  BucketNotEmpty: 'The bucket is not empty. Old versions and unfinished uploads count too.',
+  SlowDown: 'The server is busy. Try again in a moment.',
+  ServiceUnavailable: 'The service is temporarily unavailable. Try again in a moment.',
+  BucketNotEmpty: 'The bucket is not empty. Old versions and incomplete uploads count too.',
   BucketAlreadyExists: 'Another account owns a bucket with this name.',
-  BucketAlreadyOwnedByYou: 'You have a bucket of this name already.',
+  BucketAlreadyOwnedByYou: 'You already own a bucket with this name.',
   InvalidBucketName: 'A bucket name has 3 to 63 lowercase letters, digits, dots and hyphens.',
 };
 

@@ -39,7 +39,7 @@ const SETTINGS: readonly Setting[] = [
   },
   {
     title: 'Lifecycle',
-    about: 'What is deleted by itself, and when.',
+    about: 'Rules that delete objects automatically.',
     name: 'lifecycle',
     example: `<LifecycleConfiguration>
   <Rule>
@@ -52,7 +52,7 @@ const SETTINGS: readonly Setting[] = [
   },
   {
     title: 'CORS',
-    about: 'Which other web sites may read or write here from a browser.',
+    about: 'The origins that may access this bucket from a browser.',
     name: 'cors',
     example: `<CORSConfiguration>
   <CORSRule>
@@ -88,7 +88,7 @@ export function settingsView(app: App, bucket: string): HTMLElement {
     'section',
     { class: 'settings' },
     title,
-    card('Versions', 'Keeps what is overwritten or deleted.', later(versioning(app, bucket))),
+    card('Versions', 'Versioning keeps overwritten and deleted objects.', later(versioning(app, bucket))),
     app.cluster === undefined
       ? undefined
       : card('Quota', 'Limits on the size and the number of objects.', later(quota(app, bucket))),
@@ -97,7 +97,7 @@ export function settingsView(app: App, bucket: string): HTMLElement {
       card(setting.title, setting.about, later(documentForm(app, bucket, setting))),
     ),
     card(
-      'Unfinished uploads',
+      'Incomplete multipart uploads',
       'They take space until they are completed or removed.',
       later(unfinished(app, bucket)),
     ),
@@ -128,10 +128,10 @@ async function versioning({ session }: App, bucket: string): Promise<Child> {
         box.checked = !box.checked;
         throw error;
       }
-      note(box.checked ? 'Old versions are kept from now on.' : 'No new versions are kept; old ones stay.');
+      note(box.checked ? 'Versioning is enabled.' : 'Versioning is suspended. Existing versions are kept.');
     }),
   );
-  return h('label', { class: 'check' }, box, 'Keep old versions');
+  return h('label', { class: 'check' }, box, 'Enable versioning');
 }
 
 async function tags({ session }: App, bucket: string): Promise<Child> {
@@ -236,13 +236,13 @@ function editor({ value, label, rows, example, save, clear }: Editing): Child {
     ),
   ];
   if (value !== '' || example === undefined) return form;
-  const place = h('div', {}, h('p', { class: 'muted' }, 'Nothing is set.'));
+  const place = h('div', {}, h('p', { class: 'muted' }, 'Not configured.'));
   const begin = (): void => {
     field.value = example;
     place.replaceChildren(...form);
     field.focus();
   };
-  place.append(button('Begin with an example', begin));
+  place.append(button('Insert an example', begin));
   return place;
 }
 
@@ -291,6 +291,6 @@ function remove({ session }: App, bucket: string): void {
     if (!(await ask({ ...question, action: 'Delete', isHarmful: true }))) return;
     await deleteBucket(session, bucket);
     location.hash = '#buckets';
-    note(`${bucket} is deleted.`);
+    note(`${bucket} was deleted.`);
   });
 }

@@ -1,6 +1,11 @@
 // Signs requests and presigned URLs with Signature Version 4 in the browser.
+//
+// Browsers provide SHA-256 only to pages on HTTPS or localhost, and the console is also served over plain
+// HTTP. The build copies the modules of `@noble/hashes` next to this file, and index.html maps their names.
 
-import { bytesOf, hex, hmac, sha256 } from './sha256.ts';
+import { hmac } from '@noble/hashes/hmac.js';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex as hex, utf8ToBytes as bytesOf } from '@noble/hashes/utils.js';
 
 export interface Keys {
   readonly accessKeyId: string;
@@ -39,7 +44,7 @@ export function signedHeaders(request: Unsigned, signer: Signer): Readonly<Recor
   return { ...headers, authorization };
 }
 
-/** Path and query that whoever has them can use, without a key of their own, for `lifeS` seconds. */
+/** The path and query of a presigned URL that is valid for `lifeS` seconds. */
 export function presigned(
   request: Omit<Unsigned, 'payload' | 'headers'>,
   signer: Signer,
@@ -59,7 +64,7 @@ export function presigned(
   return `${request.path}?${queryText({ ...query, 'X-Amz-Signature': signature })}`;
 }
 
-/** `/bucket/key` in percent-encoding. Browsers resolve `..`, so that slashes beside it have to hide. */
+/** `/bucket/key` in percent-encoding. Browsers resolve `..`, so the slashes of such a key are encoded. */
 export function pathOf(bucket = '', key = ''): string {
   const segments = key.split('/').map(percentEncoded);
   const hasDots = segments.some((segment) => segment === '.' || segment === '..');
@@ -72,6 +77,16 @@ export function queryText(query: Readonly<Record<string, string>>): string {
     .sort(([a = ''], [b = '']) => (a < b ? -1 : 1))
     .map((pair) => pair.join('='))
     .join('&');
+}
+
+/** The SHA-256 of a body, by the browser's faster implementation where it is available. */
+export async function digestOf(bytes: Uint8Array<ArrayBuffer>): Promise<Uint8Array> {
+  const subtle = (crypto as Partial<Crypto>).subtle;
+  return subtle === undefined ? sha256(bytes) : new Uint8Array(await subtle.digest('SHA-256', bytes));
+}
+
+export function base64(bytes: Uint8Array): string {
+  return btoa(String.fromCharCode(...bytes));
 }
 
 function percentEncoded(text: string): string {
@@ -89,8 +104,8 @@ function signatureOf({ method, path, query, headers, payload }: Unsigned, signer
   const text = `${ALGORITHM}\n${time}\n${scope}\n${hex(sha256(bytesOf(canonical)))}`;
   const { keys, region } = signer;
   const start = bytesOf(`AWS4${keys.secretAccessKey}`);
-  const signingKey = [day, region, 's3', 'aws4_request'].reduce<Uint8Array>(hmac, start);
-  return hex(hmac(signingKey, text));
+  const steps = [day, region, 's3', 'aws4_request', text];
+  return hex(steps.reduce<Uint8Array>((key, step) => hmac(sha256, key, bytesOf(step)), start));
 }
 
 function scopeOf({ nowMs, region }: Signer): { time: string; day: string; scope: string } {

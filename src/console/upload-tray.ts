@@ -75,7 +75,7 @@ export class UploadTray {
       this.#uploads = this.#uploads.filter(({ state }) => state.kind !== 'done');
       this.#draw();
     };
-    const title = left === 0 ? 'Everything has arrived' : `${left} of ${this.#uploads.length} in progress`;
+    const title = left === 0 ? 'All uploads are complete' : `${left} of ${this.#uploads.length} in progress`;
     const head = h('header', {}, h('h2', {}, title), button('Clear', clear, { class: 'quiet' }));
     fill(this.element, head, h('ul', {}, ...this.#shown.map((upload) => this.#row(upload))));
   }
@@ -113,7 +113,7 @@ export class UploadTray {
     };
     if (kind === 'done') return [];
     if (kind === 'running') return [button('Stop', () => upload.stop())];
-    const goOn = kind === 'waiting' ? undefined : button('Go on', () => this.#run(upload));
+    const goOn = kind === 'waiting' ? undefined : button('Resume', () => this.#run(upload));
     return [goOn, button('Remove', discard, { class: 'quiet' })];
   }
 }

@@ -6,7 +6,7 @@
 import { abortUpload, beginUpload, completeUpload, listParts, listUploads } from './s3.ts';
 import type { Place, StoredPart } from './s3.ts';
 import { isRefusal, describeFailure, Refusal, type Session } from './session.ts';
-import { base64, digestOf } from './sha256.ts';
+import { base64, digestOf } from './sign.ts';
 
 const MIB = 1024 * 1024;
 const PART_BYTES_MIN = 8 * MIB;

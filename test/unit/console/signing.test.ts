@@ -1,9 +1,8 @@
 // What the console signs in the browser is what AWS's signer signs.
 
-import { createHash, createHmac, randomBytes } from 'node:crypto';
-import { describe, expect, test } from '@jest/globals';
-import { bytesOf, hex, hmac, sha256 } from '../../../src/console/sha256.ts';
-import { pathOf, presigned, signedHeaders } from '../../../src/console/sign.ts';
+import { createHash, randomBytes } from 'node:crypto';
+import { describe, expect, jest, test } from '@jest/globals';
+import { digestOf, pathOf, presigned, signedHeaders } from '../../../src/console/sign.ts';
 import { awsSigner } from '../../support/aws-signer.ts';
 
 const keys = { accessKeyId: 'AKIDEXAMPLE', secretAccessKey: 'wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY' };
@@ -16,13 +15,13 @@ const payload = createHash('sha256').update('').digest('hex');
 const KEYS = ['plain', 'a b+c/ü & =?#%25', "it's (so)!*", '<img src=x onerror=alert(1)>'];
 
 describe('signatures of the console', () => {
-  test('SHA-256 and HMAC of every length around a block', () => {
+  test('SHA-256 of every length around a block, on a page without Web Crypto', async () => {
+    const subtle = jest.spyOn(crypto, 'subtle', 'get').mockReturnValue(undefined);
     for (const length of [0, 1, 55, 56, 63, 64, 65, 119, 120, 128, 1000, 100_003]) {
       const bytes = randomBytes(length);
-      expect(hex(sha256(bytes))).toBe(createHash('sha256').update(bytes).digest('hex'));
-      expect(hex(hmac(bytes, 'text ü'))).toBe(createHmac('sha256', bytes).update('text ü').digest('hex'));
+      expect(Buffer.from(await digestOf(bytes))).toEqual(createHash('sha256').update(bytes).digest());
     }
-    expect(hex(sha256(bytesOf('abc')).subarray(0, 4))).toBe('ba7816bf');
+    subtle.mockRestore();
   });
 
   test.each(KEYS)('a request for %s', async (key) => {
