@@ -7,7 +7,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'Node {{ $labels.instance }} does not answer. Reads and writes go on; one more loss may stop them.'
+          summary: 'Node {{ $labels.instance }} is down. Reads and writes continue, but another failure may stop them.'
           action: 'Look at its log (journalctl -u predastore) and start it. Restart no other node meanwhile.'
       - alert: PredastoreRedundancyReduced
         expr: min(predastore_cluster_caught_up) == 0
@@ -27,13 +27,13 @@ groups:
         expr: max by (instance) (predastore_metadata_fenced) == 1
         labels: { severity: critical }
         annotations:
-          summary: 'Node {{ $labels.instance }} serves nothing: its metadata stream lost acknowledged records.'
-          action: 'Follow docs/operate.md, "Restore lost metadata". Remove nothing before.'
+          summary: 'Node {{ $labels.instance }} is fenced and rejects requests: its metadata stream lost acknowledged records.'
+          action: 'Follow docs/operate.md, "Restore lost metadata". Do not remove anything first.'
       - alert: PredastoreMetadataViewRotten
         expr: max by (instance) (predastore_metadata_view_rotten) == 1
         labels: { severity: warning }
         annotations:
-          summary: 'The metadata view of node {{ $labels.instance }} is damaged or differs from the majority.'
+          summary: 'The metadata view of node {{ $labels.instance }} is corrupt or differs from the majority.'
           action: 'Check that disk. If the alert stays, follow docs/operate.md, "Replace a view".'
       - alert: PredastoreMetadataViewsDiffer
         # The series appears with its first increment, which increase() does not see.
@@ -50,48 +50,48 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'Metadata has used {{ $value | humanizePercentage }} of its room. At 100 % new objects are refused.'
+          summary: 'Metadata storage is {{ $value | humanizePercentage }} full. At 100 % new objects are refused.'
           action: 'Raise [nats] max_file_store_bytes on every node, or delete objects.'
       - alert: PredastoreDiskNearlyFull
         expr: min by (instance) (predastore_segments_free_fraction) < 0.15
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'Node {{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left. Below 5 % it refuses writes.'
+          summary: 'Node {{ $labels.instance }} has {{ $value | humanizePercentage }} free disk space. Below 5 % it refuses writes.'
           action: 'Add a node (predastore node add) or a disk, or delete objects.'
       - alert: PredastoreShardsOwed
         expr: max by (instance) (predastore_repair_outstanding_shards) > 0
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: 'Node {{ $labels.instance }} lacks {{ $value }} shards that it should have. Their objects can bear one loss less.'
-          action: 'predastore repair says how far it is, and its log why it is held up.'
+          summary: 'Node {{ $labels.instance }} has {{ $value }} shards pending repair. Their objects tolerate one failure fewer.'
+          action: 'predastore repair shows the progress. The node log gives the reason for a delay.'
       - alert: PredastoreShardsDamaged
         expr: increase(predastore_scrub_damaged_total[1d]) + increase(predastore_segments_corrupt_reads_total[1d]) > 0
         labels: { severity: warning }
         annotations:
-          summary: 'The disk of {{ $labels.instance }} returned damaged shards. They were rebuilt.'
-          action: 'Look at the health of that disk (smartctl); one that goes on like this should be replaced.'
+          summary: 'The disk of {{ $labels.instance }} returned corrupt shards. They were rebuilt.'
+          action: 'Check the health of that disk (smartctl), and replace it if the errors continue.'
       - alert: PredastoreScrubLate
         expr: time() - predastore_scrub_completed_seconds > 60 * 86400 and predastore_scrub_completed_seconds > 0
         labels: { severity: info }
         annotations:
-          summary: 'Node {{ $labels.instance }} has not read all its shards for two months.'
+          summary: 'Node {{ $labels.instance }} has not completed a scrub for two months.'
           action: 'Raise [scrub] max_mib_per_second.'
       - alert: PredastoreCollectionHeld
         expr: max by (instance) (predastore_orphans_held) == 1 or max by (instance) (predastore_lifecycle_held) == 1
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: 'Node {{ $labels.instance }} deletes nothing, because something does not add up.'
-          action: 'predastore orphans and predastore lifecycle say what.'
+          summary: 'Node {{ $labels.instance }} has paused garbage collection or lifecycle rules because a safety check failed.'
+          action: 'predastore orphans and predastore lifecycle give the reason.'
       - alert: PredastoreCopiesFailing
         expr: max by (instance) (predastore_metadata_copy_failing) == 1
         for: 12h
         labels: { severity: warning }
         annotations:
-          summary: 'Node {{ $labels.instance }} cannot copy its metadata.'
-          action: 'predastore copies says why; most often the disk is full.'
+          summary: 'Node {{ $labels.instance }} cannot back up its metadata.'
+          action: 'predastore copies gives the reason; most often the disk is full.'
       # Only the replicating node reports these gauges. max_over_time keeps the alerts firing during a failover.
       - alert: PredastoreSiteBehind
         expr: max by (site) (max_over_time(predastore_replication_oldest_seconds[5m])) > 6 * 3600
@@ -137,7 +137,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: 'Node {{ $labels.instance }} cannot use Vault. Objects under keys that Vault wraps are answered 503.'
+          summary: 'Node {{ $labels.instance }} cannot use Vault. Requests for objects under Vault-wrapped keys fail with 503.'
           action: 'predastore status gives the cause. Unseal Vault, or restore the connection or the login.'
       - alert: PredastoreKeyErasurePending
         expr: max by (instance) (predastore_kms_erasure_pending) == 1
@@ -153,20 +153,20 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.bucket }}{{ $labels.account }} uses {{ $value | humanizePercentage }} of its quota of {{ $labels.unit }}.'
-          action: 'Tell the tenant, or raise the quota with predastore quota.'
+          action: 'Notify the tenant, or raise the quota with predastore quota.'
       - alert: PredastoreCertificateEnds
         expr: min by (instance) (predastore_certificate_expires_seconds) - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
-          summary: 'The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.'
-          action: 'Put a new one in the place of its files; nodes notice it. Those that nodes make themselves are renewed.'
+          summary: 'The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.'
+          action: 'Replace the certificate files; nodes reload them. Certificates that nodes generate are renewed automatically.'
       - alert: PredastoreRefusesWork
         expr: max by (instance, kind) (predastore_pressure) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'Node {{ $labels.instance }} answers SlowDown for lack of {{ $labels.kind }}.'
-          action: 'Spread clients over all nodes; give it more memory or file descriptors.'
+          summary: 'Node {{ $labels.instance }} is overloaded ({{ $labels.kind }}) and rejects requests with SlowDown.'
+          action: 'Spread clients over all nodes; give this node more memory or file descriptors.'
       - alert: PredastoreErrors
         expr: sum(rate(predastore_s3_requests_total{status=~"5.."}[5m])) / sum(rate(predastore_s3_requests_total[5m])) > 0.05
         for: 10m
