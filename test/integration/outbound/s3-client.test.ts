@@ -43,13 +43,19 @@ test.each(['a b', 'a+b', '100%', '%2F', 'a//b', '/a', 'a/../b', './a', 'ü/日�
   },
 );
 
-test.each([
-  ['content-disposition', 'attachment; filename="Übersicht 日本.pdf"'],
-  ['cache-control', 'max-age=60,  public'],
-  ['x-amz-meta-note', 'a\tb  c'],
-])('the header %s: %s is signed and arrives unchanged', async (name, text) => {
-  expect(errorIn(await put('k', { [name]: sendableText(text) }))).toBeUndefined();
-  expect((await send({ method: 'HEAD', key: 'k' })).headers[name]).toBe(sendableText(text));
+test('headers with non-ASCII text, repeated spaces and tabs are signed and arrive unchanged', async () => {
+  const ContentDisposition = 'attachment; filename="Übersicht 日本.pdf"';
+  const headers = {
+    'content-disposition': sendableText(ContentDisposition),
+    'cache-control': 'max-age=60,  public',
+    'x-amz-meta-note': 'a\tb  c',
+  };
+  expect(errorIn(await put('k', headers))).toBeUndefined();
+  expect(gateway.store.calls.at(-1).parameters).toMatchObject({
+    ContentDisposition,
+    CacheControl: 'max-age=60,  public',
+    Metadata: { note: 'a\tb  c' },
+  });
 });
 
 test('a wrong secret is reported with the code of the store', async () => {
