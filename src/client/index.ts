@@ -6,7 +6,7 @@ export { optionsFrom } from './environment.ts';
 export type { Environment, FoundOptions } from './environment.ts';
 export { connectStore, storeOver } from './store.ts';
 export type { MethodInput, MethodOptions, MethodOutput, Store, StoreMethods, StoreOptions } from './store.ts';
-export type { BodyInput } from './body-input.ts';
+export type { BodyInput } from './store.ts';
 export type { ReceivedBody } from './resuming-body.ts';
 export { Client, createClient } from './client.ts';
 export type { ClientOptions } from './client.ts';

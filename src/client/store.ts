@@ -13,6 +13,7 @@
 //   S2. The store reads a request body to its end or releases it. The caller must read a reply body or call
 //       `return()` on it, as `break` does.
 
+import type { CallContext } from '../bus/rpc/operation.ts';
 import {
   operationNames,
   operations,
@@ -23,16 +24,16 @@ import {
   type TakesBody,
 } from '../contracts/operations.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
-import type { CallContext } from '../bus/rpc/operation.ts';
-import type { IncomingBody } from '../core/body.ts';
+import { S3Error } from '../contracts/s3-errors.ts';
+import { once, type IncomingBody } from '../core/body.ts';
+import { createDigest, type Digest } from '../platform/digests.ts';
 import { systemRandom } from '../platform/random.ts';
-import { incomingBody, type BodyInput } from './body-input.ts';
 import type { CallReply } from './call.ts';
 import type { Client } from './client.ts';
 import { connectClient, type ConnectOptions } from './connect-client.ts';
 import { optionsFrom } from './environment.ts';
-import { Retry, type RetryOptions } from './retry.ts';
 import { resumingBody, type ReceivedBody } from './resuming-body.ts';
+import { Retry, type RetryOptions } from './retry.ts';
 
 export interface StoreOptions extends RetryOptions {
   /** Who asks: 12 digits. */
@@ -179,4 +180,45 @@ class StoreCaller {
 /** Without an account a key means nothing to a node: the write is sent as it is. */
 function freshKey(isNamed: boolean): string | undefined {
   return isNamed ? systemRandom.bytes(16).toString('hex') : undefined;
+}
+
+/**
+ * Text is UTF-8. A stream (Node's Readable is one) needs `ContentLength` among the parameters, and is read
+ * once.
+ */
+export type BodyInput = string | Uint8Array | AsyncIterable<Uint8Array>;
+
+interface BodySource {
+  /** Whether `open` may be called more than once. */
+  readonly repeatable: boolean;
+  open(): IncomingBody;
+}
+
+function incomingBody(given: BodyInput, parameters: Readonly<Record<string, unknown>>): BodySource {
+  const bytes = typeof given === 'string' ? Buffer.from(given) : given;
+  if (bytes instanceof Uint8Array) {
+    return { repeatable: true, open: () => withChecksum(once(bytes), bytes.length) };
+  }
+  const length = parameters['ContentLength'];
+  if (typeof length !== 'number')
+    throw new S3Error('MissingContentLength', 'Give ContentLength together with a stream as Body.');
+  return { repeatable: false, open: () => withChecksum(bytes, length) };
+}
+
+/** Sends a CRC32C after the body, so that the node rejects a body that was corrupted in transit. */
+function withChecksum(bytes: AsyncIterable<Uint8Array>, lengthBytes: number): IncomingBody {
+  let digest: Digest | undefined;
+  async function* pass(): AsyncGenerator<Uint8Array> {
+    digest = await createDigest('crc32c');
+    for await (const piece of bytes) {
+      digest.update(piece);
+      yield piece;
+    }
+  }
+  return {
+    lengthBytes,
+    bytes: pass(),
+    announced: ['crc32c'],
+    claims: () => (digest === undefined ? [] : [{ algorithm: 'crc32c', digest: digest.finish() }]),
+  };
 }

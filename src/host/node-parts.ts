@@ -53,7 +53,7 @@ import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
 import { TrafficExchange } from '../observability/traffic/traffic-exchange.ts';
 import { tracedShards } from '../observability/tracing/traced-parts.ts';
 import { startReplication, startSites } from './start/start-replication.ts';
-import type { Sites } from '../replication/sites/open-sites.ts';
+import type { Sites } from '../replication/sites/replication-sites.ts';
 import { startStoreGauges } from '../observability/store-gauges.ts';
 import { startUsageGauges } from '../observability/usage-gauges.ts';
 

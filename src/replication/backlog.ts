@@ -5,9 +5,9 @@
 //   1. A key is given to one worker at a time, so its versions are sent in order.
 //   2. Every bucket has one queue for new writes and one for keys that a scan found. Workers serve the queues
 //      in turn, and each queue has its own limit, so one bucket cannot crowd out another one.
-//   3. Keys with large versions wait in a lane of their own: they take hours where small ones take moments.
+//   3. Keys with large versions wait in a queue of their own: they take hours where small ones take moments.
 
-export type Lane = 'small' | 'large';
+export type SizeClass = 'small' | 'large';
 
 export interface QueuedKey {
   readonly bucketId: string;
@@ -33,7 +33,7 @@ type Queue = Map<string, QueuedKey>;
 
 export class Backlog {
   /** By queue name, in the order in which the queues are served next. */
-  readonly #lanes = { small: new Map<string, Queue>(), large: new Map<string, Queue>() };
+  readonly #sizeClasses = { small: new Map<string, Queue>(), large: new Map<string, Queue>() };
   /** The share of the workers that each key in progress counts against, by key name. */
   readonly #inProgress = new Map<string, string>();
   #queued = 0;
@@ -48,17 +48,17 @@ export class Backlog {
   }
 
   /** Returns false if there is no room. */
-  add(entry: QueuedKey, lane: Lane = 'small'): boolean {
-    const queue = this.#lanes[lane].get(queueName(entry)) ?? new Map<string, QueuedKey>();
+  add(entry: QueuedKey, sizeClass: SizeClass = 'small'): boolean {
+    const queue = this.#sizeClasses[sizeClass].get(queueName(entry)) ?? new Map<string, QueuedKey>();
     const known = queue.get(keyName(entry));
     if (known === undefined) {
-      // `push` limits the keys of a scan, so that none of them is dropped on its way to the large lane.
+      // `push` limits the keys of a scan, so that none of them is dropped on its way to the large size class.
       if (queue.size >= (entry.origin === 'scan' ? 2 * QUEUE_KEYS_MAX : this.#queueLimit)) return false;
       this.#queued += 1;
     } else if (known.verify || !entry.verify) return true;
     if (entry.verify) this.#verifying += 1;
     queue.set(keyName(entry), entry);
-    this.#lanes[lane].set(queueName(entry), queue);
+    this.#sizeClasses[sizeClass].set(queueName(entry), queue);
     wakeAll(this.#workers);
     return true;
   }
@@ -66,7 +66,7 @@ export class Backlog {
   /** Adds a key as soon as its queues have room, unless `signal` fires first. */
   async push(entry: QueuedKey, signal: AbortSignal): Promise<void> {
     const name = queueName(entry);
-    const sizeIn = (lane: Lane): number => this.#lanes[lane].get(name)?.size ?? 0;
+    const sizeIn = (sizeClass: SizeClass): number => this.#sizeClasses[sizeClass].get(name)?.size ?? 0;
     while (sizeIn('small') >= QUEUE_KEYS_RESERVED || sizeIn('large') >= this.#queueLimit) {
       if (signal.aborted) return;
       const waiting = this.#scans.get(name) ?? new Set();
@@ -77,9 +77,9 @@ export class Backlog {
   }
 
   /** Waits for the next key; undefined when `signal` fires. The caller must pass the key to `done`. */
-  async take(lane: Lane, signal: AbortSignal): Promise<QueuedKey | undefined> {
+  async take(sizeClass: SizeClass, signal: AbortSignal): Promise<QueuedKey | undefined> {
     while (!signal.aborted) {
-      const entry = this.#next(lane);
+      const entry = this.#next(sizeClass);
       if (entry !== undefined) return entry;
       await wakeUp(this.#workers, signal);
     }
@@ -96,14 +96,14 @@ export class Backlog {
     return this.#queued < KEYS_MAX ? QUEUE_KEYS_MAX : QUEUE_KEYS_RESERVED;
   }
 
-  #next(lane: Lane): QueuedKey | undefined {
-    const queues = this.#lanes[lane];
+  #next(sizeClass: SizeClass): QueuedKey | undefined {
+    const queues = this.#sizeClasses[sizeClass];
     for (const [name, queue] of queues) {
-      const entry = this.#firstAvailable(queue, lane);
+      const entry = this.#firstAvailable(queue, sizeClass);
       if (entry === undefined) continue;
       queue.delete(keyName(entry));
       this.#queued -= 1;
-      this.#inProgress.set(keyName(entry), shareName(entry, lane));
+      this.#inProgress.set(keyName(entry), shareName(entry, sizeClass));
       queues.delete(name);
       if (queue.size > 0) queues.set(name, queue);
       wakeAll(this.#scans.get(name));
@@ -113,10 +113,10 @@ export class Backlog {
     return undefined;
   }
 
-  #firstAvailable(queue: Queue, lane: Lane): QueuedKey | undefined {
+  #firstAvailable(queue: Queue, sizeClass: SizeClass): QueuedKey | undefined {
     for (const [name, entry] of queue) {
       if (this.#inProgress.has(name)) continue;
-      const share = shareName(entry, lane);
+      const share = shareName(entry, sizeClass);
       const busy = [...this.#inProgress.values()].filter((other) => other === share).length;
       return busy < WORKERS_PER_SHARE ? entry : undefined;
     }
@@ -132,8 +132,8 @@ function queueName({ bucketId, origin }: QueuedKey): string {
   return `${bucketId}/${origin}`;
 }
 
-function shareName({ bucketId, origin }: QueuedKey, lane: Lane): string {
-  return `${lane}/${origin === 'scan' ? '' : bucketId}`;
+function shareName({ bucketId, origin }: QueuedKey, sizeClass: SizeClass): string {
+  return `${sizeClass}/${origin === 'scan' ? '' : bucketId}`;
 }
 
 function wakeAll(waiting: Set<() => void> | undefined): void {

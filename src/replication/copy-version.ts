@@ -11,16 +11,18 @@
 import type { CopyRecord, RevisedProperty } from '../contracts/records.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { NULL_VERSION } from '../core/ids.ts';
+import { versionName } from '../metadata/subjects.ts';
 import { withCopy } from '../objects/copy-state.ts';
 import { takesReplicas } from '../objects/later-changes.ts';
 import type { ReviseOutcome, ReviseRequest } from '../objects/object-store.ts';
 import { replicationRules } from '../objects/replication-rules.ts';
-import { ownerHeadersOf } from './copy-headers.ts';
+import { ownerHeadersOf, digestsOf, headersOf, replicaHeadersOf, versionHeadersOf } from './copy-headers.ts';
 import { cameFrom, NOT_VERSIONED } from './destination.ts';
-import { hasCopy, wouldHideNullVersion } from './find-copy.ts';
+import { hasCopy, wouldHideNullVersion, WORTH_ASKING_BYTES } from './find-copy.ts';
+import { travelsInParts } from './part-plan.ts';
 import type { SiteAnswer, SiteDone, SiteRefusal } from './remote-site.ts';
 import { sendChanges } from './send-changes.ts';
-import { sendVersion } from './send-version.ts';
+import { sendParts } from './send-parts.ts';
 import { copyAt, type AddressedVersion, type CopyParts, type VersionToCopy } from './version-to-copy.ts';
 
 const REASON_LENGTH_MAX = 64;
@@ -117,7 +119,7 @@ async function updateCopy(
   version: AddressedVersion,
   mayBeOrigin: boolean,
 ): Promise<CopyEnding> {
-  const { record, owed, copy, isRefill } = version;
+  const { record, pendingWork, copy, isRefill } = version;
   const name = nameOf(copy);
   const names = outdatedProperties(parts, version, mayBeOrigin);
   const mayShorten = !isRecordedAsComplete(version);
@@ -125,11 +127,11 @@ async function updateCopy(
   const isDeletedThere = record.replication === 'REPLICA' && isRefill !== true && refusal?.status === 404;
   if (refusal !== undefined && !isDeletedThere) return fail(parts, version, refusal);
   if (!isRecordedAsComplete(version)) await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
-  return owed === 'changes' ? { kind: 'copied', bytes: 0 } : SKIPPED;
+  return pendingWork === 'changes' ? { kind: 'copied', bytes: 0 } : SKIPPED;
 }
 
-function isRecordedAsComplete({ record, owed, copy }: AddressedVersion): boolean {
-  return owed === undefined && (copy?.state ?? record.replication) === 'COMPLETED';
+function isRecordedAsComplete({ record, pendingWork, copy }: AddressedVersion): boolean {
+  return pendingWork === undefined && (copy?.state ?? record.replication) === 'COMPLETED';
 }
 
 function outdatedProperties(
@@ -137,10 +139,10 @@ function outdatedProperties(
   version: AddressedVersion,
   mayBeOrigin: boolean,
 ): readonly RevisedProperty[] {
-  const { record, owed, copy, isCurrent } = version;
+  const { record, pendingWork, copy, isCurrent } = version;
   // A store without versions no longer has a noncurrent version.
   if (copy?.version === '' && !isCurrent) return [];
-  if (owed === 'changes') return revisedProperties(record);
+  if (pendingWork === 'changes') return revisedProperties(record);
   if (isRecordedAsComplete(version)) return verifiedProperties(parts, version);
   if (!mayBeOrigin) return unsentProperties(record);
   return copy?.state === 'FAILED' || copy?.state === 'PENDING' ? revisedProperties(record) : [];
@@ -274,4 +276,42 @@ async function revise(
   });
   if (outcome.kind !== 'conflict') return outcome;
   throw new PredastoreError('metadata-unavailable', 'other requests keep changing the version');
+}
+
+const CUSTOMER_KEY_NEEDED: SiteRefusal = { kind: 'refused', status: 400, reason: 'CustomerKeyNeeded' };
+
+/** Resolves with undefined if the version no longer exists here. */
+async function sendVersion(
+  parts: CopyParts,
+  version: AddressedVersion,
+  signal: AbortSignal,
+): Promise<SiteAnswer | undefined> {
+  const { bucket, record, key, remote, rule } = version;
+  if (record.deleteMarker === true)
+    return remote.send({ method: 'DELETE', key, headers: versionHeadersOf(record, bucket) });
+  if (record.customerKey !== undefined && record.kms === undefined) return CUSTOMER_KEY_NEEDED;
+  const headers = headersOf(record, rule);
+  const replica = replicaHeadersOf(record, bucket);
+  // A later write can replace the version named `null`. The condition keeps its bytes from being sent under
+  // this id.
+  const source = { bucket, key, versionId: versionName(record), conditions: { ifMatch: `"${record.etag}"` } };
+  if (travelsInParts(record)) {
+    const found = await parts.objects.head({ ...source, recordOnly: true });
+    if (found.kind !== 'found') return undefined;
+    const transfer = { bucketId: bucket.id, key, version: record.versionId, to: rule.Destination.Bucket };
+    return sendParts(parts, { to: remote, source, record: found.record, transfer, headers, replica }, signal);
+  }
+  const put = async (): Promise<SiteAnswer | undefined> => {
+    // The replication rule authorizes the decryption.
+    const found = await parts.objects.get({ ...source, permitKms: () => Promise.resolve() });
+    if (found.kind !== 'found') return undefined;
+    const body = parts.bandwidth.throttle(found.body);
+    return remote.send({
+      method: 'PUT',
+      key,
+      headers: { ...headers, ...digestsOf(record), ...replica },
+      body,
+    });
+  };
+  return record.size < WORTH_ASKING_BYTES ? put() : parts.gate.pass(put);
 }

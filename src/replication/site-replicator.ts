@@ -12,7 +12,7 @@ import { versionsOfKey } from '../objects/read/find-record.ts';
 import { replicationRules } from '../objects/replication-rules.ts';
 import type { Logger } from '../platform/log.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
-import { Backlog, WORKERS_PER_SHARE, type Lane, type QueuedKey } from './backlog.ts';
+import { Backlog, WORKERS_PER_SHARE, type SizeClass, type QueuedKey } from './backlog.ts';
 import { isConnectionFailure, SourceMonitor, type CopyFailure } from './copy-failure.ts';
 import { ownerHeadersOf } from './copy-headers.ts';
 import { copyVersion, type CopyEnding } from './copy-version.ts';
@@ -23,8 +23,8 @@ import type { ReplicationSites } from './sites/replication-sites.ts';
 import type { ScanOptions, VersionReader } from './version-reader.ts';
 import type { CopyParts, VersionToCopy } from './version-to-copy.ts';
 
-const WORKERS: Readonly<Record<Lane, number>> = { small: WORKERS_PER_SHARE + 2, large: 4 };
-/** Each worker of the large lane has at most one multipart upload open. */
+const WORKERS: Readonly<Record<SizeClass, number>> = { small: WORKERS_PER_SHARE + 2, large: 4 };
+/** Each worker of the large size class has at most one multipart upload open. */
 export const OPEN_UPLOADS = WORKERS.large;
 const RETRY_BASE_MS = 1_000;
 const RETRY_MAX_MS = 60_000;
@@ -91,9 +91,11 @@ export class SiteReplicator {
       // The uploads that the previous leader left open come first.
       for (const { bucketId, key } of await this.#parts.uploads.load())
         this.#enqueue({ bucketId, key, origin: 'scan', verify: false }, 'large');
-      const lanes = ['small', 'large'] as const;
+      const sizeClasses = ['small', 'large'] as const;
       await Promise.all(
-        lanes.flatMap((lane) => Array.from({ length: WORKERS[lane] }, () => this.#work(lane))),
+        sizeClasses.flatMap((sizeClass) =>
+          Array.from({ length: WORKERS[sizeClass] }, () => this.#work(sizeClass)),
+        ),
       );
     } finally {
       this.#retries.close();
@@ -128,8 +130,8 @@ export class SiteReplicator {
       : this.#outage?.reason;
   }
 
-  #enqueue(entry: QueuedKey, lane: Lane): void {
-    if (!this.#backlog.add(entry, lane))
+  #enqueue(entry: QueuedKey, sizeClass: SizeClass): void {
+    if (!this.#backlog.add(entry, sizeClass))
       this.#scans.request(entry.bucketId, { verify: entry.verify }, 'later');
   }
 
@@ -156,28 +158,28 @@ export class SiteReplicator {
     const isRefill = verify && this.#parts.isRefill(bucket);
     const rules = replicationRules(bucket, key, record);
     return rules.flatMap((rule) => {
-      const owed = pendingFor(record, rule, rules);
+      const pendingWork = pendingFor(record, rule, rules);
       const wasAttempted =
         record.copies?.[rule.Destination.Bucket] !== undefined ||
         (record.replication === 'REPLICA' ? isRefill : record.replication !== undefined);
-      if (owed === undefined && !(verify && wasAttempted)) return [];
+      if (pendingWork === undefined && !(verify && wasAttempted)) return [];
       const route = sites.route(bucket, rule, record);
       if (route.kind !== 'allowed' || route.siteName !== site.config.name) return [];
-      return [{ bucket, key, record, rule, to: route.bucket, owed, isRefill }];
+      return [{ bucket, key, record, rule, to: route.bucket, pendingWork, isRefill }];
     });
   }
 
-  async #work(lane: Lane): Promise<void> {
+  async #work(sizeClass: SizeClass): Promise<void> {
     const { clock, random } = this.#parts;
     let failures = 0;
     for (;;) {
-      const entry = await this.#backlog.take(lane, this.#signal);
+      const entry = await this.#backlog.take(sizeClass, this.#signal);
       if (entry === undefined) return;
-      const isReachable = await this.#copyKey(lane, entry).catch((error: unknown) => {
+      const isReachable = await this.#copyKey(sizeClass, entry).catch((error: unknown) => {
         this.#retries.keyFailed(entry, messageOf(error));
         return true;
       });
-      if (!isReachable) this.#enqueue(entry, lane);
+      if (!isReachable) this.#enqueue(entry, sizeClass);
       if (!isReachable && this.#outage !== undefined) {
         const wake = AbortSignal.any([this.#signal, this.#outage.ended.signal]);
         await clock.sleep(backoffMs(random, failures, RETRY_BASE_MS, RETRY_MAX_MS), wake);
@@ -188,23 +190,27 @@ export class SiteReplicator {
   }
 
   /** Returns false if the connection failed. */
-  async #copyKey(lane: Lane, entry: QueuedKey): Promise<boolean> {
+  async #copyKey(sizeClass: SizeClass, entry: QueuedKey): Promise<boolean> {
     /** The destinations that still lack an older version of the key. */
     const incomplete = new Set<string>();
     for (const version of await this.#versionsToCopy(entry)) {
       await this.#parts.bandwidth.begin(this.#signal);
       if (this.#signal.aborted) break;
       if (incomplete.has(version.to) && !(await this.#acceptsAnyOrder(version))) continue;
-      const outcome = await this.#copyIfDue(lane, entry, version);
+      const outcome = await this.#copyIfDue(sizeClass, entry, version);
       if (outcome === 'deferred') incomplete.add(version.to);
       else if (outcome !== 'done') return outcome === 'moved';
     }
     return true;
   }
 
-  async #copyIfDue(lane: Lane, entry: QueuedKey, version: VersionToCopy): Promise<Outcome | 'moved'> {
+  async #copyIfDue(
+    sizeClass: SizeClass,
+    entry: QueuedKey,
+    version: VersionToCopy,
+  ): Promise<Outcome | 'moved'> {
     if (!this.#isStillAllowed(version) || this.#retries.defers(version, entry.verify)) return 'deferred';
-    if (lane === 'large' || version.owed === 'changes' || !travelsInParts(version.record))
+    if (sizeClass === 'large' || version.pendingWork === 'changes' || !travelsInParts(version.record))
       return this.#attempt(version, entry.verify);
     this.#enqueue(entry, 'large');
     return 'moved';

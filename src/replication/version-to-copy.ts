@@ -35,8 +35,8 @@ export interface VersionToCopy {
    * See `withDeliveredCopies`: the destinations that order by arrival and have a newer version of the key.
    */
   readonly newerCopies: ReadonlySet<string>;
-  /** Undefined: nothing is owed, and the copy is to be verified. */
-  readonly owed: PendingWork | undefined;
+  /** Undefined: nothing is pending, and the copy is to be verified. */
+  readonly pendingWork: PendingWork | undefined;
   /** An operator asked to send replicas even to the bucket that they came from. */
   readonly isRefill?: boolean;
   /** The rule that replicates the version to this destination. */

@@ -8,16 +8,17 @@
 
 import type { WebsiteSettings } from '../contracts/bucket-settings.ts';
 import { isS3Error, S3Error } from '../contracts/s3-errors.ts';
+import { isBucketName } from '../core/bucket-name.ts';
 import { OBJECT_KEY_BYTES_MAX } from '../core/limits.ts';
 import { optionsObject } from '../gateway/cross-origin.ts';
 import { receivedText } from '../gateway/header-text.ts';
+import { nameOf } from '../gateway/host-names.ts';
 import type { GatewayReply, GatewayRequest, Operation } from '../gateway/operation.ts';
 import { getObject, headObject } from '../gateway/operations/read-object.ts';
-import { checkKey } from '../gateway/request-target.ts';
+import { checkKey, parseTarget, type RequestTarget } from '../gateway/request-target.ts';
 import type { Site } from '../gateway/site.ts';
 import { errorPage } from './error-page.ts';
 import { redirectAll, redirectByRule, redirectTo, redirectToFolder, type Visit } from './redirects.ts';
-import { siteTarget } from './site-target.ts';
 
 const REDIRECT_HEADER = 'x-amz-website-redirect-location';
 /** The only request headers that a read sees. */
@@ -138,4 +139,17 @@ async function orRedirect(reply: GatewayReply): Promise<GatewayReply> {
   if (location === undefined) return reply;
   await reply.stream?.bytes[Symbol.asyncIterator]().return?.();
   return redirectTo(receivedText(location));
+}
+
+const NO_BUCKET =
+  'The host name does not name a bucket. Use BUCKET.DOMAIN with a domain of [website] domains, or a host name that is the name of a bucket.';
+
+/** As at AWS, the host is `<bucket>.<domain>` or the bucket's own name. `domains` has the longest first. */
+function siteTarget(url: string, host: string | undefined, domains: readonly string[]): RequestTarget {
+  const name = nameOf(host ?? '');
+  const domain = domains.find((candidate) => name.endsWith(`.${candidate}`));
+  const bucket = domain === undefined ? name : name.slice(0, -(domain.length + 1));
+  if (!isBucketName(bucket)) throw new S3Error('NoSuchBucket', NO_BUCKET);
+  const [path = ''] = url.split('?', 1);
+  return { ...parseTarget(path, bucket), raw: url };
 }

@@ -6,7 +6,7 @@ import { decodeSite, encodeRecord } from '../../src/metadata/records/record-code
 import { systemClock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { systemRandom } from '../../src/platform/random.ts';
-import { openSites } from '../../src/replication/sites/open-sites.ts';
+import { openSites } from '../../src/replication/sites/replication-sites.ts';
 import { REGION } from './service-bench.ts';
 
 /** Nothing connects to it. */

@@ -21,7 +21,7 @@ import { Replicator } from '../../replication/replicator.ts';
 import { abortUpload } from '../../replication/send-parts.ts';
 import { BandwidthLimit } from '../../replication/bandwidth-limit.ts';
 import { OPEN_UPLOADS, SiteReplicator } from '../../replication/site-replicator.ts';
-import { openSites, type Sites } from '../../replication/sites/open-sites.ts';
+import { openSites, type Sites } from '../../replication/sites/replication-sites.ts';
 import type { ReplicationSites } from '../../replication/sites/replication-sites.ts';
 import { SavedCounts } from '../../replication/status/saved-counts.ts';
 import { StatusReport } from '../../replication/status/status-report.ts';

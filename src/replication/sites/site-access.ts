@@ -10,14 +10,21 @@ import { aclGrants } from '../../auth/acl.ts';
 import { compileBucketAccess } from '../../auth/bucket-access.ts';
 import { matchesWildcard } from '../../auth/wildcard.ts';
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
-import type { BucketRecord } from '../../contracts/records.ts';
+import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { SiteTable } from '../../contracts/sites.ts';
 import { present } from '../../core/assert.ts';
 import type { Logger } from '../../platform/log.ts';
-import type { Route, RoutedVersion } from './replication-sites.ts';
 import type { Site, SiteCatalog } from './site-catalog.ts';
+
+export type Route =
+  /** `bucket` is the name of the destination bucket at the site. */
+  | { readonly kind: 'allowed'; readonly siteName: string; readonly bucket: string }
+  /** `siteName` may name a site that does not exist, or be empty. `reason` gives the cause and the remedy. */
+  | { readonly kind: 'refused'; readonly siteName: string; readonly reason: string };
+
+export type RoutedVersion = Pick<ObjectRecord, 'acl' | 'kms' | 'deleteMarker'>;
 
 /** It runs the cluster, so it is not a tenant. */
 const OPERATOR_ACCOUNT = '000000000000';

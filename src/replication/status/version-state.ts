@@ -42,11 +42,11 @@ export function statesOf(
   const chosen = replicationRules(bucket, key, record);
   const states: VersionState[] = [];
   for (const rule of chosen) {
-    const owed = pendingFor(record, rule, chosen);
+    const pendingWork = pendingFor(record, rule, chosen);
     const verdict =
-      owed === undefined
+      pendingWork === undefined
         ? settled(record, copyFor(sites, bucket, rule, record), chosen)
-        : pending(record, owed);
+        : pending(record, pendingWork);
     if (verdict === undefined) continue;
     const route = sites.route(bucket, rule, record);
     const isRefused = route.kind === 'refused' && verdict.state === 'pending';
@@ -67,10 +67,10 @@ export function statesOf(
   return states;
 }
 
-function pending({ size, modified, revised = {} }: Version['record'], owed: PendingWork): Verdict {
-  const times = owed === 'changes' ? [modified, ...Object.values(revised)] : [modified];
+function pending({ size, modified, revised = {} }: Version['record'], pendingWork: PendingWork): Verdict {
+  const times = pendingWork === 'changes' ? [modified, ...Object.values(revised)] : [modified];
   const sinceMs = Math.max(...times.map((time) => Date.parse(time)));
-  return { state: 'pending', bytes: owed === 'bytes' ? size : 0, sinceMs };
+  return { state: 'pending', bytes: pendingWork === 'bytes' ? size : 0, sinceMs };
 }
 
 /** The rule selects the version, and nothing is left to send. */

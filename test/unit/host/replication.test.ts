@@ -172,7 +172,7 @@ describe('how far the copies of a version are', () => {
   });
   const [near, far] = [ruleTo('near'), ruleTo('far')];
 
-  test('a destination that has the version is owed nothing', () => {
+  test('a destination that has the version has no pending work', () => {
     const rules = [near];
     expect(pendingFor({ replication: 'PENDING' }, near, rules)).toBe('bytes');
     const done = withCopy({ replication: 'PENDING', tags: { a: 'b' } }, near, { state: 'COMPLETED' }, rules);
