@@ -15,7 +15,7 @@ import { settled } from '../platform/supervise.ts';
 import { batchDeletionsOf, copySourceOf, type Access } from './accesses.ts';
 import { redacted, redactedName } from './redact.ts';
 
-export const STANDARD_OUTPUT = '-';
+const STANDARD_OUTPUT = '-';
 const FILE_MODE = 0o640;
 const UNWRITTEN_BYTES_MAX = 16 * 1024 * 1024;
 const LOOK_MS = 5_000;

@@ -23,6 +23,7 @@ interface Block {
   holders: number;
 }
 
+/** @internal */
 export class BufferPool {
   /** By size; the one used last comes first. */
   readonly #idle = new Map<number, Block[]>();

@@ -9,10 +9,11 @@ import { StreamClient } from '../bus/jetstream/stream-client.ts';
 import { EVENTS_AGE_MAX_MS, EVENTS_BYTES_MAX, METADATA_REQUEST_TIMEOUT_MS } from '../core/limits.ts';
 import { PredastoreError } from '../core/errors.ts';
 
+/** @internal */
 export const EVENT_STREAM = 'S3_EVENTS';
 const SUBJECTS = 's3.events.>';
 /** Longer than a lease can be in doubt. */
-export const EVENT_DUPLICATE_WINDOW_MS = 120_000;
+const EVENT_DUPLICATE_WINDOW_MS = 120_000;
 const CONSUMERS_MAX = 1_000;
 const EVENT_BYTES_MAX = 16 * 1024;
 

@@ -13,7 +13,7 @@ interface Target {
 }
 
 /** Whether a bucket has any target that we deliver to. */
-export function isNotified(settings: BucketSettings | undefined): boolean {
+function isNotified(settings: BucketSettings | undefined): boolean {
   return natsTargets(settings).length > 0;
 }
 

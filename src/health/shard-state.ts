@@ -57,8 +57,8 @@ function staleRing({ ring_epoch: epoch }: Status, ring: Ring | undefined): strin
 }
 
 /** A version that does not report `caught_up` never reports its journal. */
-function silentJournal({ caught_up: caughtUp, repairs_owed: owed }: Status): string | undefined {
-  return caughtUp !== undefined && owed === undefined ? 'the repair journal does not answer' : undefined;
+function silentJournal({ caught_up: caughtUp, repairs_owed: pending }: Status): string | undefined {
+  return caughtUp !== undefined && pending === undefined ? 'the repair journal does not answer' : undefined;
 }
 
 /** Earlier versions keep `sweep_completed` in memory, so it always refers to a sweep since their start. */

@@ -18,29 +18,29 @@ const RETRY_MS = 10_000;
 /** So many failures in one record mean that a node is away. */
 const FAILURES_MAX = 64;
 
-interface OwedLimits {
+interface RepairLimits {
   readonly workers: number;
   readonly stopping: AbortSignal;
 }
 
 export class LargeRecordRepair {
   readonly #context: MaintenanceContext;
-  readonly #mender: ShardRepairer;
-  readonly #limits: OwedLimits;
+  readonly #repairer: ShardRepairer;
+  readonly #limits: RepairLimits;
   /** The other entries of a record wait until it has been repaired. */
   readonly #turns = new Limiter(1, Infinity);
   /** Remembers the records that were repaired. */
   #walk: BlobWalk | undefined;
   #failedMs = -Infinity;
 
-  constructor(context: MaintenanceContext, mender: ShardRepairer, limits: OwedLimits) {
+  constructor(context: MaintenanceContext, repairer: ShardRepairer, limits: RepairLimits) {
     this.#context = context;
-    this.#mender = mender;
+    this.#repairer = repairer;
     this.#limits = limits;
   }
 
   /**
-   * Resolves with true if a large record names the write, and no record says any more that this node owes a
+   * Resolves with true if a large record names the write, and no record says any more that this node lacks a
    * shard of it.
    */
   settle(write: WriteId): Promise<boolean> {
@@ -69,7 +69,7 @@ export class LargeRecordRepair {
     };
     const batch = new RepairBatch({
       ...this.#limits,
-      mender: this.#mender,
+      repairer: this.#repairer,
       clock,
       onDone: () => undefined,
       onFailure,
@@ -79,7 +79,7 @@ export class LargeRecordRepair {
     try {
       for (const page of this.#walk.around([write])) {
         if (page.some(({ isOfLargeRecord }) => !isOfLargeRecord)) state.isLarge = false;
-        for (const repair of page.flatMap((names) => this.#owedOf(names))) await batch.add(repair);
+        for (const repair of page.flatMap((names) => this.#pendingOf(names))) await batch.add(repair);
         if (state.failures >= FAILURES_MAX || this.#limits.stopping.aborted) return false;
         if (slice.isOver) await slice.pause();
       }
@@ -94,10 +94,12 @@ export class LargeRecordRepair {
     return state.isLarge && state.failures === 0;
   }
 
-  #owedOf({ write, blobs, isOfLargeRecord }: ReferencedBlob): readonly BatchedRepair[] {
+  #pendingOf({ write, blobs, isOfLargeRecord }: ReferencedBlob): readonly BatchedRepair[] {
     if (!isOfLargeRecord) return [];
     const { self } = this.#context;
-    const owed = blobs.flatMap(({ nodes, missing = [] }) => missing.filter((index) => nodes[index] === self));
-    return [...new Set(owed)].map((index) => ({ write, index, isOfLargeRecord }));
+    const pending = blobs.flatMap(({ nodes, missing = [] }) =>
+      missing.filter((index) => nodes[index] === self),
+    );
+    return [...new Set(pending)].map((index) => ({ write, index, isOfLargeRecord }));
   }
 }

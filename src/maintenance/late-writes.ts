@@ -18,7 +18,7 @@ interface LateWriteParts {
 }
 
 export function lateWriteWatcher({ self, ring, coverage }: LateWriteParts): RecordWatcher {
-  const isOwed = (blob: BlobRecord): boolean =>
+  const isPending = (blob: BlobRecord): boolean =>
     blob.missing?.some((index) => blob.nodes[index] === self && hasBytes(blob, index)) === true;
   /** `before` is the blob as the record named it until this commit. */
   const isOnRemovedNode = (blob: BlobRecord, before?: BlobRecord): boolean =>
@@ -39,7 +39,7 @@ export function lateWriteWatcher({ self, ring, coverage }: LateWriteParts): Reco
       const { after, added, released } = change;
       for (const blob of released) coverage.clearPendingRepair(blob.write);
       for (const blob of after) {
-        if (isOwed(blob)) coverage.notePendingRepair(blob.write);
+        if (isPending(blob)) coverage.notePendingRepair(blob.write);
         else coverage.clearPendingRepair(blob.write);
       }
       if (added.some((blob) => isOnRemovedNode(blob)) || movesToRemovedNode(change))

@@ -18,7 +18,7 @@ import type { Clock } from '../platform/clock.ts';
 import { KvLease } from '../platform/kv-lease.ts';
 
 /** How often the position is written down while it moves. */
-export const RENEW_MS = 5_000;
+const RENEW_MS = 5_000;
 const LEASE_MS = 30_000;
 /** Far more than clocks under NTP differ, far less than the shortest rule. */
 export const CLOCK_DIFFERENCE_MAX_MS = 5 * 60_000;

@@ -3,13 +3,15 @@
 
 import { AWS_CALENDAR } from '../objects/expiry.ts';
 import { supervise } from '../platform/supervise.ts';
+import { messageOf } from '../core/errors.ts';
+import { DAY_MS, type Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
 import { RepairQueue } from './repair-queue.ts';
 import { RepairSweep, type SweepReport } from './repair-sweep.ts';
 import { Lifecycle, type LifecycleReport, type LifecycleSources } from './lifecycle.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import type { BackupReport, MetadataBackups } from './metadata-backups.ts';
 import { Orphans, type OrphanReport } from './orphans.ts';
-import { Periodic } from './periodic.ts';
 import { Scrub, type ScrubReport } from './scrub.ts';
 import { ShardRepairer, type ShardRepairTotals } from './shard-repairer.ts';
 
@@ -33,7 +35,7 @@ export interface MaintenancePlan {
 
 export interface MaintenanceReport {
   readonly repair: ShardRepairTotals &
-    SweepReport & { readonly journalPaid: number; readonly journalPostponed: number };
+    SweepReport & { readonly journalCompleted: number; readonly journalPostponed: number };
   readonly scrub: ScrubReport;
   readonly orphans: OrphanReport;
   readonly lifecycle: LifecycleReport;
@@ -62,8 +64,8 @@ const TASKS: readonly MaintenanceTask[] = ['repair', 'scrub', 'orphans', 'lifecy
 
 export class Maintenance {
   readonly #stopping = new AbortController();
-  readonly #mender: ShardRepairer;
-  readonly #drain: RepairQueue;
+  readonly #repairer: ShardRepairer;
+  readonly #queue: RepairQueue;
   readonly #sweep: RepairSweep;
   readonly #scrub: Scrub;
   readonly #orphans: Orphans;
@@ -75,10 +77,10 @@ export class Maintenance {
   constructor(context: MaintenanceContext, stores: MaintenanceStores, plan: MaintenancePlan) {
     const stopping = this.#stopping.signal;
     const { workers } = plan.repair;
-    this.#mender = new ShardRepairer(context, stopping);
-    this.#drain = new RepairQueue(context, this.#mender, stopping);
-    this.#sweep = new RepairSweep(context, this.#mender, { stopping, workers });
-    this.#scrub = new Scrub(context, this.#mender, { limits: plan.scrub, stopping });
+    this.#repairer = new ShardRepairer(context, stopping);
+    this.#queue = new RepairQueue(context, this.#repairer, stopping);
+    this.#sweep = new RepairSweep(context, this.#repairer, { stopping, workers });
+    this.#scrub = new Scrub(context, this.#repairer, { limits: plan.scrub, stopping });
     this.#orphans = new Orphans(context, { graceMs: plan.orphans.graceMs, stopping });
     const { deletionsPerSecondMax, debugDayMs } = plan.lifecycle;
     const calendar = debugDayMs === undefined ? AWS_CALENDAR : { dayMs: debugDayMs, roundsToMidnight: false };
@@ -89,16 +91,21 @@ export class Maintenance {
     const enabled = TASKS.filter((task) => plan[task].enabled);
     this.#running = Promise.all([
       ...enabled.map((task) => this.#tasks[task].run()),
-      ...(plan.repair.enabled ? [this.#drain.run(workers)] : []),
+      ...(plan.repair.enabled ? [this.#queue.run(workers)] : []),
     ]);
     supervise(this.#running, context.logger, 'maintenance');
   }
 
   get report(): MaintenanceReport {
-    const { paid, postponed } = this.#drain.totals;
+    const { completed, postponed } = this.#queue.totals;
     const { report } = this.#sweep;
     return {
-      repair: { ...this.#mender.totals, ...report, journalPaid: paid, journalPostponed: postponed },
+      repair: {
+        ...this.#repairer.totals,
+        ...report,
+        journalCompleted: completed,
+        journalPostponed: postponed,
+      },
       scrub: this.#scrub.report,
       orphans: this.#orphans.report,
       lifecycle: this.#lifecycle.report,
@@ -169,4 +176,64 @@ export class Maintenance {
 function lookEveryMs({ intervalMs, debugDayMs }: MaintenancePlan['lifecycle']): number {
   if (debugDayMs === undefined) return intervalMs;
   return Math.min(intervalMs, Math.max(DEBUG_LOOK_MS, debugDayMs / DEBUG_LOOKS_A_DAY));
+}
+
+/**
+ * No timer waits longer: a pass that is not due yet does nothing. (Timers of the platform end at 2^31 ms.)
+ */
+const PAUSE_MAX_MS = DAY_MS;
+
+interface PeriodicOptions {
+  readonly name: string;
+  readonly firstAfterMs: number;
+  readonly intervalMs: () => number;
+  readonly pass: () => Promise<void>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly stopping: AbortSignal;
+}
+
+/**
+ * Runs a task at intervals, and immediately on request.
+ *
+ * Invariants:
+ *   1. Passes never overlap. A request during a pass starts another pass after it.
+ *   2. A failed pass is logged and does not stop the schedule.
+ */
+class Periodic {
+  readonly #options: PeriodicOptions;
+  #asked = new AbortController();
+
+  constructor(options: PeriodicOptions) {
+    this.#options = options;
+  }
+
+  /** Has the next pass begin now, or after the one under way. */
+  ask(): void {
+    this.#asked.abort();
+  }
+
+  /** Runs until the signal fires. */
+  async run(): Promise<void> {
+    const { firstAfterMs, intervalMs, pass, logger, name } = this.#options;
+    await this.#pause(firstAfterMs);
+    while (!this.#isStopping()) {
+      this.#asked = new AbortController();
+      try {
+        await pass();
+      } catch (error) {
+        if (!this.#isStopping()) logger.warn(`${name} was interrupted`, { reason: messageOf(error) });
+      }
+      await this.#pause(intervalMs());
+    }
+  }
+
+  #isStopping(): boolean {
+    return this.#options.stopping.aborted;
+  }
+
+  #pause(delayMs: number): Promise<void> {
+    const { clock, stopping } = this.#options;
+    return clock.sleep(Math.min(delayMs, PAUSE_MAX_MS), AbortSignal.any([stopping, this.#asked.signal]));
+  }
 }

@@ -15,16 +15,15 @@
 //   3. Shards in the reclaim queue are left alone.
 //   4. A quorum of views confirms that a shard is unreferenced before it is deleted.
 
-import type { ShardKey } from '../core/shard-key.ts';
-import { shardKeyText } from '../core/shard-key.ts';
+import { type ShardKey, shardKeyText } from '../core/shard-key.ts';
 import { messageOf } from '../core/errors.ts';
 import { writeTimeMs, type WriteId } from '../core/ids.ts';
 import type { ReferencedBlob, BlobWalk } from '../metadata/blobs/blob-walk.ts';
 import type { CounterMetric, GaugeMetric } from '../platform/metrics.ts';
+import { SHARD_KEYS_PER_REQUEST_MAX, SHARDS_MAX } from '../core/limits.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { rowStateOf } from './shard-state.ts';
 import { ScanThrottle } from './scan-throttle.ts';
-import { UnreferencedWrites } from './unreferenced-writes.ts';
 import { NEXT_STREAM } from './maintenance-state.ts';
 
 /** A millisecond or two of the thread. */
@@ -136,7 +135,7 @@ export class Orphans {
       this.#suspects = suspects;
       // There are more than one pass collects, and their room may be needed.
       if (reason === '' && suspects.size === SUSPECTS_MAX) this.hurry();
-      if (reason === '') await this.#collectRipe();
+      if (reason === '') await this.#collectDue();
       this.#accepted = false;
       this.#suspectGauge.set(this.#suspects.size);
       this.#report = { ...this.#report, suspects: this.#suspects.size, completedMs: clock.nowMs() };
@@ -280,18 +279,18 @@ export class Orphans {
     return keys.filter((_key, at) => uses[at] === 'unused');
   }
 
-  async #collectRipe(): Promise<void> {
+  async #collectDue(): Promise<void> {
     const { clock, metadata } = this.#context;
-    const ripe = [...this.#suspects.values()].filter(
+    const due = [...this.#suspects.values()].filter(
       ({ sinceMs }) => clock.monotonicMs() - sinceMs >= this.#graceMs,
     );
-    for (let at = 0; at < ripe.length && !this.#stopping.aborted; at += DELETE_KEYS) {
+    for (let at = 0; at < due.length && !this.#stopping.aborted; at += DELETE_KEYS) {
       await metadata.blobs.catchUp();
       if (!metadata.blobs.complete) return;
-      const batch = ripe.slice(at, at + DELETE_KEYS).map(({ key }) => key);
-      const doomed = await this.#unused(batch);
-      if (!(await this.#condemn(doomed))) return;
-      const unused = await metadata.confirmUnused(await this.#unused(doomed));
+      const batch = due.slice(at, at + DELETE_KEYS).map(({ key }) => key);
+      const candidates = await this.#unused(batch);
+      if (!(await this.#markAsOrphans(candidates))) return;
+      const unused = await metadata.confirmUnused(await this.#unused(candidates));
       // A move to this node may have been recorded while the other nodes answered.
       await this.#collect(await this.#unused(unused));
     }
@@ -301,7 +300,7 @@ export class Orphans {
    * Marks the writes as orphans. A paused writer either commits before the mark, and the next check sees its
    * record, or cannot commit at all. Returns false if the view cannot prove absence.
    */
-  async #condemn(keys: readonly ShardKey[]): Promise<boolean> {
+  async #markAsOrphans(keys: readonly ShardKey[]): Promise<boolean> {
     if (keys.length === 0) return true;
     const { blobs } = this.#context.metadata;
     await blobs.markOrphans([...new Set(keys.map(({ writeId }) => writeId))]);
@@ -316,5 +315,54 @@ export class Orphans {
     this.#collected.add(removed);
     this.#report = { ...this.#report, collected: this.#report.collected + removed };
     this.#context.logger.info('orphaned shards were collected', { shards: removed });
+  }
+}
+
+/** At least half as many are asked about. */
+const SAMPLE_MAX = 512;
+/** Each with every index that a code may have. */
+const WRITES_AT_ONCE = SHARD_KEYS_PER_REQUEST_MAX / SHARDS_MAX;
+
+/**
+ * Samples the writes that no record references, and asks the other nodes whether they still store shards of
+ * them. This gives the orphan collector evidence that does not depend on the metadata.
+ *
+ * Many unreferenced shards have two possible causes. After a long downtime, a node copies a peer's view and
+ * never learns which objects were replaced; the other nodes have then deleted their shards of those writes.
+ * If the metadata is wrong, they still have them.
+ */
+class UnreferencedWrites {
+  count = 0;
+  /** Spread evenly over all of them. */
+  #sample: WriteId[] = [];
+  #stride = 1;
+
+  add(write: WriteId): void {
+    if (this.count % this.#stride === 0) this.#sample.push(write);
+    this.count += 1;
+    if (this.#sample.length < SAMPLE_MAX) return;
+    this.#sample = this.#sample.filter((_write, at) => at % 2 === 0);
+    this.#stride *= 2;
+  }
+
+  /** About how many of them may be of living objects. Rejects when a node does not answer. */
+  async keptElsewhere({ self, ring, objects }: MaintenanceContext): Promise<number> {
+    const others = [...ring.members.keys()].filter((node) => node !== self);
+    if (others.length === 0) return this.count;
+    let kept = 0;
+    for (let at = 0; at < this.#sample.length; at += WRITES_AT_ONCE) {
+      const writes = this.#sample.slice(at, at + WRITES_AT_ONCE);
+      const keys = writes.flatMap((writeId) =>
+        Array.from({ length: SHARDS_MAX }, (_, index) => ({ writeId, index })),
+      );
+      const answers = await Promise.all(others.map((node) => objects.shards.stat(node, keys)));
+      for (let first = 0; first < keys.length; first += SHARDS_MAX) {
+        const shards = answers.flatMap((held) => held.slice(first, first + SHARDS_MAX)).filter(Boolean);
+        // The smallest object has M shards beside ours, and fewer nodes than that were away together with
+        // this one.
+        if (shards.length >= objects.coding.m) kept += 1;
+      }
+    }
+    return Math.ceil((this.count * kept) / this.#sample.length);
   }
 }

@@ -21,7 +21,7 @@ export interface BatchedRepair extends Repair {
 }
 
 interface BatchOptions<Item> {
-  readonly mender: Pick<ShardRepairer, 'mend' | 'adopt' | 'stage' | 'record'>;
+  readonly repairer: Pick<ShardRepairer, 'repair' | 'adopt' | 'stage' | 'record'>;
   readonly workers: number;
   readonly clock: Clock;
   readonly stopping: AbortSignal;
@@ -69,17 +69,19 @@ export class RepairBatch<Item extends BatchedRepair> {
   }
 
   async #run(repair: Item): Promise<void> {
-    const { mender, clock, stopping, onDone, onFailure } = this.#options;
+    const { repairer, clock, stopping, onDone, onFailure } = this.#options;
     if (stopping.aborted) return;
     const { write, index, move } = repair;
     try {
       if (repair.isOfLargeRecord) {
-        const staged = await mender.stage(repair);
+        const staged = await repairer.stage(repair);
         if (this.#staged.size === 0) this.#firstStagedMs = clock.monotonicMs();
         this.#staged.set(repair, staged);
         return;
       }
-      await (move === undefined ? mender.mend({ write, index, suspect: false }) : mender.adopt(write, move));
+      await (move === undefined
+        ? repairer.repair({ write, index, suspect: false })
+        : repairer.adopt(write, move));
       onDone(repair);
     } catch (error) {
       onFailure(repair, error);
@@ -87,12 +89,12 @@ export class RepairBatch<Item extends BatchedRepair> {
   }
 
   async #record(): Promise<void> {
-    const { mender, clock, onDone, onFailure } = this.#options;
+    const { repairer, clock, onDone, onFailure } = this.#options;
     const staged = this.#staged;
     if (staged.size === 0) return;
     this.#staged = new Map();
     const startedMs = clock.monotonicMs();
-    const failures = await mender.record([...staged.values()]);
+    const failures = await repairer.record([...staged.values()]);
     this.#recordAfterMs = Math.max(RECORD_AFTER_MS, RECORD_REST_FACTOR * (clock.monotonicMs() - startedMs));
     const slice = new TimeSlice();
     for (const [repair, one] of staged) {

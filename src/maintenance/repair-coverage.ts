@@ -26,7 +26,7 @@ const RETRY_REST_FACTOR = 5;
  */
 const JOURNAL_WAIT_MS = 3_000;
 /** More degraded writes than this are left to a sweep. */
-const OWED_MAX = 100_000;
+const PENDING_MAX = 100_000;
 
 export interface CoverageParts {
   readonly isRepairEnabled: boolean;
@@ -56,7 +56,7 @@ export class SweepCoverage {
    * Writes whose records say that this node lacks a shard, with the time at which each was seen. Oldest
    * first.
    */
-  readonly #owed = new Map<WriteId, number>();
+  readonly #pending = new Map<WriteId, number>();
   #journalAskedMs = -Infinity;
 
   constructor(parts: CoverageParts) {
@@ -75,18 +75,18 @@ export class SweepCoverage {
     this.#noticeAbsence();
     const isCurrent = report().completedPass >= this.#neededPass;
     if (!isCurrent) return obstacle() ?? `no repair sweep has finished since ${this.#event}`;
-    return obstacle() ?? (this.#owed.size === 0 ? undefined : 'a recent write did not reach it');
+    return obstacle() ?? (this.#pending.size === 0 ? undefined : 'a recent write did not reach it');
   }
 
   /** A record says that this node lacks a shard of the write. */
   notePendingRepair(write: WriteId): void {
-    if (this.#owed.size >= OWED_MAX) this.invalidate('many writes did not reach it');
-    else if (!this.#owed.has(write)) this.#owed.set(write, this.#parts.clock.monotonicMs());
+    if (this.#pending.size >= PENDING_MAX) this.invalidate('many writes did not reach it');
+    else if (!this.#pending.has(write)) this.#pending.set(write, this.#parts.clock.monotonicMs());
   }
 
   /** The shard was rebuilt, or no record names the write any more. */
   clearPendingRepair(write: WriteId): void {
-    if (this.#owed.size > 0) this.#owed.delete(write);
+    if (this.#pending.size > 0) this.#pending.delete(write);
   }
 
   /** Discards the result of every sweep that has started so far. `event` completes "since …". */
@@ -94,7 +94,7 @@ export class SweepCoverage {
     this.#neededPass = this.#parts.report().startedPass + 1;
     this.#event = event;
     this.#retries = 0;
-    this.#owed.clear();
+    this.#pending.clear();
     this.#parts.requestSweep();
   }
 
@@ -116,7 +116,7 @@ export class SweepCoverage {
   }
 
   #isJournalDue(): boolean {
-    const [oldestMs = Infinity] = this.#owed.values();
+    const [oldestMs = Infinity] = this.#pending.values();
     return this.#tickMs - Math.max(oldestMs, this.#journalAskedMs) >= JOURNAL_WAIT_MS;
   }
 
@@ -130,7 +130,7 @@ export class SweepCoverage {
       this.#parts.logger.debug('the repair journal does not answer', { reason: messageOf(error) });
       return;
     }
-    const [oldestMs = Infinity] = this.#owed.values();
+    const [oldestMs = Infinity] = this.#pending.values();
     if (askedMs - oldestMs >= JOURNAL_WAIT_MS) this.invalidate('a write did not reach it');
   }
 

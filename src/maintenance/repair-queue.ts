@@ -24,25 +24,28 @@ const POSTPONE_MAX_MS = 5 * 60_000;
 
 export class RepairQueue {
   readonly #context: MaintenanceContext;
-  readonly #mender: ShardRepairer;
+  readonly #repairer: ShardRepairer;
   readonly #stopping: AbortSignal;
-  #paid = 0;
+  #completed = 0;
   #postponed = 0;
 
-  constructor(context: MaintenanceContext, mender: ShardRepairer, stopping: AbortSignal) {
+  constructor(context: MaintenanceContext, repairer: ShardRepairer, stopping: AbortSignal) {
     this.#context = context;
-    this.#mender = mender;
+    this.#repairer = repairer;
     this.#stopping = stopping;
   }
 
   /** Entries of the journal since the start of the process. */
-  get totals(): { readonly paid: number; readonly postponed: number } {
-    return { paid: this.#paid, postponed: this.#postponed };
+  get totals(): { readonly completed: number; readonly postponed: number } {
+    return { completed: this.#completed, postponed: this.#postponed };
   }
 
   /** Runs `workers` until the signal fires. */
   async run(workers: number): Promise<void> {
-    const records = new LargeRecordRepair(this.#context, this.#mender, { workers, stopping: this.#stopping });
+    const records = new LargeRecordRepair(this.#context, this.#repairer, {
+      workers,
+      stopping: this.#stopping,
+    });
     await Promise.all(Array.from({ length: workers }, () => this.#work(records))).finally(() =>
       records.close(),
     );
@@ -53,15 +56,15 @@ export class RepairQueue {
     while (!this.#isStopping()) {
       try {
         const next = metadata.nextRepair(WAIT_MS);
-        const debt = await this.#unlessStopping(next);
+        const queued = await this.#unlessStopping(next);
         // A worker that is told to stop does not wait for the journal. What is handed out meanwhile goes
         // back, for the next start.
-        if (debt === undefined)
+        if (queued === undefined)
           settled(
             next.then((late) => late?.later(0)),
             'the journal hands it out again',
           );
-        else await this.#pay(debt, records);
+        else await this.#process(queued, records);
       } catch (error) {
         if (this.#isStopping()) return;
         logger.debug('the repair journal does not answer', { reason: messageOf(error) });
@@ -70,13 +73,13 @@ export class RepairQueue {
     }
   }
 
-  async #pay(debt: QueuedRepair, records: LargeRecordRepair): Promise<void> {
+  async #process(queued: QueuedRepair, records: LargeRecordRepair): Promise<void> {
     const { logger, self, store } = this.#context;
-    const { blob, damaged } = debt.entry;
+    const { blob, damaged } = queued.entry;
     const indices = (damaged ?? blob.missing ?? []).filter((index) => blob.nodes[index] === self);
     const working = new AbortController();
     supervise(
-      this.#sayAlive(debt, working.signal),
+      this.#extendDeadline(queued, working.signal),
       logger,
       'extending the deadline of a repair journal entry',
     );
@@ -84,13 +87,13 @@ export class RepairQueue {
       const isSettled = damaged === undefined && (await records.settle(blob.write));
       for (const index of indices) {
         if (isSettled && (await rowStateOf(store, { writeId: blob.write, index })) === 'stored') continue;
-        await this.#mender.mend({ write: blob.write, index, suspect: damaged !== undefined });
+        await this.#repairer.repair({ write: blob.write, index, suspect: damaged !== undefined });
       }
-      debt.done();
-      this.#paid += 1;
+      queued.done();
+      this.#completed += 1;
     } catch (error) {
-      const delayMs = Math.min(POSTPONE_MAX_MS, POSTPONE_MS * 2 ** Math.min(debt.redeliveries, 16));
-      debt.later(delayMs);
+      const delayMs = Math.min(POSTPONE_MAX_MS, POSTPONE_MS * 2 ** Math.min(queued.redeliveries, 16));
+      queued.later(delayMs);
       this.#postponed += 1;
       const fields = { write: blob.write, delayMs, code: errorCodeOf(error), reason: messageOf(error) };
       logger.warn('a shard cannot be rebuilt yet', fields);
@@ -99,11 +102,11 @@ export class RepairQueue {
     }
   }
 
-  async #sayAlive(debt: QueuedRepair, signal: AbortSignal): Promise<void> {
+  async #extendDeadline(queued: QueuedRepair, signal: AbortSignal): Promise<void> {
     for (;;) {
       await this.#context.clock.sleep(ALIVE_MS, signal);
       if (signal.aborted) return;
-      debt.alive();
+      queued.alive();
     }
   }
 

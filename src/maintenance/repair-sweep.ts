@@ -27,7 +27,7 @@ export interface SweepReport {
   /** Of the pass under way, or of the last one. */
   readonly blobs: number;
   readonly lost: number;
-  readonly owed: number;
+  readonly pending: number;
   readonly failed: number;
   /** Shards that this node took, or takes, over from others. */
   readonly moving: number;
@@ -53,11 +53,11 @@ interface Finding extends BatchedRepair {
   readonly isMissing: boolean;
 }
 
-const NOTHING_FOUND = { blobs: 0, lost: 0, owed: 0, failed: 0, moving: 0, total: 0, etaMs: 0 };
+const NOTHING_FOUND = { blobs: 0, lost: 0, pending: 0, failed: 0, moving: 0, total: 0, etaMs: 0 };
 
 export class RepairSweep {
   readonly #context: MaintenanceContext;
-  readonly #mender: ShardRepairer;
+  readonly #repairer: ShardRepairer;
   readonly #stopping: AbortSignal;
   readonly #workers: number;
   readonly #unhealthy: GaugeMetric;
@@ -79,11 +79,11 @@ export class RepairSweep {
 
   constructor(
     context: MaintenanceContext,
-    mender: ShardRepairer,
+    repairer: ShardRepairer,
     limits: { stopping: AbortSignal; workers: number },
   ) {
     this.#context = context;
-    this.#mender = mender;
+    this.#repairer = repairer;
     this.#stopping = limits.stopping;
     this.#throttle = new ScanThrottle(context, limits.stopping);
     this.#workers = limits.workers;
@@ -128,7 +128,7 @@ export class RepairSweep {
     let waitedMs = 0;
     this.#throttle.beginScan();
     const batch = new RepairBatch<Finding>({
-      mender: this.#mender,
+      repairer: this.#repairer,
       workers: this.#workers,
       clock,
       stopping: this.#stopping,
@@ -191,17 +191,17 @@ export class RepairSweep {
       const { write, blobs, isOfLargeRecord } = names;
       findings.push(...this.#movesTo(names, census));
       const indices = new Set<number>();
-      const owed = new Set<number>();
+      const pending = new Set<number>();
       for (const blob of blobs) {
         blob.nodes.forEach((node, index) => {
           if (node !== self || shardBytes(shapeOf(blob), index) === 0) return;
           indices.add(index);
-          if (blob.missing?.includes(index) === true) owed.add(index);
+          if (blob.missing?.includes(index) === true) pending.add(index);
         });
       }
       for (const index of indices) {
-        if (owed.has(index)) {
-          this.#report = { ...this.#report, owed: this.#report.owed + 1 };
+        if (pending.has(index)) {
+          this.#report = { ...this.#report, pending: this.#report.pending + 1 };
           findings.push({ write, index, isMissing: true, isOfLargeRecord });
         } else if ((await rowStateOf(store, { writeId: write, index })) !== 'stored') {
           this.#report = { ...this.#report, lost: this.#report.lost + 1 };

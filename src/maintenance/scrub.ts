@@ -43,7 +43,7 @@ export interface ScrubReport extends ScrubCheckpoint {
 
 export class Scrub {
   readonly #context: MaintenanceContext;
-  readonly #mender: ShardRepairer;
+  readonly #repairer: ShardRepairer;
   readonly #limits: ScrubLimits;
   readonly #stopping: AbortSignal;
   readonly #pace: Throttle;
@@ -59,12 +59,12 @@ export class Scrub {
 
   constructor(
     context: MaintenanceContext,
-    mender: ShardRepairer,
+    repairer: ShardRepairer,
     options: { readonly limits: ScrubLimits; readonly stopping: AbortSignal },
   ) {
     const { metrics, clock, state } = context;
     this.#context = context;
-    this.#mender = mender;
+    this.#repairer = repairer;
     this.#limits = options.limits;
     this.#stopping = options.stopping;
     this.#pace = new Throttle(clock, options.limits.bytesPerSecondMax);
@@ -159,7 +159,7 @@ export class Scrub {
     this.#damaged.add(1);
     logger.error('scrubbing found a damaged shard', { write: writeId, index, reason: verdict.reason });
     try {
-      await this.#mender.mend({ write: writeId, index, suspect: true });
+      await this.#repairer.repair({ write: writeId, index, suspect: true });
     } catch (error) {
       logger.warn('a damaged shard cannot be repaired yet', {
         write: writeId,

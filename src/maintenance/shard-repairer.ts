@@ -65,7 +65,7 @@ export class ShardRepairer {
   readonly #context: MaintenanceContext;
   readonly #running = new Map<string, Promise<unknown>>();
   readonly #stopping: AbortSignal;
-  readonly #mended: CounterMetric;
+  readonly #outcomes: CounterMetric;
   readonly #bytes: CounterMetric;
   readonly #movedBytes: CounterMetric;
   readonly #pace = (bytes: number): Promise<void> => this.#context.pace.take(bytes, this.#stopping);
@@ -75,7 +75,7 @@ export class ShardRepairer {
     const { metrics } = context;
     this.#context = context;
     this.#stopping = stopping;
-    this.#mended = metrics.counter(
+    this.#outcomes = metrics.counter(
       'predastore_repair_shards_total',
       'Shards of this node checked by repair, by outcome (rebuilt, whole, void, failed)',
       ['outcome'],
@@ -94,7 +94,7 @@ export class ShardRepairer {
   /**
    * Throws what kept the shard from being rebuilt; most of it passes (a node is away), so ask again later.
    */
-  async mend(request: ShardRepairRequest): Promise<ShardRepairOutcome> {
+  async repair(request: ShardRepairRequest): Promise<ShardRepairOutcome> {
     return this.#recordOne(await this.#stageRebuild(request));
   }
 
@@ -106,7 +106,7 @@ export class ShardRepairer {
     return this.#recordOne(await this.#stageMove(write, move));
   }
 
-  /** The first half of `mend` or `adopt`. The result must be passed to `record`. */
+  /** The first half of `repair` or `adopt`. The result must be passed to `record`. */
   stage({ write, index, move }: Repair): Promise<StagedRepair> {
     return move === undefined
       ? this.#stageRebuild({ write, index, suspect: false })
@@ -174,8 +174,8 @@ export class ShardRepairer {
   }
 
   /**
-   * Copies absent shards again: a copy from an earlier attempt may have been condemned before the watch
-   * began, and deleted since.
+   * Copies absent shards again: a copy from an earlier attempt may have got an orphan mark before the watch
+   * began, and been deleted since.
    */
   async #checkAdopted(staged: readonly StagedRepair[], failures: Map<StagedRepair, unknown>): Promise<void> {
     const slice = new TimeSlice();
@@ -244,7 +244,7 @@ export class ShardRepairer {
 
   #count(outcome: ShardRepairOutcome | 'failed'): void {
     if (outcome === 'failed') this.#totals = { ...this.#totals, failures: this.#totals.failures + 1 };
-    this.#mended.add(1, { outcome });
+    this.#outcomes.add(1, { outcome });
   }
 
   async #stageRebuild(request: ShardRepairRequest): Promise<StagedRepair> {
@@ -309,7 +309,7 @@ export class ShardRepairer {
 }
 
 /** The blob without `index` among its missing shards; the very same blob where it is not. */
-export function withoutMissing(blob: BlobRecord, index: number): BlobRecord {
+function withoutMissing(blob: BlobRecord, index: number): BlobRecord {
   if (blob.missing?.includes(index) !== true) return blob;
   const { missing, ...rest } = blob;
   const left = missing.filter((other) => other !== index);

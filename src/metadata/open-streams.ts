@@ -290,12 +290,17 @@ function missingStream(): PredastoreError {
 }
 
 async function withRetries<T>(options: StreamsOptions, work: () => Promise<T>): Promise<T> {
-  const { clock, random, logger: log, startTimeoutMs: doubtMs } = options;
+  const { clock, random, logger: log, startTimeoutMs: retryTimeoutMs } = options;
   try {
-    return await withStartupRetry({ clock, random, log, doubtMs }, 'opening the metadata', work, (error) => {
-      const isSaid = error instanceof MetadataLoss || isJetStreamRejection(error);
-      return isSaid || !isPredastoreError(error) ? 'doubtful' : classifyStartupFailure(error);
-    });
+    return await withStartupRetry(
+      { clock, random, log, retryTimeoutMs },
+      'opening the metadata',
+      work,
+      (error) => {
+        const isSaid = error instanceof MetadataLoss || isJetStreamRejection(error);
+        return isSaid || !isPredastoreError(error) ? 'temporary' : classifyStartupFailure(error);
+      },
+    );
   } catch (error) {
     throw wrapError('metadata-unavailable', 'JetStream is not ready', error);
   }

@@ -13,12 +13,12 @@ export const PUBLIC_MODE = 0o644;
  * Replaces `path` in one step that survives a crash: the file is the old one or the new one, never a part.
  */
 export async function replaceFile(path: string, data: string | Uint8Array, mode: number): Promise<void> {
-  const beside = `${path}.${randomUUID()}.new`;
+  const temporary = `${path}.${randomUUID()}.new`;
   try {
-    await writeNewFile(beside, data, mode);
-    await rename(beside, path);
+    await writeNewFile(temporary, data, mode);
+    await rename(temporary, path);
   } catch (error) {
-    await rm(beside, { force: true });
+    await rm(temporary, { force: true });
     throw error;
   }
   await syncDirectory(dirname(path));

@@ -43,6 +43,7 @@ const LAG_TICK_MS = 25;
 const LAG_FREE_STEP_MS_MAX = 2 * LAG_TICK_MS;
 
 /** Finds the lag of the event loop with a repeating timer, which runs only while the clock is in use. */
+/** @internal */
 export class LagFreeClock implements TimeoutClock {
   readonly #base: TimeoutClock;
   #lagMs = 0;

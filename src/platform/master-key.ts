@@ -15,8 +15,8 @@ const OTHERS_MASK = 0o077;
 const SHARED_OTHERS_MASK = 0o007;
 const HKDF_SALT = 'predastore';
 
-function unusable(path: string, problem: string, mend: string): PredastoreError {
-  return new PredastoreError('invalid-key-file', `${path}: ${problem}. ${mend}`);
+function unusable(path: string, problem: string, remedy: string): PredastoreError {
+  return new PredastoreError('invalid-key-file', `${path}: ${problem}. ${remedy}`);
 }
 
 /** Reads a master key; refuses whatever is not exactly a private file of 32 bytes. */
@@ -34,11 +34,11 @@ async function loadKey(path: string, othersMask: number): Promise<Buffer> {
   try {
     file = await open(path, 'r');
   } catch (error) {
-    const mend =
+    const remedy =
       systemCodeOf(error) === 'ENOENT'
         ? `Copy it from another node; only for a new cluster, create it once with \`predastore keygen ${path}\`.`
         : 'Check its owner and permissions.';
-    throw unusable(path, `the encryption key cannot be read (${messageOf(error)})`, mend);
+    throw unusable(path, `the encryption key cannot be read (${messageOf(error)})`, remedy);
   }
   try {
     await checkKeyFile(file, path, othersMask);
@@ -73,11 +73,12 @@ async function checkKeyFile(file: FileHandle, path: string, othersMask: number):
 
 function wrongSize(path: string, bytes: number): PredastoreError {
   if (bytes === 0) {
-    const mend = 'Copy it from another node; only for a new cluster, remove the file and start again.';
-    return unusable(path, 'the encryption key is empty, probably after an interrupted first start', mend);
+    const remedy = 'Copy it from another node; only for a new cluster, remove the file and start again.';
+    return unusable(path, 'the encryption key is empty, probably after an interrupted first start', remedy);
   }
-  const mend = 'It is raw bytes, without base64 and without a line end; `predastore keygen FILE` writes one.';
-  return unusable(path, `the encryption key must be exactly ${MASTER_KEY_BYTES} bytes, got ${bytes}`, mend);
+  const remedy =
+    'It is raw bytes, without base64 and without a line end; `predastore keygen FILE` writes one.';
+  return unusable(path, `the encryption key must be exactly ${MASTER_KEY_BYTES} bytes, got ${bytes}`, remedy);
 }
 
 /** Writes a fresh master key; never replaces a file, because an overwritten key is lost data. */

@@ -17,7 +17,7 @@ class Thread {
   readonly #handle: Md5Thread;
   readonly #waiting = new Map<number, () => void>();
   #tickets = 0;
-  readonly #company = new BatchDelay(systemClock, cpuUtilization);
+  readonly #delay = new BatchDelay(systemClock, cpuUtilization);
   /** Handed over together: the thread would else have hashed each body alone before the next one comes. */
   readonly #gathered: (readonly [Md5, number, Uint8Array])[] = [];
 
@@ -44,13 +44,13 @@ class Thread {
   }
 
   #handOverSoon(): void {
-    const waitMs = this.#company.waitMs();
+    const waitMs = this.#delay.waitMs();
     if (waitMs === 0) afterTurn(() => this.#handOver());
     else systemClock.after(waitMs, () => this.#handOver());
   }
 
   #handOver(): void {
-    this.#company.begin(new Set(this.#gathered.map(([hash]) => hash)).size);
+    this.#delay.begin(new Set(this.#gathered.map(([hash]) => hash)).size);
     for (const job of this.#gathered.splice(0)) this.#core.md5Update(this.#handle, ...job);
   }
 }

@@ -7,6 +7,13 @@ import type { CounterMetric, GaugeMetric, HistogramMetric, Metrics } from './met
 
 const TENANT_LABEL = /bucket|account|tenant|owner|principal|user|key|prefix|rule/;
 
+interface MetricOptions {
+  name: string;
+  help: string;
+  labelNames: readonly string[];
+  registers: Registry[];
+}
+
 class PrometheusMetrics implements Metrics {
   readonly #public = new Registry();
   readonly #ofTenants = new Registry();
@@ -17,23 +24,13 @@ class PrometheusMetrics implements Metrics {
   }
 
   counter(name: string, help: string, labelNames: readonly string[] = []): CounterMetric {
-    const metric = new Counter({
-      name,
-      help,
-      labelNames: [...labelNames],
-      registers: [this.#registryFor(labelNames)],
-    });
+    const metric = new Counter(this.#optionsOf(name, help, labelNames));
     return { add: (amount, labels = {}) => metric.inc(labels, amount), clear: () => metric.reset() };
   }
 
   gauge(name: string, help: string, labelNames: readonly string[] = []): GaugeMetric {
-    const metric = new Gauge({
-      name,
-      help,
-      aggregator: name.endsWith('_seconds') ? 'max' : 'sum',
-      labelNames: [...labelNames],
-      registers: [this.#registryFor(labelNames)],
-    });
+    const aggregator = name.endsWith('_seconds') ? 'max' : 'sum';
+    const metric = new Gauge({ ...this.#optionsOf(name, help, labelNames), aggregator });
     return { set: (value, labels = {}) => metric.set(labels, value), clear: () => metric.reset() };
   }
 
@@ -43,14 +40,7 @@ class PrometheusMetrics implements Metrics {
     buckets: readonly number[],
     labelNames: readonly string[] = [],
   ): HistogramMetric {
-    const options = {
-      name,
-      help,
-      buckets: [...buckets],
-      labelNames: [...labelNames],
-      registers: [this.#registryFor(labelNames)],
-    };
-    const metric = new Histogram(options);
+    const metric = new Histogram({ ...this.#optionsOf(name, help, labelNames), buckets: [...buckets] });
     return { observe: (value, labels = {}) => metric.observe(labels, value) };
   }
 
@@ -58,6 +48,10 @@ class PrometheusMetrics implements Metrics {
     const others = withTenants ? [this.#ofSites, this.#ofTenants] : [await totalsOverSites(this.#ofSites)];
     const pages = await Promise.all([this.#public, ...others].map((registry) => registry.metrics()));
     return pages.join('');
+  }
+
+  #optionsOf(name: string, help: string, labelNames: readonly string[]): MetricOptions {
+    return { name, help, labelNames, registers: [this.#registryFor(labelNames)] };
   }
 
   #registryFor(labelNames: readonly string[]): Registry {

@@ -12,47 +12,47 @@ import type { Clock } from './clock.ts';
 import type { Logger } from './log.ts';
 import { backoffMs, type Random } from './random.ts';
 
-const DOUBT_MS = 60_000;
+const RETRY_TIMEOUT_MS = 60_000;
 const RETRY_BASE_MS = 100;
 const RETRY_MAX_MS = 250;
 const NOTICE_INTERVAL_MS = 10_000;
 const UNANSWERED: readonly ErrorCode[] = ['metadata-unavailable', 'peer-unreachable', 'peer-stalled'];
 
 /** The kind of a failure: no answer, an error that may be temporary, or a permanent error. */
-export type Word = 'unanswered' | 'doubtful' | 'last';
+export type FailureKind = 'unanswered' | 'temporary' | 'permanent';
 
-export interface Waiting {
+export interface RetryOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  readonly doubtMs?: number | undefined;
+  readonly retryTimeoutMs?: number | undefined;
 }
 
-export function classifyStartupFailure(error: unknown): Word {
-  if (!isPredastoreError(error) || !error.retryable) return 'last';
-  return UNANSWERED.includes(error.code) ? 'unanswered' : 'doubtful';
+export function classifyStartupFailure(error: unknown): FailureKind {
+  if (!isPredastoreError(error) || !error.retryable) return 'permanent';
+  return UNANSWERED.includes(error.code) ? 'unanswered' : 'temporary';
 }
 
 /** Retries `work` while its failure may be temporary. `what` names the step in periodic log messages. */
 export async function withStartupRetry<T>(
-  { clock, random, log, doubtMs = DOUBT_MS }: Waiting,
+  { clock, random, log, retryTimeoutMs = RETRY_TIMEOUT_MS }: RetryOptions,
   what: string,
   work: () => Promise<T>,
-  judge: (error: unknown) => Word = classifyStartupFailure,
+  classify: (error: unknown) => FailureKind = classifyStartupFailure,
 ): Promise<T> {
   const sinceMs = clock.monotonicMs();
-  let toldAtMs = -Infinity;
+  let loggedAtMs = -Infinity;
   let answeredAtMs: number | undefined;
   for (let attempt = 0; ; attempt += 1) {
     try {
       return await work();
     } catch (error) {
-      const word = judge(error);
+      const kind = classify(error);
       const nowMs = clock.monotonicMs();
-      answeredAtMs = word === 'unanswered' ? undefined : (answeredAtMs ?? nowMs);
-      if (word === 'last' || nowMs - (answeredAtMs ?? nowMs) > doubtMs) throw error;
-      if (nowMs - toldAtMs >= NOTICE_INTERVAL_MS) {
-        toldAtMs = nowMs;
+      answeredAtMs = kind === 'unanswered' ? undefined : (answeredAtMs ?? nowMs);
+      if (kind === 'permanent' || nowMs - (answeredAtMs ?? nowMs) > retryTimeoutMs) throw error;
+      if (nowMs - loggedAtMs >= NOTICE_INTERVAL_MS) {
+        loggedAtMs = nowMs;
         const waitedS = Math.round((nowMs - sinceMs) / 1000);
         log.warn(`${what} has to wait for the cluster`, { waitedS, reason: messageOf(error) });
       }

@@ -25,7 +25,7 @@ export interface TextFile {
 }
 
 /**
- * Reads a whole file, whatever its encoding. Throws `invalid-config` with one line that says what to mend.
+ * Reads a whole file, whatever its encoding. Throws `invalid-config` with one line that says what to correct.
  */
 export function openTextFile(path: string, { what, limitBytes }: TextFileKind): TextFile {
   try {
@@ -73,6 +73,6 @@ export function readPrivateText(path: string): string {
   return textIn(path, decoded).trim();
 }
 
-function unusable(path: string, problem: string, mend: string): PredastoreError {
-  return new PredastoreError('invalid-config', `${path}: ${problem}. ${mend}`);
+function unusable(path: string, problem: string, remedy: string): PredastoreError {
+  return new PredastoreError('invalid-config', `${path}: ${problem}. ${remedy}`);
 }

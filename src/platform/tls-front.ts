@@ -77,11 +77,11 @@ export class TlsFront {
     const threads = Math.min(THREADS_MAX, Math.ceil(availableParallelism() / CORES_PER_THREAD));
     const coreClosed = new Promise<void>((resolve) => (this.#settleClosed = resolve));
     this.closed = coreClosed.then(() => this.#fallback.drained());
-    this.#front = core.frontOpen(this.#hear, ip, port, connectionsMax, threads, refusal);
+    this.#front = core.frontOpen(this.#onEvent, ip, port, connectionsMax, threads, refusal);
     this.#secureCore(options);
   }
 
-  readonly #hear = (event: number, line: number, value: number, payload: Buffer = NOTHING): void => {
+  readonly #onEvent = (event: number, line: number, value: number, payload: Buffer = NOTHING): void => {
     switch (event) {
       case FrontEvent.WRITTEN:
         this.#written(line, value === 1);

@@ -53,16 +53,16 @@ export class BackupDirectory {
     await this.#removeUnfinished();
     const { takenMs, snapshot } = work;
     const { applied } = snapshot.state.position;
-    const beside = join(this.#directory, `metadata-${takenMs}${UNFINISHED_END}`);
+    const temporary = join(this.#directory, `metadata-${takenMs}${UNFINISHED_END}`);
     try {
-      const { records, bytes } = await this.#write(beside, work);
+      const { records, bytes } = await this.#write(temporary, work);
       const path = join(this.#directory, `metadata-${takenMs}-${applied}-${records}.copy`);
-      await this.#files.rename(beside, path);
+      await this.#files.rename(temporary, path);
       await this.#files.syncDirectory(this.#directory);
       return { path, takenMs, applied, records, bytes };
     } catch (error) {
       // On a disk that is full, or broken, this may fail too: the next copy removes what is left.
-      await this.#files.unlink(beside).catch(() => undefined);
+      await this.#files.unlink(temporary).catch(() => undefined);
       throw error;
     }
   }

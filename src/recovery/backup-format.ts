@@ -213,7 +213,7 @@ export async function* readBackup(path: string): AsyncGenerator<BackupItem, Back
   }
 }
 
-/** As `readBackup`, of what was compressed. `name`: for the refusal. */
+/** As `readBackup`, of what was compressed. `name`: for the refusal. @internal */
 export async function* readUncompressedBackup(
   chunks: AsyncIterable<Buffer>,
   name: string,

@@ -95,14 +95,14 @@ export class TrafficExchange {
       const slot = slotAt(clock.nowMs() + SAMPLE_MS / 2) - 1;
       this.#recent = [
         ...this.#recent.slice(1 - TOLD_AGAIN),
-        { slot, ...this.meter.take(), ...this.#mended() },
+        { slot, ...this.meter.take(), ...this.#repairs() },
       ];
       this.#hour.add(this.#self, this.#recent, clock.nowMs());
       this.#bus.control.publish(SUBJECT + String(this.#self), JSON.stringify(this.#recent));
     }
   }
 
-  #mended(): { readonly repairedBytes: number; readonly failedRepairs: number } {
+  #repairs(): { readonly repairedBytes: number; readonly failedRepairs: number } {
     const before = this.#repaired;
     const now = this.repairs();
     this.#repaired = now;

@@ -172,11 +172,11 @@ async function stageMove() {
     objects: bench.context,
     store: { stat: async (key) => held.get(shardKeyText(key)) },
   };
-  const mender = new ShardRepairer(context, stopping);
+  const repairer = new ShardRepairer(context, stopping);
   const [{ write, nodes }] = record.blobs;
-  const staged = await mender.stage({ write, index: 0, move: { index: 0, from: nodes[0], to: 4 } });
+  const staged = await repairer.stage({ write, index: 0, move: { index: 0, from: nodes[0], to: 4 } });
   const finish = async () => ({
-    failures: (await mender.record([staged])).size,
+    failures: (await repairer.record([staged])).size,
     isRecorded: (await plane.objects.get(address)).record.blobs[0].nodes.includes(4),
   });
   return { held, members: context.ring.members, faults: bench.shards.faults, finish };

@@ -124,7 +124,7 @@ export class Cluster {
       process,
       metadata,
       ...createStores(context),
-      mender: new ShardRepairer(maintenance, stopping),
+      repairer: new ShardRepairer(maintenance, stopping),
     };
   }
 

@@ -187,7 +187,7 @@ export const SCENARIOS = {
   'shard move': {
     prepare: putOld,
     act: ({ writer, old }) =>
-      writer.mender.adopt(old.blobs[0].write, { index: 0, from: nodeId(2), to: nodeId(1) }),
+      writer.repairer.adopt(old.blobs[0].write, { index: 0, from: nodeId(2), to: nodeId(1) }),
     check: async (place) => expect(await read(place)).toBe('old'),
   },
   'repair while the object is overwritten': {
@@ -201,7 +201,7 @@ export const SCENARIOS = {
       await other.metadata.objects.put(address, { ...record, blobs: [degraded] }, { revision });
       shards.stored.get(nodeId(2)).delete(shardKeyText({ writeId: blob.write, index: 0 }));
     },
-    act: ({ writer, old }) => writer.mender.mend({ write: old.blobs[0].write, index: 0, suspect: false }),
+    act: ({ writer, old }) => writer.repairer.repair({ write: old.blobs[0].write, index: 0, suspect: false }),
     meanwhile: (place) => put(place.other, place, 'later'),
     check: async (place) => expect(await read(place)).toBe('later'),
   },

@@ -8,7 +8,7 @@ import { someBlob } from '../../support/metadata-planes.ts';
 
 const PAGE_MS = 2;
 
-function sweepOver(pages, { isLost = () => false, mend = async () => undefined } = {}) {
+function sweepOver(pages, { isLost = () => false, repair = async () => undefined } = {}) {
   let nowMs = 0;
   const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs, sleep: async (ms) => void (nowMs += ms) };
   const owed = someBlob({ nodes: [1, 2, 3], missing: [0] });
@@ -25,7 +25,7 @@ function sweepOver(pages, { isLost = () => false, mend = async () => undefined }
   const ring = { epoch: 0, members: new Map(owed.nodes.map((id) => [id, { state: 'active' }])) };
   const context = { self: 1, metadata: { blobs }, ring, clock, metrics: noMetrics, logger: silentLogger };
   const limits = { stopping: new AbortController().signal, workers: 1 };
-  const sweep = new RepairSweep(context, { mend }, limits);
+  const sweep = new RepairSweep(context, { repair }, limits);
   const share = async () => {
     nowMs = 0;
     await sweep.pass();
@@ -53,11 +53,11 @@ test('it hurries through the pass that somebody asked for, and that one only', a
 test('a shard counts as missing from the sweep that finds it until one rebuilds it', async () => {
   const seen = [];
   let canRebuild = false;
-  const mend = async () => {
+  const repair = async () => {
     seen.push(sweep.report.missing);
     if (!canRebuild) throw new Error('too few shards');
   };
-  const { sweep } = sweepOver(3, { isLost: (page) => page === 2, mend });
+  const { sweep } = sweepOver(3, { isLost: (page) => page === 2, repair });
   await sweep.pass();
   expect(sweep.report).toMatchObject({ missing: 1, completedPass: 1 });
   canRebuild = true;
@@ -80,7 +80,7 @@ test('a move that reached only one of two records of a blob is finished', async 
     metrics: noMetrics,
   };
   const adopted = [];
-  const mender = { adopt: async (_write, move) => adopted.push(move) };
-  await new RepairSweep(context, mender, { stopping: new AbortController().signal, workers: 1 }).pass();
+  const repairer = { adopt: async (_write, move) => adopted.push(move) };
+  await new RepairSweep(context, repairer, { stopping: new AbortController().signal, workers: 1 }).pass();
   expect(adopted).toEqual([{ index: 0, from: 1, to: 4 }]);
 });

@@ -7,7 +7,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 import { someBlob } from '../../support/metadata-planes.ts';
 
 /** What becomes of one entry when repairing its shard ends like this. */
-async function fateOf(mend: () => Promise<unknown>, redeliveries = 0): Promise<readonly unknown[]> {
+async function fateOf(repair: () => Promise<unknown>, redeliveries = 0): Promise<readonly unknown[]> {
   const blob = someBlob({ missing: [0] });
   const stopping = new AbortController();
   const fate = await new Promise<readonly unknown[]>((resolve) => {
@@ -26,7 +26,7 @@ async function fateOf(mend: () => Promise<unknown>, redeliveries = 0): Promise<r
       logger: silentLogger,
       metadata: { nextRepair, blobs: { fateOf: () => 'unknown' } },
     };
-    const drain = new RepairQueue(context as never, { mend } as never, stopping.signal);
+    const drain = new RepairQueue(context as never, { repair } as never, stopping.signal);
     void drain.run(1);
   });
   stopping.abort();
