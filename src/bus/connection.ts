@@ -24,7 +24,7 @@ import {
   type Subscription,
 } from '@nats-io/transport-node';
 
-import { PredastoreError, messageOf } from '../core/errors.ts';
+import { PredastoreError, messageOf, systemCodeOf } from '../core/errors.ts';
 import { within, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
@@ -323,13 +323,13 @@ async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<Bu
 }
 
 /** A login that came too late for a busy server has the same name as a wrong one. */
-export function isRefusal(error: unknown): boolean {
+function isRefusal(error: unknown): boolean {
   const isAboutLogin =
     typeof error === 'object' && error !== null && 'name' in error && error.name === 'AuthorizationError';
   return isAboutLogin && !/timeout/i.test(messageOf(error));
 }
 
-export function connectionOptions(options: BusOptions): NodeConnectionOptions {
+function connectionOptions(options: BusOptions): NodeConnectionOptions {
   const { auth, tls, inboxPrefix } = options;
   return {
     servers: [...options.servers],
@@ -362,4 +362,39 @@ function authenticatorOf(auth: BusAuth): Authenticator {
     case 'creds':
       return credsAuthenticator(new TextEncoder().encode(auth.creds));
   }
+}
+
+const ANSWER_LIMIT_MS = 2_000;
+/** What TLS says of a server whose certificate another authority has signed. */
+const UNTRUSTED_CA_CODES: ReadonlySet<unknown> = new Set([
+  'CERT_SIGNATURE_FAILURE',
+  'DEPTH_ZERO_SELF_SIGNED_CERT',
+  'SELF_SIGNED_CERT_IN_CHAIN',
+  'UNABLE_TO_GET_ISSUER_CERT',
+  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
+  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+]);
+
+export type LoginProbeResult = 'accepted' | 'refused' | 'silent';
+
+/**
+ * Checks whether a NATS server accepts our credentials, with one attempt and no retry.
+ *
+ * `refused`: the server knows other logins, or is of another authority; `silent`: there was no answer of a
+ * NATS server.
+ */
+export async function probeLogin(options: BusOptions): Promise<LoginProbeResult> {
+  const once = { timeout: ANSWER_LIMIT_MS, reconnect: false, maxReconnectAttempts: 0 };
+  try {
+    const connection = await connectWired({ ...connectionOptions(options), ...once });
+    await connection.close();
+    return 'accepted';
+  } catch (error) {
+    options.log.debug('the NATS login probe failed', { servers: options.servers, reason: messageOf(error) });
+    return isRefusal(error) || isUntrustedCa(error) ? 'refused' : 'silent';
+  }
+}
+
+function isUntrustedCa(error: unknown): boolean {
+  return UNTRUSTED_CA_CODES.has(systemCodeOf(error));
 }

@@ -10,8 +10,7 @@
 //   2. A server that does not answer, because it is down or behind a firewall, does not count as a mismatch.
 
 import { deriveNkey } from '../bus/nkey.ts';
-import { probeLogin } from '../bus/login-probe.ts';
-import type { BusOptions } from '../bus/connection.ts';
+import { probeLogin, type BusOptions } from '../bus/connection.ts';
 import { natsEncrypted, natsNodes, type Config, type NatsNode } from '../config/config.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';

@@ -36,6 +36,7 @@ import {
   type GatewayReply,
   type GatewayRequestParts,
   type Operation,
+  type Site,
 } from './operation.ts';
 import { isAdminCall, adminCall, type OperatorCheck } from './admin-calls.ts';
 import { withoutDraining } from './request-document.ts';
@@ -46,7 +47,6 @@ import type { RequestContext } from './s3-client.ts';
 import type { HttpExchange } from './http-exchange.ts';
 import { sendError, sendReply } from './send-reply.ts';
 import { originOf, senderResolver, type SenderResolver } from './sender.ts';
-import type { Site } from './site.ts';
 import { expectsContinue, SocketBody } from './socket-body.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
 

@@ -5,7 +5,7 @@ import type { Clock } from '../platform/clock.ts';
 import type { Span } from '../platform/tracer.ts';
 import type { CrossOriginHeaders } from './cross-origin.ts';
 import type { Sender } from './sender.ts';
-import type { Site } from './site.ts';
+import type { Site } from './operation.ts';
 
 export interface HttpExchange {
   readonly request: IncomingMessage;

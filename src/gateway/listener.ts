@@ -7,7 +7,7 @@ import { createServer, type RequestListener, type Server, type ServerOptions } f
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https';
 import { Server as NetServer, type AddressInfo, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { S3ErrorCode } from '../contracts/s3-errors.ts';
+import { type S3ErrorCode, S3_ERRORS } from '../contracts/s3-errors.ts';
 import { assert } from '../core/assert.ts';
 import { systemCodeOf } from '../core/errors.ts';
 import { HTTP_HEAD_BYTES_MAX, REQUEST_BUFFER_BYTES_MAX } from '../core/limits.ts';
@@ -22,9 +22,9 @@ import {
   type HandshakeFailure,
   type TlsFront,
 } from '../platform/tls-front.ts';
+import { escapeXml } from './xml.ts';
 import { Connection } from './connection.ts';
 import type { HandshakeFailures } from './handshake-failures.ts';
-import { answerPlainRequests, PLAIN_REFUSAL, rawRefusal } from './plain-requests.ts';
 
 export interface TlsOptions {
   /** PEM. */
@@ -269,4 +269,43 @@ function refuseUnparsed(error: Error, socket: Duplex): void {
 function refusalCode(reason: string | undefined): S3ErrorCode {
   if (reason === 'HPE_HEADER_OVERFLOW') return 'RequestHeaderSectionTooLarge';
   return reason === 'ERR_HTTP_REQUEST_TIMEOUT' ? 'RequestTimeout' : 'InvalidRequest';
+}
+
+/** What OpenSSL makes of a first byte that is not TLS; only some methods of HTTP are known to it by name. */
+const NOT_TLS: readonly string[] = ['ERR_SSL_HTTP_REQUEST', 'ERR_SSL_WRONG_VERSION_NUMBER'];
+/** A whole HTTP reply for a socket of which no request could be made; the connection ends after it. */
+function rawRefusal(code: S3ErrorCode, message: string = S3_ERRORS[code].message): string {
+  const body = `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>${code}</Code><Message>${escapeXml(message)}</Message></Error>`;
+  const headers = `Content-Type: application/xml\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close`;
+  return `HTTP/1.1 ${S3_ERRORS[code].status} Bad Request\r\n${headers}\r\n\r\n${body}`;
+}
+
+const PLAIN_REFUSAL = rawRefusal(
+  'InvalidRequest',
+  'This endpoint speaks HTTPS, and the request came as plain HTTP. Write https:// in the address of the endpoint.',
+);
+
+/**
+ * Answers a plain HTTP request on a TLS port with an error that explains the mistake. Without it, curl would
+ * report an empty reply and the AWS CLI would retry silently.
+ *
+ * The socket under a failed handshake takes one more write: Node closes it only afterwards.
+ */
+function answerPlainRequests(server: TlsServer): void {
+  const handshaking = new Map<string, Socket>();
+  server.on('connection', (socket: Socket) => {
+    const peer = peerOf(socket);
+    handshaking.set(peer, socket);
+    socket.once('close', () => handshaking.delete(peer));
+    // The client may hang up before the answer; nothing else is written to this socket.
+    socket.on('error', () => handshaking.delete(peer));
+  });
+  server.on('secureConnection', (socket) => handshaking.delete(peerOf(socket)));
+  server.on('tlsClientError', (error, socket) => {
+    if (NOT_TLS.includes(systemCodeOf(error) ?? '')) handshaking.get(peerOf(socket))?.end(PLAIN_REFUSAL);
+  });
+}
+
+function peerOf(socket: Socket): string {
+  return `${socket.remoteAddress ?? ''} ${socket.remotePort ?? ''}`;
 }

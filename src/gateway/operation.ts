@@ -9,9 +9,9 @@ import { S3Error, type S3ErrorCode } from '../contracts/s3-errors.ts';
 import type { IncomingBody, OutgoingBody } from '../core/body.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';
+import type { RequestTarget } from './request-target.ts';
 import type { AnnouncedChecksum, Headers } from './checksum-headers.ts';
 import { readText, readXmlBody } from './request-document.ts';
-import type { RequestTarget } from './request-target.ts';
 import type { InFlight, StoreCall } from './running-requests.ts';
 import type { CallReply } from '../client/call.ts';
 import type { RequestContext, S3Client } from './s3-client.ts';
@@ -141,8 +141,8 @@ export class GatewayRequest {
     for (const name in reply.headers) {
       if (FORWARDED_HEADER.test(name)) this.#forwarded[name.toLowerCase()] = reply.headers[name] ?? '';
     }
-    // The client has checked the reply against the schema that this type is generated from.
-    return reply as CallReply<unknown> as CallReply<ReplyOf<Name>>;
+    // The service's handlers are typed by the same declaration.
+    return reply as CallReply<ReplyOf<Name>>;
   }
 
   /** The URL of what the request is about, as its sender sees it. */
@@ -247,4 +247,17 @@ function refuseChunks({ payload }: Authentication): void {
 function messageTooLong(limitBytes: number): S3Error {
   const fields = { MaxMessageLengthBytes: String(limitBytes) };
   return new S3Error('MaxMessageLengthExceeded', undefined, { fields });
+}
+
+/**
+ * The interface of a handler that a listener serves instead of the S3 API. The gateway still counts, logs and
+ * admits its requests and sends its replies. It verifies no signatures on such a listener, and serves neither
+ * health checks, the console nor the admin API.
+ *
+ * `targetOf` and `operationOf` may throw an S3Error.
+ */
+export interface Site {
+  targetOf(url: string, host: string | undefined): RequestTarget;
+  operationOf(method: string): Operation;
+  errorReply(error: S3Error, requestId: string): GatewayReply;
 }

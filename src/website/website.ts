@@ -13,10 +13,9 @@ import { OBJECT_KEY_BYTES_MAX } from '../core/limits.ts';
 import { optionsObject } from '../gateway/cross-origin.ts';
 import { receivedText } from '../gateway/header-text.ts';
 import { nameOf } from '../gateway/host-names.ts';
-import type { GatewayReply, GatewayRequest, Operation } from '../gateway/operation.ts';
+import type { GatewayReply, GatewayRequest, Operation, Site } from '../gateway/operation.ts';
 import { getObject, headObject } from '../gateway/operations/read-object.ts';
 import { checkKey, parseTarget, type RequestTarget } from '../gateway/request-target.ts';
-import type { Site } from '../gateway/site.ts';
 import { errorPage } from './error-page.ts';
 import { redirectAll, redirectByRule, redirectTo, redirectToFolder, type Visit } from './redirects.ts';
 

@@ -17,7 +17,6 @@ import { withoutNulls } from '../../contracts/validators.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { BodyReceiver } from '../body/body-receiver.ts';
 import { BodySender } from '../body/body-sender.ts';
-import { isReplySubject } from '../body/body-stream.ts';
 import {
   HEADER,
   NAME,
@@ -241,7 +240,7 @@ export class OperationExchange {
     const encodedBytes = Math.ceil(body.lengthBytes / 3) * 4;
     const room = this.#roomBytes() - Buffer.byteLength(result);
     if (body.lengthBytes > INLINE_BODY_BYTES_MAX || encodedBytes > room) {
-      await letGo(body);
+      await releaseBody(body);
       throw new S3Error(
         'InvalidRequest',
         `A body of ${body.lengthBytes} bytes does not fit a message: ask for a Range, or for a stream with the header ${HEADER.accept}.`,
@@ -285,7 +284,7 @@ export class OperationExchange {
       headers.append(HEADER.body, headerJson(header));
     } catch (error) {
       window?.release();
-      await letGo(body);
+      await releaseBody(body);
       throw error;
     }
     const sending = this.#sendBody(sender, window).finally(() => ticket?.withdraw());
@@ -360,11 +359,6 @@ export class OperationExchange {
   }
 }
 
-/** Where the reply goes; undefined when there is no such place, or it is none that a caller may name. */
-export function replySubjectOf(msg: Msg): string | undefined {
-  return isReplySubject(msg.reply) ? msg.reply : undefined;
-}
-
 function checkLength(declared: unknown, actual: number, kind: RequestBody['kind']): void {
   if (typeof declared !== 'number' || declared === actual) return;
   const hint = kind === 'none' ? `: send it inline, or ask for a stream with the header ${HEADER.send}` : '';
@@ -377,6 +371,6 @@ async function collectExactly(body: OutgoingBody): Promise<Buffer> {
   throw new PredastoreError('internal', `a body of ${body.lengthBytes} bytes ended after ${bytes.length}`);
 }
 
-async function letGo(body: OutgoingBody): Promise<void> {
+async function releaseBody(body: OutgoingBody): Promise<void> {
   await body.bytes[Symbol.asyncIterator]().return?.();
 }

@@ -32,6 +32,7 @@ import { settledWithin } from '../../platform/clock.ts';
 import { Limiter } from '../../platform/limiter.ts';
 import { LATENCY_BUCKETS_S, noMetrics, type HistogramMetric, type Metrics } from '../../platform/metrics.ts';
 import { settled, supervise } from '../../platform/supervise.ts';
+import { isReplySubject } from '../body/body-stream.ts';
 import { LazyBulkLink } from '../body/bulk-link.ts';
 import {
   type CallerCheck,
@@ -42,7 +43,7 @@ import {
 import type { Bus } from '../connection.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
-import { OperationExchange, replySubjectOf } from './operation-exchange.ts';
+import { OperationExchange } from './operation-exchange.ts';
 import { Sweep } from '../sweep.ts';
 import type { TicketRegistry } from '../body/ticket-registry.ts';
 
@@ -141,23 +142,19 @@ export class OperationServer implements DirectCalls {
     return served === undefined ? undefined : this.#direct(served, parameters, options);
   }
 
-  async #direct(
-    { operation, stats }: Listening,
-    parameters: object,
-    options: DirectOptions,
-  ): Promise<DirectReply> {
+  async #direct(listening: Listening, parameters: object, options: DirectOptions): Promise<DirectReply> {
     const { clock } = this.#parts;
     const startedMs = clock.monotonicMs();
     let code: string | undefined;
     this.#directCalls += 1;
     try {
-      return await callDirectly(this.#parts, operation, parameters, options);
+      return await callDirectly(this.#parts, listening.operation, parameters, options);
     } catch (error) {
       code = s3ErrorOf(error).code;
       throw error;
     } finally {
       this.#directCalls -= 1;
-      this.#count({ operation, stats }, startedMs, code);
+      this.#count(listening, startedMs, code);
       this.#noteIdle();
     }
   }
@@ -250,30 +247,29 @@ export class OperationServer implements DirectCalls {
     return [subject, ...aliases].map((name) => this.#subscribe(name, queue, listening));
   }
 
-  #subscribe(subject: string, queue: string | undefined, { operation, stats }: Listening): Subscription {
+  #subscribe(subject: string, queue: string | undefined, listening: Listening): Subscription {
     return this.#options.bus.control.subscribe(subject, {
       ...(queue === undefined ? {} : { queue }),
-      onMessage: (msg) => this.#receive(operation, stats, msg),
+      onMessage: (msg) => this.#receive(listening, msg),
       onError: (error) => this.#parts.log.error('a subscription failed', { subject, error }),
     });
   }
 
-  #receive(operation: ServedOperation, stats: EndpointStats, msg: Msg): void {
-    const replyTo = replySubjectOf(msg);
-    if (replyTo === undefined) {
+  #receive(listening: Listening, msg: Msg): void {
+    if (!isReplySubject(msg.reply)) {
       this.#parts.log.debug('a request without a usable reply subject was dropped', { subject: msg.subject });
       return;
     }
-    const exchange = new OperationExchange(this.#parts, operation, msg, replyTo);
+    const exchange = new OperationExchange(this.#parts, listening.operation, msg, msg.reply);
     this.#exchanges.add(exchange);
     this.#sweep.start();
-    supervise(this.#run(exchange, operation, stats), this.#parts.log, 'answering a request');
+    supervise(this.#run(exchange, listening), this.#parts.log, 'answering a request');
   }
 
-  async #run(exchange: OperationExchange, operation: ServedOperation, stats: EndpointStats): Promise<void> {
+  async #run(exchange: OperationExchange, listening: Listening): Promise<void> {
     const startedMs = this.#parts.clock.monotonicMs();
     try {
-      this.#count({ operation, stats }, startedMs, await exchange.run());
+      this.#count(listening, startedMs, await exchange.run());
     } finally {
       this.#exchanges.delete(exchange);
       this.#noteIdle();

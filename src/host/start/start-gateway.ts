@@ -15,7 +15,7 @@ import { createGateway, type Gateway, type GatewayOptions } from '../../gateway/
 import { CONNECTIONS_MAX, type Listener, type ListenOptions } from '../../gateway/listener.ts';
 import type { Readiness } from '../../gateway/node-routes.ts';
 import type { S3Client } from '../../gateway/s3-client.ts';
-import type { Site } from '../../gateway/site.ts';
+import type { Site } from '../../gateway/operation.ts';
 import { nativeCore } from '../../native/addon.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { PressureGauge } from '../../platform/pressure.ts';
