@@ -10,7 +10,7 @@ export interface CreateBucketRequest {
   readonly region: string;
   /** Absent: not versioned. */
   readonly versioning?: 'Enabled';
-  /** What is configured from the start. */
+  /** The initial settings. */
   readonly settings?: BucketSettings;
 }
 
@@ -62,9 +62,8 @@ export interface BucketStore {
   /** Exact against concurrent PUTs: docs/architecture.md, "Deleting a bucket". */
   remove(name: string): Promise<RemoveBucketOutcome>;
   /**
-   * Changes what is configured of a bucket, by compare-and-set on its record: of concurrent changes to
-   * different fields none is lost. `resolve` at this node shows the change when this resolves, at other nodes
-   * after their next barrier.
+   * Updates the bucket's record by compare-and-set, so that no concurrent change is lost. `resolve` sees the
+   * change on this node when the promise resolves, and on other nodes after their next barrier.
    */
   revise(bucket: Pick<BucketRecord, 'id' | 'name'>, revision: Revision): Promise<ReviseOutcome>;
   list(request: ListBucketsRequest): Promise<BucketPage>;

@@ -109,9 +109,8 @@ async function removeBucket(context: BucketContext, name: string): Promise<Remov
 }
 
 /**
- * Whether there is no version of any object and no delete marker. Uploads that are open then are ended, as
- * AWS does: nobody could complete them. One that is completed meanwhile takes the closing mark back, as every
- * commit does.
+ * Returns whether the bucket has no versions and no delete markers. If so, it aborts the open uploads, as AWS
+ * does. An upload that completes meanwhile clears the `deleting` state, as every commit does.
  */
 async function emptied(context: BucketContext, bucketId: string): Promise<boolean> {
   // The barrier of this list is later than the closing mark, so it holds every commit that came before the
@@ -126,7 +125,7 @@ async function holdsVersions({ metadata }: BucketContext, bucketId: string): Pro
   return (await metadata.versions.list(first)).entries.length > 0;
 }
 
-/** What is opened after the closing mark finds it and goes by itself. */
+/** An upload that is created later sees the `deleting` state and removes itself. */
 async function endUploads({ metadata: { uploads } }: BucketContext, bucketId: string): Promise<void> {
   let keyMarker = '';
   let uploadIdMarker = '';
@@ -144,7 +143,7 @@ async function endUploads({ metadata: { uploads } }: BucketContext, bucketId: st
   }
 }
 
-/** Takes the closing mark back. A crash in between leaves it; the next PUT or DeleteBucket mends it. */
+/** Clears the `deleting` state. After a crash, the next PUT or DeleteBucket clears it. */
 async function reopen(context: BucketContext, record: BucketRecord, revision: number): Promise<void> {
   await context.metadata.buckets.put({ ...record, state: 'active' }, { revision });
 }

@@ -19,7 +19,7 @@ import type { CustomerKey, KmsSecrets } from '../objects/customer-key.ts';
 import { settledWithin } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
-import { requestedKmsKey } from '../service/encryption/requested-key.ts';
+import { requestedKmsKey } from '../service/encryption/rules.ts';
 import type { ChosenKey, KeyService } from '../service/handler.ts';
 import type { KeyErasure } from './erasure/key-erasure.ts';
 import { KeyDeletion } from './key-deletion.ts';

@@ -15,7 +15,7 @@ export function describeAccount({ accounts }: Accounts, id: string): AccountFiel
   return { ID: id, DisplayName: accounts.displayNameOf(id) };
 }
 
-/** The owner of an object or an upload: its writer where lists are enabled, else the owner of the bucket. */
+/** The owner of an object or upload: its writer if ACLs are enabled, else the bucket's owner. */
 export function describeOwner(
   parts: Accounts,
   bucket: BucketRecord,

@@ -10,7 +10,7 @@ import { S3Error, type S3ErrorCode } from '../contracts/s3-errors.ts';
 import { present } from '../core/assert.ts';
 import { BUCKET_SETTINGS_BYTES_MAX } from '../core/limits.ts';
 import { authorizeCurrentBucket, noSuchBucket, type BucketRequest } from './access/access.ts';
-import { untyped, type Result, type ServiceParts, mapHandlers } from './handler.ts';
+import { untyped, type Result, type ServiceParts, mapHandlers, invalidRequest } from './handler.ts';
 
 type OnBucket = {
   [Name in OperationName]: RequestOf<Name> extends BucketRequest ? Name : never;
@@ -58,15 +58,12 @@ export function requiredSetting<Name extends keyof BucketSettings>(
   return value;
 }
 
-/** What a bucket says that was never configured so. */
+/** The error for a setting that the bucket does not have. */
 export function notConfigured(code: S3ErrorCode, { name }: BucketRecord): S3Error {
   return new S3Error(code, undefined, { fields: { BucketName: name } });
 }
 
-/**
- * Puts a setting in place of the one before; `undefined` deletes it, which succeeds when it is not there, as
- * at AWS. The reply has nothing to add.
- */
+/** Replaces a setting. `undefined` deletes it, which succeeds if it is absent, as on AWS. */
 export async function storeSetting<Name extends keyof BucketSettings>(
   parts: Pick<ServiceParts, 'buckets'>,
   bucket: BucketRecord,
@@ -95,8 +92,7 @@ export async function changeBucket(
     case 'conflict':
       throw new S3Error('OperationAborted');
     case 'too-large':
-      throw new S3Error(
-        'InvalidRequest',
+      throw invalidRequest(
         `The configurations of a bucket may have at most ${BUCKET_SETTINGS_BYTES_MAX} bytes together.`,
       );
   }

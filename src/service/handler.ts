@@ -13,6 +13,7 @@ import type { MultipartStore } from '../objects/multipart/multipart-store.ts';
 import type { ObjectStore } from '../objects/object-store.ts';
 import type { CounterMetric } from '../platform/metrics.ts';
 import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
+import { S3Error } from '../contracts/s3-errors.ts';
 
 type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
 
@@ -39,16 +40,16 @@ export interface ChosenKey {
 /** The cluster's own keys for objects (SSE-KMS). */
 export interface KeyService {
   /**
-   * By id, ARN or alias; without a name the key that the account has for S3, which is made when it is first
-   * needed. Throws the S3Error that AWS answers where it cannot be used. `permit` is asked first, with the
-   * ARN: whoever may not use a key learns nothing of its state.
+   * Finds a key by id, ARN or alias. Without a name it returns the account's default key, which is created on
+   * first use. Throws AWS's error if the key is unusable. `permit` is called first with the ARN, so that an
+   * unauthorized caller learns nothing about the key's state.
    */
   choose(
     account: string,
     name: string | undefined,
     permit?: (arn: string) => Promise<void>,
   ): Promise<ChosenKey>;
-  /** ARN and alias of the key that it would be; makes none, and says nothing of whether it may be used. */
+  /** The ARN and alias that `choose` would use. It neither creates a key nor checks its state. */
   describe(account: string, name: string | undefined): { readonly arn: string; readonly alias: string };
   readonly answer: AdminAnswer<'AdminKms'>;
   readonly use: AdminAnswer<'AdminKmsUse'>;
@@ -97,11 +98,11 @@ export interface ServiceParts {
   /** The one region of this store. */
   readonly region: string;
   /**
-   * Accounts whose listings without `MaxKeys` come as one page (at most `LIST_KEYS_UNLIMITED_MAX`): programs
-   * that never ask for a second page and take what is missing for deleted.
+   * Accounts whose listings without `MaxKeys` are returned as one page of up to `LIST_KEYS_UNLIMITED_MAX`
+   * entries. This serves programs that never paginate and treat missing keys as deleted.
    */
   readonly unlimitedListAccounts?: ReadonlySet<string>;
-  /** The same for single credentials, by the ARN of their principal. */
+  /** Credentials with unlimited listings, by principal ARN. */
   readonly unlimitedListPrincipals?: ReadonlySet<string>;
   /** Credentials that act in the buckets of every account, by the ARN of whom they stand for. */
   readonly everyAccountPrincipals?: ReadonlySet<string>;
@@ -113,17 +114,17 @@ export interface ServiceParts {
   readonly explicitReplicaPermission?: boolean;
   /** New buckets begin with all four switches of a public-access block on. */
   readonly blockPublicAccess?: boolean;
-  /** New buckets take nothing under keys of clients until they are told to. */
+  /** New buckets block SSE-C by default. */
   readonly blockCustomerKeys?: boolean;
   /** Of new buckets whose client names none; absent: AWS's default. */
   readonly objectOwnership?: ObjectOwnership;
   /** The state of this node, for `s3.admin.status`. */
   readonly adminStatus: () => Promise<ReplyOf<'AdminStatus'>>;
-  /** What all nodes did in the last hour, for `s3.admin.traffic`. */
+  /** The traffic of all nodes in the last hour, for `s3.admin.traffic`. */
   readonly adminTraffic: () => ReplyOf<'AdminTraffic'>;
   /** Which nodes take shards, for `s3.admin.membership`, and changes of that. */
   readonly adminMembership: (request: RequestOf<'AdminMembership'>) => Promise<ReplyOf<'AdminMembership'>>;
-  /** How much there is, and may be; absent: nobody counts. */
+  /** Usage and quotas. Absent: usage is not tracked. */
   readonly usage?: UsageTable;
   /** Absent: no account or bucket has a rate limit. */
   readonly rateLimits?: RateLimiter;
@@ -133,10 +134,7 @@ export interface ServiceParts {
   readonly adminReplication?: AdminReplication;
   /** Absent: nothing is encrypted under keys of the cluster. */
   readonly keyService?: KeyService;
-  /**
-   * How this node looks after its shards, for `s3.admin.maintenance`; starts a task when the request names
-   * one.
-   */
+  /** Reports this node's maintenance for `s3.admin.maintenance`, and starts the requested task. */
   readonly adminMaintenance: (request: RequestOf<'AdminMaintenance'>) => Promise<ReplyOf<'AdminMaintenance'>>;
 }
 
@@ -155,8 +153,8 @@ export type TypedHandler<Name extends OperationName> = (
 ) => Promise<TypedReply<Name>>;
 
 /**
- * A typed handler as the bus calls it. The bus has checked the parameters against the very schema their type
- * was generated from, so that the cast holds; a reply is a plain object whatever its type.
+ * Adapts a typed handler to the bus. The cast is safe because the bus has validated the parameters against
+ * the declaration that their type derives from.
  */
 export function untyped<Name extends OperationName>(handler: TypedHandler<Name>): OperationHandler {
   return (call) => {
@@ -201,4 +199,8 @@ export function definedFields<T extends object>(fields: { [Field in keyof T]: T[
 
 function strip<T extends object>(fields: { [Field in keyof T]: T[Field] | undefined }): T {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T;
+}
+
+export function invalidRequest(message: string): S3Error {
+  return new S3Error('InvalidRequest', message);
 }

@@ -11,17 +11,18 @@ import {
 } from '../../core/limits.ts';
 import { text, oneOf, integer, number, flag, list, object } from '../shape.ts';
 
+const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
+
 const lifecycle = object(
   {
     running: flag('This node runs a pass.'),
-    examined: integer(Number.MAX_SAFE_INTEGER, 'Versions and uploads that this node examined.'),
-    expired: integer(Number.MAX_SAFE_INTEGER, 'Objects expired.'),
-    marked: integer(Number.MAX_SAFE_INTEGER, 'Delete markers created for expired objects.'),
-    noncurrent: integer(Number.MAX_SAFE_INTEGER, 'Noncurrent versions permanently deleted.'),
-    markers: integer(Number.MAX_SAFE_INTEGER, 'Expired delete markers removed.'),
-    uploads: integer(Number.MAX_SAFE_INTEGER, 'Uploads aborted.'),
-    passed_over: integer(
-      Number.MAX_SAFE_INTEGER,
+    examined: counter('Versions and uploads that this node examined.'),
+    expired: counter('Objects expired.'),
+    marked: counter('Delete markers created for expired objects.'),
+    noncurrent: counter('Noncurrent versions permanently deleted.'),
+    markers: counter('Expired delete markers removed.'),
+    uploads: counter('Uploads aborted.'),
+    passed_over: counter(
       'Due items skipped because they changed or were locked. The next pass evaluates them again.',
     ),
     holder: text(64, 'Last node known to run a pass; empty if none.'),
@@ -37,27 +38,21 @@ const lifecycle = object(
 const repair = object(
   {
     running: flag('A sweep is running.'),
-    rebuilt_shards: integer(Number.MAX_SAFE_INTEGER, 'Shards rebuilt.'),
-    rebuilt_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes rebuilt.'),
-    failures: integer(Number.MAX_SAFE_INTEGER, 'Failed attempts, which are retried.'),
-    journal_paid: integer(Number.MAX_SAFE_INTEGER, 'Repair journal entries completed.'),
-    journal_postponed: integer(Number.MAX_SAFE_INTEGER, 'Times that an entry was postponed.'),
-    sweep_blobs: integer(Number.MAX_SAFE_INTEGER, 'Blobs examined by the current or last sweep.'),
-    sweep_lost: integer(Number.MAX_SAFE_INTEGER, 'Shards it found absent from this disk.'),
-    sweep_owed: integer(Number.MAX_SAFE_INTEGER, 'Shards it found recorded as missing.'),
-    sweep_failed: integer(Number.MAX_SAFE_INTEGER, 'Shards it could not rebuild yet.'),
+    rebuilt_shards: counter('Shards rebuilt.'),
+    rebuilt_bytes: counter('Bytes rebuilt.'),
+    failures: counter('Failed attempts, which are retried.'),
+    journal_paid: counter('Repair journal entries completed.'),
+    journal_postponed: counter('Times that an entry was postponed.'),
+    sweep_blobs: counter('Blobs examined by the current or last sweep.'),
+    sweep_lost: counter('Shards it found absent from this disk.'),
+    sweep_owed: counter('Shards it found recorded as missing.'),
+    sweep_failed: counter('Shards it could not rebuild yet.'),
     sweep_completed: text(64, 'When the last sweep ended. ISO 8601; empty: never.'),
-    sweep_total: integer(Number.MAX_SAFE_INTEGER, 'Estimated blobs in a full sweep.').optional(),
-    sweep_moving: integer(
-      Number.MAX_SAFE_INTEGER,
-      'Shards that this sweep moved or will move here from other nodes.',
-    ).optional(),
-    eta_seconds: integer(
-      Number.MAX_SAFE_INTEGER,
-      'Estimated time left in the sweep; 0 when it has finished.',
-    ).optional(),
-    moved_shards: integer(Number.MAX_SAFE_INTEGER, 'Shards moved here from other nodes.').optional(),
-    moved_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes moved.').optional(),
+    sweep_total: counter('Estimated blobs in a full sweep.').optional(),
+    sweep_moving: counter('Shards that this sweep moved or will move here from other nodes.').optional(),
+    eta_seconds: counter('Estimated time left in the sweep; 0 when it has finished.').optional(),
+    moved_shards: counter('Shards moved here from other nodes.').optional(),
+    moved_bytes: counter('Bytes moved.').optional(),
   },
   'Shard repair.',
 );
@@ -92,8 +87,8 @@ export const adminStatus = operation('AdminStatus', {
     commit_index: text(255, 'Last sequence of the metadata stream, decimal.'),
     applied_index: text(255, "Sequence up to which this node's view is complete, decimal."),
     is_leader: flag("This node's own server leads the metadata stream."),
-    objects: integer(Number.MAX_SAFE_INTEGER, 'Objects in the view of this node.').optional(),
-    buckets: integer(Number.MAX_SAFE_INTEGER, 'Buckets in the view of this node.').optional(),
+    objects: counter('Objects in the view of this node.').optional(),
+    buckets: counter('Buckets in the view of this node.').optional(),
     metadata_used_percent: integer(
       1000,
       'Metadata store usage against its nearest limit; at 100, new objects are rejected.',
@@ -115,8 +110,7 @@ export const adminStatus = operation('AdminStatus', {
     parity_shards: integer(SHARDS_MAX, 'M: its parity shards.').optional(),
     metadata_replicas: integer(65_535, 'Configured replicas of the metadata stream.').optional(),
     metadata_replicas_following: integer(65_535, 'Replicas that are up to date.').optional(),
-    repairs_owed: integer(
-      Number.MAX_SAFE_INTEGER,
+    repairs_owed: counter(
       'Pending repairs of this node; absent if the repair journal is unavailable.',
     ).optional(),
     caught_up: flag(
@@ -129,20 +123,15 @@ export const adminStatus = operation('AdminStatus', {
       'Whether it last found Vault reachable and unsealed; absent without `[vault]`.',
     ).optional(),
     vault_problem: text(1024, 'Why it cannot use Vault; absent if it can.').optional(),
-    ring_epoch: integer(
-      Number.MAX_SAFE_INTEGER,
+    ring_epoch: counter(
       'Epoch of the ring in its view; absent while the ring comes from the configuration.',
     ).optional(),
-    shards_missing: integer(
-      Number.MAX_SAFE_INTEGER,
-      'Shards that its repair sweep found missing and has not rebuilt yet.',
-    ).optional(),
+    shards_missing: counter('Shards that its repair sweep found missing and has not rebuilt yet.').optional(),
     shards_unchecked: text(
       1024,
       'Why more shards may be missing; absent once a sweep has checked all of them.',
     ).optional(),
-    shards_unplaced: integer(
-      Number.MAX_SAFE_INTEGER,
+    shards_unplaced: counter(
       'Shards of removed nodes that no node of the cluster is free to take, as of its last sweep.',
     ).optional(),
     lowest_parity: integer(
@@ -201,13 +190,13 @@ export const adminTraffic = operation('AdminTraffic', {
     samples: list(
       TRAFFIC_SAMPLES_MAX,
       object({
-        requests: integer(Number.MAX_SAFE_INTEGER, 'Completed requests.'),
-        errors: integer(Number.MAX_SAFE_INTEGER, 'Requests that failed with 5xx.'),
-        received_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of request bodies.'),
-        sent_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of reply bodies.'),
-        busy_ms: integer(Number.MAX_SAFE_INTEGER, 'Total duration of all requests.'),
-        repaired_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of shards rebuilt or moved.'),
-        failed_repairs: integer(Number.MAX_SAFE_INTEGER, 'Failed repair attempts, which are retried.'),
+        requests: counter('Completed requests.'),
+        errors: counter('Requests that failed with 5xx.'),
+        received_bytes: counter('Bytes of request bodies.'),
+        sent_bytes: counter('Bytes of reply bodies.'),
+        busy_ms: counter('Total duration of all requests.'),
+        repaired_bytes: counter('Bytes of shards rebuilt or moved.'),
+        failed_repairs: counter('Failed repair attempts, which are retried.'),
       }),
       'Consecutive samples, oldest first.',
     ),
@@ -235,9 +224,9 @@ export const adminMaintenance = operation('AdminMaintenance', {
     scrub: object(
       {
         running: flag('A pass is running.'),
-        shards: integer(Number.MAX_SAFE_INTEGER, 'Shards read in this pass, or the last one.'),
-        shards_in_store: integer(Number.MAX_SAFE_INTEGER, 'Shards of this node.'),
-        damaged: integer(Number.MAX_SAFE_INTEGER, 'Corrupt shards among those read.'),
+        shards: counter('Shards read in this pass, or the last one.'),
+        shards_in_store: counter('Shards of this node.'),
+        damaged: counter('Corrupt shards among those read.'),
         bytes_per_second: number([0, 9007199254740991], 'Read rate.'),
         started: text(64, 'When the pass began. ISO 8601; empty: never.'),
         completed: text(64, 'When the last pass ended. ISO 8601; empty: never.'),
@@ -247,9 +236,9 @@ export const adminMaintenance = operation('AdminMaintenance', {
     orphans: object(
       {
         running: flag('A search is running.'),
-        shards: integer(Number.MAX_SAFE_INTEGER, 'Shards examined by the current or last search.'),
-        suspects: integer(Number.MAX_SAFE_INTEGER, 'Unreferenced shards still in their grace period.'),
-        collected: integer(Number.MAX_SAFE_INTEGER, 'Shards deleted.'),
+        shards: counter('Shards examined by the current or last search.'),
+        suspects: counter('Unreferenced shards still in their grace period.'),
+        collected: counter('Shards deleted.'),
         held: text(1024, 'Why collection is paused, else empty.'),
         completed: text(64, 'When the last search ended. ISO 8601; empty: never.'),
       },
@@ -259,11 +248,11 @@ export const adminMaintenance = operation('AdminMaintenance', {
     copies: object(
       {
         running: flag('A backup is running.'),
-        kept: integer(Number.MAX_SAFE_INTEGER, 'Backups kept.'),
+        kept: counter('Backups kept.'),
         newest: text(64, 'Time of the newest backup, ISO 8601; empty if none.'),
-        applied: integer(Number.MAX_SAFE_INTEGER, 'Last metadata sequence in the newest backup.'),
-        records: integer(Number.MAX_SAFE_INTEGER, 'Records in the newest.'),
-        failures: integer(Number.MAX_SAFE_INTEGER, 'Failed attempts since the node started.'),
+        applied: counter('Last metadata sequence in the newest backup.'),
+        records: counter('Records in the newest.'),
+        failures: counter('Failed attempts since the node started.'),
         held: text(1024, 'Why the last attempt made no backup, else empty.'),
       },
       'Metadata backups on this node.',
@@ -291,7 +280,7 @@ export const adminMembership = operation('AdminMembership', {
     count: flag('Counts the shards of every node by scanning all records. Default false.').optional(),
   },
   reply: {
-    epoch: integer(Number.MAX_SAFE_INTEGER, 'Current ring epoch.'),
+    epoch: counter('Current ring epoch.'),
     source: oneOf(
       ['configuration', 'metadata'],
       'Source of the ring; a ring in the metadata takes precedence.',
@@ -304,12 +293,9 @@ export const adminMembership = operation('AdminMembership', {
         state: oneOf(['active', 'draining', 'outside'], '`outside`: a member that takes no shards.'),
         weight: number([0, 9007199254740991], 'Share of the data relative to the others.'),
         domain: text(255, 'Failure domain; empty: the node is its own domain.'),
-        since: integer(Number.MAX_SAFE_INTEGER, 'Epoch in which it joined.'),
+        since: counter('Epoch in which it joined.'),
         address: text(255, 'Address of its shard server; empty if it has not registered.'),
-        shards: integer(
-          Number.MAX_SAFE_INTEGER,
-          'Blobs with a shard on this node; only with `count`.',
-        ).optional(),
+        shards: counter('Blobs with a shard on this node; only with `count`.').optional(),
       }),
       'In the order of their ids.',
     ),
@@ -406,7 +392,7 @@ export const adminKms = operation('AdminKms', {
           250,
           'The transit key in Vault that wraps it; absent if the cluster key does.',
         ).optional(),
-        rotations: integer(Number.MAX_SAFE_INTEGER, 'Number of rotations.'),
+        rotations: counter('Number of rotations.'),
         erasure: object(
           {
             pending: list(16, text(1024), 'Where its secrets may still be; empty if the node found none.'),
@@ -436,11 +422,11 @@ export const adminKmsUse = operation('AdminKmsUse', {
   },
   reply: {
     arn: text(2048, 'ARN of the key.'),
-    objects: integer(Number.MAX_SAFE_INTEGER, 'Current objects.'),
-    bytes: integer(Number.MAX_SAFE_INTEGER, 'Current object bytes.'),
-    versions: integer(Number.MAX_SAFE_INTEGER, 'Noncurrent versions.'),
-    version_bytes: integer(Number.MAX_SAFE_INTEGER, 'Noncurrent bytes.'),
-    uploads: integer(Number.MAX_SAFE_INTEGER, 'Open uploads.'),
+    objects: counter('Current objects.'),
+    bytes: counter('Current object bytes.'),
+    versions: counter('Noncurrent versions.'),
+    version_bytes: counter('Noncurrent bytes.'),
+    uploads: counter('Open uploads.'),
     buckets: list(
       KEY_BUCKETS_MAX,
       text([1, 255]),

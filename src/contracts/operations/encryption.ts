@@ -2,8 +2,17 @@
 
 import { operation } from '../declaration.ts';
 import { chosenVersion, KMS_ERRORS, ofBucket, ofObject, requestCharged } from '../members.ts';
-import { text, oneOf, flag, list, object } from '../shape.ts';
+import { text, oneOf, flag, list, object, type Members } from '../shape.ts';
 import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS, BUCKET_RULES_ERRORS, VERSION_CHANGE_ERRORS } from './shared.ts';
+
+const BLOCKED_TYPES = '`SSE-C` blocks them (AccessDenied); `NONE` allows them.';
+
+/** A request is checked less strictly than a reply, so each has its own members for the rule. */
+const configurationOf = <const Rule extends Members>(rule: Rule) =>
+  object(
+    { Rules: list(100, object(rule, 'A rule.'), 'Exactly one.').element('Rule') },
+    'The configuration.',
+  ).document('ServerSideEncryptionConfiguration');
 
 export const getBucketEncryption = operation('GetBucketEncryption', {
   about: 'Reads the default encryption of a bucket.',
@@ -14,41 +23,25 @@ export const getBucketEncryption = operation('GetBucketEncryption', {
   errors: [...BUCKET_ERRORS, 'ServerSideEncryptionConfigurationNotFoundError'],
   request: ofBucket,
   reply: {
-    ServerSideEncryptionConfiguration: object(
-      {
-        Rules: list(
-          100,
-          object(
-            {
-              ApplyServerSideEncryptionByDefault: object(
-                {
-                  SSEAlgorithm: oneOf(
-                    ['AES256', 'aws:kms', 'aws:kms:dsse'],
-                    'AES-256 applies to every object; the others add a KMS key.',
-                  ),
-                  KMSMasterKeyID: text(2048, 'The KMS key, as set.').optional(),
-                },
-                'Default encryption.',
-              ).optional(),
-              BucketKeyEnabled: flag('As it was set.').optional(),
-              BlockedEncryptionTypes: object(
-                {
-                  EncryptionType: list(
-                    100,
-                    oneOf(['SSE-C', 'NONE']),
-                    '`SSE-C` blocks them (AccessDenied); `NONE` allows them.',
-                  ),
-                },
-                'Whether writes may use customer keys (SSE-C).',
-              ).optional(),
-            },
-            'A rule.',
+    ServerSideEncryptionConfiguration: configurationOf({
+      ApplyServerSideEncryptionByDefault: object(
+        {
+          SSEAlgorithm: oneOf(
+            ['AES256', 'aws:kms', 'aws:kms:dsse'],
+            'AES-256 applies to every object; the others add a KMS key.',
           ),
-          'Exactly one.',
-        ).element('Rule'),
-      },
-      'The configuration.',
-    ).document('ServerSideEncryptionConfiguration'),
+          KMSMasterKeyID: text(2048, 'The KMS key, as set.').optional(),
+        },
+        'Default encryption.',
+      ).optional(),
+      BucketKeyEnabled: flag('As it was set.').optional(),
+      BlockedEncryptionTypes: object(
+        {
+          EncryptionType: list(100, oneOf(['SSE-C', 'NONE']), BLOCKED_TYPES),
+        },
+        'Whether writes may use customer keys (SSE-C).',
+      ).optional(),
+    }),
   },
 });
 
@@ -59,41 +52,25 @@ export const putBucketEncryption = operation('PutBucketEncryption', {
   errors: [...BUCKET_RULES_ERRORS, 'NotImplemented'],
   request: {
     ...ofBucket,
-    ServerSideEncryptionConfiguration: object(
-      {
-        Rules: list(
-          100,
-          object(
-            {
-              ApplyServerSideEncryptionByDefault: object(
-                {
-                  SSEAlgorithm: text(64, '`AES256`, `aws:kms` or `aws:kms:dsse`.'),
-                  KMSMasterKeyID: text(
-                    2048,
-                    'KMS key id, ARN or alias. Absent: the default key of the account.',
-                  ).optional(),
-                },
-                'Default encryption.',
-              ).optional(),
-              BucketKeyEnabled: flag('Stored and returned; has no effect on cost.').optional(),
-              BlockedEncryptionTypes: object(
-                {
-                  EncryptionType: list(
-                    100,
-                    text(64),
-                    '`SSE-C` blocks them (AccessDenied); `NONE` allows them.',
-                  ),
-                },
-                'Whether writes may use customer keys (SSE-C). Absent: unchanged.',
-              ).optional(),
-            },
-            'A rule.',
-          ),
-          'Exactly one.',
-        ).element('Rule'),
-      },
-      'The configuration.',
-    ).document('ServerSideEncryptionConfiguration'),
+    ServerSideEncryptionConfiguration: configurationOf({
+      ApplyServerSideEncryptionByDefault: object(
+        {
+          SSEAlgorithm: text(64, '`AES256`, `aws:kms` or `aws:kms:dsse`.'),
+          KMSMasterKeyID: text(
+            2048,
+            'KMS key id, ARN or alias. Absent: the default key of the account.',
+          ).optional(),
+        },
+        'Default encryption.',
+      ).optional(),
+      BucketKeyEnabled: flag('Stored and returned; has no effect on cost.').optional(),
+      BlockedEncryptionTypes: object(
+        {
+          EncryptionType: list(100, text(64), BLOCKED_TYPES),
+        },
+        'Whether writes may use customer keys (SSE-C). Absent: unchanged.',
+      ).optional(),
+    }),
   },
   reply: {},
 });

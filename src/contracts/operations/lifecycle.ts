@@ -5,14 +5,17 @@ import { ofBucket } from '../members.ts';
 import { flag, INT32_MAX, integer, list, object, text, type Shape } from '../shape.ts';
 import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS, BUCKET_RULES_ERRORS, tag } from './shared.ts';
 
+/** Negative numbers pass the schema, so that the handler can answer with AWS's error. */
+const signed = (about: string) => integer([-INT32_MAX, INT32_MAX], about);
+
 const abortIncompleteMultipartUpload = object(
-  { DaysAfterInitiation: integer([-2_147_483_647, INT32_MAX], 'Days after initiation.').optional() },
+  { DaysAfterInitiation: signed('Days after initiation.').optional() },
   'Aborts unfinished uploads.',
 );
 
 const transition = object(
   {
-    Days: integer([-2_147_483_647, INT32_MAX], 'Days after creation.').optional(),
+    Days: signed('Days after creation.').optional(),
     Date: text(64, 'ISO 8601, midnight UTC.').trimmed().optional(),
     StorageClass: text(64, 'Storage class, as AWS names it.').trimmed().optional(),
   },
@@ -21,15 +24,15 @@ const transition = object(
 
 const noncurrentVersionExpiration = object(
   {
-    NoncurrentDays: integer([-2_147_483_647, INT32_MAX], 'Days after they were replaced.').optional(),
-    NewerNoncurrentVersions: integer([-2_147_483_647, INT32_MAX], 'How many are kept.').optional(),
+    NoncurrentDays: signed('Days after they were replaced.').optional(),
+    NewerNoncurrentVersions: signed('How many are kept.').optional(),
   },
   'Expires noncurrent versions.',
 );
 
 const lifecycleExpiration = object(
   {
-    Days: integer([-2_147_483_647, INT32_MAX], 'Days after creation.').optional(),
+    Days: signed('Days after creation.').optional(),
     Date: text(64, 'ISO 8601, midnight UTC.').trimmed().optional(),
     ExpiredObjectDeleteMarker: flag('Removes delete markers without older versions.').optional(),
   },
@@ -38,8 +41,8 @@ const lifecycleExpiration = object(
 
 const noncurrentVersionTransition = object(
   {
-    NoncurrentDays: integer([-2_147_483_647, INT32_MAX], 'Days after they were replaced.').optional(),
-    NewerNoncurrentVersions: integer([-2_147_483_647, INT32_MAX], 'How many are left alone.').optional(),
+    NoncurrentDays: signed('Days after they were replaced.').optional(),
+    NewerNoncurrentVersions: signed('How many are left alone.').optional(),
     StorageClass: text(64, 'Storage class, as AWS names it.').trimmed().optional(),
   },
   'A transition.',

@@ -16,8 +16,7 @@ import type { NodeId } from '../../core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { BusCallers } from '../../service/access/bus-callers.ts';
 import type { HealthSource } from '../../service/admin/operations.ts';
-import { IdempotencyStore } from '../../service/idempotency/idempotency-store.ts';
-import { openIdempotencyBucket } from '../../service/idempotency/idempotency-bucket.ts';
+import { IdempotencyStore, openIdempotencyBucket } from '../../service/idempotency/idempotency-store.ts';
 import { withIdempotency } from '../../service/idempotency/idempotent.ts';
 import { withCapacityCheck } from '../../service/access/guards.ts';
 import type { KeyService } from '../../service/handler.ts';
@@ -27,10 +26,10 @@ import { createService, type OperationTable, type ServiceParts } from '../../ser
 import { tracedHandler } from '../../observability/tracing/traced-parts.ts';
 import { streamReplicas } from '../../nats-server/stream-replicas.ts';
 import type { Runtime } from '../../config/node-settings.ts';
+import { predastoreVersion } from '../../platform/version.ts';
 import type { AccessLog } from './start-access-log.ts';
 import type { Identities } from './start-identities.ts';
 import type { Stores } from './start-objects.ts';
-import { predastoreVersion } from '../../platform/version.ts';
 
 interface ServerPlan extends Required<HealthSource> {
   readonly config: Config;

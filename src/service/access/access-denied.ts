@@ -6,19 +6,16 @@
 import { denialOf, resourceOf, type AccessRequest, type Denial } from '../../auth/authorize.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 
-/**
- * The error for a question that was answered with no; to the owning account it says who may not do what, and
- * why.
- */
+/** Builds the error for a denied request. Callers of the owning account also get the reason. */
 export function accessDenied(question: AccessRequest, cause?: S3Error): S3Error {
   const { caller, bucket, action } = question;
   const isOwn = bucket === undefined || !('account' in bucket) || bucket.account === caller.accountId;
-  const words = isOwn && caller.accountId !== undefined ? reasonOf(denialOf(question), action) : undefined;
-  if (words === undefined) return new S3Error('AccessDenied', undefined, {}, cause);
+  const reason = isOwn && caller.accountId !== undefined ? reasonOf(denialOf(question), action) : undefined;
+  if (reason === undefined) return new S3Error('AccessDenied', undefined, {}, cause);
   const user = caller.arns[0] ?? `arn:aws:iam::${caller.accountId ?? ''}:root`;
   const isOfNothing = bucket === undefined && question.resource === undefined;
   const resource = isOfNothing ? 'arn:aws:s3:::*' : resourceOf(question, action.toLowerCase());
-  const message = `User: ${user} is not authorized to perform: ${action} on resource: "${resource}" ${words}`;
+  const message = `User: ${user} is not authorized to perform: ${action} on resource: "${resource}" ${reason}`;
   return new S3Error('AccessDenied', message, {}, cause);
 }
 

@@ -105,7 +105,7 @@ const ACCOUNT_OF_KEY = /^arn:aws:kms:[^:]*:(\d{12}):key\//;
 /** An account's default KMS key. On AWS, its key policy lets every principal of the account use it. */
 const USUAL_KEY = 'alias/aws/s3';
 
-/** What anonymous callers are told where a key of the cluster is needed. */
+/** The error for an anonymous request that needs a KMS key. */
 export function signatureRequiredError(): S3Error {
   return invalidArgument(
     'Requests specifying Server Side Encryption with AWS KMS managed keys require AWS Signature Version 4.',
@@ -169,9 +169,9 @@ export function noSuchBucket(name: string): S3Error {
 export interface KeyRequest {
   readonly Key?: string | undefined;
   readonly VersionId?: string | undefined;
-  /** Of a listing. */
+  /** Set for a listing. */
   readonly Prefix?: string | undefined;
-  /** Of a deletion. */
+  /** The preconditions of a deletion. */
   readonly IfMatch?: string | undefined;
   readonly IfMatchLastModifiedTime?: string | undefined;
   readonly IfMatchSize?: number | undefined;
@@ -199,8 +199,8 @@ async function refusalOnKey(
 }
 
 /**
- * Which of many keys the caller may not touch, in their order: each of them fails by itself. A caller of
- * another account who may touch none of them is refused as a whole.
+ * Returns, for each key, whether the caller is denied. Throws if the caller belongs to another account and is
+ * denied on all of them.
  */
 export async function refusedKeys(
   parts: ServiceParts,
@@ -223,9 +223,8 @@ export interface Hidden {
 }
 
 /**
- * What to say of a key that is not there: nothing, unless the caller may list it. AWS answers 403 where a 404
- * would tell what exists; to a policy that allows listings of some prefixes only, the key stands for the
- * prefix.
+ * Replaces a 404 with a 403 unless the caller may list the bucket, as AWS does, because a 404 reveals which
+ * keys exist. For policies that allow listing only some prefixes, the key is used as the prefix.
  */
 export async function concealed(
   parts: ServiceParts,
@@ -233,7 +232,7 @@ export async function concealed(
   { bucketName, key }: Hidden,
   error: S3Error,
 ): Promise<S3Error> {
-  // AWS's websites answer 404 to whoever could have read the key. The headers would reveal a deleted key.
+  // AWS's websites answer 404 to any caller who could read the key. The headers would reveal a deleted key.
   if (call.context.origin?.website === true)
     return new S3Error(error.code, error.message, { fields: error.fields }, error);
   const bucket = await parts.buckets.resolve(bucketName);
@@ -285,10 +284,7 @@ function requireExpectedOwner(bucket: BucketRecord, { ExpectedBucketOwner: expec
   if (expected !== undefined && expected !== bucket.account) throw new S3Error('AccessDenied');
 }
 
-/**
- * The account whose buckets are asked for: the caller's own, or any for a credential that acts in all of
- * them.
- */
+/** Returns the account to list: the caller's own, or any account for an `every_account` credential. */
 export function accountAskedFor(
   parts: ServiceParts,
   { context }: OperationCall,
@@ -370,8 +366,8 @@ async function firstRefusal(
 }
 
 /**
- * Asks again with the stored object; where there is none, its owner and those who may list the bucket learn
- * so later.
+ * Repeats the check with the stored object. If there is none, a caller who may list the bucket is allowed,
+ * and receives the 404 later.
  */
 async function refusalOfObject(
   parts: ServiceParts,

@@ -16,8 +16,8 @@ export async function admitAnonymousDocument(
   operation: OperationName,
   bucketName: string,
 ): Promise<void> {
-  const words = NEEDS_ACCOUNT.get(operation);
-  if (words !== undefined) throw new S3Error('AccessDenied', words);
+  const message = NEEDS_ACCOUNT.get(operation);
+  if (message !== undefined) throw new S3Error('AccessDenied', message);
   // Not `resolve`: the policy may have been set a moment ago, through another node.
   const access = accessOf(parts, await currentBucket(parts, bucketName));
   const action = (operations[operation].action ?? '').toLowerCase();

@@ -14,8 +14,9 @@ import { COVERED_HEADERS, HEADER, NAME, SIGNED_HEADERS, SIGNED_HOST } from '../.
 import type { CallContext } from '../../bus/rpc/operation.ts';
 import type { OriginSigner } from '../../bus/rpc/origin-signature.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest } from '../handler.ts';
 
-/** `header`: callers are who their headers say. `signed`: callers have to prove it. */
+/** `header`: identity headers are trusted. `signed`: callers must sign their requests. */
 export type BusTrust = 'header' | 'signed';
 
 export interface BusCallersOptions {
@@ -73,7 +74,7 @@ export class BusCallers implements CallerCheck {
   }
 }
 
-/** The headers that the signature says it covers. At most what a header of 2 KiB holds. */
+/** The headers that the signature covers. The 2 KiB limit of a header bounds their number. */
 function namesSigned(headers: ReadonlyMap<string, string>): readonly string[] {
   return SIGNED_NAMES.exec(headers.get('authorization') ?? '')?.[1]?.split(';') ?? [];
 }
@@ -89,7 +90,7 @@ function requireCoverage(headers: ReadonlyMap<string, string>, names: readonly s
 /** The payload has the parameters, so that it can never be left out of the signature. */
 function requireDigest(claimed: string | undefined, payload: Uint8Array): void {
   if (claimed === undefined || !SHA256.test(claimed)) {
-    throw new S3Error('InvalidRequest', 'x-amz-content-sha256 must be the SHA-256 of the message.');
+    throw invalidRequest('x-amz-content-sha256 must be the SHA-256 of the message.');
   }
   const actual = createHash('sha256').update(payload).digest();
   if (!timingSafeEqual(actual, Buffer.from(claimed, 'hex'))) throw new S3Error('XAmzContentSHA256Mismatch');

@@ -14,7 +14,7 @@ import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import { type LocalView, type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
 import { isOperator } from './operators.ts';
 
-/** Beside a larger body the cost of a barrier is negligible, and a refusal should come before the upload. */
+/** With a larger body the cost of a barrier is negligible, and a refusal should come before the upload. */
 const SMALL_PUT_BYTES_MAX = 512 * 1024;
 
 export function withCurrentView(parts: ServiceParts, table: OperationTable): OperationTable {
@@ -28,9 +28,7 @@ export function withCurrentView(parts: ServiceParts, table: OperationTable): Ope
   });
 }
 
-/**
- * Whether the call is a PutObject that passes its barrier itself. It must reveal nothing before its commit.
- */
+/** Whether the call is a PutObject that passes its own barrier. It must reveal nothing before its commit. */
 export function defersBarrier({ operation, parameters, body }: OperationCall): boolean {
   if (operation !== 'PutObject' || (body?.lengthBytes ?? 0) > SMALL_PUT_BYTES_MAX) return false;
   return (parameters['IfMatch'] ?? parameters['IfNoneMatch'] ?? parameters['ReplicaVersionId']) === undefined;

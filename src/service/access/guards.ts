@@ -11,7 +11,7 @@ import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.
 import { concealed, type Hidden } from './access.ts';
 import { withCurrentView } from './current-view.ts';
 
-/** The same operations behind every guard; the outermost judges first. */
+/** Applies all guards. The outermost one runs first. */
 export function guarded(parts: ServiceParts, table: OperationTable): OperationTable {
   return requireCallers(withCurrentView(parts, requirePayers(parts, concealKeys(parts, table))));
 }
@@ -36,7 +36,7 @@ function ownershipMessage(verb: 'Get' | 'Put'): string {
   return `s3:${verb}BucketOwnershipControls does not support Anonymous requests!`;
 }
 
-/** The same operations, closed to callers without an account where AWS closes them. */
+/** Rejects anonymous callers of the operations in NEEDS_ACCOUNT. */
 function requireCallers(table: OperationTable): OperationTable {
   return mapHandlers(table, (handler, name) => {
     const message = NEEDS_ACCOUNT.get(name);
@@ -48,10 +48,7 @@ function requireCallers(table: OperationTable): OperationTable {
   });
 }
 
-/**
- * In a bucket whose requesters pay, callers of other accounts have to say so: `RequestPayer`. Who has no
- * account cannot.
- */
+/** In a Requester Pays bucket, other accounts must send `RequestPayer`, and anonymous callers are denied. */
 function requirePayers(parts: ServiceParts, table: OperationTable): OperationTable {
   return mapHandlers(table, (handler, name) => {
     const { request, reply } = operations[name];
@@ -73,10 +70,7 @@ export async function requirePayer(parts: ServiceParts, call: OperationCall): Pr
   return true;
 }
 
-/**
- * Whether another account owns a bucket of the request, that of a copy's source among them, and has its
- * requesters pay.
- */
+/** Whether the target or the copy source is a Requester Pays bucket of another account. */
 async function isCharged(parts: ServiceParts, { context, parameters }: OperationCall): Promise<boolean> {
   const { Bucket: bucket, CopySource: source } = parameters;
   const names = [bucket, typeof source === 'string' ? parseCopySource(source).bucketName : undefined];
@@ -99,10 +93,7 @@ function keyToConceal({ parameters }: OperationCall): Hidden | undefined {
   return typeof key === 'string' ? { bucketName, key } : { bucketName };
 }
 
-/**
- * Whether a key exists is told only to those who may list its bucket: for others a 404 becomes a 403, as at
- * AWS.
- */
+/** Turns a 404 for a key into a 403 for callers who may not list the bucket, as AWS does. */
 function concealKeys(parts: ServiceParts, table: OperationTable): OperationTable {
   return mapHandlers(table, (handler) => async (call) => {
     try {

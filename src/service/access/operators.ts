@@ -10,7 +10,7 @@ import type { ServiceParts } from '../handler.ts';
 import { identityOf, isOfEveryAccount } from './access.ts';
 import { requestValuesOf } from './request-values.ts';
 
-/** The account of whoever runs the cluster, here and in Spinifex. */
+/** The operator's account, here and in Spinifex. */
 const OPERATOR_ACCOUNT = '000000000000';
 /** `predastore:Admin`, as policies are compared. */
 const ACTION = 'predastore:admin';

@@ -12,7 +12,7 @@ import type { RequestValue, RequestValues } from '../../auth/policy/pattern.ts';
 import { parseTagging } from '../tagging/tags.ts';
 import { DAY_MS } from '../../platform/clock.ts';
 import { MULTIPART_PARTS_MAX } from '../../core/limits.ts';
-import { requestedKmsKey, type RequestedEncryption } from '../encryption/requested-key.ts';
+import { requestedKmsKey, type RequestedEncryption } from '../encryption/rules.ts';
 import type { ServiceParts } from '../handler.ts';
 
 export interface ValueSources {
@@ -26,9 +26,9 @@ export interface ValueSources {
   readonly object: ObjectRecord | undefined;
   readonly region: string;
   readonly nowMs: number;
-  /** Where it is a key of the cluster that is to be used. */
+  /** Set if the request is checked against a KMS key. */
   readonly keyUse?: KeyUse;
-  /** ARN of the key of the cluster that the request would encrypt under. */
+  /** The ARN of the KMS key that would encrypt the write. */
   readonly writtenUnder?: () => string | undefined;
 }
 
@@ -59,7 +59,7 @@ const unlessService =
   (sources) =>
     sources.identity?.caller.service === undefined ? reader(sources) : undefined;
 
-/** What `s3:PutObject` permits: whether it makes an object by itself, or is a step on the way. */
+/** For each operation that `s3:PutObject` permits, whether it creates an object. */
 const CREATIONS: ReadonlyMap<string, boolean> = new Map([
   ['PutObject', true],
   ['CopyObject', true],
@@ -175,7 +175,7 @@ function copySourceOf(value: unknown): string | undefined {
     const { bucketName, key } = parseCopySource(value);
     return `${bucketName}/${key}`;
   } catch {
-    // The operation refuses it in its own words.
+    // The handler rejects it with its own error.
     return value;
   }
 }
@@ -194,7 +194,7 @@ interface RequestedLock {
   readonly mode?: string | undefined;
   readonly until?: string | undefined;
   readonly legalHold?: string | undefined;
-  /** Of a default retention. */
+  /** The period of a default retention. */
   readonly days?: number | undefined;
 }
 
@@ -241,7 +241,7 @@ function tagsOfText(text: string): readonly unknown[] {
   try {
     return parseTagging(text);
   } catch {
-    // The operation refuses it in its own words.
+    // The handler rejects it with its own error.
     return [];
   }
 }
@@ -258,7 +258,7 @@ interface Write {
   readonly request: Readonly<Record<string, unknown>>;
 }
 
-/** ARN of the key of the cluster that will encrypt, whoever names it: the request or its bucket. */
+/** The ARN of the KMS key that will encrypt the write, from the request or the bucket's default. */
 export function kmsKeyOfWrite(
   { keyService }: Pick<ServiceParts, 'keyService'>,
   { identity, bucket, request }: Write,
@@ -268,7 +268,7 @@ export function kmsKeyOfWrite(
   return keyService?.describe(identity?.caller.accountId ?? bucket.account, asked.name).arn;
 }
 
-/** What an open upload said when it was begun; undefined: there is none, or it has a key of its client. */
+/** The encryption that an upload was created with. Undefined if there is no upload or it uses SSE-C. */
 export async function encryptionOfUpload(
   { multipart }: Pick<ServiceParts, 'multipart'>,
   { bucket, request }: Write & { readonly bucket: BucketRecord },

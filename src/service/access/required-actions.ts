@@ -32,7 +32,7 @@ const EXTRAS: readonly (readonly [RegExp, string])[] = [
   [/^ObjectLockLegalHoldStatus$/, 's3:PutObjectLegalHold'],
 ];
 
-/** The same for a new bucket. */
+/** Fields of a request for a new bucket that need a permission of their own. */
 const BUCKET_EXTRAS: readonly (readonly [RegExp, string])[] = [
   [ACL_FIELD, 's3:PutBucketAcl'],
   [/^ObjectOwnership$/, 's3:PutBucketOwnershipControls'],
@@ -70,7 +70,10 @@ export function isAclWaived(refusal: AccessRequest, request: Request, bucketOwne
     .every(([name, value]) => toOwner.get(name)?.includes(value as string) === true);
 }
 
-/** Conditions by what an object is; whether there is one (`*`) is told by the outcome of any write. */
+/**
+ * A precondition on an object's properties needs read permission. `*` does not, since it tests only
+ * existence.
+ */
 function conditionActions(request: Request): readonly string[] {
   const { IfMatch, IfNoneMatch, IfMatchLastModifiedTime, IfMatchSize, VersionId } = request;
   const asksTag = [IfMatch, IfNoneMatch].some((tag) => tag !== undefined && tag !== '*');

@@ -15,7 +15,7 @@ import { ACL_GRANTS_MAX } from '../../core/limits.ts';
 import { cannedAcl, GROUP_URIS, isCannedAcl, isPublicAcl } from '../../auth/acl.ts';
 import { accessOf } from '../access/access.ts';
 import { describeAccount } from '../account-fields.ts';
-import type { ServiceParts } from '../handler.ts';
+import { type ServiceParts, invalidRequest } from '../handler.ts';
 
 /** How a request may ask for a list. */
 export type AclRequest = Readonly<
@@ -43,10 +43,7 @@ const HEADER_PERMISSIONS = {
 } as const satisfies Partial<Record<keyof AclRequest, AclPermission>>;
 const HEADER_FIELDS = Object.keys(HEADER_PERMISSIONS) as readonly (keyof typeof HEADER_PERMISSIONS)[];
 
-/**
- * Lists that say what is the case anyway where lists are disabled: the owner of the bucket owns everything in
- * it.
- */
+/** Canned ACLs that change nothing when ACLs are disabled, because the bucket's owner owns every object. */
 const HARMLESS: ReadonlySet<string> = new Set(['private', 'bucket-owner-full-control', 'bucket-owner-read']);
 
 const URIS = new Map([...GROUP_URIS].map(([uri, group]) => [group, uri]));
@@ -62,7 +59,7 @@ export function requestedAcl(
   if (policy !== undefined && (canned !== undefined || headers.length > 0))
     throw new S3Error('UnexpectedContent');
   if (canned !== undefined && headers.length > 0) {
-    throw new S3Error('InvalidRequest', 'Specifying both Canned ACLs and Header Grants is not allowed.');
+    throw invalidRequest('Specifying both Canned ACLs and Header Grants is not allowed.');
   }
   if (policy !== undefined) return aclOfPolicy(parts, policy, subject);
   if (canned !== undefined) return aclOfName(canned, subject);
@@ -89,10 +86,7 @@ export function requiredAcl(
   return acl;
 }
 
-/**
- * The list of an object that is about to be stored; undefined when the bucket's owner owns it and it grants
- * nothing to others.
- */
+/** The ACL of a new object. Undefined if the bucket's owner owns it and it grants nothing to others. */
 export function newObjectAcl(
   parts: Accounts,
   { context }: OperationCall,
@@ -123,7 +117,7 @@ function requireHarmless(request: AclRequest): void {
     throw new S3Error('AccessControlListNotSupported');
 }
 
-/** What a list is when there is none. */
+/** Whether the ACL equals the default, which is not stored. */
 function isPlain({ owner, grants }: AclRecord, bucketOwner: string): boolean {
   const [only] = grants;
   return owner === bucketOwner && grants.length === 1 && only?.to === owner && only.may === 'FULL_CONTROL';
@@ -230,7 +224,7 @@ export function describeAcl(parts: Accounts, { owner, grants }: AclRecord): Repl
   };
 }
 
-/** The list that counts: that of the owner alone where lists are disabled or none was ever given. */
+/** The ACL in effect. It is `private` if ACLs are disabled or none was set. */
 export function effectiveAcl(parts: Accounts, bucket: BucketRecord, acl: AclRecord | undefined): AclRecord {
   const counts = accessOf(parts, bucket).aclsEnabled ? acl : undefined;
   return counts ?? cannedAcl('private', bucket.account, bucket.account);

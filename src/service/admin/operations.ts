@@ -3,7 +3,7 @@
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { type ServiceParts, resultHandlers, type KeyService } from '../handler.ts';
+import { type ServiceParts, resultHandlers, type KeyService, invalidRequest } from '../handler.ts';
 
 export interface HealthSource {
   /** The verdict for `s3.admin.health`; absent in a service that is not part of a cluster. */
@@ -24,8 +24,7 @@ export const adminOperations = (parts: ServiceParts & HealthSource) =>
     AdminCreateKey: (request, { context }) => {
       // Replies to idempotent requests are stored in a stream, and a secret must not be.
       if (context.idempotencyKey !== undefined)
-        throw new S3Error(
-          'InvalidRequest',
+        throw invalidRequest(
           'Creating an access key does not accept an idempotency key. Give the id and secret instead.',
         );
       return parts.adminKeys.create(request);

@@ -144,10 +144,7 @@ function requireRegion(region: string, asked: string): void {
   throw new S3Error('InvalidLocationConstraint', undefined, { fields: { LocationConstraint: asked } });
 }
 
-/**
- * What the client wants, else what the operator does; undefined for the default, which need not be written
- * down.
- */
+/** The requested ownership, else the configured one. Undefined for the default, which is not stored. */
 function ownershipOf(
   { objectOwnership: wanted }: ServiceParts,
   { ObjectOwnership: asked }: Readonly<RequestOf<'CreateBucket'>>,
@@ -163,7 +160,7 @@ function settingsOfOperator({ blockPublicAccess, blockCustomerKeys }: ServicePar
   };
 }
 
-/** What a bucket has configured from its creation on. */
+/** The settings of a new bucket. */
 function initialSettings(
   parts: ServiceParts,
   account: string,

@@ -1,7 +1,7 @@
 // Handles a bucket's CORS configuration, which is validated as on AWS, and the CORS preflight.
 
 import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
-import { type ServiceParts, untyped, definedFields, type TypedHandler } from '../handler.ts';
+import { type ServiceParts, untyped, definedFields, type TypedHandler, invalidRequest } from '../handler.ts';
 import type { BucketSettings, CorsRule } from '../../contracts/bucket-settings.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { CORS_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../core/limits.ts';
@@ -12,7 +12,7 @@ export const corsOperations = (parts: ServiceParts) => ({
   ...onBucket(parts, {
     GetBucketCors: (bucket) => requiredSetting(bucket, 'cors', 'NoSuchCORSConfiguration'),
     PutBucketCors: (bucket, request) =>
-      storeSetting(parts, bucket, 'cors', checkedCors(request.CORSConfiguration)),
+      storeSetting(parts, bucket, 'cors', checkedCors(request.CORSConfiguration.CORSRules)),
     DeleteBucketCors: (bucket) => storeSetting(parts, bucket, 'cors', undefined),
   }),
   OptionsObject: untyped(optionsObject(parts)),
@@ -20,15 +20,13 @@ export const corsOperations = (parts: ServiceParts) => ({
 
 const METHODS: ReadonlySet<string> = new Set(['GET', 'PUT', 'HEAD', 'POST', 'DELETE']);
 
-/** The configuration as it may be kept, or the error that AWS answers. */
-function checkedCors({
-  CORSRules: rules,
-}: {
-  readonly CORSRules: readonly CorsRule[];
-}): NonNullable<BucketSettings['cors']> {
+/** Validates the rules and returns the form to store. Throws AWS's errors. */
+function checkedCors(rules: readonly CorsRule[]): NonNullable<BucketSettings['cors']> {
   if (rules.length === 0) throw new S3Error('MalformedXML');
   if (rules.length > CORS_RULES_MAX)
-    throw invalid(`The number of CORS rules should not exceed allowed limit of ${CORS_RULES_MAX} rules.`);
+    throw invalidRequest(
+      `The number of CORS rules should not exceed allowed limit of ${CORS_RULES_MAX} rules.`,
+    );
   for (const rule of rules) checkRule(rule);
   return { CORSRules: rules.map(withoutNegativeAge) };
 }
@@ -42,10 +40,10 @@ function withoutNegativeAge(rule: CorsRule): CorsRule {
 function checkRule(rule: CorsRule): void {
   if (rule.AllowedMethods.length === 0 || rule.AllowedOrigins.length === 0) throw new S3Error('MalformedXML');
   if ((rule.ID?.length ?? 0) > RULE_ID_CHARACTERS_MAX)
-    throw invalid(`ID length should not exceed allowed limit of ${RULE_ID_CHARACTERS_MAX}`);
+    throw invalidRequest(`ID length should not exceed allowed limit of ${RULE_ID_CHARACTERS_MAX}`);
   const method = rule.AllowedMethods.find((one) => !METHODS.has(one));
   if (method !== undefined)
-    throw invalid(`Found unsupported HTTP method in CORS config. Unsupported method is ${method}`);
+    throw invalidRequest(`Found unsupported HTTP method in CORS config. Unsupported method is ${method}`);
   for (const origin of rule.AllowedOrigins) requireOneWildcard('AllowedOrigin', origin);
   checkHeaders(rule);
 }
@@ -57,7 +55,7 @@ function checkHeaders(rule: CorsRule): void {
   }
   for (const header of rule.ExposeHeaders ?? []) {
     if (header.includes('*'))
-      throw invalid(
+      throw invalidRequest(
         `ExposeHeader "${header}" contains wildcard. We currently do not support wildcard for ExposeHeader.`,
       );
     requireHeaderName('ExposeHeader', header);
@@ -66,17 +64,13 @@ function checkHeaders(rule: CorsRule): void {
 
 function requireOneWildcard(what: string, pattern: string): void {
   if (pattern.indexOf('*') !== pattern.lastIndexOf('*'))
-    throw invalid(`${what} "${pattern}" can not have more than one wildcard.`);
+    throw invalidRequest(`${what} "${pattern}" can not have more than one wildcard.`);
 }
 
 /** Names go into reply headers (RFC 9110, section 5.6.2: tokens; `*` is one of their characters). */
 function requireHeaderName(what: string, name: string): void {
   if (!/^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/.test(name))
-    throw invalid(`${what} "${name}" contains invalid character.`);
-}
-
-function invalid(words: string): S3Error {
-  return new S3Error('InvalidRequest', words);
+    throw invalidRequest(`${what} "${name}" contains invalid character.`);
 }
 
 const ANY_ORIGIN = '*';
@@ -107,19 +101,19 @@ function optionsObject(parts: ServiceParts): TypedHandler<'OptionsObject'> {
   };
 }
 
-/** AWS's words. */
+/** AWS's message. */
 const NOT_ALLOWED =
   "CORSResponse: This CORS request is not allowed. This is usually because the evalution of Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers are not whitelisted by the resource's CORS spec.";
 
 function forbidden(
   request: { readonly RequestMethod: string; readonly Key?: string },
-  words: string,
+  message: string,
 ): S3Error {
   const fields = {
     Method: request.RequestMethod,
     ResourceType: request.Key === undefined ? 'BUCKET' : 'OBJECT',
   };
-  return new S3Error('AccessForbidden', words, { fields });
+  return new S3Error('AccessForbidden', message, { fields });
 }
 
 // Finds the CORS rule for a request: the first one that allows its origin, method and headers. Source: the
@@ -128,7 +122,7 @@ function forbidden(
 export interface CrossOriginRequest {
   readonly origin: string;
   readonly method: string;
-  /** What a preflight asks for; names of headers in any case. */
+  /** The header names that a preflight asks for, in any case. */
   readonly headers: readonly string[];
 }
 

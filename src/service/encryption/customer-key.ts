@@ -7,9 +7,8 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import type { BucketRecord, KmsUse } from '../../contracts/records.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
-import { KMS, type RequestedEncryption } from './requested-key.ts';
-import { requireCustomerKeysAllowed } from './rules.ts';
-import { definedFields } from '../handler.ts';
+import { definedFields, invalidRequest } from '../handler.ts';
+import { KMS, type RequestedEncryption, requireCustomerKeysAllowed } from './rules.ts';
 
 export interface KeyFields {
   readonly SSECustomerAlgorithm?: string;
@@ -40,10 +39,7 @@ const KEY_BYTES = 32;
 const HEADER = 'x-amz-server-side-encryption';
 const CUSTOMER = 'Requests specifying Server Side Encryption with Customer provided keys must provide';
 
-/**
- * The key of a request, spread into a question to objects/: nothing when it brings none. Throws what AWS
- * answers to half a key.
- */
+/** Returns the request's SSE-C key, if any. Throws AWS's errors for incomplete or inconsistent fields. */
 export function customerKeyOf(fields: KeyFields): { customerKey?: CustomerKey } {
   const { SSECustomerAlgorithm: algorithm, SSECustomerKey: key, SSECustomerKeyMD5: md5 } = fields;
   if (algorithm === undefined && key === undefined && md5 === undefined) return {};
@@ -67,7 +63,7 @@ export function customerKeyOf(fields: KeyFields): { customerKey?: CustomerKey } 
   return { customerKey: { bytes } };
 }
 
-/** The same for the source of a copy. */
+/** Returns the SSE-C key of a copy's source, if any. */
 export function sourceKeyOf(fields: SourceKeyFields): { customerKey?: CustomerKey } {
   return customerKeyOf(
     definedFields<KeyFields>({
@@ -85,7 +81,7 @@ export function partKeyOf(bucket: BucketRecord, fields: KeyFields): { customerKe
   return own;
 }
 
-/** The same for an object, which may ask for more: nothing that does not exist. */
+/** Returns the SSE-C key of a new object, and rejects unsupported or conflicting encryption fields. */
 export function writeKeyOf(bucket: BucketRecord, fields: EncryptionFields): { customerKey?: CustomerKey } {
   const { ServerSideEncryption: asked, SSEKMSKeyId: kmsKey } = fields;
   const own = partKeyOf(bucket, fields);
@@ -110,8 +106,8 @@ export function writeKeyOf(bucket: BucketRecord, fields: EncryptionFields): { cu
 }
 
 /**
- * What a reply says of the key of an object. The caller has already shown the key. That objects without one
- * are encrypted too goes without saying here; the gateway says it.
+ * The encryption fields of a reply, for a caller whose key has been verified. The gateway adds the field for
+ * SSE-S3.
  */
 export function encryptionOf(
   { customerKey, kms }: { readonly customerKey?: unknown; readonly kms?: KmsUse },
@@ -127,42 +123,33 @@ export function encryptionOf(
   return { SSECustomerAlgorithm: ALGORITHM, ...(md5 !== undefined && { SSECustomerKeyMD5: md5 }) };
 }
 
-/** S3's words when the key of a request does not open an object. */
-export function keyErrorOf(kind: 'key-needed' | 'key-unneeded' | 'key-wrong'): S3Error {
-  switch (kind) {
-    case 'key-needed':
-      return new S3Error(
-        'InvalidRequest',
-        'The object was stored using a form of Server Side Encryption. The correct parameters must be provided to retrieve the object.',
-      );
-    case 'key-unneeded':
-      return new S3Error('InvalidRequest', 'The encryption parameters are not applicable to this object.');
-    case 'key-wrong':
-      return new S3Error('AccessDenied');
-  }
+type KeyRefusal = 'key-needed' | 'key-unneeded' | 'key-wrong';
+
+const OBJECT_KEY_MESSAGES = {
+  'key-needed':
+    'The object was stored using a form of Server Side Encryption. The correct parameters must be provided to retrieve the object.',
+  'key-unneeded': 'The encryption parameters are not applicable to this object.',
+};
+
+const PART_KEY_MESSAGES = {
+  'key-needed':
+    'The multipart upload initiate requested encryption. Subsequent part requests must include the appropriate encryption parameters.',
+  'key-unneeded':
+    'The multipart upload initiate did not request encryption. Please resend the request without sending encryption parameters.',
+  'key-wrong': 'The provided encryption parameters did not match the ones used originally.',
+};
+
+/** The S3 error for a request whose key does not match that of the object. */
+export function keyErrorOf(kind: KeyRefusal): S3Error {
+  if (kind === 'key-wrong') return new S3Error('AccessDenied');
+  return invalidRequest(OBJECT_KEY_MESSAGES[kind]);
 }
 
-/** The same for the parts of an upload. */
-export function partKeyErrorOf(kind: 'key-needed' | 'key-unneeded' | 'key-wrong'): S3Error {
-  switch (kind) {
-    case 'key-needed':
-      return new S3Error(
-        'InvalidRequest',
-        'The multipart upload initiate requested encryption. Subsequent part requests must include the appropriate encryption parameters.',
-      );
-    case 'key-unneeded':
-      return new S3Error(
-        'InvalidRequest',
-        'The multipart upload initiate did not request encryption. Please resend the request without sending encryption parameters.',
-      );
-    case 'key-wrong':
-      return new S3Error(
-        'InvalidRequest',
-        'The provided encryption parameters did not match the ones used originally.',
-      );
-  }
+/** The S3 error for a request whose key does not match that of the upload. */
+export function partKeyErrorOf(kind: KeyRefusal): S3Error {
+  return invalidRequest(PART_KEY_MESSAGES[kind]);
 }
 
-function invalid(words: string, header: 'algorithm' | 'key' | 'key-MD5'): S3Error {
-  return invalidArgument(words, `${HEADER}-customer-${header}`, 'null');
+function invalid(message: string, header: 'algorithm' | 'key' | 'key-MD5'): S3Error {
+  return invalidArgument(message, `${HEADER}-customer-${header}`, 'null');
 }

@@ -12,11 +12,10 @@ import {
   type KmsAccessRequest,
 } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
-import { requestedKmsKey } from './requested-key.ts';
+import { requestedKmsKey, kmsNotImplemented } from './rules.ts';
 import { writeKeyOf, type EncryptionFields } from './customer-key.ts';
-import { kmsNotImplemented } from './rules.ts';
 
-/** The key of a new object: of the client, of the cluster, or none beside those of the store. */
+/** The key of a new object: an SSE-C key, a KMS key, or neither for SSE-S3. */
 export interface WriteEncryption {
   readonly customerKey?: CustomerKey;
   readonly kms?: KmsUse;
@@ -47,9 +46,9 @@ export async function writeEncryptionOf(
 }
 
 /**
- * Only its own account can use a key. So another account can neither write under the default key of a bucket,
- * as at AWS without a key policy, nor under its own, which would lock the owner out of a bucket that asks for
- * SSE-KMS.
+ * Only its own account can use a KMS key. Another account therefore cannot write under a bucket's default
+ * key, as on AWS without a key policy. It may not use its own key either, because the bucket's owner could
+ * not read the object.
  */
 function requireReadableByOwner(bucket: BucketRecord, account: string): void {
   if (account === bucket.account || requestedKmsKey(bucket, {}) === undefined) return;
@@ -85,7 +84,7 @@ export async function mayDecrypt(
   }
 }
 
-/** What the reply to a write says of the context. */
+/** The encryption context field of the reply to a write. */
 export function contextOf({ kms }: { readonly kms?: KmsUse }): { SSEKMSEncryptionContext?: string } {
   return kms?.context === undefined ? {} : { SSEKMSEncryptionContext: kms.context };
 }

@@ -2,7 +2,7 @@
 // encrypted at rest regardless of these settings.
 
 import { changeBucket, onBucket, withSetting, requiredSetting } from '../bucket-settings.ts';
-import { untyped, type ServiceParts, type TypedHandler } from '../handler.ts';
+import { untyped, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, KmsUse } from '../../contracts/records.ts';
@@ -28,7 +28,7 @@ export const encryptionOperations = (parts: ServiceParts) => ({
       return { ServerSideEncryptionConfiguration: { Rules: rules } };
     },
     PutBucketEncryption: async (bucket, request) => {
-      const rule = checkedEncryption(request.ServerSideEncryptionConfiguration);
+      const rule = checkedEncryption(request.ServerSideEncryptionConfiguration.Rules);
       await changeBucket(parts, bucket, (current) =>
         withSetting(current, 'encryption', withEncryptionRule(current.settings?.encryption, rule)),
       );
@@ -53,7 +53,7 @@ type Request = Readonly<RequestOf<'UpdateObjectEncryption'>>;
 type KeyAction = KmsAccessRequest['action'];
 
 const KEY_ARN = /^arn:aws[-a-z0-9]*:kms:[-a-z0-9]*:([0-9]{12}):key\/.+$/;
-/** What AWS asks of the key that there is, and of the one that takes its place. */
+/** The permissions that AWS requires on the current key and on the new one. */
 const OF_PRESENT: readonly KeyAction[] = ['kms:Decrypt', 'kms:ReEncryptFrom'];
 const OF_NEXT: readonly KeyAction[] = ['kms:Encrypt', 'kms:GenerateDataKey', 'kms:ReEncryptTo'];
 
@@ -115,8 +115,8 @@ function requestedNewKey(
   return { arn, bucketKey };
 }
 
-function invalid(words: string): S3Error {
-  return new S3Error('InvalidRequest', `Requests that modify ${words}`);
+function invalid(message: string): S3Error {
+  return invalidRequest(`Requests that modify ${message}`);
 }
 
 function refusalOf(
@@ -125,8 +125,7 @@ function refusalOf(
 ): S3Error {
   switch (outcome.kind) {
     case 'unfit':
-      return new S3Error(
-        'InvalidRequest',
+      return invalidRequest(
         "The UpdateObjectEncryption operation doesn't support source objects with the encryption type DSSE-KMS or SSE-C. Only source objects encrypted with SSE-S3 or SSE-KMS are supported.",
       );
     case 'locked':

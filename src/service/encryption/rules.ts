@@ -1,9 +1,10 @@
-// Validates a bucket's encryption configuration. It selects SSE-S3, which applies to every object, or SSE-KMS
-// in addition, and it can block customer-provided keys (SSE-C).
+// Validates a bucket's encryption configuration, and determines which KMS key a write requests. The
+// configuration selects SSE-S3, which applies to every object, or SSE-KMS in addition, and it can block
+// customer-provided keys (SSE-C).
 
 import type { BucketSettings, EncryptionRule } from '../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
-import type { BucketRecord } from '../../contracts/records.ts';
+import type { BucketRecord, KmsUse } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 
 type Encryption = NonNullable<BucketSettings['encryption']>;
@@ -13,19 +14,15 @@ const STORE_KEYS_CHOSEN = { SSEAlgorithm: 'AES256' } as const;
 const STORE_KEYS = { ApplyServerSideEncryptionByDefault: STORE_KEYS_CHOSEN } as const;
 const CUSTOMER_KEYS_BLOCKED = { BlockedEncryptionTypes: { EncryptionType: ['SSE-C'] } } as const;
 
-/** Of a new bucket. */
+/** The setting of a new bucket. */
 export const ENCRYPTION_DEFAULT: Encryption = { Rules: [{ ...STORE_KEYS, BucketKeyEnabled: false }] };
-/** Of a new bucket where the operator wants it as AWS has it. */
+/** The setting of a new bucket if the configuration blocks SSE-C by default, as AWS does. */
 export const ENCRYPTION_WITHOUT_CUSTOMER_KEYS: Encryption = {
   Rules: [{ ...STORE_KEYS, BucketKeyEnabled: false, ...CUSTOMER_KEYS_BLOCKED }],
 };
 
-/** The rule as it may be kept, or the error that AWS answers. */
-export function checkedEncryption({
-  Rules: rules,
-}: {
-  readonly Rules: readonly GivenRule[];
-}): EncryptionRule {
+/** Validates the rule and returns the form to store. Throws AWS's errors. */
+export function checkedEncryption(rules: readonly GivenRule[]): EncryptionRule {
   const [rule] = rules;
   if (rule === undefined || rules.length > 1) throw new S3Error('MalformedXML');
   const { ApplyServerSideEncryptionByDefault: chosen, BucketKeyEnabled } = rule;
@@ -40,7 +37,7 @@ export function checkedEncryption({
 
 type Choice = NonNullable<EncryptionRule['ApplyServerSideEncryptionByDefault']>;
 
-/** Whether the key exists is judged by the writes that need it, as at AWS. */
+/** As on AWS, only the writes that use the key check that it exists. */
 function checkedChoice({
   SSEAlgorithm: algorithm,
   KMSMasterKeyID: key,
@@ -64,16 +61,12 @@ function blockedTypes({
   return { EncryptionType: [type] };
 }
 
-/**
- * The setting with a new rule. Which keys are blocked stays as it was when the rule does not say, as at AWS.
- */
+/** Replaces the rule. As on AWS, the SSE-C block is unchanged unless the new rule sets it. */
 export function withEncryptionRule(before: Encryption | undefined, rule: EncryptionRule): Encryption {
   return { Rules: [{ ...blockOf(before), ...rule }] };
 }
 
-/**
- * The setting once it is reset, which leaves alone which keys are blocked: that is lifted by saying `NONE`.
- */
+/** Resets the rule to the default but keeps the SSE-C block, which only `NONE` lifts. */
 export function withoutEncryptionRule(before: Encryption | undefined): Encryption {
   return { Rules: [{ ...STORE_KEYS, BucketKeyEnabled: false, ...blockOf(before) }] };
 }
@@ -101,4 +94,39 @@ export function kmsNotImplemented(): S3Error {
     'NotImplemented',
     'Server side encryption with AWS KMS keys is not implemented; every object is encrypted with AES256.',
   );
+}
+
+export const KMS = /^aws:kms(:dsse)?$/;
+
+export interface RequestedKmsKey {
+  readonly algorithm: KmsUse['algorithm'];
+  /** Absent: that of the account. */
+  readonly name: string | undefined;
+  readonly bucketKey: boolean;
+}
+
+export interface RequestedEncryption {
+  readonly ServerSideEncryption?: string;
+  readonly SSEKMSKeyId?: string;
+  readonly BucketKeyEnabled?: boolean;
+}
+
+/** The request's headers take precedence over the bucket's default. */
+export function requestedKmsKey(
+  { settings }: BucketRecord,
+  request: RequestedEncryption,
+): RequestedKmsKey | undefined {
+  const { ServerSideEncryption: asked, SSEKMSKeyId: name, BucketKeyEnabled: bucketKey } = request;
+  const rule = settings?.encryption?.Rules[0];
+  const byDefault = rule?.ApplyServerSideEncryptionByDefault;
+  const algorithm = asked ?? byDefault?.SSEAlgorithm;
+  if (!isKms(algorithm)) return undefined;
+  const defaultName = asked === undefined ? byDefault?.KMSMasterKeyID : undefined;
+  // As on AWS, dual-layer encryption has no bucket keys.
+  const wanted = bucketKey ?? rule?.BucketKeyEnabled;
+  return { algorithm, name: name ?? defaultName, bucketKey: wanted === true && algorithm === 'aws:kms' };
+}
+
+function isKms(algorithm: string | undefined): algorithm is KmsUse['algorithm'] {
+  return algorithm !== undefined && KMS.test(algorithm);
 }

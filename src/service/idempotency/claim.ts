@@ -33,9 +33,7 @@ export class Claim {
     this.#renewLater();
   }
 
-  /**
-   * Remembers the answer. A failure is logged: the work is done, and its caller gets the answer in any case.
-   */
+  /** Stores the reply. A failure is only logged, because the request has succeeded. */
   async settle(answer: Answer, bodySha256: string | undefined): Promise<void> {
     const { print } = this.#record;
     const done = {
@@ -47,7 +45,7 @@ export class Claim {
     await this.#end(encodeDone(done));
   }
 
-  /** Forgets the request, which did not succeed: the next one with its key begins anew. */
+  /** Releases the key after a failure, so that a retry runs the request again. */
   release(): Promise<void> {
     return this.#end(Buffer.alloc(0));
   }

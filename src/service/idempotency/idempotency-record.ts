@@ -7,7 +7,7 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { IDEMPOTENCY_ANSWER_BYTES_MAX, RESULT_BYTES_MAX } from '../../core/limits.ts';
 
 const VERSION = 1;
-/** Below this a JSON document is kept as it is. */
+/** Smaller replies are stored uncompressed. */
 const COMPRESS_BYTES = 4 * 1024;
 
 /** A reply without a body: nothing that changes the store returns one. */
@@ -32,7 +32,7 @@ export interface DoneRecord {
   readonly print: string;
   /** SHA-256 of the request's body in base64, when it had one. */
   readonly bodySha256?: string;
-  /** Undefined: it was too large to be kept. */
+  /** Absent if the reply was too large to store. */
   readonly answer?: Answer;
 }
 

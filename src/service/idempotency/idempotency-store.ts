@@ -9,13 +9,21 @@
 //  3. A request that reuses a key with different parameters is rejected, whether or not the first has
 //     completed.
 
-import { IDEMPOTENCY_LEASE_MS, IDEMPOTENCY_WAITERS_MAX, IDEMPOTENCY_WAIT_MS } from '../../core/limits.ts';
+import {
+  IDEMPOTENCY_LEASE_MS,
+  IDEMPOTENCY_WAITERS_MAX,
+  IDEMPOTENCY_WAIT_MS,
+  IDEMPOTENCY_ANSWER_BYTES_MAX,
+  IDEMPOTENCY_BYTES_MAX,
+  IDEMPOTENCY_RECORDS_MAX,
+  IDEMPOTENCY_WINDOW_MS,
+} from '../../core/limits.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { Random } from '../../platform/random.ts';
+import { KvLease } from '../../platform/kv-lease.ts';
+import { leaseStore, type KvContext, KvBucket } from '../../bus/jetstream/kv-bucket.ts';
 import { decodeRecord, encodeClaim, type ClaimRecord, type DoneRecord } from './idempotency-record.ts';
 import { Claim, type ClaimParts } from './claim.ts';
-import { KvLease } from '../../platform/kv-lease.ts';
-import { leaseStore, type KvBucket } from '../../bus/jetstream/kv-bucket.ts';
 
 const LOOK_AGAIN_MS = 200;
 
@@ -94,4 +102,26 @@ function standingOf(stored: Uint8Array | undefined, print: string): Standing | '
 function inProgress(): S3Error {
   const words = 'A request with this idempotency key is still in progress. Please try again.';
   return new S3Error('OperationAborted', words, { headers: { 'Retry-After': '1' } });
+}
+
+// Configures the NATS KV bucket that stores the replies to requests with an idempotency key (`nats kv ls
+// s3_answers`). It keeps one record per key, and records expire after IDEMPOTENCY_WINDOW_MS.
+//
+// The bucket is created on first use, so a cluster whose clients send no idempotency keys has none.
+
+export type IdempotencyBucketOptions = KvContext & { readonly replicas: number };
+
+export function openIdempotencyBucket({ replicas, ...parts }: IdempotencyBucketOptions): KvBucket {
+  return new KvBucket({
+    ...parts,
+    settings: {
+      bucket: 's3_answers',
+      replicas,
+      // Base64 makes four bytes of three; headers and the rest of the record have room.
+      messageBytesMax: Math.ceil((IDEMPOTENCY_ANSWER_BYTES_MAX * 4) / 3) + 16 * 1024,
+      bytesMax: IDEMPOTENCY_BYTES_MAX,
+      messagesMax: IDEMPOTENCY_RECORDS_MAX,
+      ageMaxMs: IDEMPOTENCY_WINDOW_MS,
+    },
+  });
 }

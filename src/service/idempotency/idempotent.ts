@@ -15,7 +15,7 @@ import type {
 import { operations } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../../core/limits.ts';
-import { mapHandlers, type OperationTable } from '../handler.ts';
+import { mapHandlers, type OperationTable, invalidRequest } from '../handler.ts';
 import type { IncomingBody } from '../../core/body.ts';
 import type { IdempotencyStore } from './idempotency-store.ts';
 import type { DoneRecord } from './idempotency-record.ts';
@@ -40,8 +40,8 @@ function idempotent(handler: OperationHandler, store: IdempotencyStore): Operati
 
 function requireUsable({ accountId }: CallContext, key: string): void {
   if (key.length > IDEMPOTENCY_KEY_CHARS_MAX) {
-    const words = `Spinifex-Idempotency-Key has more than ${IDEMPOTENCY_KEY_CHARS_MAX} characters`;
-    throw new S3Error('ValidationError', words);
+    const message = `Spinifex-Idempotency-Key has more than ${IDEMPOTENCY_KEY_CHARS_MAX} characters`;
+    throw new S3Error('ValidationError', message);
   }
   if (accountId === undefined)
     throw new S3Error('ValidationError', 'Spinifex-Idempotency-Key needs an account');
@@ -88,10 +88,10 @@ async function replay(record: DoneRecord, call: OperationCall): Promise<Operatio
     if ((await sha256Of(call.body)) !== record.bodySha256) throw new S3Error('IdempotentParameterMismatch');
   }
   if (record.answer !== undefined) return record.answer;
-  throw new S3Error('InvalidRequest', 'The request already succeeded, but its reply was too large to store.');
+  throw invalidRequest('The request already succeeded, but its reply was too large to store.');
 }
 
-/** Under which the answer is kept: fixed length, safe in a subject, and no caller can reach another's. */
+/** The key of the stored reply. It has a fixed length, is safe in a subject, and is private to the caller. */
 function scopeOf({ operation, context }: OperationCall, key: string): string {
   const parts = [context.accountId, context.principalArn ?? '', operation, key];
   return createHash('sha256').update(JSON.stringify(parts)).digest('hex');

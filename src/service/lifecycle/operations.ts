@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
-import type { ServiceParts } from '../handler.ts';
+import { type ServiceParts, invalidRequest } from '../handler.ts';
 import type { LifecycleFilter, LifecycleRule } from '../../contracts/bucket-settings.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { LIFECYCLE_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../core/limits.ts';
@@ -30,12 +30,11 @@ const MINIMUM_SIZES: ReadonlySet<string> = new Set(['all_storage_classes_128K', 
 const MINIMUM_SIZE_DEFAULT = 'all_storage_classes_128K';
 const NEWER_VERSIONS_MAX = 100;
 
-/** The rules as they may be kept, every one with an id; or the error that AWS answers. */
+/** Validates the rules and assigns missing ids. Throws AWS's errors. */
 function checkedLifecycle(rules: readonly GivenRule[]): readonly LifecycleRule[] {
   if (rules.length === 0) throw new S3Error('MalformedXML');
   if (rules.length > LIFECYCLE_RULES_MAX)
-    throw new S3Error(
-      'InvalidRequest',
+    throw invalidRequest(
       `The number of lifecycle rules must not exceed the allowed limit of ${LIFECYCLE_RULES_MAX} rules`,
     );
   const ids = new Set<string>();
@@ -58,7 +57,7 @@ function checkedLifecycle(rules: readonly GivenRule[]): readonly LifecycleRule[]
 function checkedMinimumSize(given: string | undefined): string {
   if (given === undefined || given === '') return MINIMUM_SIZE_DEFAULT;
   if (MINIMUM_SIZES.has(given)) return given;
-  throw new S3Error('InvalidRequest', 'Invalid TransitionDefaultMinimumObjectSize found');
+  throw invalidRequest('Invalid TransitionDefaultMinimumObjectSize found');
 }
 
 function checkFilter({ Prefix: prefix, Filter: filter }: GivenRule): void {
@@ -75,13 +74,9 @@ function checkConditions(filter: LifecycleFilter): void {
   const { And: all } = filter;
   const { ObjectSizeGreaterThan: above, ObjectSizeLessThan: below } = all ?? filter;
   if (above !== undefined && below !== undefined && below <= above)
-    throw new S3Error(
-      'InvalidRequest',
-      "'ObjectSizeLessThan' has to be a value greater than 'ObjectSizeGreaterThan'.",
-    );
+    throw invalidRequest("'ObjectSizeLessThan' has to be a value greater than 'ObjectSizeGreaterThan'.");
   const names = (all?.Tags ?? []).map(({ Key }) => Key);
-  if (new Set(names).size < names.length)
-    throw new S3Error('InvalidRequest', 'Duplicate Tag Keys are not allowed.');
+  if (new Set(names).size < names.length) throw invalidRequest('Duplicate Tag Keys are not allowed.');
 }
 
 function checkActions(rule: GivenRule): void {
@@ -89,7 +84,7 @@ function checkActions(rule: GivenRule): void {
   const { Transitions, NoncurrentVersionTransitions } = rule;
   const actions = [Expiration, NoncurrentVersionExpiration, AbortIncompleteMultipartUpload];
   if ([...actions, Transitions, NoncurrentVersionTransitions].every((action) => action === undefined)) {
-    throw new S3Error('InvalidRequest', 'At least one action needs to be specified in a rule');
+    throw invalidRequest('At least one action needs to be specified in a rule');
   }
   checkExpiration(rule);
   checkNoncurrent(NoncurrentVersionExpiration);
@@ -104,7 +99,7 @@ function checkExpiration({ Expiration: expiration, Filter: filter }: GivenRule):
   if (days !== undefined) requirePositive(days, "'Days' for Expiration action must be a positive integer");
   if (date !== undefined) requireMidnight(date);
   if (marker !== undefined && hasTags(filter))
-    throw new S3Error('InvalidRequest', 'ExpiredObjectDeleteMarker cannot be specified with Tags.');
+    throw invalidRequest('ExpiredObjectDeleteMarker cannot be specified with Tags.');
 }
 
 function checkNoncurrent(action: LifecycleRule['NoncurrentVersionExpiration']): void {
@@ -134,19 +129,18 @@ function checkAbort({ AbortIncompleteMultipartUpload: abort, Filter: filter }: G
     abort.DaysAfterInitiation,
     "'DaysAfterInitiation' for AbortIncompleteMultipartUpload action must be a positive integer",
   );
-  if (hasTags(filter))
-    throw new S3Error('InvalidRequest', 'AbortIncompleteMultipartUpload cannot be specified with Tags');
+  if (hasTags(filter)) throw invalidRequest('AbortIncompleteMultipartUpload cannot be specified with Tags');
   const { ObjectSizeGreaterThan: above, ObjectSizeLessThan: below } = filter?.And ?? filter ?? {};
   if (above !== undefined || below !== undefined)
-    throw new S3Error('InvalidRequest', 'AbortIncompleteMultipartUpload cannot be specified with ObjectSize');
+    throw invalidRequest('AbortIncompleteMultipartUpload cannot be specified with ObjectSize');
 }
 
 function hasTags(filter: LifecycleFilter | undefined): boolean {
   return filter?.Tag !== undefined || filter?.And?.Tags !== undefined;
 }
 
-function requirePositive(days: number, words: string): void {
-  if (days < 1) throw invalidArgument(words);
+function requirePositive(days: number, message: string): void {
+  if (days < 1) throw invalidArgument(message);
 }
 
 function requireMidnight(date: string): void {
@@ -155,7 +149,7 @@ function requireMidnight(date: string): void {
   if (timeMs % DAY_MS !== 0) throw invalidArgument("'Date' must be at midnight GMT");
 }
 
-/** The same for the same rule in the same place, so that a repeated request changes nothing. */
+/** The id is deterministic, so that a repeated request changes nothing. */
 function idOf(rule: GivenRule, at: number): string {
   return createHash('sha256')
     .update(JSON.stringify([at, rule]))
@@ -176,7 +170,7 @@ const CLASSES: ReadonlySet<string> = new Set([
 const INFREQUENT: ReadonlySet<string> = new Set(['STANDARD_IA', 'ONEZONE_IA']);
 const INFREQUENT_DAYS_MIN = 30;
 
-/** The transitions as they may be kept, or the error that AWS answers. */
+/** Validates the transitions and returns the form to store. Throws AWS's errors. */
 function checkedTransitions(given: GivenRule, expiration: LifecycleRule['Expiration']): Kept {
   const { Transitions: current, NoncurrentVersionTransitions: noncurrent } = given;
   const kept = {
@@ -217,11 +211,11 @@ function checkedClass(name: string | undefined): string {
   return name;
 }
 
-function requireAge(days: number, storageClass: string, words: { days: string; action: string }): void {
-  if (days < 0) throw invalidArgument(`'${words.days}' for ${words.action} action must be nonnegative`);
+function requireAge(days: number, storageClass: string, message: { days: string; action: string }): void {
+  if (days < 0) throw invalidArgument(`'${message.days}' for ${message.action} action must be nonnegative`);
   if (INFREQUENT.has(storageClass) && days < INFREQUENT_DAYS_MIN)
     throw invalidArgument(
-      `'${words.days}' in ${words.action} action must be greater than or equal to ${INFREQUENT_DAYS_MIN} for storageClass '${storageClass}'`,
+      `'${message.days}' in ${message.action} action must be greater than or equal to ${INFREQUENT_DAYS_MIN} for storageClass '${storageClass}'`,
     );
 }
 
@@ -230,10 +224,7 @@ function requireDifferentClasses(
   transitions: readonly { readonly StorageClass: string }[] = [],
 ): void {
   if (new Set(transitions.map(({ StorageClass }) => StorageClass)).size === transitions.length) return;
-  throw new S3Error(
-    'InvalidRequest',
-    `'StorageClass' must be different for '${action}' actions in same 'Rule'`,
-  );
+  throw invalidRequest(`'StorageClass' must be different for '${action}' actions in same 'Rule'`);
 }
 
 function requireBefore(
@@ -242,8 +233,7 @@ function requireBefore(
 ): void {
   if (expiration === undefined || expiration.ExpiredObjectDeleteMarker !== undefined) return;
   if ((date === undefined) !== (expiration.Date === undefined))
-    throw new S3Error(
-      'InvalidRequest',
+    throw invalidRequest(
       "Found mixed 'Date' and 'Days' based Expiration and Transition actions in lifecycle rule",
     );
   if (days !== undefined && days >= (expiration.Days ?? Infinity))

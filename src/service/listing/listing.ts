@@ -24,6 +24,7 @@ import { listedChecksumsOf } from '../objects/checksums.ts';
 import { storageClassOf } from '../objects/object-headers.ts';
 import { quoted } from '../reading/object-reading.ts';
 import { versionOf } from '../versioning/version-id.ts';
+import { pageLimit } from '../multipart/upload-locator.ts';
 
 type ListingRequest = Readonly<Omit<RequestOf<'ListObjects'>, 'Marker'>>;
 
@@ -43,7 +44,7 @@ export interface Listing {
 type Content = NonNullable<ReplyOf<'ListObjectsV2'>['Contents']>[number];
 type OwnerOf = (record: Pick<ObjectRecord, 'acl'>) => AccountFields;
 
-/** JSON of one entry beside its name: tag, time, size, class, owner, checksum algorithms. */
+/** The JSON size of an entry without its name: ETag, time, size, class, owner, checksum algorithms. */
 const ENTRY_BYTES = 300;
 
 /** Lists what comes after `after`. */
@@ -53,39 +54,24 @@ async function listPage(
   request: ListingRequest,
   view: { readonly after: string; readonly withOwner: boolean },
 ): Promise<Listing> {
-  const size = pageSize(parts, call, request.MaxKeys);
+  const isWhole = request.MaxKeys === undefined && isUnlimited(parts, call);
+  const limit = isWhole ? LIST_KEYS_UNLIMITED_MAX : pageLimit(request.MaxKeys, LIST_KEYS_MAX, 'max-keys');
   const bucket = await authorizeBucket(parts, call, request, 's3:ListBucket');
   const { Prefix: prefix = '', Delimiter: delimiter = '' } = request;
   let page: ListPage = { entries: [], truncated: false };
-  if (size.keys > 0) {
+  if (limit > 0) {
     const { after } = view;
-    const outcome = await parts.objects.list({ bucket, prefix, delimiter, after, limit: size.keys });
+    const outcome = await parts.objects.list({ bucket, prefix, delimiter, after, limit });
     if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
-    page = size.whole ? outcome.page : fitting(outcome.page, nameOf);
+    page = isWhole ? outcome.page : fitting(outcome.page, nameOf);
     if (page.entries.length > LIST_KEYS_MAX) parts.unlimitedPages?.add(1);
   }
   const last = page.entries.at(-1);
   return {
-    fields: fieldsOf(request, page, size.keys, view.withOwner ? ownerIn(parts, bucket) : undefined),
+    fields: fieldsOf(request, page, limit, view.withOwner ? ownerIn(parts, bucket) : undefined),
     entryCount: page.entries.length,
     ...(page.truncated && last !== undefined ? { continueAfter: nameOf(last) } : {}),
   };
-}
-
-export interface PageSize {
-  readonly keys: number;
-  /** Must not be cut short for its bytes. */
-  readonly whole: boolean;
-}
-
-/** How much a page may hold. */
-function pageSize(parts: ServiceParts, call: OperationCall, asked: number | undefined): PageSize {
-  if (asked === undefined) {
-    const whole = isUnlimited(parts, call);
-    return { keys: whole ? LIST_KEYS_UNLIMITED_MAX : LIST_KEYS_MAX, whole };
-  }
-  if (asked < 0) throw invalidArgument('Argument max-keys must not be negative', 'max-keys', asked);
-  return { keys: Math.min(asked, LIST_KEYS_MAX), whole: false };
 }
 
 function isUnlimited(parts: ServiceParts, { context }: OperationCall): boolean {
@@ -198,7 +184,7 @@ export function encodeToken(lastName: string): string {
   return Buffer.concat([Uint8Array.of(VERSION), Buffer.from(lastName)]).toString('base64url');
 }
 
-/** The name behind a token; throws what S3 answers to a token that we did not make. */
+/** Returns the name in a token. Throws S3's error for a token that this store did not issue. */
 export function decodeToken(token: string): string {
   const bytes = BASE64URL.test(token) ? Buffer.from(token, 'base64url') : Buffer.alloc(0);
   const name = bytes.toString('utf8', 1);
@@ -220,11 +206,11 @@ export function listObjectVersions(parts: ServiceParts): TypedHandler<'ListObjec
   return async (request, call) => {
     const range = rangeOf(request);
     // Pages of versions are never unlimited: clean-up tools delete a page in one request of at most 1000.
-    const size = pageSize(parts, call, request.MaxKeys ?? LIST_KEYS_MAX);
+    const limit = pageLimit(request.MaxKeys, LIST_KEYS_MAX, 'max-keys');
     const bucket = await authorizeBucket(parts, call, request, 's3:ListBucketVersions');
-    const query = { bucket, ...range, limit: size.keys };
+    const query = { bucket, ...range, limit };
     let page: VersionPage = { entries: [], truncated: false };
-    if (size.keys > 0) {
+    if (limit > 0) {
       const outcome = await parts.objects.listVersions(query);
       if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
       page = fitting(outcome.page, (entry) => (entry.kind === 'prefix' ? entry.prefix : entry.version.key));
@@ -232,7 +218,7 @@ export function listObjectVersions(parts: ServiceParts): TypedHandler<'ListObjec
     return {
       result: {
         ...echoOf(request, range),
-        MaxKeys: size.keys,
+        MaxKeys: limit,
         IsTruncated: page.truncated,
         ...(page.truncated ? nextMarkersOf(page.entries.at(-1)) : {}),
         ...contentsOf(page.entries, ownerIn(parts, bucket)),

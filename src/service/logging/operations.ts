@@ -9,7 +9,7 @@ import { S3Error } from '../../contracts/s3-errors.ts';
 import { OBJECT_KEY_BYTES_MAX } from '../../core/limits.ts';
 import { isAllowedOnKey, requireKmsKey } from '../access/access.ts';
 import { onBucket, storeSetting } from '../bucket-settings.ts';
-import { requestedKmsKey } from '../encryption/requested-key.ts';
+import { requestedKmsKey } from '../encryption/rules.ts';
 import type { ServiceParts } from '../handler.ts';
 import { logKeyOf } from './delivery.ts';
 

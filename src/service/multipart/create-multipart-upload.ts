@@ -3,22 +3,16 @@
 
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { ObjectProperties } from '../../contracts/records.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
 import type { CreateUploadRequest } from '../../objects/multipart/multipart-store.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { digestOf, type ChecksumAlgorithm, type ChecksumType } from '../objects/checksums.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
-import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
+import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
 import { abortFieldsOf } from '../lifecycle/expiration.ts';
 import { requestedLock, requireLockable } from '../object-lock/object-lock.ts';
-import {
-  contentHeadersOf,
-  requestedProperties,
-  requireKey,
-  userMetadataOf,
-} from '../objects/object-headers.ts';
+import { requestedProperties, requireKey, contentOf } from '../objects/object-headers.ts';
 import { changeOfReplica, earliestRetentionMs } from '../replication/replica.ts';
 import { taggingOf } from '../tagging/tags.ts';
 
@@ -26,7 +20,7 @@ export function createMultipartUpload(parts: ServiceParts): TypedHandler<'Create
   return async (request, call) => {
     const { Bucket, Key } = request;
     requireKey(Key);
-    const content = { headers: contentHeadersOf(request), meta: userMetadataOf(request.Metadata) };
+    const content = contentOf(request);
     const tagging = taggingOf(request.Tagging);
     const requested = requestedProperties(request);
     const lock = requestedLock(request, earliestRetentionMs(parts, request.ReplicaModified));
@@ -51,15 +45,11 @@ export function createMultipartUpload(parts: ServiceParts): TypedHandler<'Create
       properties,
       account,
       requestId,
+      ...(checksum && {
+        checksum: { algorithm: digestOf(checksum.ChecksumAlgorithm), type: checksum.ChecksumType },
+      }),
     };
-    const outcome = await parts.multipart.create(
-      checksum === undefined
-        ? creation
-        : {
-            ...creation,
-            checksum: { algorithm: digestOf(checksum.ChecksumAlgorithm), type: checksum.ChecksumType },
-          },
-    );
+    const outcome = await parts.multipart.create(creation);
     if (outcome.kind === 'no-such-bucket') throw noSuchBucket(Bucket);
     const encryption = { ...encryptionOf(key, request), ...contextOf(key) };
     const aborted = abortFieldsOf(bucket, { key: Key, initiated: outcome.initiated });
@@ -76,24 +66,19 @@ function checksumOf(request: Readonly<RequestOf<'CreateMultipartUpload'>>): Uplo
   const { ChecksumAlgorithm: algorithm, ChecksumType: type } = request;
   if (algorithm === undefined) {
     if (type === undefined) return undefined;
-    throw new S3Error(
-      'InvalidRequest',
+    throw invalidRequest(
       'The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.',
     );
   }
   const possible = typesOf(algorithm);
   const chosen = type ?? possible[0] ?? 'COMPOSITE';
   if (possible.includes(chosen)) return { ChecksumAlgorithm: algorithm, ChecksumType: chosen };
-  throw new S3Error(
-    'InvalidRequest',
+  throw invalidRequest(
     `The ${chosen} checksum type cannot be used with the ${algorithm.toLowerCase()} checksum algorithm.`,
   );
 }
 
-/**
- * Only CRCs can be combined to that of the whole, and CRC64NVME is only ever used so. The first is the
- * default.
- */
+/** The possible types, default first. Only CRCs can be combined, and CRC64NVME is always FULL_OBJECT. */
 function typesOf(algorithm: ChecksumAlgorithm): readonly ChecksumType[] {
   if (algorithm === 'CRC64NVME') return ['FULL_OBJECT'];
   return algorithm.startsWith('CRC') ? ['COMPOSITE', 'FULL_OBJECT'] : ['COMPOSITE'];

@@ -20,7 +20,7 @@ import {
 import { commitErrorOf } from '../objects/put-object.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';
 import { customerKeyOf, encryptionOf, partKeyErrorOf } from '../encryption/customer-key.ts';
-import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
+import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { replicaIn } from '../replication/replica.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
@@ -116,8 +116,7 @@ function completionErrorOf(outcome: Refusal, request: Request): S3Error {
         },
       });
     case 'size-mismatch':
-      return new S3Error(
-        'InvalidRequest',
+      return invalidRequest(
         `The provided 'x-amz-mp-object-size' header value ${request.MpuObjectSize ?? 0} does not match what was computed: ${outcome.sizeBytes}`,
       );
     default:
@@ -140,15 +139,13 @@ function checksumErrorOf(outcome: ChecksumRefusal): S3Error {
     case 'checksum-mismatch':
       return badChecksum(outcome.algorithm);
     case 'checksum-type-differs':
-      return new S3Error(
-        'InvalidRequest',
+      return invalidRequest(
         `The upload was created using the ${outcome.expected} checksum mode. The complete request must use the same checksum mode.`,
       );
     case 'checksum-differs':
       return checksumDiffersError(outcome);
     case 'part-checksum-missing':
-      return new S3Error(
-        'InvalidRequest',
+      return invalidRequest(
         `The upload was created using a ${outcome.algorithm} checksum. The complete request must include the checksum for each part. It was missing for part ${outcome.number} in the request.`,
       );
     case 'part-checksum-foreign':

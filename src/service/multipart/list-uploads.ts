@@ -6,19 +6,14 @@ import { invalidArgument } from '../../contracts/s3-errors.ts';
 import { LIST_UPLOADS_MAX } from '../../core/limits.ts';
 import type { UploadEntry, UploadPage } from '../../objects/multipart/multipart-store.ts';
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
-import { type AccountFields, describeAccount, describeOwner } from '../account-fields.ts';
+import { describeAccount, describeOwner } from '../account-fields.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { abortFieldsOf } from '../lifecycle/expiration.ts';
 import { fitting } from '../listing/listing.ts';
-import { isUploadId, locateUpload, noSuchUpload, pageLimit, partPagingOf } from './upload-locator.ts';
-import {
-  algorithmOf,
-  type ChecksumAlgorithm,
-  checksumFieldsOf,
-  type ChecksumType,
-} from '../objects/checksums.ts';
+import { algorithmOf, checksumFieldsOf } from '../objects/checksums.ts';
 import { storageClassOf } from '../objects/object-headers.ts';
 import { quoted } from '../reading/object-reading.ts';
+import { isUploadId, locateUpload, noSuchUpload, pageLimit, partPagingOf } from './upload-locator.ts';
 
 type Part = NonNullable<ReplyOf<'ListParts'>['Parts']>[number];
 
@@ -124,13 +119,10 @@ function nextMarkers({
   };
 }
 
-export interface UploadFields {
-  Initiator: AccountFields;
-  Owner: AccountFields;
-  StorageClass: string;
-  ChecksumAlgorithm?: ChecksumAlgorithm;
-  ChecksumType?: ChecksumType;
-}
+type UploadFields = Pick<
+  Upload,
+  'Initiator' | 'Owner' | 'StorageClass' | 'ChecksumAlgorithm' | 'ChecksumType'
+>;
 
 function describeUpload(
   parts: Pick<ServiceParts, 'accounts'>,

@@ -5,19 +5,14 @@ import type { OperationCall } from '../../bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX } from '../../core/limits.ts';
 import type { UploadLocator } from '../../objects/multipart/multipart-store.ts';
-import { authorizeBucket } from '../access/access.ts';
+import { authorizeBucket, type BucketRequest } from '../access/access.ts';
 import { kmsPermit } from '../encryption/kms.ts';
 import type { ServiceParts } from '../handler.ts';
 import { requireKey } from '../objects/object-headers.ts';
 
-interface UploadRequest {
-  readonly Bucket: string;
-  readonly Key: string;
-  readonly UploadId: string;
-  readonly ExpectedBucketOwner?: string;
-}
+type UploadRequest = BucketRequest & { readonly Key: string; readonly UploadId: string };
 
-/** Ids that we made; no other one has an upload. */
+/** The format of this store's upload ids. */
 const UPLOAD_ID = /^[0-9a-f]{32}$/;
 
 export function isUploadId(text: string): boolean {
@@ -37,8 +32,8 @@ export async function locateUpload(
 }
 
 /**
- * What a request shows to use the key of the cluster that an upload was begun with. As at AWS, parts need the
- * permission to decrypt with it, and so does a completion where there are checksums.
+ * The permission check for an upload's KMS key. As on AWS, parts need `kms:Decrypt`, and so does a completion
+ * with checksums.
  */
 export function uploadPermit(
   parts: ServiceParts,
@@ -82,7 +77,7 @@ export function partPagingOf(request: {
   return { after: Number(marker), limit: pageLimit(MaxParts, LIST_PARTS_MAX, 'max-parts') };
 }
 
-/** The size of a page: what was asked for, within the bound. */
+/** The requested page size, capped at `limit`. */
 export function pageLimit(asked: number | undefined, limit: number, argument: string): number {
   if (asked === undefined) return limit;
   if (asked < 0) throw invalidArgument(`Argument ${argument} must not be negative`, argument, asked);

@@ -48,7 +48,7 @@ const SINGLE_EVENTS: ReadonlySet<string> = new Set([
 ]);
 const EVENT = /^s3:([A-Za-z]+):([A-Za-z]+|\*)$/;
 
-/** The configuration as it may be kept, every entry with an id; or the error that AWS answers. */
+/** Validates the configuration and assigns missing ids. Throws AWS's errors. */
 function checkedNotification(given: GivenNotification): NotificationSettings {
   const topics = named(given.TopicConfigurations, ({ TopicArn }) => TopicArn);
   const queues = named(given.QueueConfigurations, ({ QueueArn }) => QueueArn);
@@ -135,10 +135,7 @@ function sharesEvents(a: string, b: string): boolean {
   return b.slice(0, b.lastIndexOf(':')) === family && (a.endsWith('*') || b.endsWith('*'));
 }
 
-/**
- * Whether a key can satisfy both filters: it does when one prefix begins the other, and one suffix ends the
- * other.
- */
+/** Whether a key can match both filters: one prefix starts the other, and one suffix ends the other. */
 function sharesKeys(a: GivenTarget, b: GivenTarget): boolean {
   const [prefixA, prefixB] = [ruleOf(a, 'prefix'), ruleOf(b, 'prefix')];
   const [suffixA, suffixB] = [ruleOf(a, 'suffix'), ruleOf(b, 'suffix')];
@@ -152,7 +149,7 @@ function ruleOf({ Filter }: GivenTarget, name: string): string {
   return Filter?.Key?.FilterRules?.find((rule) => rule.Name.toLowerCase() === name)?.Value ?? '';
 }
 
-/** The same for the same configuration, so that a repeated request changes nothing. */
+/** The id is deterministic, so that a repeated request changes nothing. */
 function idOf(target: GivenTarget): string {
   return createHash('sha256').update(JSON.stringify(target)).digest('base64url').slice(0, 32);
 }

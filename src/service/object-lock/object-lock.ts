@@ -5,13 +5,13 @@ import type { BucketRecord, ObjectProperties, RetentionRecord } from '../../cont
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../core/body.ts';
 import { carriesDigest, type BodyClaims } from '../objects/checksums.ts';
-import { definedFields, type ServiceParts } from '../handler.ts';
+import { definedFields, type ServiceParts, invalidRequest } from '../handler.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
 import { isAllowedOnKey, type KeyRequest } from '../access/access.ts';
 
 export type Lock = Pick<ObjectProperties, 'retention' | 'legalHold'>;
 
-/** What a request for a new version may say of its lock. */
+/** The lock fields of a request for a new version. */
 interface LockFields {
   readonly ObjectLockMode?: string;
   readonly ObjectLockRetainUntilDate?: string;
@@ -24,10 +24,7 @@ const HOLD_HEADER = 'x-amz-object-lock-legal-hold';
 /** With a zone, so that it means one moment. */
 const ISO_8601 = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:\d\d)$/;
 
-/**
- * The lock that a new version is to have, in the order in which S3 looks at it. Whether its bucket has locks
- * at all is asked later.
- */
+/** Validates the lock of a new version, in S3's order. `requireLockable` checks the bucket later. */
 export function requestedLock(request: LockFields, nowMs: number): Lock {
   const { ObjectLockMode: mode, ObjectLockRetainUntilDate: until } = request;
   const { ObjectLockLegalHoldStatus: legalHold } = request;
@@ -80,10 +77,7 @@ function isLock({ retention, legalHold }: Lock): boolean {
   return retention !== undefined || legalHold !== undefined;
 }
 
-/**
- * The bytes of a version that is to be locked must come with a digest of them: a damaged one could not be
- * deleted.
- */
+/** A locked version requires a digest of its body, because a corrupt one could not be deleted. */
 export function requireDigest(
   bucket: BucketRecord,
   lock: Lock,
@@ -95,10 +89,7 @@ export function requireDigest(
 
 export function digestMissing(operation: 'Put Object' | 'Put Part'): S3Error {
   const header = 'Content-MD5 OR x-amz-checksum- HTTP header';
-  return new S3Error(
-    'InvalidRequest',
-    `${header} is required for ${operation} requests with Object Lock parameters`,
-  );
+  return invalidRequest(`${header} is required for ${operation} requests with Object Lock parameters`);
 }
 
 export function objectLocked(): S3Error {
@@ -111,23 +102,21 @@ interface LockReply {
   ObjectLockLegalHoldStatus?: 'ON' | 'OFF';
 }
 
-/** What of a version's lock a reader may see. */
+/** The lock fields that a reader may see. */
 export type LockVisibility = Readonly<Record<'retention' | 'legalHold', boolean>>;
 
-/** What a read tells of the lock of a version. */
-export function lockFieldsOf({ retention, legalHold }: Lock, sight: LockVisibility): LockReply {
+/** The lock fields of the reply to a read. */
+export function lockFieldsOf({ retention, legalHold }: Lock, visibility: LockVisibility): LockReply {
   const reply: LockReply = {};
-  if (retention !== undefined && sight.retention) {
+  if (retention !== undefined && visibility.retention) {
     reply.ObjectLockMode = retention.mode;
     reply.ObjectLockRetainUntilDate = retention.until;
   }
-  if (legalHold !== undefined && sight.legalHold) reply.ObjectLockLegalHoldStatus = legalHold;
+  if (legalHold !== undefined && visibility.legalHold) reply.ObjectLockLegalHoldStatus = legalHold;
   return reply;
 }
 
-/**
- * For a write that may bring a lock: refuses it where the bucket has no locks, and from anonymous callers.
- */
+/** Rejects a write with a lock if the bucket has no Object Lock or the caller is anonymous. */
 export async function requireLockable(
   parts: ServiceParts,
   { context }: OperationCall,
@@ -146,13 +135,13 @@ export async function requireLockable(
 export async function requireLocks(
   { buckets }: ServiceParts,
   bucket: BucketRecord,
-  words: string,
+  message: string,
 ): Promise<void> {
   if (bucket.settings?.objectLock !== undefined) return;
   // Perhaps this node has not seen yet that there are.
   const current = await buckets.head(bucket.name);
   if (current?.id === bucket.id && current.settings?.objectLock !== undefined) return;
-  throw new S3Error('InvalidRequest', words);
+  throw invalidRequest(message);
 }
 
 /** Whether the caller asked to bypass GOVERNANCE retention and is allowed to. */
@@ -167,7 +156,7 @@ export async function bypassesGovernance(
   return isAllowedOnKey(parts, call, bucket, { action: 's3:BypassGovernanceRetention', Key, VersionId });
 }
 
-const BLIND: LockVisibility = { retention: false, legalHold: false };
+const NOT_VISIBLE: LockVisibility = { retention: false, legalHold: false };
 
 /** The lock fields that a reader may see: those that it is allowed to request separately. */
 export function lockVisibilityOf(
@@ -176,7 +165,7 @@ export function lockVisibilityOf(
   bucket: BucketRecord,
   { Key, VersionId }: KeyRequest,
 ): LockVisibility | Promise<LockVisibility> {
-  if (bucket.settings?.objectLock === undefined) return BLIND;
+  if (bucket.settings?.objectLock === undefined) return NOT_VISIBLE;
   const may = (action: string): Promise<boolean> =>
     isAllowedOnKey(parts, call, bucket, { action, Key, VersionId });
   return Promise.all([may('s3:GetObjectRetention'), may('s3:GetObjectLegalHold')]).then(

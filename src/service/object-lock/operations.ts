@@ -8,11 +8,12 @@ import { RETENTION_DAYS_MAX, RETENTION_YEARS_MAX } from '../../core/limits.ts';
 import { coversRetention, mayRetain } from '../../objects/object-lock.ts';
 import { changeBucket, onBucket, withSetting, requiredSetting } from '../bucket-settings.ts';
 import { type ServiceParts, resultHandlers } from '../handler.ts';
-import { reviseVersion, findVersion, type VersionRequest } from '../objects/object-version.ts';
+import { reviseVersion, findVersion } from '../objects/object-version.ts';
 import { earliestRetentionMs } from '../replication/replica.ts';
 import { requireKey } from '../objects/object-headers.ts';
 import { authorizeBucket } from '../access/access.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
+import type { VersionRequest } from '../reading/object-reading.ts';
 import { bypassesGovernance, requireLocks, requestedRetention, type Lock } from './object-lock.ts';
 
 const NO_LOCKS = 'Bucket is missing Object Lock Configuration';
@@ -113,7 +114,7 @@ function isSupersededReplicaChange(
 
 // Validation of a bucket's Object Lock configuration, as on AWS.
 
-/** The configuration as it may be kept; or the error that AWS answers. */
+/** Validates the configuration and returns the form to store. Throws AWS's errors. */
 function checkedObjectLock(given: ObjectLockSettings): ObjectLockSettings {
   const { Rule: rule } = given;
   if (rule === undefined) return { ObjectLockEnabled: 'Enabled' };
@@ -128,9 +129,9 @@ function checkedObjectLock(given: ObjectLockSettings): ObjectLockSettings {
 
 function bounded(name: 'Days' | 'Years', value: number, max: number): number {
   if (value >= 1 && value <= max) return value;
-  const words =
+  const message =
     value < 1
       ? 'Default retention period must be a positive integer value.'
       : 'Default retention period too large.';
-  throw invalidArgument(words, name);
+  throw invalidArgument(message, name);
 }

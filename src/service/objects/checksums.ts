@@ -6,13 +6,14 @@ import type { RequestOf } from '../../contracts/operations.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, DigestClaim, IncomingBody } from '../../core/body.ts';
 import type { ChecksumDiffers, ClaimedChecksum } from '../../objects/multipart/multipart-store.ts';
+import { invalidRequest } from '../handler.ts';
 
 export type ChecksumAlgorithm = NonNullable<RequestOf<'PutObject'>['ChecksumAlgorithm']>;
 type ChecksumField = `Checksum${ChecksumAlgorithm}`;
 export type ChecksumFields = Partial<Record<ChecksumField, string>>;
 export type ChecksumType = 'FULL_OBJECT' | 'COMPOSITE';
 
-/** What a request may say of the digests of its body. */
+/** The digest fields of a request with a body. */
 export interface BodyClaims extends Readonly<ChecksumFields> {
   readonly ContentMD5?: string;
   readonly ChecksumAlgorithm?: ChecksumAlgorithm;
@@ -44,7 +45,7 @@ const MD5_BYTES = 16;
 const COUNT_OF_PARTS = /-\d{1,5}$/;
 const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/;
 
-/** The body with the claims that came as parameters, beside those it brought itself. */
+/** Adds the digests in the request's parameters to those that the body carries. */
 export function withClaims(body: IncomingBody, request: BodyClaims): IncomingBody {
   const claims = claimsOf(request);
   const algorithm = request.ChecksumAlgorithm;
@@ -85,10 +86,7 @@ function claimsOf(request: BodyClaims): DigestClaim[] {
   return claims;
 }
 
-/**
- * The one checksum that a completion claims of its object or of a part; a composite one may carry its number
- * of parts.
- */
+/** The checksum that a completion claims for its object or a part. A composite one may end in `-<parts>`. */
 export function claimedChecksum(fields: Readonly<ChecksumFields>): ClaimedChecksum | undefined {
   const algorithm = givenAlgorithm(fields);
   if (algorithm === undefined) return undefined;
@@ -107,8 +105,7 @@ export function parseChecksum(text: string): ClaimedChecksum | undefined {
 function givenAlgorithm(fields: Readonly<ChecksumFields>): ChecksumAlgorithm | undefined {
   const given = ALGORITHMS.filter((algorithm) => fields[CHECKSUMS[algorithm].field] !== undefined);
   if (given.length > 1) {
-    throw new S3Error(
-      'InvalidRequest',
+    throw invalidRequest(
       'Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.',
     );
   }
@@ -117,7 +114,7 @@ function givenAlgorithm(fields: Readonly<ChecksumFields>): ChecksumAlgorithm | u
 
 function invalidChecksum(field: ChecksumField): S3Error {
   const header = `x-amz-checksum-${field.slice('Checksum'.length).toLowerCase()}`;
-  return new S3Error('InvalidRequest', `Value for ${header} header is invalid.`);
+  return invalidRequest(`Value for ${header} header is invalid.`);
 }
 
 function decodeDigest(text: string, sizeBytes: number): Buffer | undefined {
@@ -136,24 +133,25 @@ export function checksumFieldsOf(record: Checked): ChecksumFields {
   return fields;
 }
 
-/** The same with the way the checksum was made; nothing when there is none. */
+/** The stored checksums and their type, as fields of a reply. */
 export function typedChecksumsOf(record: Checked): ChecksumFields & { ChecksumType?: ChecksumType } {
   if (record.checksums === undefined) return {};
   return { ...checksumFieldsOf(record), ChecksumType: checksumTypeOf(record) };
 }
 
 /**
- * As GetObjectAttributes tells them: a checksum of checksums without the number of parts, which stands beside
- * it as TotalPartsCount. Measured at AWS; its reference does not say so.
+ * The checksums for GetObjectAttributes, where a composite one has no part count. This was observed on AWS
+ * and is not in its reference.
  */
 export function attributeChecksumsOf(record: Checked): ChecksumFields & { ChecksumType?: ChecksumType } {
   if (record.checksums === undefined) return {};
-  const bare: ChecksumFields = {};
-  for (const { field, digest } of Object.values(CHECKSUMS)) {
-    const value = record.checksums[digest]?.split('-', 1)[0];
-    if (value !== undefined) bare[field] = value;
-  }
-  return { ...bare, ChecksumType: checksumTypeOf(record) };
+  const bare = Object.entries(record.checksums).map(
+    ([digest, value]) => [digest, value.replace(/-.*/, '')] as const,
+  );
+  return {
+    ...checksumFieldsOf({ checksums: Object.fromEntries(bare) }),
+    ChecksumType: checksumTypeOf(record),
+  };
 }
 
 /** A checksum of checksums carries the number of parts behind a hyphen, which base64 has no use for. */
@@ -162,8 +160,8 @@ function checksumTypeOf({ checksums = {} }: Checked): ChecksumType {
 }
 
 /**
- * What a read of one part tells: its checksum where the object's is one of checksums. Where it is of the
- * whole, AWS tells none, unless the part is the whole.
+ * The checksum for a read of one part. If the object's checksum is FULL_OBJECT, AWS returns none unless the
+ * part is the whole object.
  */
 export function readPartChecksumsOf(
   record: Checked,
@@ -187,7 +185,7 @@ function checksumAlgorithmsOf(record: Checked): ChecksumAlgorithm[] {
   return ALGORITHMS.filter((algorithm) => record.checksums?.[CHECKSUMS[algorithm].digest] !== undefined);
 }
 
-/** The same with the way they were made, as entries of listings. */
+/** The algorithms and the type of the stored checksums, for listings. */
 export function listedChecksumsOf(record: Checked): {
   ChecksumAlgorithm?: ChecksumAlgorithm[];
   ChecksumType?: ChecksumType;
@@ -200,16 +198,15 @@ export function digestOf(algorithm: ChecksumAlgorithm): DigestAlgorithm {
   return CHECKSUMS[algorithm].digest;
 }
 
-/** S3's words for a checksum that is not the one of the upload. */
+/** S3's error for a checksum algorithm that differs from the upload's. */
 export function checksumDiffersError({ expected, actual }: ChecksumDiffers): S3Error {
   const came = actual === undefined ? undefined : algorithmOf(actual);
-  return new S3Error(
-    'InvalidRequest',
+  return invalidRequest(
     `Checksum Type mismatch occurred, expected checksum Type: ${algorithmOf(expected) ?? expected}, actual checksum Type: ${came ?? 'null'}`,
   );
 }
 
-/** S3's words for a checksum of the whole that is not the one claimed. */
+/** S3's error for an object checksum that differs from the claimed one. */
 export function badChecksum(algorithm: DigestAlgorithm): S3Error {
   const name = algorithmOf(algorithm) ?? algorithm;
   return new S3Error('BadDigest', `The ${name} you specified did not match the calculated checksum.`);

@@ -1,8 +1,7 @@
 // Handles CopyObject, which creates an object from the data of another.
 
 import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
-import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import type { ObjectRecord } from '../../contracts/records.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { CopyOutcome, CopyRequest } from '../../objects/multipart/multipart-store.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
@@ -10,7 +9,7 @@ import { authorizeBucket } from '../access/access.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
-import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
+import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { requestedLock, requireLockable } from '../object-lock/object-lock.ts';
 import { taggingOf } from '../tagging/tags.ts';
@@ -18,7 +17,7 @@ import { writtenVersionOf } from '../versioning/version-id.ts';
 import { commitErrorOf, writeWarnings } from './put-object.ts';
 import { digestOf, typedChecksumsOf } from './checksums.ts';
 import { authorizeCopySource, requireTagCopy, sourceErrorOf, sourceVersionOf } from './copy-source.ts';
-import { contentHeadersOf, requestedProperties, requireKey, userMetadataOf } from './object-headers.ts';
+import { requestedProperties, requireKey, contentOf } from './object-headers.ts';
 
 type Request = Readonly<RequestOf<'CopyObject'>>;
 
@@ -30,7 +29,7 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
     requireKey(request.Key);
     const requested = requestedProperties(request);
     const lock = requestedLock(request, parts.nowMs());
-    const replace = request.MetadataDirective === 'REPLACE' ? replacementOf(request) : undefined;
+    const replace = request.MetadataDirective === 'REPLACE' ? contentOf(request) : undefined;
     const bucket = await authorizeBucket(parts, call, request, 's3:PutObject');
     const key = await writeEncryptionOf(parts, call, bucket, request);
     const source = await authorizeCopySource(parts, call, request);
@@ -59,32 +58,24 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
     });
     const outcome = await parts.multipart.copy(copy, call.signal);
     if (outcome.kind !== 'copied') throw copyErrorOf(outcome, request);
+    const { record } = outcome;
     const result = {
-      ...describe(outcome.record),
-      ...encryptionOf(outcome.record, request),
-      ...contextOf(outcome.record),
-      ...writtenVersionOf(outcome.record),
+      CopyObjectResult: {
+        ETag: quoted(record.etag),
+        LastModified: record.modified,
+        ...typedChecksumsOf(record),
+      },
+      ...encryptionOf(record, request),
+      ...contextOf(record),
+      ...writtenVersionOf(record),
       ...sourceVersionOf(outcome.source, source),
-      ...expirationFieldOf(bucket, request.Key, outcome.record),
+      ...expirationFieldOf(bucket, request.Key, record),
     };
     return {
       result,
-      headers: { [OBJECT_SIZE_HEADER]: String(outcome.record.size), ...writeWarnings(outcome) },
+      headers: { [OBJECT_SIZE_HEADER]: String(record.size), ...writeWarnings(outcome) },
     };
   };
-}
-
-function replacementOf(request: Request): NonNullable<CopyRequest['replace']> {
-  return { headers: contentHeadersOf(request), meta: userMetadataOf(request.Metadata) };
-}
-
-function describe(record: ObjectRecord): ReplyOf<'CopyObject'> {
-  const CopyObjectResult = {
-    ETag: quoted(record.etag),
-    LastModified: record.modified,
-    ...typedChecksumsOf(record),
-  };
-  return { CopyObjectResult };
 }
 
 function copyErrorOf(outcome: Exclude<CopyOutcome, { kind: 'copied' }>, request: Request): S3Error {
@@ -92,7 +83,7 @@ function copyErrorOf(outcome: Exclude<CopyOutcome, { kind: 'copied' }>, request:
     case 'source':
       return sourceErrorOf(outcome, request);
     case 'pointless':
-      return new S3Error('InvalidRequest', POINTLESS);
+      return invalidRequest(POINTLESS);
     default:
       return commitErrorOf(outcome.kind, request);
   }

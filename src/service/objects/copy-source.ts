@@ -10,7 +10,7 @@ import { authorizeBucket, isAllowedOnKey, noSuchBucket } from '../access/access.
 import { conditionsOf, preconditionFailed } from '../reading/object-reading.ts';
 import { keyErrorOf, sourceKeyOf } from '../encryption/customer-key.ts';
 import { kmsPermit } from '../encryption/kms.ts';
-import type { ServiceParts } from '../handler.ts';
+import { type ServiceParts, invalidRequest } from '../handler.ts';
 import { noSuchVersion, versionFieldOf, versionOf } from '../versioning/version-id.ts';
 import { noSuchKey, requireKey } from './object-headers.ts';
 
@@ -84,7 +84,7 @@ export function sourceErrorOf(
     case 'no-such-version':
       return noSuchVersion(key, versionId);
     case 'delete-marker':
-      return refusal.isNamed ? new S3Error('InvalidRequest', MARKER_NAMED) : noSuchKey(key);
+      return refusal.isNamed ? invalidRequest(MARKER_NAMED) : noSuchKey(key);
     case 'no-such-bucket':
       return noSuchBucket(bucketName);
     case 'invalid-range':
@@ -108,7 +108,7 @@ function conditionFieldsOf(request: SourceRequest): Parameters<typeof conditions
   };
 }
 
-/** What a reply says of the version that was copied. */
+/** The reply field for the version that was copied. */
 export function sourceVersionOf(
   record: ObjectRecord,
   { bucket, versionId }: CopySource,

@@ -65,15 +65,11 @@ async function removeOne(
   }
 }
 
-function conditionsOfTarget({
-  ETag,
-  LastModifiedTime,
-  Size,
-}: Omit<Target, 'Key'>): Parameters<typeof removalConditionsOf>[0] {
+function conditionsOfTarget({ ETag, LastModifiedTime, Size }: Omit<Target, 'Key'>): ConditionalRemoval {
   return definedFields({ IfMatch: ETag, IfMatchLastModifiedTime: LastModifiedTime, IfMatchSize: Size });
 }
 
-/** A marker that was made has a version of its own beside the one that was asked for. */
+/** A new delete marker has its own version id, in addition to the requested one. */
 function deletedOf(
   { Key, VersionId: asked }: Target,
   outcome: RemoveOutcome & { readonly kind: 'removed' | 'absent' },
@@ -129,10 +125,11 @@ export function deleteObject(parts: ServiceParts): TypedHandler<'DeleteObject'> 
     };
     const outcome = await parts.objects.remove(removal);
     if (!isGone(outcome)) throw removalErrorOf(outcome, removal);
-    const removed = removedFieldsOf(outcome);
-    return {
-      result: request.VersionId === undefined ? removed : { ...removed, VersionId: request.VersionId },
-    };
+    const result = definedFields<ReplyOf<'DeleteObject'>>({
+      DeleteMarker: outcome.deleteMarker === undefined ? undefined : true,
+      VersionId: request.VersionId ?? outcome.versionId,
+    });
+    return { result };
   };
 }
 
@@ -143,11 +140,10 @@ type Refused = Exclude<RemoveOutcome, Gone>;
 
 type Place = Pick<RemoveRequest, 'bucket' | 'key'>;
 
-interface ConditionalRemoval {
-  readonly IfMatch?: string;
-  readonly IfMatchLastModifiedTime?: string;
-  readonly IfMatchSize?: number;
-}
+type ConditionalRemoval = Pick<
+  RequestOf<'DeleteObject'>,
+  'IfMatch' | 'IfMatchLastModifiedTime' | 'IfMatchSize'
+>;
 
 /** AWS has the time and the size for directory buckets only; here every bucket takes them. */
 function removalConditionsOf(request: ConditionalRemoval): Conditions {
@@ -164,17 +160,6 @@ function removalConditionsOf(request: ConditionalRemoval): Conditions {
 /** Gone, by us or before us. */
 function isGone(outcome: RemoveOutcome): outcome is Gone {
   return outcome.kind === 'removed' || outcome.kind === 'absent';
-}
-
-/** What a reply says of a removal, of one object. */
-function removedFieldsOf({ versionId, deleteMarker }: Gone): {
-  DeleteMarker?: boolean;
-  VersionId?: string;
-} {
-  return {
-    ...(deleteMarker === undefined ? {} : { DeleteMarker: true }),
-    ...(versionId === undefined ? {} : { VersionId: versionId }),
-  };
 }
 
 function removalErrorOf({ kind }: Refused, { bucket, key }: Place): S3Error {

@@ -21,14 +21,20 @@ const CONTENT_FIELDS = Object.keys(CONTENT_HEADERS) as readonly ContentField[];
 
 export type ContentFields = Partial<Record<ContentField, string>>;
 
-/** What AWS says of an object that was stored without a Content-Type. */
+/** AWS's type for an object that was stored without a Content-Type. */
 const CONTENT_TYPE_DEFAULT = 'binary/octet-stream';
 
 /** Go's SDK structs carry times as RFC 3339; HTTP wants its own form. */
 const RFC_3339 = /^\d{4}-\d\d-\d\dT/;
 
-/** The content headers to keep. */
-export function contentHeadersOf(request: Readonly<ContentFields>): Record<string, string> {
+/** The content headers and user metadata to store with a new object. */
+export function contentOf(
+  request: Readonly<ContentFields> & { readonly Metadata?: Readonly<Record<string, string>> },
+): Record<'headers' | 'meta', Record<string, string>> {
+  return { headers: contentHeadersOf(request), meta: userMetadataOf(request.Metadata) };
+}
+
+function contentHeadersOf(request: Readonly<ContentFields>): Record<string, string> {
   const headers: Record<string, string> = {};
   for (const field of CONTENT_FIELDS) {
     const value = request[field];
@@ -49,9 +55,7 @@ export function contentFieldsOf(record: ObjectRecord): ContentFields & { Content
 }
 
 /** User metadata under lower-case names, within the bounds of AWS. */
-export function userMetadataOf(
-  metadata: Readonly<Record<string, string>> | undefined,
-): Record<string, string> {
+function userMetadataOf(metadata: Readonly<Record<string, string>> | undefined): Record<string, string> {
   const kept = new Map<string, string>();
   let sizeBytes = 0;
   for (const [name, value] of Object.entries(metadata ?? {})) {
@@ -83,8 +87,8 @@ export interface PropertyFields {
 
 export const STORAGE_CLASS_DEFAULT = 'STANDARD';
 /**
- * Classes of AWS whose objects can be read at once. They are kept by name and change nothing; the archive
- * classes are refused, because their clients wait for a restoration that never comes.
+ * The AWS classes whose objects are readable immediately. They are stored and have no effect. Archive classes
+ * are rejected, because their clients would wait for a restore.
  */
 const STORAGE_CLASSES: ReadonlySet<string> = new Set([
   STORAGE_CLASS_DEFAULT,

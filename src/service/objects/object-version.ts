@@ -7,21 +7,13 @@ import type { ReviseRequest } from '../../objects/object-store.ts';
 import { authorizeBucket } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { objectLocked } from '../object-lock/object-lock.ts';
-import { absenceErrorOf, readErrorOf } from '../reading/object-reading.ts';
+import { absenceErrorOf, readErrorOf, type VersionRequest } from '../reading/object-reading.ts';
 import { changeOfReplica } from '../replication/replica.ts';
 import { versionFieldOf, versionOf } from '../versioning/version-id.ts';
 import { requireKey } from './object-headers.ts';
 
-export interface VersionRequest {
-  readonly Bucket: string;
-  readonly ExpectedBucketOwner?: string;
-  readonly Key: string;
-  readonly VersionId?: string;
-  readonly ReplicaModified?: string;
-}
-
 interface ObjectTarget {
-  readonly request: VersionRequest;
+  readonly request: VersionRequest & { readonly ReplicaModified?: string };
   readonly action: string;
   /** Set if the caller has already been authorized for this action. */
   readonly bucket?: BucketRecord;

@@ -28,19 +28,13 @@ import { earliestRetentionMs, replicaIn } from '../replication/replica.ts';
 import { taggingOf } from '../tagging/tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
 import { checksumFieldsOf, withClaims, type BodyClaims } from './checksums.ts';
-import {
-  contentHeadersOf,
-  requestedProperties,
-  requireKey,
-  userMetadataOf,
-  noSuchKey,
-} from './object-headers.ts';
+import { requestedProperties, requireKey, noSuchKey, contentOf } from './object-headers.ts';
 
 const POSTED = { kind: 'posted' } as const;
 
 type Stored = PutOutcome & { kind: 'stored' };
 
-/** What the bucket's settings make of a PUT that they allow. */
+/** The result of authorizing a PUT against the bucket's settings. */
 interface Admission {
   readonly bucket: BucketRecord;
   readonly key: WriteEncryption;
@@ -69,9 +63,7 @@ export function putObject(parts: ServiceParts): TypedHandler<'PutObject'> {
 
 type Barrier = ReturnType<LocalView['barrier']>;
 
-/**
- * A PUT that is alone cannot wait for the commit of another one. Its barrier runs beside the shard writes.
- */
+/** A lone PUT cannot use another commit as its barrier, so it starts one during the shard writes. */
 function started(barrier: Barrier): Barrier {
   const passing = barrier.pass();
   settled(passing, 'a PUT that fails earlier does not wait for its barrier');
@@ -86,7 +78,7 @@ async function put(
 ): ReturnType<TypedHandler<'PutObject'>> {
   requireKey(request.Key);
   const body = requestBody(request, call, PUT_BYTES_MAX);
-  const content = { headers: contentHeadersOf(request), meta: userMetadataOf(request.Metadata) };
+  const content = contentOf(request);
   const tagging = taggingOf(request.Tagging);
   const requested = requestedProperties(request);
   const lock = requestedLock(request, earliestRetentionMs(parts, request.ReplicaVersionId));
@@ -136,8 +128,8 @@ async function put(
 }
 
 /**
- * Repeats the checks on a view that is current, or returns the sequence at which the stream must end for it
- * to be.
+ * Repeats the checks. Returns undefined if the view was current, else the sequence at which the stream must
+ * end for the checks to be valid.
  */
 async function confirm(
   barrier: Barrier,
@@ -196,8 +188,7 @@ interface BodyRequest extends BodyClaims {
 }
 
 /**
- * The body with the claims that came as parameters. Throws what S3 answers to one that is missing, cut short
- * or too large.
+ * Returns the body with the request's digests. Throws if it is missing, has the wrong length or is too large.
  */
 export function requestBody(
   request: BodyRequest,
@@ -219,7 +210,7 @@ export function entityTooLarge(sizeBytes: number, limitBytes: number): S3Error {
   return new S3Error('EntityTooLarge', undefined, { fields });
 }
 
-/** What an operator wants to know of a write that succeeded all the same. */
+/** The reply headers that report a degraded write or a nearly full pool. */
 export function writeWarnings(outcome: {
   readonly missingShards: number;
   readonly nearFull?: boolean;
@@ -232,12 +223,7 @@ export function writeWarnings(outcome: {
 
 export type CommitRefusal = 'precondition-failed' | 'no-such-key' | 'no-such-bucket' | 'conflict';
 
-interface WriteRequest {
-  readonly Bucket: string;
-  readonly Key: string;
-  readonly IfMatch?: string;
-  readonly IfNoneMatch?: string;
-}
+type WriteRequest = Pick<RequestOf<'PutObject'>, 'Bucket' | 'Key' | 'IfMatch' | 'IfNoneMatch'>;
 
 /** Maps a rejected commit to its S3 error, for PutObject, CompleteMultipartUpload and CopyObject. */
 export function commitErrorOf(kind: CommitRefusal, request: WriteRequest): S3Error {

@@ -26,7 +26,7 @@ export const ownershipOperations = (parts: ServiceParts) =>
     DeleteBucketOwnershipControls: (bucket) => storeSetting(parts, bucket, 'ownership', 'Deleted'),
   });
 
-/** AWS: lists can be disabled only where they grant nothing any more. */
+/** As on AWS, ACLs can be disabled only if the bucket's ACL grants nothing to others. */
 function grantsToOthers({ account, settings }: BucketRecord): boolean {
   return settings?.acl?.grants.some(({ to }) => to !== account) === true;
 }

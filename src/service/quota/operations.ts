@@ -7,7 +7,14 @@ import { S3Error } from '../../contracts/s3-errors.ts';
 import { present } from '../../core/assert.ts';
 import { USAGE_PER_PAGE_MAX } from '../../core/limits.ts';
 import { storeSetting, currentBucket } from '../bucket-settings.ts';
-import { definedFields, untyped, type ServiceParts, resultHandlers, type TypedHandler } from '../handler.ts';
+import {
+  definedFields,
+  untyped,
+  type ServiceParts,
+  resultHandlers,
+  type TypedHandler,
+  invalidRequest,
+} from '../handler.ts';
 import type { UsageTable, Usage } from '../../contracts/usage.ts';
 import { accountOf, isAllowedOnKey } from '../access/access.ts';
 import { decodeToken, encodeToken } from '../listing/listing.ts';
@@ -37,7 +44,7 @@ export const quotaOperations = (parts: ServiceParts) => ({
       const quota = quotaIn(request);
       const { bucket: name, account } = request;
       if ((name === undefined) === (account === undefined))
-        throw new S3Error('InvalidRequest', 'A quota is for a bucket or for an account: name one of them.');
+        throw invalidRequest('A quota is for a bucket or for an account: name one of them.');
       if (account !== undefined) await sourceOf(parts).setQuota(account, quota);
       if (name !== undefined) await storeSetting(parts, await currentBucket(parts, name), 'quota', quota);
       return {};

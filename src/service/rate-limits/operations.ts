@@ -3,11 +3,10 @@
 import type { RateLimit } from '../../contracts/bucket-settings.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { RateLimitTable } from '../../contracts/rate-limits.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
 import { present } from '../../core/assert.ts';
 import { USAGE_PER_PAGE_MAX } from '../../core/limits.ts';
 import { storeSetting, currentBucket } from '../bucket-settings.ts';
-import { definedFields, type ServiceParts, resultHandlers } from '../handler.ts';
+import { definedFields, type ServiceParts, resultHandlers, invalidRequest } from '../handler.ts';
 
 type Entry = ReplyOf<'AdminRateLimits'>['limits'][number];
 
@@ -16,10 +15,7 @@ export const rateLimitOperations = (parts: ServiceParts) =>
     AdminSetRateLimit: async (request) => {
       const { bucket: name, account, requests_per_second: requests, bytes_per_second: bytes } = request;
       if ((name === undefined) === (account === undefined))
-        throw new S3Error(
-          'InvalidRequest',
-          'A rate limit is for a bucket or for an account: name one of them.',
-        );
+        throw invalidRequest('A rate limit is for a bucket or for an account: name one of them.');
       const limit =
         (requests ?? bytes) === undefined ? undefined : definedFields<RateLimit>({ requests, bytes });
       if (account !== undefined) await tableOf(parts).setOfAccount(account, limit);

@@ -16,7 +16,7 @@ import type {
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { customerKeyOf, encryptionOf, keyErrorOf } from '../encryption/customer-key.ts';
 import { kmsPermit, mayDecrypt } from '../encryption/kms.ts';
-import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
+import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { requirePartNumber } from '../multipart/upload-locator.ts';
 import { lockFieldsOf, type LockVisibility, lockVisibilityOf } from '../object-lock/object-lock.ts';
@@ -25,10 +25,10 @@ import { contentFieldsOf, noSuchKey, propertyFieldsOf, requireKey } from '../obj
 import { tagCountOf } from '../tagging/tags.ts';
 import { deletedError, noSuchVersion, versionFieldOf, versionOf } from '../versioning/version-id.ts';
 
-/** The same fields for both operations. */
+/** GetObject and HeadObject take the same fields. */
 type ReadRequest = Readonly<RequestOf<'GetObject'>>;
 
-/** Checks key and access, and says what to read. */
+/** Validates and authorizes the request, and builds the read. */
 async function authorizeRead(
   parts: ServiceParts,
   call: OperationCall,
@@ -44,7 +44,7 @@ async function authorizeRead(
   if (partNumber === undefined) return range === undefined ? question : { range, ...question };
   requirePartNumber(partNumber);
   if (range !== undefined)
-    throw new S3Error('InvalidRequest', 'Cannot specify both Range header and partNumber query parameter');
+    throw invalidRequest('Cannot specify both Range header and partNumber query parameter');
   return { partNumber, ...question };
 }
 
@@ -53,15 +53,15 @@ function replicationFieldOf(
   { replication }: FoundObject['record'],
   { settings }: BucketRecord,
 ): Pick<ReplyOf<'HeadObject'>, 'ReplicationStatus'> {
-  const isDormant = replication === 'PENDING' && settings?.replication === undefined;
-  return replication === undefined || isDormant ? {} : { ReplicationStatus: replication };
+  const isInactive = replication === 'PENDING' && settings?.replication === undefined;
+  return replication === undefined || isInactive ? {} : { ReplicationStatus: replication };
 }
 
 /** Describes an object, or the range of it that is served. */
 function describeFound(
   found: FoundObject,
   request: ReadRequest,
-  { bucket, sight }: { readonly bucket: BucketRecord; readonly sight: LockVisibility },
+  { bucket, visibility }: { readonly bucket: BucketRecord; readonly visibility: LockVisibility },
 ): ReplyOf<'HeadObject'> {
   const { record, range } = found;
   const reply: ReplyOf<'HeadObject'> = {
@@ -78,7 +78,7 @@ function describeFound(
     ...replicationFieldOf(record, bucket),
     // An older version does not expire: it is not current.
     ...(request.VersionId === undefined ? expirationFieldOf(bucket, request.Key, record) : {}),
-    ...lockFieldsOf(record, sight),
+    ...lockFieldsOf(record, visibility),
   };
   if (request.PartNumber !== undefined && record.parts !== undefined) reply.PartsCount = record.parts.length;
   // An empty part has no Content-Range that could be written.
@@ -88,8 +88,8 @@ function describeFound(
 }
 
 /**
- * Of what is served: the object, or a part of it. Any other range has none: SDKs would compare the one of the
- * object with it.
+ * The checksums of the object or part. Other ranges get none, because SDKs would verify the range against the
+ * object's checksum.
  */
 function checksumsOf({ record, range }: FoundObject, request: ReadRequest): Partial<ReplyOf<'HeadObject'>> {
   const part = request.PartNumber === undefined ? undefined : partOf(record, request.PartNumber);
@@ -122,11 +122,7 @@ export function readErrorOf(refusal: ReadRefusal, request: ReadRequest): S3Error
   }
 }
 
-interface VersionRequest {
-  readonly Bucket: string;
-  readonly Key: string;
-  readonly VersionId?: string;
-}
+export type VersionRequest = Pick<ReadRequest, 'Bucket' | 'ExpectedBucketOwner' | 'Key' | 'VersionId'>;
 
 /** The S3 error where an object is asked for and there is none. */
 export function absenceErrorOf(absence: NotFound, request: VersionRequest): S3Error {
@@ -149,7 +145,7 @@ function invalidRange(sizeBytes: number, asked: string): S3Error {
   });
 }
 
-/** What a 304 must repeat (RFC 9110, section 15.4.5). */
+/** The headers that a 304 must repeat (RFC 9110, section 15.4.5). */
 function validatorsOf(record: ObjectRecord): Record<string, string> {
   const cacheControl = record.headers['cache-control'];
   return {
@@ -172,10 +168,7 @@ interface ConditionalRequest {
 
 const NONE: Conditions = {};
 
-/**
- * S3's error when a condition does not hold, with the one that did not: of several, the one that is judged
- * first (RFC 9110, 13.2.2).
- */
+/** S3's error for a failed precondition. Of several, it names the first evaluated (RFC 9110, 13.2.2). */
 export function preconditionFailed(request: ConditionalRequest, prefix = ''): S3Error {
   const { IfMatch, IfUnmodifiedSince, IfNoneMatch, IfModifiedSince } = request;
   const given: [string, unknown][] = [
@@ -205,13 +198,10 @@ export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {
     const question = await authorizeRead(parts, call, request);
     const { bucket } = question;
     // Before the body is open: nothing may fail between that and the reply.
-    const sight = await lockVisibilityOf(parts, call, bucket, request);
+    const visibility = await lockVisibilityOf(parts, call, bucket, request);
     const outcome = await parts.objects.get({ admission: call.admission, ...question });
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
-    const reply = {
-      result: describeFound(outcome, request, { bucket, sight }),
-      body: outcome.body,
-    };
+    const reply = { result: describeFound(outcome, request, { bucket, visibility }), body: outcome.body };
     if (outcome.degradedShards === 0) return reply;
     return { ...reply, headers: { 'X-Spx-Degraded': String(outcome.degradedShards) } };
   };
@@ -221,12 +211,12 @@ export function headObject(parts: ServiceParts): TypedHandler<'HeadObject'> {
   return async (request, call) => {
     const question = await authorizeRead(parts, call, request);
     const { bucket } = question;
-    const sight = await lockVisibilityOf(parts, call, bucket, request);
+    const visibility = await lockVisibilityOf(parts, call, bucket, request);
     const outcome = await parts.objects.head(question);
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
     const { ChecksumMode: mode, ...plain } = request;
     const object = { bucketName: request.Bucket, key: request.Key };
-    const tells = mode !== undefined && (await mayDecrypt(parts, call, outcome.record, object));
-    return { result: describeFound(outcome, tells ? request : plain, { bucket, sight }) };
+    const showsChecksums = mode !== undefined && (await mayDecrypt(parts, call, outcome.record, object));
+    return { result: describeFound(outcome, showsChecksums ? request : plain, { bucket, visibility }) };
   };
 }

@@ -1,12 +1,10 @@
 // Passes the requests of operators to this node's replicator.
 
-import { S3Error } from '../../contracts/s3-errors.ts';
-import { type AdminReplication, type ServiceParts, resultHandlers } from '../handler.ts';
+import { type AdminReplication, type ServiceParts, resultHandlers, invalidRequest } from '../handler.ts';
 
 export const replicationStatusOperations = ({ adminReplication }: ServiceParts) => {
   const replication = (): AdminReplication => {
-    if (adminReplication === undefined)
-      throw new S3Error('InvalidRequest', 'This service has no replicator.');
+    if (adminReplication === undefined) throw invalidRequest('This service has no replicator.');
     return adminReplication;
   };
   return resultHandlers({

@@ -5,7 +5,7 @@ import type { RequestOf } from '../../contracts/operations.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
-import { type ServiceParts, type SiteService, resultHandlers } from '../handler.ts';
+import { type ServiceParts, type SiteService, resultHandlers, invalidRequest } from '../handler.ts';
 import { requireInstaller } from './permissions.ts';
 
 type Given = RequestOf<'PutBucketReplication'>['ReplicationConfiguration'];
@@ -21,8 +21,7 @@ export const replicationOperations = (parts: ServiceParts) => ({
     }),
     PutBucketReplication: async (bucket, request, call) => {
       if (bucket.versioning !== 'Enabled')
-        throw new S3Error(
-          'InvalidRequest',
+        throw invalidRequest(
           "Versioning must be 'Enabled' on the bucket to apply a replication configuration",
         );
       const given = request.ReplicationConfiguration;
@@ -47,7 +46,7 @@ export const replicationOperations = (parts: ServiceParts) => ({
 });
 
 function sitesOf({ sites }: ServiceParts): SiteService {
-  if (sites === undefined) throw new S3Error('InvalidRequest', 'This service has no replication sites.');
+  if (sites === undefined) throw invalidRequest('This service has no replication sites.');
   return sites;
 }
 
@@ -61,7 +60,7 @@ function checkRules(given: Given): void {
     if (destinationOf(Destination.Bucket) === undefined)
       throw invalidArgument('Invalid bucket ARN.', 'Destination.Bucket', Destination.Bucket);
     const contradiction = contradictionIn(rule);
-    if (contradiction !== undefined) throw new S3Error('InvalidRequest', contradiction);
+    if (contradiction !== undefined) throw invalidRequest(contradiction);
   }
   requireDistinctPriorities(given.Rules);
 }
@@ -73,12 +72,12 @@ function requireDistinctPriorities(rules: readonly ReplicationRule[]): void {
     if (priority === undefined) continue;
     const name = `${priority} ${Destination.Bucket}`;
     if (seen.has(name))
-      throw new S3Error('InvalidRequest', `Found duplicate priority ${priority} for ${Destination.Bucket}.`);
+      throw invalidRequest(`Found duplicate priority ${priority} for ${Destination.Bucket}.`);
     seen.add(name);
   }
 }
 
-/** What AWS says of elements that need each other. */
+/** AWS's message for a rule whose elements contradict each other. */
 function contradictionIn(rule: Given['Rules'][number]): string | undefined {
   const { AccessControlTranslation: translation, Account: account } = rule.Destination;
   if (translation !== undefined && account === undefined)

@@ -57,9 +57,7 @@ export async function requireInstaller(
   return account;
 }
 
-/**
- * A role grants nothing here, but a configuration that AWS would refuse because of its role is refused too.
- */
+/** A role grants nothing here, but a role that AWS would reject is rejected too. */
 function requireRole({ identity, values, bucket }: Installer, role: string): void {
   if (role === '') return;
   if ((accountOfArn(role) ?? bucket.account) !== bucket.account)
@@ -124,9 +122,7 @@ interface SignedCaller {
   readonly values: RequestValues;
 }
 
-/**
- * Refuses anonymous callers, whatever the bucket grants them. `purpose` completes "Anonymous users cannot …".
- */
+/** Rejects anonymous callers, whatever the bucket grants. `purpose` completes the error message. */
 async function callerIn(
   parts: ServiceParts,
   { context, operation, parameters: request }: OperationCall,

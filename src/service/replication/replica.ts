@@ -4,25 +4,20 @@
 import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { REPLICA_SOURCES_MAX } from '../../contracts/replica.ts';
-import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { invalidArgument } from '../../contracts/s3-errors.ts';
 import { isVersionId, versionIdTimeMs } from '../../core/ids.ts';
 import type { Replica } from '../../objects/object-store.ts';
 import type { BucketRequest } from '../access/access.ts';
-import type { ServiceParts } from '../handler.ts';
+import { type ServiceParts, invalidRequest } from '../handler.ts';
 import { parseChecksum } from '../objects/checksums.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
 import { requireReplicaPermission, type ReplicaAction } from './permissions.ts';
 
-interface ReplicaFields extends BucketRequest {
-  readonly ReplicaVersionId?: string;
-  readonly ReplicaModified?: string;
-  readonly ReplicaETag?: string;
-  readonly ReplicaSources?: string;
-  readonly ReplicaChecksum?: string;
-}
+type ReplicaFields = BucketRequest &
+  Pick<RequestOf<'PutObject'>, `Replica${'VersionId' | 'Modified' | 'ETag' | 'Sources'}`> &
+  Pick<RequestOf<'CompleteMultipartUpload'>, 'ReplicaChecksum'>;
 
-/**
- * The clock skew that signatures allow. A version from further ahead would hide the writes that follow it.
- */
+/** The clock skew that signatures allow. A version dated later would hide subsequent writes. */
 const AHEAD_MS_MAX = 15 * 60_000;
 const HEADER = 'x-predastore-replica-version';
 const BUCKET_ID = /^[\w-]{1,64}$/;
@@ -53,7 +48,7 @@ async function requireVersioning({ buckets }: ServiceParts, bucket: BucketRecord
   if (bucket.versioning === 'Enabled') return;
   // This node's view may lag behind the change.
   if ((await buckets.head(bucket.name))?.versioning === 'Enabled') return;
-  throw new S3Error('InvalidRequest', 'Destination bucket must have versioning enabled.');
+  throw invalidRequest('Destination bucket must have versioning enabled.');
 }
 
 function sourcesIn({ ReplicaSources: text }: ReplicaFields): Pick<Replica, 'sources'> {

@@ -16,7 +16,7 @@ type Tags = NonNullable<ObjectProperties['tags']>;
 const MALFORMED =
   "The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL query parameters without tag name duplicates.";
 
-/** Tags as they may be kept, or the error that AWS answers. */
+/** Validates object tags and returns the form to store. Throws AWS's errors. */
 export function checkedTags(tags: readonly Tag[]): Tags {
   if (tags.length > OBJECT_TAGS_MAX)
     throw new S3Error('BadRequest', `Object tags cannot be greater than ${OBJECT_TAGS_MAX}`);
@@ -25,8 +25,8 @@ export function checkedTags(tags: readonly Tag[]): Tags {
 }
 
 /**
- * The tags of a `Tagging` field: `name=value&…`, percent-encoded. Absent or empty: none; empty pairs are
- * passed over, as AWS does. Such a field has no order of its own; the tags are kept by name.
+ * Parses and validates a `Tagging` field (`name=value&…`, percent-encoded). Empty pairs are skipped, as on
+ * AWS. The tags are sorted by name.
  */
 export function taggingOf(text: string | undefined): { readonly tags?: Tags } {
   const tags = parseTagging(text ?? '');
@@ -36,7 +36,7 @@ export function taggingOf(text: string | undefined): { readonly tags?: Tags } {
   return { tags: checkedTags(tags) };
 }
 
-/** What a `Tagging` field says, whether or not it may be kept. */
+/** Parses a `Tagging` field without validating the tags. */
 export function parseTagging(text: string): Tag[] {
   const pairs = text.split('&').filter((pair) => pair !== '');
   return pairs.map((pair) => {
@@ -72,7 +72,7 @@ function malformed(value: string): S3Error {
 const TAG_TEXT = /^[\p{L}\p{N}\p{Z}+\-=._:/@]*$/u;
 const SYSTEM_PREFIX = /^aws:/i;
 
-/** The tags as they may be kept, or the error that AWS answers. */
+/** Validates bucket tags and returns the form to store. Throws AWS's errors. */
 export function checkedBucketTags(tags: readonly Tag[]): readonly Tag[] {
   if (tags.length > BUCKET_TAGS_MAX)
     throw new S3Error('BadRequest', `Bucket tag count cannot be greater than ${BUCKET_TAGS_MAX}`);
@@ -80,7 +80,7 @@ export function checkedBucketTags(tags: readonly Tag[]): readonly Tag[] {
   return tags;
 }
 
-/** Throws what AWS answers to tags, of a bucket or an object, that cannot be kept. */
+/** Throws AWS's error for invalid tags of a bucket or an object. */
 function requireTags(tags: readonly Tag[]): void {
   const names = new Set<string>();
   for (const { Key: name, Value: value } of tags) {
@@ -98,7 +98,7 @@ function isTagText(text: string, charactersMax: number): boolean {
   return text.length <= charactersMax && TAG_TEXT.test(text);
 }
 
-function invalid(words: string, name: string, value?: string): S3Error {
+function invalid(message: string, name: string, value?: string): S3Error {
   const fields = { TagKey: name, ...(value === undefined ? {} : { TagValue: value }) };
-  return new S3Error('InvalidTag', words, { fields });
+  return new S3Error('InvalidTag', message, { fields });
 }

@@ -7,8 +7,8 @@ import { versionName, type DeleteMarkerFound } from '../../objects/object-store.
 import { noSuchKey } from '../objects/object-headers.ts';
 
 /**
- * The version that a request names, as the object store wants it. What cannot be an id anywhere is refused;
- * one never given out is not found.
+ * Validates the requested version id. A malformed id is rejected, and a well-formed id that this store never
+ * issued is not found.
  */
 export function versionOf(
   versionId: string | undefined,
@@ -21,10 +21,7 @@ export function versionOf(
   throw invalidArgument('Invalid version id specified', argument, versionId);
 }
 
-/**
- * What a reply says of the version: nothing in a bucket that was never versioned, unless the request named
- * one.
- */
+/** The version field of a reply. It is absent if the bucket was never versioned and none was requested. */
 export function versionFieldOf(
   record: ObjectRecord,
   bucket: BucketRecord,
@@ -34,7 +31,7 @@ export function versionFieldOf(
   return says === undefined ? {} : { VersionId: versionName(record) };
 }
 
-/** What the reply to a write says of the version it made: where versioning is suspended nothing, as AWS. */
+/** The version field of the reply to a write. As on AWS, it is absent for the null version. */
 export function writtenVersionOf(record: ObjectRecord): { VersionId?: string } {
   const name = versionName(record);
   return name === NULL_VERSION ? {} : { VersionId: name };

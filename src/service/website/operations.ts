@@ -5,7 +5,7 @@ import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error, invalidArgument } from '../../contracts/s3-errors.ts';
 import { findBucket } from '../access/access.ts';
 import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
-import { untyped, type ServiceParts } from '../handler.ts';
+import { untyped, type ServiceParts, invalidRequest } from '../handler.ts';
 import { WEBSITE_ROUTING_RULES_MAX } from '../../core/limits.ts';
 
 export const websiteOperations = (parts: ServiceParts) => ({
@@ -33,7 +33,7 @@ const REDIRECT_STATUS = /^30[1-578]$/;
 /** The errors that S3 may answer. */
 const ERROR_STATUS = /^(4(0\d|1[0-7])|50[0-5])$/;
 
-/** The configuration as it may be kept, or the error that AWS answers. */
+/** Validates the configuration and returns the form to store. Throws AWS's errors. */
 function checkedWebsite(website: WebsiteSettings): WebsiteSettings {
   const { RedirectAllRequestsTo: everything, IndexDocument: index, ErrorDocument: error } = website;
   if (everything !== undefined) {
@@ -81,10 +81,10 @@ function checkRule({ Condition: condition, Redirect: redirect }: WebsiteRoutingR
   );
 }
 
-function requireStatus(status: string | undefined, valid: RegExp, words: (status: string) => string): void {
+function requireStatus(status: string | undefined, valid: RegExp, message: (status: string) => string): void {
   if (status === undefined) return;
   if (!NUMBER.test(status)) throw new S3Error('MalformedXML');
-  if (!valid.test(status)) throw invalidRequest(words(status));
+  if (!valid.test(status)) throw invalidRequest(message(status));
 }
 
 function isEmpty(fields: object): boolean {
@@ -96,8 +96,4 @@ function requireProtocol(protocol: string | undefined): void {
     throw invalidRequest(
       'Invalid protocol, protocol can be http or https. If not defined the protocol will be selected automatically.',
     );
-}
-
-function invalidRequest(words: string): S3Error {
-  return new S3Error('InvalidRequest', words);
 }

@@ -9,8 +9,10 @@ import { bodyOf } from '../../../src/core/body.ts';
 import { systemClock, type Clock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
-import { IdempotencyStore } from '../../../src/service/idempotency/idempotency-store.ts';
-import { openIdempotencyBucket } from '../../../src/service/idempotency/idempotency-bucket.ts';
+import {
+  IdempotencyStore,
+  openIdempotencyBucket,
+} from '../../../src/service/idempotency/idempotency-store.ts';
 import { withIdempotency } from '../../../src/service/idempotency/idempotent.ts';
 import { fastClock } from '../../support/fast-clock.ts';
 import { BusFixture, eventually, patternBytes, serve } from '../../support/bus-fixture.ts';
