@@ -67,18 +67,18 @@ export function completionScript(shell: string | undefined, commands: Commands):
     throw misuse(`the shell must be bash, zsh or fish, not "${shell}"`);
   const prelude = shell === 'zsh' ? 'autoload -U +X bashcompinit && bashcompinit\n' : '';
   return `${prelude}_predastore() {
-  local word=\${COMP_WORDS[COMP_CWORD]} words= flags=
+  local word=\${COMP_WORDS[COMP_CWORD]} choices= flags=
   case \${COMP_WORDS[1]} in
-    help) words='${names}' ;;
-${rows.map(({ name, words, flags }) => `    ${name}) words='${words}' flags='--${flags.join(' --')}' ;;`).join('\n')}
+    help) choices='${names}' ;;
+${rows.map(({ name, words, flags }) => `    ${name}) choices='${words}' flags='--${flags.join(' --')}' ;;`).join('\n')}
   esac
   case $COMP_CWORD:$word in
-    1:*) words='${names} --help --version' ;;
-    *:-*) words=$flags ;;
+    1:*) choices='${names} --help --version' ;;
+    *:-*) choices=$flags ;;
     2:*) ;;
-    *) words= ;;
+    *) choices= ;;
   esac
-  COMPREPLY=($(compgen -W "$words" -- "$word"))
+  COMPREPLY=($(compgen -W "$choices" -- "$word"))
 }
 complete -o default -F _predastore predastore`;
 }

@@ -70,7 +70,7 @@ export const S3D_COMMANDS = {
   'rebuild-index': {
     summary: 'rebuild the shard index of a stopped node from its sidecars',
     options: { '--compare': 'compare the new index with the old one', '--json': 'print JSON' },
-    load: async () => (await import('./maintenance/rebuild-index.ts')).rebuild,
+    load: async () => (await import('./maintenance/segment-store.ts')).rebuild,
   },
   'rebuild-metadata': {
     summary: 'recover lost JetStream metadata from a stopped node; a dry run without --apply',
@@ -80,12 +80,12 @@ export const S3D_COMMANDS = {
   'export-records': {
     summary: "export a stopped node's shard records, for rebuild-metadata on another machine",
     options: {},
-    load: async () => (await import('./maintenance/export-records.ts')).exportRecords,
+    load: async () => (await import('./maintenance/rebuild-metadata.ts')).exportRecords,
   },
   segscan: {
     summary: 'show the live, dead and orphaned bytes of every segment',
     options: { '--json': 'print JSON' },
-    load: async () => (await import('./maintenance/segscan.ts')).segscan,
+    load: async () => (await import('./maintenance/segment-store.ts')).segscan,
   },
 } as const;
 

@@ -105,3 +105,13 @@ export async function ensurePrivateDirectory(path: string): Promise<void> {
     );
   }
 }
+
+/** Runs `work` while no node can start in the directory. Refuses a directory that is in use. */
+export async function whileClaimed<T>(directory: DataDirectory, work: () => Promise<T>): Promise<T> {
+  await claimDataDirectory(directory);
+  try {
+    return await work();
+  } finally {
+    await releaseDataDirectory(directory);
+  }
+}

@@ -31,7 +31,7 @@ export async function down(input: Input<'down'>): Promise<number> {
   const cluster = clusterNamed(input.cluster);
   const stopped = await cluster.stopAll();
   say(stopped === 0 ? 'nothing was running' : `stopped ${stopped} nodes`);
-  const left = await cluster.strangers();
+  const left = await cluster.unrecordedProcesses();
   say(...left);
   return left.length === 0 ? 0 : 1;
 }

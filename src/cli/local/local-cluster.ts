@@ -49,7 +49,7 @@ const LAST_STEPS_MS = 5_000;
 const SILENCE_MAX_MS = 10 * 60_000;
 const NOTICE_INTERVAL_MS = 10_000;
 /**
- * Settings of s3d that must come from the file and not from whoever started us: one endpoint cannot be that
+ * Settings of s3d that must come from the file and not from the environment: one endpoint cannot be that
  * of every node.
  */
 const OWN_VARIABLES = [
@@ -72,8 +72,8 @@ export interface LocalClusterOptions {
   readonly processFlags?: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly logLevel?: string;
-  /** Hears what a long wait is for, a line now and then. */
-  readonly tell?: (line: string) => void;
+  /** Receives a line now and then that says what a long wait is for. */
+  readonly onProgress?: (line: string) => void;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -201,20 +201,20 @@ export class LocalCluster {
   }
 
   /**
-   * The same for an operator: it takes as long as the nodes have something to do, and `tell` hears what that
+   * The same for an operator: it takes as long as the nodes have something to do, and `onProgress` reports what that
    * is.
    */
   async untilReadyWhileProgressing(ids: readonly NodeId[]): Promise<void> {
-    const { clock, tell } = this.#options;
+    const { clock, onProgress } = this.#options;
     for (const id of ids) {
-      let [said, saidAtMs, toldAtMs] = ['', clock.monotonicMs(), clock.monotonicMs()];
+      let [said, saidAtMs, reportedAtMs] = ['', clock.monotonicMs(), clock.monotonicMs()];
       const isSilent = async (): Promise<boolean> => {
         const nowMs = clock.monotonicMs();
-        if (nowMs - toldAtMs < NOTICE_INTERVAL_MS) return false;
-        toldAtMs = nowMs;
+        if (nowMs - reportedAtMs < NOTICE_INTERVAL_MS) return false;
+        reportedAtMs = nowMs;
         const tail = await tailOf(this.logFile(id));
         if (tail !== said) [said, saidAtMs] = [tail, nowMs];
-        tell?.(`node ${id} is not ready yet: ${lastMessageOf(tail)}`);
+        onProgress?.(`node ${id} is not ready yet: ${lastMessageOf(tail)}`);
         return nowMs - saidAtMs > SILENCE_MAX_MS;
       };
       await this.#whileNotReady(id, isSilent, 'is not ready and has stopped logging');
@@ -261,9 +261,9 @@ export class LocalCluster {
 
   /** Drains and ends a node, and a NATS server it may have left behind. */
   async stop(id: NodeId): Promise<boolean> {
-    const { clock, tell } = this.#options;
+    const { clock, onProgress } = this.#options;
     const stoppingServer = natsStopOptions(clock, () =>
-      tell?.(`node ${id}: waiting for its nats-server to write its state and exit`),
+      onProgress?.(`node ${id}: waiting for its nats-server to write its state and exit`),
     );
     let serverEndedMs = Infinity;
     // A node that is still there after its grace waits for its NATS server, or hangs; either way the server
@@ -288,10 +288,10 @@ export class LocalCluster {
   }
 
   /**
-   * Processes that look like nodes of this cluster and that nobody started here, or whose records were
+   * Processes that look like nodes of this cluster and that were not started here, or whose records were
    * removed under them: one line each, which says how to end it. They are never signalled (invariant 1).
    */
-  async strangers(): Promise<readonly string[]> {
+  async unrecordedProcesses(): Promise<readonly string[]> {
     const found = await Promise.all(
       this.nodes.map(async ({ id, gateway }) => {
         if ((await this.pidOf(id)) !== undefined) return undefined;

@@ -1,7 +1,8 @@
 // `s3d rebuild-metadata` reports what a stopped node can restore of a lost metadata stream, from its view, a
 // metadata backup or its shards. With --apply, the node restores the stream at its next start.
+// `s3d export-records` brings the records of other nodes to it.
 
-import { dataDirectoryOf } from '../../data-directory/data-directory.ts';
+import { dataDirectoryOf, whileClaimed } from '../../data-directory/data-directory.ts';
 import { withStoreKeys, type StoreKeyFiles } from '../../data-directory/node-keys.ts';
 import { systemClock } from '../../platform/clock.ts';
 import type { NodeSettings } from '../../config/node-settings.ts';
@@ -13,16 +14,17 @@ import {
   describeShardMetadata,
   metadataFromShards,
   rebuildModeOf,
+  shardsOf,
   type StoppedNode,
 } from './shard-metadata.ts';
 import { describeView, markForRestoring, reportView } from './view-report.ts';
+import { writeRecordFile } from './record-file.ts';
 
 const APPLIED =
   'The next start of this node restores the stream; it refuses if the stream is there and holds records.';
-const LOOKED =
+const DRY_RUN =
   'Nothing was changed. Run this on every node, then use --apply on the one with the highest change number.';
-
-const LOOKED_AT_SHARDS =
+const SHARDS_DRY_RUN =
   'Nothing was changed. Copy the files of the other nodes (s3d export-records) into rebuild/ in the data directory, then use --apply.';
 
 export async function rebuildMetadata(
@@ -41,7 +43,7 @@ export async function rebuildMetadata(
     throw misuse(`${describeView(report)}. Try another node, or use --from-copies.`);
   const isApplied = flags.apply === true;
   if (isApplied) await markForRestoring(directory);
-  const text = `${describeView(report)}\n${isApplied ? APPLIED : LOOKED}\n`;
+  const text = `${describeView(report)}\n${isApplied ? APPLIED : DRY_RUN}\n`;
   process.stdout.write(flags.json === true ? `${JSON.stringify(report)}\n` : text);
   return 0;
 }
@@ -54,7 +56,22 @@ async function fromShards(
   const report = await withStoreKeys(keyFiles, (keys) =>
     metadataFromShards({ nodes: [target], target, keys, ...rebuildModeOf(flags) }),
   );
-  const text = `${describeShardMetadata(report)}\n${flags.apply === true ? APPLIED : LOOKED_AT_SHARDS}\n`;
+  const text = `${describeShardMetadata(report)}\n${flags.apply === true ? APPLIED : SHARDS_DRY_RUN}\n`;
   process.stdout.write(flags.json === true ? `${JSON.stringify(report)}\n` : text);
   return 0;
+}
+
+/** Writes the records embedded in the node's shards to standard output, for a rebuild on another machine. */
+export function exportRecords(settings: NodeSettings): Promise<number> {
+  const { basePath, node } = settings;
+  const directory = dataDirectoryOf(basePath, node.id);
+  return whileClaimed(directory, async () => {
+    let damagedBytes = 0;
+    const count = await withStoreKeys(settings, (keys) => {
+      const shards = shardsOf({ id: node.id, directory }, keys, (bytes) => (damagedBytes += bytes));
+      return writeRecordFile(node.id, shards, process.stdout);
+    });
+    process.stderr.write(`${count} shards; ${damagedBytes} bytes of sidecars are damaged\n`);
+    return 0;
+  });
 }

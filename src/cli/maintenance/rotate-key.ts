@@ -5,10 +5,9 @@
 // is in use.
 
 import {
-  claimDataDirectory,
   dataDirectoryOf,
-  releaseDataDirectory,
   runningNode,
+  whileClaimed,
   type DataDirectory,
 } from '../../data-directory/data-directory.ts';
 import { zeroizeKeys, loadNodeKeys, type NodeKeys } from '../../data-directory/node-keys.ts';
@@ -52,9 +51,8 @@ async function rotateNode(directory: DataDirectory, keys: NodeKeys): Promise<str
   return 'the running node uses the new key.';
 }
 
-async function rotateStopped(directory: DataDirectory, keys: NodeKeys): Promise<string> {
-  await claimDataDirectory(directory);
-  try {
+function rotateStopped(directory: DataDirectory, keys: NodeKeys): Promise<string> {
+  return whileClaimed(directory, async () => {
     const outcome = await rotateMasterKeyOffline({
       ...keys,
       directory: directory.segments,
@@ -62,7 +60,5 @@ async function rotateStopped(directory: DataDirectory, keys: NodeKeys): Promise<
       random: systemRandom,
     });
     return outcome === 'rotated' ? 'the new key is in use.' : 'there is nothing to do.';
-  } finally {
-    await releaseDataDirectory(directory);
-  }
+  });
 }

@@ -2,11 +2,7 @@
 // that makes the node restore it at its next start.
 
 import type { NodeId } from '../../core/ids.ts';
-import {
-  claimDataDirectory,
-  releaseDataDirectory,
-  type DataDirectory,
-} from '../../data-directory/data-directory.ts';
+import { whileClaimed, type DataDirectory } from '../../data-directory/data-directory.ts';
 import { parseSubject, quotaAccount } from '../../metadata/subjects.ts';
 import { View } from '../../metadata/view/view.ts';
 import { systemClock } from '../../platform/clock.ts';
@@ -29,13 +25,8 @@ export interface ViewReport {
 }
 
 /** Reads and verifies the whole view. Refuses a node that runs. */
-export async function reportView(directory: DataDirectory, node: NodeId): Promise<ViewReport> {
-  await claimDataDirectory(directory);
-  try {
-    return await look(directory.view, node);
-  } finally {
-    await releaseDataDirectory(directory);
-  }
+export function reportView(directory: DataDirectory, node: NodeId): Promise<ViewReport> {
+  return whileClaimed(directory, () => look(directory.view, node));
 }
 
 /** Has the next start of the node restore the stream. */

@@ -31,5 +31,5 @@ async function copyFolder(session: Session, from: Location, to: Location): Promi
     const target = { bucket: to.bucket, key: `${to.key}${Key.slice(from.key.length)}` };
     return copy(session, { bucket: from.bucket, key: Key }, target);
   });
-  session.output.tell(`${count} objects copied from ${show(from)} to ${show(to)}`);
+  session.output.log(`${count} objects copied from ${show(from)} to ${show(to)}`);
 }

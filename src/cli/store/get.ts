@@ -71,5 +71,5 @@ async function getFolder(session: Session, location: Location, target: string): 
     if (!file.startsWith(`${root}${sep}`)) throw misuse(`"${Key}" would be written outside of ${target}`);
     await getFile(session, { bucket: folder.bucket, key: Key }, file);
   });
-  session.output.tell(`${count} objects fetched from ${show(folder)}`);
+  session.output.log(`${count} objects fetched from ${show(folder)}`);
 }

@@ -8,7 +8,7 @@ export interface Output {
   readonly isTerminal: boolean;
   write(bytes: string | Uint8Array): Promise<void>;
   /** One line for a person. */
-  tell(line: string): void;
+  log(line: string): void;
   /** Draws over the line that was drawn before; empty takes it away. */
   draw(line: string): void;
 }
@@ -24,7 +24,7 @@ export function processOutput(json: boolean, quiet: boolean): Output {
       new Promise((resolve, reject) => {
         stdout.write(bytes, (error) => (error == null ? resolve() : reject(error)));
       }),
-    tell: (line) => {
+    log: (line) => {
       if (!quiet) stderr.write(`${line}\n`);
     },
     draw: (line) => {

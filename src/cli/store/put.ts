@@ -44,7 +44,7 @@ async function putFolder(session: Session, folder: string, location: Location): 
     const key = `${prefix}${relative(folder, file).split(sep).join('/')}`;
     return putFile(session, file, { bucket, key });
   });
-  session.output.tell(`${count} files stored below ${show({ bucket, key: prefix })}`);
+  session.output.log(`${count} files stored below ${show({ bucket, key: prefix })}`);
 }
 
 async function* filesBelow(folder: string): AsyncGenerator<string> {

@@ -1,10 +1,15 @@
 // Runs an object command: connects to the cluster, and maps errors to messages and exit codes.
 
-import type { Store } from '../../client/index.ts';
+import {
+  connectStore,
+  optionsFrom,
+  type Store,
+  type Environment,
+  type FoundOptions,
+} from '../../client/index.ts';
 import { S3Error, isS3Error } from '../../contracts/s3-errors.ts';
 import type { Context, Input } from '../command-table.ts';
 import { EXIT, misuse } from '../command.ts';
-import { openStore } from './connection.ts';
 import type { Output } from './output.ts';
 
 type Flags = Input<'ls'>['flags'] & Input<'rm'>['flags'] & Input<'rb'>['flags'];
@@ -42,8 +47,8 @@ export async function withStore(
 
 function printError(output: Output, error: S3Error): void {
   const hint = HINTS[error.code];
-  if (output.json) output.tell(JSON.stringify({ Code: error.code, Message: error.message, ...error.fields }));
-  else output.tell(`predastore: ${error.message} (${error.code})${hint === undefined ? '' : `\n${hint}`}`);
+  if (output.json) output.log(JSON.stringify({ Code: error.code, Message: error.message, ...error.fields }));
+  else output.log(`predastore: ${error.message} (${error.code})${hint === undefined ? '' : `\n${hint}`}`);
 }
 
 const HINTS: Readonly<Record<string, string | undefined>> = {
@@ -73,4 +78,39 @@ function exitCodeOf({ code, status }: S3Error): number {
   if (status === 404) return EXIT.missing;
   if (status === 403) return EXIT.denied;
   return status >= 500 || code === 'RequestTimeout' ? EXIT.unavailable : EXIT.failed;
+}
+
+const CONNECT_TIMEOUT_MS = 5_000;
+
+type ConnectionOptions = Omit<Input<'mb'>['flags'], 'json' | 'quiet'>;
+
+const VARIABLES: Readonly<Record<keyof ConnectionOptions, string>> = {
+  nats: 'NATS_URL',
+  nkey: 'NATS_NKEY',
+  creds: 'NATS_CREDS',
+  account: 'PREDASTORE_ACCOUNT',
+  ca: 'NATS_CA',
+  'inbox-prefix': 'NATS_INBOX_PREFIX',
+  sign: 'PREDASTORE_SIGN',
+  quic: 'PREDASTORE_QUIC',
+};
+
+export function openStore(options: ConnectionOptions, environment: Environment): Promise<Store> {
+  return connectStore(storeOptionsOf(options, environment));
+}
+
+/**
+ * A flag overrides its environment variable. Secrets come from files or the environment, never from the
+ * command line, where other users could see them.
+ */
+export function storeOptionsOf(options: ConnectionOptions, environment: Environment): FoundOptions {
+  const said: Record<string, string | undefined> = { ...environment };
+  // Of two logins the one on the command line is meant.
+  if (options.creds !== undefined) delete said['NATS_NKEY'];
+  for (const name of Object.keys(VARIABLES) as (keyof ConnectionOptions)[]) {
+    const value = options[name];
+    if (value !== undefined) said[VARIABLES[name]] = value === true ? '1' : String(value);
+  }
+  const found = optionsFrom(said);
+  return { ...found, name: 'predastore command', connectPatienceMs: CONNECT_TIMEOUT_MS };
 }

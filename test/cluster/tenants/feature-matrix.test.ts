@@ -143,7 +143,7 @@ function capturedOutput() {
     json: true,
     isTerminal: false,
     write: async (text) => void (printed.out += text),
-    tell: (line) => void (printed.err += `${line}\n`),
+    log: (line) => void (printed.err += `${line}\n`),
     draw: () => undefined,
   });
   return { printed, output };

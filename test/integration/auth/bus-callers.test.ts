@@ -342,7 +342,7 @@ describe('the client library and the command sign', () => {
       json: false,
       isTerminal: false,
       write: async (bytes) => void written.push(String(bytes)),
-      tell: (line) => void told.push(line),
+      log: (line) => void told.push(line),
       draw: () => undefined,
     });
     const environment = {

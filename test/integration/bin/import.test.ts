@@ -57,7 +57,7 @@ async function run(...args: readonly string[]): Promise<Ran> {
     json: true,
     isTerminal: false,
     write: async (text) => void out.push(String(text)),
-    tell: () => undefined,
+    log: () => undefined,
     draw: () => undefined,
   });
   const environment = { NATS_URL: nats.urls.join(','), PREDASTORE_ACCOUNT: ACCOUNT, ...KEY };

@@ -47,7 +47,7 @@ async function run(name: string, args: string[], extra: Record<string, string> =
     json,
     isTerminal: false,
     write: async (bytes) => void out.push(Buffer.from(bytes)),
-    tell: (line) => void (quiet || told.push(line)),
+    log: (line) => void (quiet || told.push(line)),
     draw: () => undefined,
   });
   const environment = { NATS_URL: nats.urls.join(','), PREDASTORE_ACCOUNT: ACCOUNT, ...extra };
@@ -208,7 +208,7 @@ describe('a progress bar', () => {
       json: false,
       isTerminal: true,
       write: async () => undefined,
-      tell: () => undefined,
+      log: () => undefined,
       draw: (line) => void drawn.push(line),
     };
     const bytes = patternBytes(64 * 1024);

@@ -10,7 +10,6 @@ import { isTransientFailure, type Copier, type Target } from './copier.ts';
 import type { ImportReport } from './import-report.ts';
 import type { Journal } from './journal.ts';
 import type { ListedEntry } from './listed-entries.ts';
-import type { PlannedBucket } from './planned-buckets.ts';
 import type { S3Source } from './s3-source.ts';
 
 const ATTEMPTS = 4;
@@ -27,13 +26,13 @@ export interface ImportParts {
   readonly deletes: boolean;
 }
 
-export async function importBucket({ name }: PlannedBucket, store: Store, parts: ImportParts): Promise<void> {
+export async function importBucket(name: string, store: Store, parts: ImportParts): Promise<void> {
   const { source, report, atOnce } = parts;
   try {
     await ensureBucket(store, name);
     const target = await targetOf(store, name);
     await inParallel(source.objects(name), (entry) => importObject(target, entry, parts), atOnce);
-    await dealWithVanished(target, parts);
+    await handleDeletedAtSource(target, parts);
   } catch (error) {
     await report.fail(name, undefined, error);
   }
@@ -81,7 +80,7 @@ async function importObject(target: Target, entry: ListedEntry, parts: ImportPar
 }
 
 /** Only after a listing that came to its end; only what was copied and has not been written here since. */
-async function dealWithVanished({ bucket, store }: Target, parts: ImportParts): Promise<void> {
+async function handleDeletedAtSource({ bucket, store }: Target, parts: ImportParts): Promise<void> {
   const { journal, report, deletes } = parts;
   for (const { key, etag } of journal.vanished(bucket)) {
     if (deletes) {

@@ -96,7 +96,7 @@ export function systemKeyOf(config: Config | undefined): Config['credentials'][n
   return config?.credentials.find(({ everyAccount }) => everyAccount === true) ?? config?.credentials[0];
 }
 
-/** Whose buckets are to be copied beside those that the source lists by itself. */
+/** Whose buckets are to be copied in addition to those that the source lists by itself. */
 export async function tenantsOf({ accounts, bucket, source }: ImportOptions): Promise<readonly string[]> {
   if (accounts !== undefined) return accounts.split(',').map((account) => account.trim());
   if (bucket !== undefined || source?.iam === undefined) return [];

@@ -7,9 +7,9 @@ import { bytesText } from '../progress.ts';
 import type { Output } from '../output.ts';
 import { isTransientFailure, type Outcome } from './copier.ts';
 
-/** On a terminal the line is drawn anew, elsewhere one is written now and then. */
+/** On a terminal the line is redrawn, elsewhere one is written now and then. */
 const DRAWN_EVERY_MS = 200;
-const TOLD_EVERY_MS = 30_000;
+const LOGGED_EVERY_MS = 30_000;
 /** More of them are in the file. */
 const SHOWN_FAILURES_MAX = 20;
 const LOCKS_DROPPED =
@@ -68,7 +68,7 @@ export class ImportReport {
     await this.#failures.write(`${JSON.stringify(document)}\n`);
     if (this.#counts.failed > SHOWN_FAILURES_MAX) return;
     if (this.#output.isTerminal) this.#output.draw('');
-    this.#output.tell(`not copied: ${key === undefined ? bucket : `${bucket}/${key}`}: ${reason}`);
+    this.#output.log(`not copied: ${key === undefined ? bucket : `${bucket}/${key}`}: ${reason}`);
   }
 
   async end(): Promise<void> {
@@ -99,12 +99,12 @@ export class ImportReport {
 
   #show(bucket: string): void {
     const nowMs = systemClock.monotonicMs();
-    if (nowMs - this.#saidMs < (this.#output.isTerminal ? DRAWN_EVERY_MS : TOLD_EVERY_MS)) return;
+    if (nowMs - this.#saidMs < (this.#output.isTerminal ? DRAWN_EVERY_MS : LOGGED_EVERY_MS)) return;
     this.#saidMs = nowMs;
     const { copied, unchanged, failed, bytes } = this.#counts;
     const perSecond = bytes / ((nowMs - this.#startedMs) / 1000);
     const line = `${bucket}: ${copied} copied, ${unchanged} unchanged, ${failed} failed; ${bytesText(bytes)}, ${bytesText(perSecond)}/s`;
     if (this.#output.isTerminal) this.#output.draw(line);
-    else this.#output.tell(line);
+    else this.#output.log(line);
   }
 }
