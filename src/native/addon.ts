@@ -22,16 +22,6 @@ export interface Checksum {
 /** In the order of the core's numbers. */
 export const FRAGMENT_TASKS = ['seal', 'open'] as const;
 
-/** `task` is an index of FRAGMENT_TASKS; `shard` as fragment-runs.ts makes it. */
-type FragmentArguments = [
-  task: number,
-  key: SealKey,
-  shard: Uint8Array,
-  first: number,
-  count: number,
-  window: Uint8Array,
-];
-
 /** A UDP socket with its connections, on a thread of the core. */
 export interface QuicEndpoint {
   readonly isQuicEndpoint: true;
@@ -175,7 +165,7 @@ export const FrontWrite = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** The version of the interface below. It must equal the one in `core/src/lib.rs`. */
-const EDITION = 9;
+const EDITION = 10;
 
 export interface NativeCore {
   edition(): number;
@@ -192,22 +182,20 @@ export interface NativeCore {
   /** 32 bytes of key. */
   sealKey(key: Uint8Array): SealKey;
   /**
-   * Returns -1 on success. Otherwise returns 2 × the position of the first corrupt fragment in the run, plus
-   * 1 if its header was intact.
+   * `task` is an index of FRAGMENT_TASKS; fragment-runs.ts encodes `shard`. Returns -1 on success. Otherwise
+   * returns 2 × the position of the first corrupt fragment in the run, plus 1 if its header was intact.
    */
-  fragments(...run: FragmentArguments): number;
-  /** As `fragments`, on Node's thread pool. The caller must not touch the window until it resolves. */
-  fragmentsBeside(...run: FragmentArguments): Promise<number>;
+  fragments(
+    task: number,
+    key: SealKey,
+    shard: Uint8Array,
+    first: number,
+    count: number,
+    window: Uint8Array,
+  ): number;
   newCrc64nvme(): Checksum;
   /** Takes bytes into a checksum, and writes what it is now into the 8 bytes of `sum`. */
   crc64nvme(checksum: Checksum, bytes: Uint8Array, sum: Uint8Array): void;
-  /** Whether `multiply` is quicker than WebAssembly on this processor. */
-  multipliesWell(): 0 | 1;
-  /**
-   * Puts `source` times a coefficient into `result`, or adds it. `products`: of the coefficient with the 16
-   * low and the 16 high nibbles. A short source goes on with zeros.
-   */
-  multiply(result: Uint8Array, source: Uint8Array, products: Uint8Array, adds: 0 | 1): void;
   /**
    * Starts the thread, which does not keep the process alive. `listener` gets a ticket once its bytes are
    * hashed.

@@ -76,15 +76,6 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
 
 // Without cargo, or with PREDASTORE_NATIVE=off, there is no core to fuzz.
 (nativeCore === null ? describe.skip : describe)('the native core', () => {
-  test('multiplies no bytes into themselves', () => {
-    const bytes = Buffer.alloc(100);
-    const into = (start, end) => () =>
-      nativeCore.multiply(bytes.subarray(start, end), bytes.subarray(40, 60), Buffer.alloc(32), 0);
-    for (const overlapping of [into(0, 41), into(59, 100), into(45, 50)])
-      expect(overlapping).toThrow('overlap');
-    for (const apart of [into(0, 40), into(60, 100)]) expect(apart).not.toThrow();
-  });
-
   test('answers any arguments, or says what is wrong with them', () => {
     const key = nativeCore.sealKey(randomBytes(32));
     const buffers = [0, 4, 8, 16, 32, 84, 8239, 8240, 20_000].map((length) => Buffer.alloc(length, 1));
@@ -109,7 +100,6 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
       sealKey: [buffers[4], buffers[1]],
       fragments: [1, key, buffers[5], 0, 2, buffers[8]],
       crc64nvme: [handles[2], buffers[8], buffers[2]],
-      multiply: [buffers[8], buffers[6], buffers[4], 1],
       md5Finish: [handles[1], buffers[3]],
       frontWrite: [key, 0, buffers[0], buffers[8]],
       quicTake: [key, buffers[8]],

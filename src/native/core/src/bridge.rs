@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 
 use napi_sys as sys;
 
-use crate::node::{Call, Refusal};
+use crate::node::{Call, Lent, Refusal};
 use crate::panics::{contain, Site};
 
 /// What threads share with JavaScript.
@@ -196,8 +196,8 @@ impl Teller {
     }
 
     /// Lets go of a value that was kept alive.
-    pub fn release(&self, reference: sys::napi_ref) {
+    pub fn release(&self, lent: Lent) {
         // SAFETY: made by `napi_create_reference` in this environment, and released once.
-        unsafe { sys::napi_delete_reference(self.env, reference) };
+        unsafe { sys::napi_delete_reference(self.env, lent.into_reference()) };
     }
 }

@@ -4,18 +4,16 @@ use std::sync::Mutex;
 
 use crc64fast_nvme::Digest;
 
-use crate::node::{Answer, Call, Handle};
+use crate::node::{Answer, Call};
 
 /// `newCrc64nvme()`: a checksum of nothing yet.
 pub fn new_crc64nvme(call: &mut Call) -> Answer {
-    call.wrap(Handle::Checksum(Mutex::new(Digest::new())))
+    call.wrap(Mutex::new(Digest::new()))
 }
 
 /// `crc64nvme(checksum, bytes, sum)`: takes bytes, and writes what the sum is now, 8 bytes big-endian.
 pub fn crc64nvme(call: &mut Call) -> Answer {
-    let Handle::Checksum(digest) = call.handle(0)? else {
-        return Err("the handle of a checksum is expected".into());
-    };
+    let digest: &Mutex<Digest> = call.handle(0, "a checksum")?;
     let mut digest = digest.lock().map_err(|_| "the checksum is lost")?;
     digest.write(call.memory(1)?);
     let sum = digest.sum64().to_be_bytes();

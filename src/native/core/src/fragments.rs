@@ -4,7 +4,7 @@
 
 use ring::aead::{Aad, LessSafeKey, Nonce, UnboundKey, AES_256_GCM};
 
-use crate::node::{Answer, Call, Handle, Refusal};
+use crate::node::{Answer, Call, Refusal};
 
 const BODY: usize = 8192;
 const HEADER: usize = 32;
@@ -17,47 +17,22 @@ const IDENTITY: usize = 16 + 32 + 4;
 /// Identity; then, big-endian, format and key epoch (2 bytes each), shard number and length (8 each), and the base of the nonces.
 const SHARD: usize = IDENTITY + 2 + 2 + 8 + 8 + NONCE;
 
-pub struct SealKey {
-    key: LessSafeKey,
-}
-
-impl SealKey {
-    fn of<'a>(call: &Call, at: usize) -> Result<&'a SealKey, Refusal> {
-        match call.handle(at)? {
-            Handle::Key(key) => Ok(key),
-            _ => Err("the handle of a key is expected".into()),
-        }
-    }
-}
-
 /// `sealKey(key)`: 32 bytes of key; a handle.
 pub fn seal_key(call: &mut Call) -> Answer {
     let mut bytes = call.copy::<32>(0)?;
     let key = UnboundKey::new(&AES_256_GCM, &bytes).map_err(|_| "no key".to_string());
     bytes.fill(0);
     std::hint::black_box(&bytes);
-    call.wrap(Handle::Key(Box::new(SealKey { key: LessSafeKey::new(key?) })))
+    call.wrap(LessSafeKey::new(key?))
 }
 
 /// `fragments(task, key, shard, first, count, window)`: see `addon.ts`.
 pub fn fragments(call: &mut Call) -> Answer {
     let (task, run) = arguments(call)?;
-    let key = SealKey::of(call, 1)?;
+    let key = call.handle(1, "a key")?;
     let window = run.window(call.memory(5)?)?;
     let result = run.perform(task, key, window);
     call.answer(result)
-}
-
-/// The same on the thread pool; answers with a promise. Nobody may touch the window before it is settled.
-pub fn fragments_beside(call: &mut Call) -> Answer {
-    let (task, run) = arguments(call)?;
-    let source = SealKey::of(call, 1)?;
-    let key = SealKey { key: source.key.clone() };
-    run.window(call.memory(5)?)?;
-    call.beside(5, move |memory| match run.window(memory) {
-        Ok(window) => run.perform(task, &key, window),
-        Err(_) => f64::NAN,
-    })
 }
 
 fn arguments(call: &mut Call) -> Result<(Task, Run), Refusal> {
@@ -139,7 +114,7 @@ impl Run {
 
     /// -1 when all went well; else twice the place of the first bad fragment in the run, and one more where its seal is wrong, not its
     /// header.
-    fn perform(mut self, task: Task, key: &SealKey, window: &mut [u8]) -> f64 {
+    fn perform(mut self, task: Task, key: &LessSafeKey, window: &mut [u8]) -> f64 {
         for at in 0..self.count as usize {
             let start = at * FRAGMENT;
             let body = self.body(at as u32);
@@ -151,7 +126,7 @@ impl Run {
             if let Task::Seal = task {
                 window[start..start + HEADER].copy_from_slice(header);
                 let (data, rest) = window[start + HEADER..].split_at_mut(body);
-                match key.key.seal_in_place_separate_tag(nonce, aad, data) {
+                match key.seal_in_place_separate_tag(nonce, aad, data) {
                     Ok(tag) => rest[..TAG].copy_from_slice(tag.as_ref()),
                     Err(_) => return f64::NAN,
                 }
@@ -163,7 +138,7 @@ impl Run {
             // Never reaches into the next sealed fragment: 8192 bytes a fragment against 8240.
             let target = at * BODY;
             let within = &mut window[target..start + HEADER + body + TAG];
-            if key.key.open_within(nonce, aad, within, start + HEADER - target..).is_err() {
+            if key.open_within(nonce, aad, within, start + HEADER - target..).is_err() {
                 return (2 * at + 1) as f64;
             }
         }

@@ -7,12 +7,12 @@ mod checksum;
 mod direct;
 mod fragments;
 mod front;
-mod galois;
 mod home;
 mod md5;
 mod memory;
 mod node;
 mod page_cache;
+mod panic_reports;
 mod panics;
 mod poll;
 mod quic;
@@ -20,7 +20,7 @@ mod quic;
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 9.0;
+const EDITION: f64 = 10.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)
@@ -36,17 +36,14 @@ pub unsafe extern "C" fn napi_register_module_v1(
     exports: sys::napi_value,
 ) -> sys::napi_value {
     node::export(env, exports, "edition", node::entry!(edition));
-    node::export(env, exports, "watchPanics", node::entry!(panics::watch));
-    node::export(env, exports, "injectPanic", node::entry!(panics::inject));
+    node::export(env, exports, "watchPanics", node::entry!(panic_reports::watch));
+    node::export(env, exports, "injectPanic", node::entry!(panic_reports::inject));
     node::export(env, exports, "trimMemory", node::entry!(memory::trim));
     node::export(env, exports, "limitUnsent", node::entry!(front::limit_unsent));
     node::export(env, exports, "sealKey", node::entry!(fragments::seal_key));
     node::export(env, exports, "fragments", node::entry!(fragments::fragments));
-    node::export(env, exports, "fragmentsBeside", node::entry!(fragments::fragments_beside));
     node::export(env, exports, "newCrc64nvme", node::entry!(checksum::new_crc64nvme));
     node::export(env, exports, "crc64nvme", node::entry!(checksum::crc64nvme));
-    node::export(env, exports, "multipliesWell", node::entry!(galois::multiplies_well));
-    node::export(env, exports, "multiply", node::entry!(galois::multiply));
     node::export(env, exports, "frontOpen", node::entry!(front::open));
     node::export(env, exports, "frontPort", node::entry!(front::port));
     node::export(env, exports, "frontSecure", node::entry!(front::secure));

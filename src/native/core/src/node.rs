@@ -2,18 +2,13 @@
 //!
 //! All `unsafe` about JavaScript's memory is here. Whatever is passed wrongly throws a TypeError and touches nothing.
 
+use std::any::Any;
 use std::ffi::{c_char, c_void};
 use std::ptr::null_mut;
-use std::sync::{Arc, Mutex};
 
 use napi_sys as sys;
 
-use crate::bridge::Teller;
-use crate::fragments::SealKey;
-use crate::front::Front;
-use crate::md5::{Hasher, Md5};
 use crate::panics::{contain, Site};
-use crate::quic::QuicEndpoint;
 
 const ARGUMENTS_MAX: usize = 8;
 const PANICKED: &str = "the native core failed";
@@ -165,21 +160,6 @@ impl Call {
         Ok(unsafe { std::slice::from_raw_parts_mut(start, length) })
     }
 
-    /// The bytes of two Buffers that lie apart, the first to be written.
-    pub fn memories(&mut self, written: usize, read: usize) -> Result<(&mut [u8], &[u8]), Refusal> {
-        let ((target, room), (source, length)) = (self.place(written)?, self.place(read)?);
-        if room == 0 || length == 0 {
-            return Ok((self.memory(written)?, &[]));
-        }
-        if (target as usize) < source as usize + length && (source as usize) < target as usize + room {
-            return Err("two buffers overlap".into());
-        }
-        // SAFETY: as in `memory`, and no byte is in both.
-        Ok(unsafe {
-            (std::slice::from_raw_parts_mut(target, room), std::slice::from_raw_parts(source, length))
-        })
-    }
-
     /// A copy of a Buffer that has exactly as many bytes.
     pub fn copy<const BYTES: usize>(&mut self, at: usize) -> Result<[u8; BYTES], Refusal> {
         (&*self.memory(at)?).try_into().map_err(|_| "a buffer has another length than expected".into())
@@ -226,13 +206,13 @@ impl Call {
     }
 
     /// Hands something of ours to JavaScript, to be dropped with its handle.
-    pub fn wrap(&self, content: Handle) -> Answer {
+    pub fn wrap(&self, content: impl Any) -> Answer {
         unsafe extern "C" fn drop_content(_: sys::napi_env, content: *mut c_void, _: *mut c_void) {
             // SAFETY: made by `Box::into_raw` below, and finalized once.
             let content = unsafe { Box::from_raw(content.cast::<Handle>()) };
             contain(Site::Callback, || drop(content));
         }
-        let content = Box::into_raw(Box::new(content));
+        let content = Box::into_raw(Box::<Handle>::new(Box::new(content)));
         let mut value = null_mut();
         // SAFETY: the finalizer takes the box back.
         let status = unsafe {
@@ -251,7 +231,8 @@ impl Call {
     }
 
     /// Lent for the whole call, like the value that it comes from, and so beside memory.
-    pub fn handle<'a>(&self, at: usize) -> Result<&'a Handle, Refusal> {
+    /// Refuses a handle that does not hold a `T`; `name` describes `T` in that message.
+    pub fn handle<'a, T: Any>(&self, at: usize, name: &str) -> Result<&'a T, Refusal> {
         let mut kind = 0;
         let mut content = null_mut();
         let mut is_ours = false;
@@ -267,27 +248,24 @@ impl Call {
             {
                 return Err("a handle is expected".into());
             }
-            Ok(&*content.cast::<Handle>())
+            let content: &dyn Any = &**content.cast::<Handle>();
+            content.downcast_ref().ok_or_else(|| format!("the handle of {name} is expected"))
         }
     }
 
-    /// Runs `work` with the memory of a Buffer on Node's thread pool; answers with a promise of its number.
-    pub fn beside(&mut self, at: usize, work: impl FnOnce(&mut [u8]) -> f64 + Send + 'static) -> Answer {
-        let (start, length) = self.place(at)?;
+    /// Runs `work` on Node's thread pool; answers with a promise of its number.
+    pub fn on_thread_pool(&self, work: impl FnOnce() -> f64 + Send + 'static) -> Answer {
         let (mut promise, mut name) = (null_mut(), null_mut());
         let mut job = Box::new(Job {
-            memory: Memory(start, length),
             work: Some(Box::new(work)),
             result: None,
             deferred: null_mut(),
-            buffer: null_mut(),
             handle: null_mut(),
         });
-        // SAFETY: the reference keeps the memory alive until `finish`, which takes the box back.
+        // SAFETY: `finish` takes the box back.
         unsafe {
             let text = "predastore-core";
             sys::napi_create_string_utf8(self.env, text.as_ptr().cast(), text.len(), &mut name);
-            sys::napi_create_reference(self.env, self.values[at], 1, &mut job.buffer);
             sys::napi_create_promise(self.env, &mut job.deferred, &mut promise);
             let job = Box::into_raw(job);
             sys::napi_create_async_work(
@@ -323,52 +301,35 @@ impl Lent {
         unsafe { std::slice::from_raw_parts(self.start, self.length) }
     }
 
-    pub fn release(self, teller: &Teller) {
-        teller.release(self.buffer);
+    /// The reference that keeps the memory alive, for `Teller::release`.
+    pub fn into_reference(self) -> sys::napi_ref {
+        self.buffer
     }
 }
 
-/// What JavaScript may hold of ours.
-pub enum Handle {
-    Key(Box<SealKey>),
-    Endpoint(QuicEndpoint),
-    Front(Front),
-    Hasher(Arc<Hasher>),
-    Md5(Arc<Mutex<Md5>>),
-    Checksum(Mutex<crc64fast_nvme::Digest>),
-}
-
-type Work = Box<dyn FnOnce(&mut [u8]) -> f64 + Send>;
-
-struct Memory(*mut u8, usize);
+/// What JavaScript may hold of ours. The second box makes the pointer thin enough for an external value.
+type Handle = Box<dyn Any>;
 
 struct Job {
-    memory: Memory,
-    work: Option<Work>,
+    work: Option<Box<dyn FnOnce() -> f64 + Send>>,
     /// `None` after a panic.
     result: Option<f64>,
     deferred: sys::napi_deferred,
-    buffer: sys::napi_ref,
     handle: sys::napi_async_work,
 }
 
 impl Job {
     unsafe extern "C" fn execute(_: sys::napi_env, job: *mut c_void) {
-        // SAFETY: until `finish` this thread alone has the job, and JavaScript leaves the memory alone, as the entry point says.
+        // SAFETY: until `finish` this thread alone has the job.
         let job = unsafe { &mut *job.cast::<Job>() };
-        let memory = match job.memory {
-            Memory(_, 0) => &mut [][..],
-            // SAFETY: as above.
-            Memory(start, length) => unsafe { std::slice::from_raw_parts_mut(start, length) },
-        };
         if let Some(work) = job.work.take() {
-            job.result = contain(Site::ThreadPool, || work(memory));
+            job.result = contain(Site::ThreadPool, work);
         }
     }
 
     unsafe extern "C" fn finish(env: sys::napi_env, _: sys::napi_status, job: *mut c_void) {
         let mut number = null_mut();
-        // SAFETY: made by `Box::into_raw` in `beside`; called once, on the thread of `env`.
+        // SAFETY: made by `Box::into_raw` in `on_thread_pool`; called once, on the thread of `env`.
         unsafe {
             let job = Box::from_raw(job.cast::<Job>());
             if let Some(result) = job.result {
@@ -377,7 +338,6 @@ impl Job {
             } else {
                 sys::napi_reject_deferred(env, job.deferred, type_error(env, PANICKED));
             }
-            sys::napi_delete_reference(env, job.buffer);
             sys::napi_delete_async_work(env, job.handle);
         }
     }

@@ -1,4 +1,4 @@
-//! Contains panics and reports them to JavaScript.
+//! Contains panics and passes them to observers (`panic_reports.rs`).
 //!
 //! Every thread of the core and every callback from Node.js runs its work inside `contain`. The caller discards
 //! the state that the work may have left inconsistent, usually one connection, and continues.
@@ -8,13 +8,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use crate::bridge::{Bridge, Notifier, Payload, Source, Teller};
-use crate::node::{Answer, Call};
-
 /// A thread waits this long before it restarts its loop, so that a recurring panic does not occupy a core.
 pub const RESTART_DELAY: Duration = Duration::from_millis(20);
-/// Reports that wait for JavaScript; further ones are dropped.
-const REPORTS_MAX: usize = 1024;
 const NONE: u32 = u32::MAX;
 
 /// Where a panic was caught, in the order of `PANIC_SITES` in `addon.ts`.
@@ -35,8 +30,14 @@ pub enum Site {
     QuicThread,
 }
 
-static INJECTED: AtomicU32 = AtomicU32::new(NONE);
-static WATCHERS: Mutex<Vec<(Arc<Watcher>, Notifier)>> = Mutex::new(Vec::new());
+pub trait Observer: Send + Sync {
+    /// Called with `OBSERVERS` locked, on the thread that panicked.
+    fn report(&self, site: Site, message: &str);
+}
+
+/// The number of the site whose next work panics, for tests.
+pub static INJECTED: AtomicU32 = AtomicU32::new(NONE);
+pub static OBSERVERS: Mutex<Vec<Arc<dyn Observer>>> = Mutex::new(Vec::new());
 
 /// Runs `work`. Returns `None` if it panicked, which has then been reported.
 pub fn contain<T>(site: Site, work: impl FnOnce() -> T) -> Option<T> {
@@ -50,7 +51,10 @@ pub fn contain<T>(site: Site, work: impl FnOnce() -> T) -> Option<T> {
     outcome
         .map_err(|payload| {
             let text = payload.downcast_ref::<String>().map(String::as_str);
-            report(site, text.or(payload.downcast_ref::<&str>().copied()).unwrap_or("no message"));
+            let message = text.or(payload.downcast_ref::<&str>().copied()).unwrap_or("no message");
+            for observer in lock(&OBSERVERS).iter() {
+                observer.report(site, message);
+            }
         })
         .ok()
 }
@@ -58,50 +62,4 @@ pub fn contain<T>(site: Site, work: impl FnOnce() -> T) -> Option<T> {
 /// Locks a mutex even if a panic poisoned it: the caller of `contain` has dealt with that panic.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn report(site: Site, message: &str) {
-    for (watcher, notifier) in lock(&WATCHERS).iter() {
-        let mut reports = lock(&watcher.reports);
-        if reports.len() < REPORTS_MAX {
-            reports.push((site, message.to_owned()));
-            notifier.notify();
-        }
-    }
-}
-
-#[derive(Default)]
-struct Watcher {
-    reports: Mutex<Vec<(Site, String)>>,
-}
-
-/// `watchPanics(listener)`: see `addon.ts`.
-pub fn watch(call: &mut Call) -> Answer {
-    let watcher = Arc::new(Watcher::default());
-    Bridge::build_idle(call, watcher.clone(), |notifier| {
-        lock(&WATCHERS).push((watcher, notifier));
-        Ok(Vec::new())
-    })?;
-    call.answer(0.0)
-}
-
-/// `injectPanic(site)`: see `addon.ts`.
-pub fn inject(call: &mut Call) -> Answer {
-    INJECTED.store(call.number(0)?, Ordering::Relaxed);
-    call.answer(0.0)
-}
-
-impl Source for Watcher {
-    /// After this no thread uses the notifier, because `report` calls it under the same lock.
-    fn stop(&self) {
-        lock(&WATCHERS).retain(|(watcher, _)| !std::ptr::eq(&**watcher, self));
-    }
-
-    fn deliver(&self, teller: &Teller) -> bool {
-        let reports = std::mem::take(&mut *lock(&self.reports));
-        for (site, message) in reports {
-            teller.tell(site as u32, 0, 0.0, Payload::Bytes(message.as_bytes()));
-        }
-        false
-    }
 }

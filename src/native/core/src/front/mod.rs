@@ -26,7 +26,7 @@ use rustls::{ProtocolVersion, ServerConfig, SupportedProtocolVersion};
 
 use crate::bridge::{Bridge, Notifier, Payload, Source, Teller};
 use crate::home::Home;
-use crate::node::{Answer, Call, Handle, Lent, Refusal};
+use crate::node::{Answer, Call, Lent, Refusal};
 use crate::panics::lock;
 use failure::Failure;
 use line::{Line, Written};
@@ -46,10 +46,7 @@ pub struct Front {
 
 impl Front {
     fn of<'a>(call: &Call, at: usize) -> Result<&'a Front, Refusal> {
-        match call.handle(at)? {
-            Handle::Front(front) => Ok(front),
-            _ => Err("the handle of a front is expected".into()),
-        }
+        call.handle(at, "a front")
     }
 }
 
@@ -91,7 +88,7 @@ pub fn open(call: &mut Call) -> Answer {
         (FIRST_THREAD..source.mailboxes.len()).map(start).collect()
     })?;
     Home::settle(call, Box::new(home.ok_or("no worker")?))?;
-    call.wrap(Handle::Front(Front { shared, port }))
+    call.wrap(Front { shared, port })
 }
 
 /// `frontPort(front)`
@@ -261,7 +258,7 @@ impl Source for Shared {
                     teller.tell(5, 0, 0.0, Payload::Bytes(error.to_string().as_bytes()))
                 }
                 Event::Written { line, body, is_sent } => {
-                    body.release(teller);
+                    teller.release(body);
                     teller.tell(3, line, is_sent.into(), Payload::None);
                 }
                 Event::Closed => is_closed = true,

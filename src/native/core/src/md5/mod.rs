@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
 use crate::bridge::{Bridge, Notifier, Payload, Source, Teller};
-use crate::node::{Answer, Call, Handle, Lent, Refusal};
+use crate::node::{Answer, Call, Lent, Refusal};
 use crate::panics::{contain, lock, Site};
 pub use hash::Md5;
 use hash::{compress_together, together_min, BLOCK, LANES};
@@ -51,12 +51,12 @@ pub fn start(call: &mut Call) -> Answer {
     Bridge::build_idle(call, hasher.clone(), move |notifier| {
         Ok(vec![std::thread::Builder::new().name("md5".into()).spawn(move || worker.run(notifier))?])
     })?;
-    call.wrap(Handle::Hasher(hasher))
+    call.wrap(hasher)
 }
 
 /// `md5New()`: a hash that has no bytes yet.
 pub fn new(call: &mut Call) -> Answer {
-    call.wrap(Handle::Md5(Arc::default()))
+    call.wrap(Arc::<Mutex<Md5>>::default())
 }
 
 /// `md5Update(hasher, hash, ticket, bytes)`: the listener hears `ticket` when the bytes are in the hash.
@@ -81,17 +81,11 @@ pub fn finish(call: &mut Call) -> Answer {
 }
 
 fn hasher_of<'a>(call: &Call) -> Result<&'a Arc<Hasher>, Refusal> {
-    match call.handle(0)? {
-        Handle::Hasher(hasher) => Ok(hasher),
-        _ => Err("the handle of a hasher is expected".into()),
-    }
+    call.handle(0, "a hasher")
 }
 
 fn hash_of<'a>(call: &Call, at: usize) -> Result<&'a Arc<Mutex<Md5>>, Refusal> {
-    match call.handle(at)? {
-        Handle::Md5(hash) => Ok(hash),
-        _ => Err("the handle of a hash is expected".into()),
-    }
+    call.handle(at, "a hash")
 }
 
 impl Hasher {
@@ -181,7 +175,7 @@ impl Source for Hasher {
         let done = std::mem::take(&mut lock(&self.work).done);
         for job in done {
             let is_awaited = job.is_awaited();
-            job.body.release(teller);
+            teller.release(job.body);
             if is_awaited {
                 teller.tell(job.ticket, 0, 0.0, Payload::None);
             }

@@ -20,7 +20,7 @@ use quinn_udp::UdpSocketState;
 
 use crate::bridge::{Bridge, Payload, Source, Teller};
 use crate::home::Home;
-use crate::node::{Answer, Call, Handle, Refusal};
+use crate::node::{Answer, Call, Refusal};
 use crate::panics::lock;
 use endpoint::{ConnectionId, Driver, Event, Order, Settings, Shared, FIRST_STREAMS};
 use turns::Turns;
@@ -37,10 +37,7 @@ pub struct QuicEndpoint {
 
 impl QuicEndpoint {
     fn of<'a>(call: &Call, at: usize) -> Result<&'a QuicEndpoint, Refusal> {
-        match call.handle(at)? {
-            Handle::Endpoint(endpoint) => Ok(endpoint),
-            _ => Err("the handle of an endpoint is expected".into()),
-        }
+        call.handle(at, "an endpoint")
     }
 }
 
@@ -95,7 +92,7 @@ pub fn open(call: &mut Call) -> Answer {
     })?;
     let turns = made.ok_or("no thread")?;
     Home::settle(call, Box::new(turns.clone())).inspect_err(|_| shared.stop())?;
-    call.wrap(Handle::Endpoint(QuicEndpoint { shared, turns, port, dialled: AtomicU32::new(0) }))
+    call.wrap(QuicEndpoint { shared, turns, port, dialled: AtomicU32::new(0) })
 }
 
 struct Role {
