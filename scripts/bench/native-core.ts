@@ -5,7 +5,7 @@ import { createSecretKey, randomBytes } from 'node:crypto';
 import { createCRC64 } from 'hash-wasm';
 import type { WriteId } from '../../src/core/ids.ts';
 import { nativeCore } from '../../src/native/addon.ts';
-import { FRAGMENT_BYTES, WINDOW_BYTES, WINDOW_FRAGMENTS } from '../../src/segments/format/extent.ts';
+import { FRAGMENT_BYTES, WINDOW_FRAGMENTS } from '../../src/segments/format/extent.ts';
 import { FragmentRuns, OPEN, type FragmentTask } from '../../src/segments/format/fragment-runs.ts';
 
 const ROUNDS = 30;
@@ -48,7 +48,7 @@ function costMs(works: readonly (() => unknown)[], bytes: number): string {
 if (nativeCore === null) throw new Error('there is no native core: npm run build:native');
 const core = nativeCore;
 const ways = [new FragmentRuns(key, identity, extent), new FragmentRuns(key, identity, extent, null)];
-const bare = randomBytes(WINDOW_BYTES);
+const bare = randomBytes(WINDOW_FRAGMENTS * FRAGMENT_BYTES);
 const sealed = Buffer.from(bare);
 ways[0]?.run(seal, 0, WINDOW_FRAGMENTS, sealed);
 const window = Buffer.alloc(WINDOW_FRAGMENTS * FRAGMENT_BYTES);

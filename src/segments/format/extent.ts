@@ -16,7 +16,6 @@ export const FILE_HEADER_BYTES = 4096;
  * shows.
  */
 export const WINDOW_FRAGMENTS = 32;
-export const WINDOW_BYTES = WINDOW_FRAGMENTS * FRAGMENT_BYTES;
 /** The longest shard that may be stored inline, in the sidecar behind its row. */
 export const INLINE_BYTES_MAX = 8 * FRAGMENT_BODY_BYTES;
 

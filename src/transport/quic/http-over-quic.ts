@@ -3,15 +3,13 @@
 //
 // This is not HTTP/3, so both ends reuse the HTTP stack that they use over TCP. It requires the native core.
 
-import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
-import type { NativeCore } from '../../native/addon.ts';
-import { QuicRole } from '../../native/addon.ts';
+import { QuicRole, type NativeCore } from '../../native/addon.ts';
 import { within, type Clock, type Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
-import { CoreEndpoint, numbersOf, type CoreConnection } from './quic-core.ts';
+import { addressOf, CoreEndpoint, numbersOf, type CoreConnection } from './quic-core.ts';
 import type { QuicLimits } from './quic-library.ts';
 import { openPipeWithin } from '../framing/raw-pipe.ts';
 import { QuicSocket } from './quic-socket.ts';
@@ -192,7 +190,7 @@ export class HttpQuicClient {
       throw error;
     }
     this.#connection = connection;
-    this.#restWhenUnused();
+    this.#closeWhenIdle();
     return { lost: connection.closed() };
   }
 
@@ -205,7 +203,7 @@ export class HttpQuicClient {
     this.#unused?.cancel();
     const release = (): void => {
       this.#sockets -= 1;
-      this.#restWhenUnused();
+      this.#closeWhenIdle();
     };
     try {
       const pipe = await openPipeWithin(clock, STREAM_OPEN_TIMEOUT_MS, connection.outboundPipe());
@@ -225,7 +223,7 @@ export class HttpQuicClient {
     return this.#endpoint.abort();
   }
 
-  #restWhenUnused(): void {
+  #closeWhenIdle(): void {
     if (this.#sockets > 0) return;
     this.#unused?.cancel();
     this.#unused = this.#options.clock.after(UNUSED_MS, () => this.#connection?.abort());
@@ -234,8 +232,4 @@ export class HttpQuicClient {
 
 function chainOf({ cert, key }: HttpQuicCertificate): { readonly certificate: Buffer; readonly key: Buffer } {
   return { certificate: Buffer.from(cert), key: Buffer.from(key) };
-}
-
-async function addressOf(host: string): Promise<string> {
-  return isIP(host) === 0 ? (await lookup(host)).address : host;
 }

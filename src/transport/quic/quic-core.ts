@@ -5,7 +5,8 @@
 // Invariant:
 //   Q1. When a connection ends, each of its pipes receives `failed` once and no further event.
 
-import { isIPv6 } from 'node:net';
+import { lookup } from 'node:dns/promises';
+import { isIP, isIPv6 } from 'node:net';
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { TRANSPORT_CREDIT_BYTES, TRANSPORT_FRAME_BYTES_MAX } from '../../core/limits.ts';
@@ -69,6 +70,11 @@ export class CoreQuic implements QuicLibrary {
   }
 }
 
+/** Resolves a host name, because QUIC endpoints take only IP addresses. */
+export async function addressOf(host: string): Promise<string> {
+  return isIP(host) === 0 ? (await lookup(host)).address : host;
+}
+
 /** As the core takes them. */
 export function numbersOf(limits: QuicLimits): Buffer {
   const { idleTimeoutMs, keepAliveMs, streams, streamWindowBytes, connectionWindowBytes } = limits;
@@ -97,7 +103,7 @@ export class CoreEndpoint implements QuicServer {
   #settleClosed: () => void = () => {};
   /** Of this turn of the event loop. */
   #isEndAwaited = false;
-  #hasHurried = false;
+  #hasFlushedEarly = false;
   /** Since the last flush. */
   #hasOrders = false;
   #isHeavy = false;
@@ -151,13 +157,13 @@ export class CoreEndpoint implements QuicServer {
   }
 
   /** A message is whole. The first one of a turn leaves at once, so that the other end works meanwhile. */
-  hurry(): void {
-    if (!this.#hasHurried) this.#flush();
-    this.#hasHurried = true;
+  flushFirstMessage(): void {
+    if (!this.#hasFlushedEarly) this.#flush();
+    this.#hasFlushedEarly = true;
   }
 
   /** A stream carries a body. */
-  burden(): void {
+  markBulkTransfer(): void {
     this.#isHeavy = true;
     this.#flushSoon();
   }
@@ -170,7 +176,7 @@ export class CoreEndpoint implements QuicServer {
 
   readonly #endTurn = (): void => {
     this.#isEndAwaited = false;
-    this.#hasHurried = false;
+    this.#hasFlushedEarly = false;
     this.#flush();
   };
 
@@ -322,7 +328,7 @@ type PipeOrder = (order: number, ...bytes: readonly Uint8Array[]) => void;
 export class CorePipe implements RawPipe {
   readonly #endpoint: CoreEndpoint;
   readonly #order: PipeOrder;
-  /** Called when nothing more will be heard. */
+  /** Called when the pipe expects no further events. */
   readonly #release: () => void;
   #sink: RawSink | undefined;
   #unconfirmedBytes = 0;
@@ -364,7 +370,7 @@ export class CorePipe implements RawPipe {
 
   copy(parts: readonly Uint8Array[], isWhole: boolean, done: (error?: unknown) => void): boolean {
     const hasRoom = this.#send(parts, UNCONFIRMED_FRAME_BYTES_MAX, done);
-    if (isWhole) this.#endpoint.hurry();
+    if (isWhole) this.#endpoint.flushFirstMessage();
     return hasRoom;
   }
 
@@ -376,16 +382,16 @@ export class CorePipe implements RawPipe {
     }
     const bytes = parts.reduce((sum, part) => sum + part.length, 0);
     this.#unconfirmedBytes += bytes;
-    this.#weigh(bytes);
+    this.#countBytes(bytes);
     const hasRoom = this.#unconfirmedBytes < unconfirmedBytesMax;
     this.#order(hasRoom ? QuicOrder.WRITE : QuicOrder.WRITE_AND_NOTIFY, ...parts);
     if (!hasRoom) this.#waiting = done;
     return hasRoom;
   }
 
-  #weigh(bytes: number): void {
+  #countBytes(bytes: number): void {
     this.#runBytes = bytes * this.#runBytes > 0 ? this.#runBytes + bytes : bytes;
-    if (Math.abs(this.#runBytes) >= HEAVY_BYTES) this.#endpoint.burden();
+    if (Math.abs(this.#runBytes) >= HEAVY_BYTES) this.#endpoint.markBulkTransfer();
   }
 
   end(): void {
@@ -400,11 +406,10 @@ export class CorePipe implements RawPipe {
     this.#release();
   }
 
-  // --- What the connection reports
-  // -------------------------------------------------------------------------------
+  // --- What the connection reports ---
 
   receive(bytes: Buffer): void {
-    this.#weigh(-bytes.length);
+    this.#countBytes(-bytes.length);
     this.#sink?.receive(bytes);
   }
 

@@ -115,8 +115,7 @@ export class QuicSocket extends Duplex {
     done(error);
   }
 
-  // --- As sockets of node:net have it
-  // ------------------------------------------------------------------------------
+  // --- As sockets of node:net have it ---
 
   /** Sends what was written, and goes. */
   destroySoon(): void {

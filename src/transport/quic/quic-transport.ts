@@ -5,8 +5,6 @@
 // A killed peer is detected only by the idle timeout. The ALPN value is libp2p's, so the preface of each
 // channel identifies our protocol.
 
-import { lookup } from 'node:dns/promises';
-import { isIP } from 'node:net';
 import { readFile } from 'node:fs/promises';
 import { assert } from '../../core/assert.ts';
 import { isPredastoreError, messageOf, PredastoreError, wrapError } from '../../core/errors.ts';
@@ -26,7 +24,7 @@ import { ChannelPool } from '../framing/channel-pool.ts';
 import { nativeCore } from '../../native/addon.ts';
 import { OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
 import { AddonQuic } from './quic-addon.ts';
-import { CoreQuic } from './quic-core.ts';
+import { addressOf, CoreQuic } from './quic-core.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';
 import { openPipeWithin, type RawPipe } from '../framing/raw-pipe.ts';
 import type {
@@ -86,7 +84,7 @@ class QuicTransport implements Transport {
   }
 
   async listen(address: PeerAddress, onStream: StreamHandler): Promise<TransportListener> {
-    const ip = await resolve(address.host);
+    const ip = await addressOf(address.host);
     let server: QuicServer;
     try {
       server = await this.#library.listen(ip, address.port);
@@ -127,7 +125,7 @@ class QuicTransport implements Transport {
   }
 
   async #dial(address: PeerAddress): Promise<QuicConnection> {
-    return await this.#library.dial(await resolve(address.host), address.port);
+    return await this.#library.dial(await addressOf(address.host), address.port);
   }
 
   async #prove(raw: QuicConnection, expected: PeerId): Promise<TransportConnection> {
@@ -295,10 +293,6 @@ function whenClosed(raw: QuicConnection, action: (error: Error) => void): void {
     action(new PredastoreError('peer-unreachable', 'the connection to the peer is gone', cause));
   };
   raw.closed().then(() => gone(), gone);
-}
-
-async function resolve(host: string): Promise<string> {
-  return isIP(host) === 0 ? (await lookup(host)).address : host;
 }
 
 const UDP_BUFFER_BYTES = 4 * MIB;
