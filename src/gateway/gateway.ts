@@ -8,6 +8,7 @@
 //   2. Only operations of the route table reach the client, on behalf of the verified credential.
 //   3. Every request ends, either with a complete reply or with its connection closed.
 
+import express, { type Request, type Response } from 'express';
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { CredentialSource } from '../auth/credentials.ts';
@@ -24,6 +25,7 @@ import type { Random } from '../platform/random.ts';
 import type { SpanAttributes, Tracer } from '../platform/tracer.ts';
 import { supervise } from '../platform/supervise.ts';
 import { crossOriginHeadersOf, type CrossOriginHeaders } from './cross-origin.ts';
+import { messageClassesOf } from './express-messages.ts';
 import { accessRecordOf, type AccessRecord } from './access-record.ts';
 import { GatewayMetrics, type InFlight, InFlightWatch, RequestIds } from './running-requests.ts';
 import { HandshakeFailures } from './handshake-failures.ts';
@@ -95,15 +97,19 @@ const UNSIGNED: Authentication = { kind: 'anonymous', payload: UNSIGNED_PAYLOAD 
 
 export function createGateway(options: GatewayOptions): Gateway {
   const handler = new RequestHandler(options);
-  const context = { ...options, handshakeFailures: new HandshakeFailures(options.metrics, options.logger) };
+  const handshakeFailures = new HandshakeFailures(options.metrics, options.logger);
   return {
-    listen: (listenOptions, site) =>
-      Listener.open(
-        (request, response) =>
-          supervise(handler.handle(request, response, site), options.logger, 'a request'),
-        context,
+    listen: (listenOptions, site) => {
+      const serve = (request: IncomingMessage, response: ServerResponse): void =>
+        supervise(handler.handle(request, response, site), options.logger, 'a request');
+      const app = express().disable('x-powered-by').disable('etag').set('query parser', false).use(serve);
+      // Express gives up on targets that it cannot parse; those get an S3 answer too.
+      return Listener.open(
+        (request, response) => app(request as Request, response as Response, () => serve(request, response)),
+        { ...options, messages: messageClassesOf(app), handshakeFailures },
         listenOptions,
-      ),
+      );
+    },
   };
 }
 

@@ -24,6 +24,7 @@ import {
 } from '../platform/tls-front.ts';
 import { escapeXml } from './xml.ts';
 import { Connection } from './connection.ts';
+import type { MessageClasses } from './express-messages.ts';
 import type { HandshakeFailures } from './handshake-failures.ts';
 
 export interface TlsOptions {
@@ -48,6 +49,8 @@ export interface ListenerContext {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly handshakeFailures?: HandshakeFailures;
+  /** Absent: Node's own classes. */
+  readonly messages?: MessageClasses;
 }
 
 /** A client that has not sent its headers by then is cut off. */
@@ -92,7 +95,7 @@ export class Listener {
     const onRefused = (failure: HandshakeFailure): void =>
       context.handshakeFailures?.record(failure, options.tls?.minVersion !== 'TLSv1.3');
     const front = await frontFor(options, connectionsMax, context.logger, onRefused);
-    const server = serverFor(front === undefined ? options.tls : undefined);
+    const server = serverFor(front === undefined ? options.tls : undefined, context.messages);
     server.maxConnections = connectionsMax;
     // Otherwise Node.js drops the reply when a client closes its sending half.
     Object.assign(server, { httpAllowHalfOpen: true });
@@ -229,8 +232,9 @@ function listen(server: Server, { host, port }: ListenOptions): Promise<void> {
   });
 }
 
-function serverFor(tls: TlsOptions | undefined): Server {
+function serverFor(tls: TlsOptions | undefined, messages?: MessageClasses): Server {
   const options: ServerOptions = {
+    ...messages,
     maxHeaderSize: HTTP_HEAD_BYTES_MAX,
     headersTimeout: HEADERS_TIMEOUT_MS,
     requestTimeout: 0,

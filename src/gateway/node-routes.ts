@@ -62,7 +62,6 @@ export class NodeRoutes {
   /** Resolves with false if the request belongs to the bucket that its host names. */
   async answer(request: IncomingMessage, response: ServerResponse, hostBucket?: string): Promise<boolean> {
     if (hostBucket !== undefined && !(await this.#isProbe(request, hostBucket))) return false;
-    // A router needs none of the methods that an Express application adds to requests and responses.
     this.#router(request as Request, response as Response, (error?: unknown) => {
       if (error === undefined || error === null) {
         sendText(response, 404, 'not found\n');
