@@ -1,5 +1,5 @@
-// `predastore up`, `down`, `clean`, `certs` and `env` start, stop, delete and describe a cluster whose nodes all
-// run on this machine, in the background.
+// `predastore up`, `down`, `clean`, `certs` and `env` start, stop, delete and describe a cluster whose nodes
+// all run on this machine, in the background.
 
 import { cacheDirectoryFor } from '../../nats-server/cache-directory.ts';
 import { ensureNatsServer } from '../../nats-server/nats-binary.ts';

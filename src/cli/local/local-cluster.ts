@@ -201,8 +201,8 @@ export class LocalCluster {
   }
 
   /**
-   * The same for an operator: it takes as long as the nodes have something to do, and `onProgress` reports what that
-   * is.
+   * Like `untilReady`, but waits for as long as the nodes keep logging, and passes their last message to
+   * `onProgress`.
    */
   async untilReadyWhileProgressing(ids: readonly NodeId[]): Promise<void> {
     const { clock, onProgress } = this.#options;

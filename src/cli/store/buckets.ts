@@ -1,4 +1,4 @@
-// `predastore mb` creates a bucket and `rb` deletes one. With --force, `rb` first deletes every version in it.
+// `predastore mb` creates a bucket and `rb` deletes one. With --force, `rb` first deletes all its versions.
 
 import type { Input } from '../command-table.ts';
 import { parseBucket } from './location.ts';
