@@ -38,7 +38,7 @@ export interface AccountDirectory {
    * unknown.
    */
   accountOf(name: string): string | undefined;
-  /** What to show of an account beside its id. */
+  /** What to show of an account in addition to its id. */
   displayNameOf(accountId: string): string;
 }
 

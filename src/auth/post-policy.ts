@@ -127,7 +127,7 @@ function parseListCondition(condition: readonly unknown[]): Condition {
   return fieldCondition(kind, textOf(first), textOf(second));
 }
 
-/** AWS tells which condition failed: a list as most encoders write it, an object as a list of its own. */
+/** AWS reports which condition failed: a list as most encoders write it, an object as a list of its own. */
 function fieldCondition(kind: Match, name: string, value: string, comma = ','): Condition {
   return {
     kind,

@@ -1,5 +1,5 @@
 // Signature Version 2: HMAC-SHA1 over a short text, in base64. AWS CLI 1, boto3 and s3cmd still write
-// presigned URLs with it in the older regions, unless they are told otherwise.
+// presigned URLs with it in the older regions, unless configured otherwise.
 //
 // It covers the method, Content-MD5, Content-Type, the time, every `x-amz-*` header and the resource. Nothing
 // else may change what a request means: a parameter that is not known to be harmless counts as part of the
@@ -42,7 +42,7 @@ const NO_RESOURCE: ReadonlySet<string> = new Set([
   ...['max-parts', 'part-number-marker', 'max-buckets', 'bucket-region', 'metadata'],
 ]);
 
-/** What may stand beside a `response-…` override: that which says whose bytes are read. */
+/** The parameters allowed with a `response-…` override: those that select the bytes to read. */
 const READ_WITH_OVERRIDES: ReadonlySet<string> = new Set(['versionId', 'partNumber']);
 
 /** Reads the claim; `undefined` where there is none that `use` allows. */
@@ -246,6 +246,6 @@ function refuseAmbiguous(named: readonly Parameter[]): void {
   if (other === undefined) return;
   throw new S3Error(
     'InvalidRequest',
-    `With this signature the headers of a reply cannot be overridden beside ?${other.name}.`,
+    `With this signature the headers of a reply cannot be overridden together with ?${other.name}.`,
   );
 }

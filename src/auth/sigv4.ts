@@ -92,7 +92,7 @@ export class SignatureVerifier {
 
   /**
    * Finds out who sent a request. Throws the S3 error to answer with when its signature does not hold.
-   * `query` has decoded names and values; `otherRegion` is accepted beside the configured region.
+   * `query` has decoded names and values; `otherRegion` is accepted as well as the configured region.
    */
   async authenticate(
     request: ReceivedRequest,

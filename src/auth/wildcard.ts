@@ -20,7 +20,7 @@ export function patternUnits(text: string, wildcards: boolean): PatternUnits {
   });
 }
 
-/** Tells whether `text` as a whole matches. */
+/** Returns whether `text` as a whole matches. */
 export function matchesUnits(pattern: PatternUnits, text: string): boolean {
   let p = 0;
   let t = 0;
@@ -47,7 +47,7 @@ export function matchesUnits(pattern: PatternUnits, text: string): boolean {
   return p === pattern.length;
 }
 
-/** Tells whether `text` as a whole matches `pattern`. Case matters: fold both first where it should not. */
+/** Returns whether `text` as a whole matches `pattern`. Case matters: fold both first where it should not. */
 export function matchesWildcard(pattern: string, text: string): boolean {
   return matchesUnits(patternUnits(pattern, true), text);
 }

@@ -32,7 +32,7 @@ export async function readReply(
   const resultHeader = all.get(NAME.result);
   if (resultHeader !== undefined) return { result: parseResult(resultHeader), body, headers };
   if (msg.data.length > 0) return { result: parseResult(textOf(msg.data)), body, headers };
-  // No result beside the body: the body is the result, too large for a message.
+  // The reply has only a body: the body is the result, too large for a message.
   const document = await collect(body.bytes, Math.min(RESULT_BYTES_MAX, body.lengthBytes));
   return { result: parseResult(document.toString('utf8')), headers };
 }

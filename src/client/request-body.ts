@@ -21,7 +21,7 @@ import { settled } from '../platform/supervise.ts';
 import type { ClientParts } from './call.ts';
 import type { PendingExchange } from './pending-exchange.ts';
 
-/** Room for headers beside a body or document. */
+/** Room for headers in addition to a body or document. */
 const HEADER_ROOM_BYTES = 64 * 1024;
 /** Parameters longer than this do not travel in a header. */
 const HEADER_PARAMETERS_CHARS_MAX = 32 * 1024;

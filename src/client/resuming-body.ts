@@ -111,7 +111,7 @@ function startOf(result: Readonly<Record<string, unknown>>): number {
   return range === null ? 0 : Number(range[1]);
 }
 
-/** The digest that a whole object must have, when the reply tells one. */
+/** The digest that a whole object must have, if the reply includes one. */
 async function expectationOf(
   result: Readonly<Record<string, unknown>>,
 ): Promise<{ digest: Digest; value: Buffer } | undefined> {

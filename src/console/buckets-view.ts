@@ -26,7 +26,7 @@ async function listOf(app: App, account: string | undefined): Promise<Child> {
   if (found?.buckets.length === 0 && choice !== undefined)
     return [choice, h('p', { class: 'empty' }, 'This account has no buckets. Choose another one above.')];
   if (found !== undefined) return [choice, bucketTable(found.buckets, usage)];
-  // How much is in a bucket is told to operators, and to whoever may list that one.
+  // Operators, and callers that may list a bucket, can see its usage.
   const owned = usage.filter((bucket) => bucket.account === shown);
   const buckets = owned.map(({ bucket }) => ({ name: bucket, created: '' }));
   return [choice, buckets.length === 0 ? undefined : bucketTable(buckets, usage), nameForm()];

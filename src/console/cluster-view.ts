@@ -22,7 +22,7 @@ const CERTIFICATE_SOON_MS = 21 * DAY_MS;
 const FREE_LOW = 0.15;
 const METADATA_LOW_PERCENT = 85;
 
-/** Only what changes is drawn anew: who is at a button, or hears the page read out, is left alone. */
+/** Redraws only what changed, so that keyboard focus and screen readers are not disturbed. */
 export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement {
   const lookNow = (): void =>
     attempt(async () => {

@@ -10,14 +10,14 @@ const LOOK_EVERY_MS = 5_000;
 const ANSWER_LIMIT_MS = 4_000;
 /** The node that answers waits for the frozen ones first. */
 const HEALTH_LIMIT_MS = 8_000;
-/** Nodes tell of a sample once all of them have told it to each other. */
+/** Nodes report a sample only after all of them have exchanged it. */
 const SAMPLE_SETTLES_MS = 2_000;
 
 export class ClusterWatch {
   nodes: readonly ObservedNode[] = [];
   /** Absent: the last request for it failed. */
   health: Health | undefined;
-  /** Absent: no node has told of it yet. */
+  /** Absent: no node has reported it yet. */
   hour: Hour | undefined;
   lookedMs = 0;
   onChange: () => void = () => undefined;

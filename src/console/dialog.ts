@@ -43,7 +43,7 @@ export function ask({ title, text, action, isHarmful = false }: Question): Promi
     const buttons = h('footer', {}, no, yes);
     const dialog = openDialog(title, [h('p', {}, text), buttons], 'small');
     dialog.element.addEventListener('close', () => resolve(answer));
-    // Whoever holds Enter a moment too long on the button before must not delete by that.
+    // Holding Enter on the previous button must not confirm a deletion.
     (isHarmful ? no : yes).focus();
   });
 }
@@ -60,7 +60,7 @@ export function note(text: string, kind: 'good' | 'bad' = 'good'): void {
   setTimeout(() => item.remove(), kind === 'bad' ? 2 * NOTE_MS : NOTE_MS);
 }
 
-/** Runs what a button does, and tells when it fails. */
+/** Runs the action of a button, and shows its error if it fails. */
 export function attempt(work: () => Promise<void>): void {
   work().catch((error: unknown) => note(describeFailure(error), 'bad'));
 }

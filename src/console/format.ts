@@ -17,7 +17,7 @@ export function countText(count: number, one: string, many = `${one}s`): string 
 }
 
 /**
- * What nobody sees in a name; some of it turns the reading direction, so that `gpj.exe` looks like a picture.
+ * Invisible characters in a name. Some reverse the text direction, so that `gpj.exe` looks like a picture.
  */
 const UNSEEN = /[\p{Cc}\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu;
 

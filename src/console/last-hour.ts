@@ -97,7 +97,7 @@ interface Series {
   readonly values: readonly (number | undefined)[];
   /** How many values the whole width has. */
   readonly places: number;
-  /** What it comes to, beside the title and below the line. */
+  /** The summary values, shown next to the title and below the line. */
   readonly now: string;
   readonly summary: string;
 }

@@ -143,7 +143,7 @@ function viewOf(app: App, [name = '', ...rest]: readonly string[]): HTMLElement 
 }
 
 /**
- * A browser shows a file that is dropped beside its place, and the page is gone with the key and running
+ * A browser shows a file that is dropped outside the drop area, and the page is gone with the key and running
  * uploads.
  */
 function keepPage(event: DragEvent): void {

@@ -77,7 +77,7 @@ export class ObjectsView {
     this.#load();
   }
 
-  /** Whoever has gone on to later pages is left there. */
+  /** A user who has loaded later pages keeps them. */
   #reloadSoon(): void {
     if (this.#isArriving || this.#pages > 1) return;
     this.#isArriving = true;
@@ -229,7 +229,7 @@ export class ObjectsView {
     this.#mark();
   }
 
-  /** Shows what is chosen on the buttons beside it. */
+  /** Updates the action buttons to match the selection. */
   #mark(): void {
     const { length } = this.#chosen;
     this.#all.checked = length > 0 && length === this.#boxes.size;

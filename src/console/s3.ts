@@ -87,7 +87,7 @@ export async function listUsage(session: Session, account: string): Promise<read
   }
 }
 
-/** Of the buckets of all accounts, which the store tells operators. */
+/** The usage of the buckets of all accounts. Only operators may read it. */
 export async function listAllUsage(session: Session): Promise<readonly Usage[]> {
   const usage: Usage[] = [];
   let after = '';
@@ -186,7 +186,7 @@ export interface ObjectToDelete {
 
 const DELETED_AT_ONCE_MAX = 1000;
 
-/** Deletes them all; says in words what stayed. `onProgress` hears how many it has been through. */
+/** Deletes the objects and describes the failures. `onProgress` receives the number processed. */
 export async function deleteObjects(
   session: Session,
   bucket: string,

@@ -115,7 +115,7 @@ export class Session {
 
 type Sending = Omit<Call, 'body'> & { readonly body: Uint8Array<ArrayBuffer> | undefined };
 
-/** XMLHttpRequest, because `fetch` does not tell how far an upload is. */
+/** XMLHttpRequest, because `fetch` does not report upload progress. */
 function exchange(
   target: string,
   headers: Readonly<Record<string, string>>,
@@ -196,7 +196,7 @@ const PLAIN_WORDS: Readonly<Record<string, string>> = {
   InvalidBucketName: 'A bucket name has 3 to 63 lowercase letters, digits, dots and hyphens.',
 };
 
-/** What to tell people of a failure. */
+/** The message that the user sees for a failure. */
 export function describeFailure(error: unknown): string {
   if (error instanceof Refusal) return PLAIN_WORDS[error.code] ?? error.message;
   return error instanceof Error ? error.message : String(error);

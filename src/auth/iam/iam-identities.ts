@@ -76,7 +76,7 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     this.#grants = new GrantReader(this.#policies, log);
   }
 
-  /** Begins to remember, as far as changes are told. */
+  /** Starts caching the records whose changes can be watched. */
   start(): void {
     for (const cache of this.#caches()) cache.follow(() => this.#resolved.clear());
   }

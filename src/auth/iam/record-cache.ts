@@ -14,7 +14,7 @@ import { IAM_CACHE_RECORDS_MAX } from '../../core/limits.ts';
 export interface RecordBucket {
   /** Undefined: there is none. Throws when that cannot be known now. */
   read(key: string): Promise<Uint8Array | undefined>;
-  /** Tells of changes until the process ends. */
+  /** Reports changes until the process ends. */
   watch(listener: BucketListener): void;
 }
 

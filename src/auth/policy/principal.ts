@@ -42,7 +42,7 @@ const PRINCIPAL_ARN =
   /^arn:aws[a-z-]*:(iam::\d{12}:(user|role)\/[^*?\s]{1,576}|sts::\d{12}:(assumed-role|federated-user)\/[^*?\s]{1,640})$/;
 const KINDS: ReadonlySet<string> = new Set(['AWS', 'CanonicalUser', 'Service', 'Federated']);
 
-/** Names that stand for principals beside ARNs: access keys of the configuration. */
+/** Names that stand for principals in addition to ARNs: access keys of the configuration. */
 export type PrincipalAliases = (name: string) => string | undefined;
 
 const NO_ALIASES: PrincipalAliases = () => undefined;
@@ -89,7 +89,7 @@ export class Principals {
 
 function parseNames(kind: string, names: unknown, aliases: PrincipalAliases): readonly Wanted[] | undefined {
   const list: unknown[] = Array.isArray(names) ? names : [names];
-  // "Everyone" beside others is a mistake, and AWS refuses it.
+  // "Everyone" together with other principals is a mistake, and AWS refuses it.
   if (!KINDS.has(kind) || list.length === 0 || list.length > POLICY_VALUES_MAX) return undefined;
   if (list.length > 1 && list.includes('*')) return undefined;
   const wanted: Wanted[] = [];
