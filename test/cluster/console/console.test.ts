@@ -163,7 +163,7 @@ account_id = "000000000000"`;
         const link = await fox.run("return document.querySelector('dialog input[readonly]').value");
         expect(await digestBehind(String(link))).toBe(digest);
         await fox.click('Delete');
-        await fox.sees('will be gone');
+        await fox.sees('will be permanently deleted');
         await fox.click('Delete');
         await fox.sees('holiday film.mp4', false);
       } finally {
@@ -273,7 +273,7 @@ account_id = "000000000000"`;
       const part = (title: string) => page.locator('section.card', { hasText: title });
       await part('One on each line').getByRole('textbox').fill('team = sea');
       await part('One on each line').getByRole('button', { name: 'Save' }).click();
-      for (const about of ['as JSON', 'deleted by itself', 'Which other web sites', 'neither changed nor']) {
+      for (const about of ['as JSON', 'automatically', 'The origins', 'neither changed nor']) {
         await part(about)
           .getByRole('button', { name: 'Insert an example' })
           .or(part(about).getByRole('textbox'))
@@ -377,7 +377,7 @@ account_id = "000000000000"`;
       expect(await page.getByLabel('Only these buckets').inputValue()).toBe('films');
       await page.getByLabel('Read-only').check();
       await page.getByRole('button', { name: 'Save changes' }).click();
-      await page.getByText('The key is changed').waitFor();
+      await page.getByText('The key was updated').waitFor();
       await expect(put('films')).rejects.toThrow();
       const encrypted = { Bucket: 'films', Key: 'encrypted' };
       await cluster
@@ -385,7 +385,7 @@ account_id = "000000000000"`;
         .send(new PutObjectCommand({ ...encrypted, Body: 'x', ServerSideEncryption: 'aws:kms' }));
       expect(await (await client.send(new GetObjectCommand(encrypted))).Body?.transformToString()).toBe('x');
       await signIn({ accessKeyId, secretAccessKey });
-      await page.getByText('may not list all buckets').waitFor();
+      await page.getByText('cannot list buckets').waitFor();
       expect(await page.getByRole('row').getByRole('link').allTextContents()).toEqual(['films', 'Settings']);
       await page.getByRole('link', { name: 'films' }).click();
       await page.getByRole('button', { name: 'k', exact: true }).waitFor();
@@ -407,7 +407,7 @@ account_id = "000000000000"`;
       await page.getByRole('row', { name: 'auditor' }).getByRole('button', { name: 'Change' }).click();
       await page.getByLabel('Read-only').uncheck();
       await page.getByRole('button', { name: 'Save changes' }).click();
-      await page.getByText('The key is changed').waitFor();
+      await page.getByText('The key was updated').waitFor();
       expect((await cluster.predastore('key', 'show', id)).text).toContain('read-write in *');
       await cluster.predastore('key', 'revoke', id);
     },
