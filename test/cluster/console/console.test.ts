@@ -325,7 +325,7 @@ account_id = "000000000000"`;
       await expectToFit(page);
       await press(page, 'Space', 'Select all shown');
       await press(page, 'Enter', 'Delete 3');
-      await page.getByText('4 objects will be gone').waitFor();
+      await page.getByText('4 objects will be permanently deleted').waitFor();
       await press(page, 'Enter', 'Delete');
       await page.getByText('Nothing here yet').waitFor();
       await press(page, 'Enter', 'Settings');
