@@ -107,5 +107,9 @@ function writeHead(
   headers['x-amz-id-2'] = exchange.hostId;
   headers['Server'] = 'Predastore';
   if (closing) headers['Connection'] = 'close';
-  exchange.response.writeHead(status, headers);
+  if (headers['Content-Disposition'] !== undefined && headers['Content-Length'] !== undefined) {
+    // Node.js decodes a Content-Disposition that follows Content-Length, and then rejects or alters it.
+    const { 'Content-Length': length, ...others } = headers;
+    exchange.response.writeHead(status, { ...others, 'Content-Length': length });
+  } else exchange.response.writeHead(status, headers);
 }
