@@ -61,7 +61,7 @@ export interface BusOptions {
   /** Reply subjects start with it; permission templates give every role its own. */
   readonly inboxPrefix?: string;
   /** How long the first connection may take, all attempts together. */
-  readonly connectPatienceMs?: number;
+  readonly connectTimeoutMs?: number;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -295,14 +295,14 @@ export class Bus {
   }
 }
 
-/** Connects to NATS, trying again until `connectPatienceMs` is over. Refused credentials fail at once. */
+/** Connects to NATS, trying again until `connectTimeoutMs` is over. Refused credentials fail at once. */
 export async function connectBus(options: BusOptions): Promise<Bus> {
   return new Bus(await openConnection(options), options);
 }
 
 async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<BusConnection> {
   const { clock, log, random } = options;
-  const deadlineMs = clock.monotonicMs() + (options.connectPatienceMs ?? CONNECT_TIMEOUT_MS);
+  const deadlineMs = clock.monotonicMs() + (options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS);
   for (let attempt = 0; ; attempt += 1) {
     try {
       return new BusConnection(await connectWired(connectionOptions(options), wire), options);

@@ -24,6 +24,7 @@ export async function connectClient(options: ConnectOptions): Promise<ConnectedC
   const bus = await connectBus({
     clock: systemClock,
     random: systemRandom,
+    ...(options.connectPatienceMs !== undefined && { connectTimeoutMs: options.connectPatienceMs }),
     ...options,
     log,
     name: options.name ?? 'predastore-client',
@@ -56,6 +57,8 @@ export interface ConnectOptions {
   readonly tls?: BusTls;
   readonly inboxPrefix?: string;
   /** How long the first connection may take; 60 s. */
+  readonly connectTimeoutMs?: number;
+  /** An earlier name of `connectTimeoutMs`. */
   readonly connectPatienceMs?: number;
   /** Signs every request (AWS Signature Version 4); the request then is the owner of the key. */
   readonly signing?: SigningOptions;

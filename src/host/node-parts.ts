@@ -213,10 +213,10 @@ export class NodeParts {
     const nearest = own === undefined ? {} : { nearest: `nats://${own.host}:${own.port}` };
     const plan = { config, masterKey, role, name: `predastore-${node.id}`, ...nearest };
     // The servers of other nodes may be reading their streams for a long time.
-    const connectPatienceMs = Infinity;
+    const connectTimeoutMs = Infinity;
     return this.#parts.start(
       role === 'node' ? 'bus' : 'system bus',
-      () => startBus({ ...plan, connectPatienceMs }, this.#runtime),
+      () => startBus({ ...plan, connectTimeoutMs }, this.#runtime),
       (bus) => bus.close(),
     );
   }

@@ -18,7 +18,7 @@ export interface BusPlan {
   /** Servers to try first, e.g. the one on this node. */
   readonly nearest?: string;
   /** How long the first connection may take. */
-  readonly connectPatienceMs?: number;
+  readonly connectTimeoutMs?: number;
 }
 
 export async function startBus(plan: BusPlan, runtime: Omit<Runtime, 'metrics'>): Promise<Bus> {
@@ -39,7 +39,7 @@ export async function startBus(plan: BusPlan, runtime: Omit<Runtime, 'metrics'>)
     ...(tls === undefined ? {} : { tls }),
     // Somebody else's NATS may allow the usual prefix only.
     ...(inboxPrefix === undefined ? {} : { inboxPrefix }),
-    ...(plan.connectPatienceMs === undefined ? {} : { connectPatienceMs: plan.connectPatienceMs }),
+    ...(plan.connectTimeoutMs === undefined ? {} : { connectTimeoutMs: plan.connectTimeoutMs }),
     clock: runtime.clock,
     random: runtime.random,
     log: runtime.log.child({ part: 'bus' }),

@@ -139,7 +139,7 @@ export class NodeCalls {
   }
 }
 
-async function connectOperator(access: ClusterAccess, connectPatienceMs: number): Promise<Bus> {
+async function connectOperator(access: ClusterAccess, connectTimeoutMs: number): Promise<Bus> {
   const { source, ...login } = await loginFor(access);
   const tls = access.natsEncrypted
     ? { ca: (await access.authorities('nats')).join('') }
@@ -148,7 +148,7 @@ async function connectOperator(access: ClusterAccess, connectPatienceMs: number)
     return await connectBus({
       servers: access.natsUrls,
       name: 'predastore operator',
-      connectPatienceMs,
+      connectTimeoutMs,
       ...login,
       ...(tls === undefined ? {} : { tls }),
       clock: systemClock,

@@ -112,5 +112,5 @@ export function storeOptionsOf(options: ConnectionOptions, environment: Environm
     if (value !== undefined) said[VARIABLES[name]] = value === true ? '1' : String(value);
   }
   const found = optionsFrom(said);
-  return { ...found, name: 'predastore command', connectPatienceMs: CONNECT_TIMEOUT_MS };
+  return { ...found, name: 'predastore command', connectTimeoutMs: CONNECT_TIMEOUT_MS };
 }

@@ -70,10 +70,10 @@ describe('connecting', () => {
     const before = process.env['SSL_CERT_FILE'];
     try {
       process.env['SSL_CERT_FILE'] = join(folder, 'other.pem');
-      const options = { ...busOptions(nats.urls, 'tls'), connectPatienceMs: 300 };
+      const options = { ...busOptions(nats.urls, 'tls'), connectTimeoutMs: 300 };
       await expect(connectBus(options)).rejects.toMatchObject({ code: 'peer-unreachable' });
       process.env['SSL_CERT_FILE'] = join(folder, 'ca.pem');
-      const bus = await connectBus({ ...options, connectPatienceMs: 10_000 });
+      const bus = await connectBus({ ...options, connectTimeoutMs: 10_000 });
       await bus.close();
     } finally {
       if (before === undefined) delete process.env['SSL_CERT_FILE'];
@@ -91,7 +91,7 @@ describe('connecting', () => {
     });
     await new Promise<void>((resolve) => busy.listen(0, '127.0.0.1', resolve));
     const { port } = busy.address() as AddressInfo;
-    const options = { ...busOptions([`nats://127.0.0.1:${port}`], 'late'), connectPatienceMs: 600 };
+    const options = { ...busOptions([`nats://127.0.0.1:${port}`], 'late'), connectTimeoutMs: 600 };
     try {
       await expect(connectBus(options)).rejects.toMatchObject({ code: 'peer-unreachable' });
     } finally {
@@ -103,7 +103,7 @@ describe('connecting', () => {
     const port = await freePort();
     const options: BusOptions = {
       ...busOptions([`nats://127.0.0.1:${port}`], 'early'),
-      connectPatienceMs: 600,
+      connectTimeoutMs: 600,
     };
     const started = performance.now();
     await expect(connectBus(options)).rejects.toMatchObject({ code: 'peer-unreachable' });
@@ -111,7 +111,7 @@ describe('connecting', () => {
     nats = await startNats();
     const { server } = nats;
     await server.kill();
-    const late = connectBus({ ...busOptions(nats.urls, 'early'), connectPatienceMs: 20_000 });
+    const late = connectBus({ ...busOptions(nats.urls, 'early'), connectTimeoutMs: 20_000 });
     await systemClock.sleep(300);
     server.start();
     const bus = await late;
