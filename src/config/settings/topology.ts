@@ -225,7 +225,8 @@ function servicesOf(
   const [gate, meta] = ['gate', 'meta'].map((name) => {
     const [first, second] = roles.filter(({ role }) => role === name);
     const remedy = 'Give the second one a [[host]] of its own.';
-    return second?.section.refuse('role', `"${name}" appears twice on one host`, remedy) ?? first;
+    second?.section.refuse('role', `"${name}" appears twice on one host`, remedy);
+    return first;
   });
   return withoutUndefined({
     gateway: gate && { host: gate.bindAddr ?? bindHost, port: gate.port },

@@ -117,13 +117,13 @@ export function requestedKmsKey(
   request: RequestedEncryption,
 ): RequestedKmsKey | undefined {
   const { ServerSideEncryption: asked, SSEKMSKeyId: name, BucketKeyEnabled: bucketKey } = request;
-  const rule = settings?.encryption?.Rules[0];
-  const byDefault = rule?.ApplyServerSideEncryptionByDefault;
+  const { ApplyServerSideEncryptionByDefault: byDefault, BucketKeyEnabled: defaultBucketKey } =
+    settings?.encryption?.Rules[0] ?? {};
   const algorithm = asked ?? byDefault?.SSEAlgorithm;
   if (!isKms(algorithm)) return undefined;
   const defaultName = asked === undefined ? byDefault?.KMSMasterKeyID : undefined;
   // As on AWS, dual-layer encryption has no bucket keys.
-  const wanted = bucketKey ?? rule?.BucketKeyEnabled;
+  const wanted = bucketKey ?? defaultBucketKey;
   return { algorithm, name: name ?? defaultName, bucketKey: wanted === true && algorithm === 'aws:kms' };
 }
 

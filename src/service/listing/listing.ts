@@ -54,7 +54,7 @@ async function listPage(
   request: ListingRequest,
   view: { readonly after: string; readonly withOwner: boolean },
 ): Promise<Listing> {
-  const isWhole = request.MaxKeys === undefined && isUnlimited(parts, call);
+  const isWhole = isUnlimited(parts, call, request);
   const limit = isWhole ? LIST_KEYS_UNLIMITED_MAX : pageLimit(request.MaxKeys, LIST_KEYS_MAX, 'max-keys');
   const bucket = await authorizeBucket(parts, call, request, 's3:ListBucket');
   const { Prefix: prefix = '', Delimiter: delimiter = '' } = request;
@@ -74,7 +74,8 @@ async function listPage(
   };
 }
 
-function isUnlimited(parts: ServiceParts, { context }: OperationCall): boolean {
+function isUnlimited(parts: ServiceParts, { context }: OperationCall, request: ListingRequest): boolean {
+  if (request.MaxKeys !== undefined) return false;
   const { accountId, principalArn } = context;
   if (accountId !== undefined && parts.unlimitedListAccounts?.has(accountId) === true) return true;
   return principalArn !== undefined && parts.unlimitedListPrincipals?.has(principalArn) === true;

@@ -110,8 +110,7 @@ async function planBuckets(
   };
   for (const { name, accountId } of configured) add(name, accountId);
   for (const name of await source.buckets()) add(name, own);
-  for (const account of accounts) {
-    if (account === own) continue;
+  for (const account of accounts.filter((tenant) => tenant !== own)) {
     for (const name of await source.buckets(account)) add(name, account);
   }
   if (planned.size > 0) return [...planned.values()];
