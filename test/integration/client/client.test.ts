@@ -300,8 +300,10 @@ describe('failures', () => {
     fixture = new BusFixture(nats.urls);
     await fixture.node(1);
     const client = await fixture.client();
+    let hasBegun = false;
     let letGo = false;
     async function* source(): AsyncGenerator<Uint8Array> {
+      hasBegun = true;
       try {
         for (;;) yield* once(Buffer.alloc(64 * 1024));
       } finally {
@@ -312,7 +314,7 @@ describe('failures', () => {
     const aborter = new AbortController();
     const { signal } = aborter;
     const call = client.call('PutObject', { Bucket: 'b', Key: 'k' }, { context: CONTEXT, body, signal });
-    await eventually(() => fixture.store.calls.length > 0);
+    await eventually(() => hasBegun);
     aborter.abort();
     await expect(call).rejects.toMatchObject({ code: 'RequestTimeout' });
     await eventually(() => letGo && fixture.store.calls[0]?.signal.aborted === true);

@@ -38,7 +38,7 @@ beforeEach(async () => {
   });
   looked.length = 0;
   viewScrubs = 0;
-  const plane = { scrubView: async () => void (viewScrubs += 1) } as MetadataPlane;
+  const plane = { blobs: { stream: 's' }, scrubView: async () => void (viewScrubs += 1) } as MetadataPlane;
   context = await maintenanceContext({ directory, plane, store });
 });
 afterEach(async () => {

@@ -14,9 +14,9 @@ test('an index that cannot be read fails the commits it is asked about, and the 
     },
   };
   const poison = new PredastoreError('shards-unavailable', 'the segment is given up');
-  const company = { waitMs: () => 0, begin: () => undefined };
+  const batchDelay = { waitMs: () => 0, begin: () => undefined };
   const parts = {
-    company,
+    batchDelay,
     index,
     lateness: {},
     segments: {},
