@@ -37,7 +37,9 @@ export class FairQueue {
     return this.#places.used;
   }
 
-  /** Returns what `tryTake` returns, at once if no waiter is ahead. `tryTake` returns undefined without room. */
+  /**
+   * Returns what `tryTake` returns, at once if no waiter is ahead. `tryTake` returns undefined without room.
+   */
   take<T>(claimant: Claimant, tryTake: () => T | undefined): T | Promise<T> {
     const isBehind = this.#waiters.has(claimant.account) || this.#waiters.has(SYSTEM_ACCOUNT);
     return (isBehind ? undefined : tryTake()) ?? this.#wait(claimant, tryTake);

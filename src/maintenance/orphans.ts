@@ -144,7 +144,9 @@ export class Orphans {
     }
   }
 
-  /** Returns why collection must be suspended, or ''. A different stream needs the operator's confirmation. */
+  /**
+   * Returns why collection must be suspended, or ''. A different stream needs the operator's confirmation.
+   */
   async #reasonToHold(): Promise<string> {
     const { metadata, state } = this.#context;
     const { stream, complete } = metadata.blobs;

@@ -11,7 +11,7 @@ import type { StreamMetadata } from './stream-metadata.ts';
 
 export type { ReferencedBlob } from './blobs/blob-walk.ts';
 export type { ReclaimEntry } from './blobs/reclaim-queue.ts';
-export type { QueuedRepair, RepairEntry } from './blobs/repair-journal.ts';
+export type { QueuedRepair } from './blobs/repair-journal.ts';
 export type { CommitOutcome, Expectation, Versioned, ViewCondition, WriteWatch } from './log/commits.ts';
 export type { Durability, PlaneStatus, StreamMetadata as MetadataPlane } from './stream-metadata.ts';
 export type { BucketTable } from './tables/bucket-table.ts';
@@ -19,7 +19,6 @@ export type { AccessKeyTable, KmsKeyTable } from './tables/key-tables.ts';
 export type { MemberTable } from './tables/member-table.ts';
 export type { LifecycleTable } from './tables/note-tables.ts';
 export type { HeadChange, ObjectAddress } from './tables/object-table.ts';
-export type { VersionAddress } from './tables/version-table.ts';
 export type { ListEntry, ListPage, ListQuery } from './view/listing.ts';
 export type { PartPage, UploadAddress, UploadEntry, UploadPage, UploadQuery } from './view/upload-listing.ts';
 export type { ListedVersion, VersionEntry, VersionPage, VersionQuery } from './view/version-listing.ts';

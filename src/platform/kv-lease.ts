@@ -56,7 +56,9 @@ export class KvLease<Value> {
     return stored === undefined || this.ageMs >= this.#durationMs;
   }
 
-  /** Takes or renews the lease. Resolves with false if the record changed since it was last read or written. */
+  /**
+   * Takes or renews the lease. Resolves with false if the record changed since it was last read or written.
+   */
   async write(record: Value): Promise<boolean> {
     const outcome = await this.#store.put(record, this.#revision);
     if (outcome.kind === 'committed') this.#note(record, outcome.revision);

@@ -10,13 +10,13 @@ import type {
   MetadataStore,
   ObjectAddress,
   PartPage,
-  RepairEntry,
   UploadAddress,
   UploadTable,
-  VersionAddress,
   Versioned,
   VersionTable,
 } from '../../src/metadata/metadata-store.ts';
+import type { RepairEntry } from '../../src/metadata/blobs/repair-journal.ts';
+import type { VersionAddress } from '../../src/metadata/tables/version-table.ts';
 import { versionName as nameOfVersion } from '../../src/metadata/subjects.ts';
 import { compareVersionIds, versionIdBytes, type WriteId } from '../../src/core/ids.ts';
 

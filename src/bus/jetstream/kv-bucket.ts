@@ -1,5 +1,5 @@
-// A NATS KV bucket that Predastore owns, updated by compare-and-set. It is created on first use, and transient
-// failures are retried. Values are opaque bytes.
+// A NATS KV bucket that Predastore owns, updated by compare-and-set. It is created on first use, and
+// transient failures are retried. Values are opaque bytes.
 //
 // Reads use @nats-io/kv. Writes use StreamClient, because the library cannot set a message id.
 //

@@ -1,8 +1,8 @@
 // Read-only access to NATS KV buckets that other programs write. It reads single keys from the stream leader,
 // with retries, and watches a bucket for changes.
 //
-// Reads use @nats-io/kv. Its watcher is not used, because it does not report when changes may have been missed
-// and it stalls after the loss of a server (stream-session.ts).
+// Reads use @nats-io/kv. Its watcher is not used, because it does not report when changes may have been
+// missed and it stalls after the loss of a server (stream-session.ts).
 //
 // Invariants:
 //   1. A read returns the value, reports that the key is absent, or throws. A failure is never reported as an

@@ -2,8 +2,8 @@
 //
 // An entry that was handed out and is neither done nor postponed comes again after a while, as from JetStream.
 
-import { nodesToRepair } from '../../../src/metadata/blobs/repair-journal.ts';
-import type { QueuedRepair, RepairEntry } from '../../../src/metadata/metadata-store.ts';
+import { nodesToRepair, type RepairEntry } from '../../../src/metadata/blobs/repair-journal.ts';
+import type { QueuedRepair } from '../../../src/metadata/metadata-store.ts';
 import type { Incarnation, SimTime } from './sim-time.ts';
 
 interface Held {
