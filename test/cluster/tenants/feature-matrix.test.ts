@@ -403,7 +403,7 @@ const browserProgram = findBrowser();
     await writeFile(file, body);
     await openBucket(Bucket);
     await page.locator('input[type=file]').setInputFiles(file);
-    await page.getByText('Everything has arrived').waitFor();
+    await page.getByText('All uploads are complete').waitFor();
     await page.getByRole('button', { name: 'Clear' }).click();
     expect(await readCell(calls.library, Bucket, encryption)).toMatchObject({
       bytes: digest('sha256', body),
