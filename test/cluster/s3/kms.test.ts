@@ -487,7 +487,8 @@ test('a deleted key leaves every file of every node, also of one that was down',
       );
 
   await until(() => kms('delete', { key, days: 7 }).then(Boolean));
-  await storedKey(key, { deletes: new Date().toISOString(), waitDays: 0 });
+  // The JetStream API has a leader of its own, and drops requests until node 3 is replaced in that role.
+  await until(() => storedKey(key, { deletes: new Date().toISOString(), waitDays: 0 }).then(Boolean));
   await until(async () => (await kms(undefined, { key })).state === 'deleted');
   const { text } = await cluster.predastore('kms', 'show', key);
   expect(text).toMatch(/Erasure is not complete:.*node 3: It does not answer/s);

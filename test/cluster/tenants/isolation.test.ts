@@ -202,7 +202,7 @@ describe("a tenant's request in its own bucket cannot reach", () => {
       const versions = () => owner.nats('ListObjectVersions', { Bucket: victim.Bucket });
       const parts = () => owner.nats('ListParts', requestOf(operations.ListParts, victim));
       const before = [await versions(), await parts()];
-      const own = await createBucket(otherTenant.nats, 'stranger');
+      const own = await createBucket(otherTenant.nats, 'outsider');
       await expectEverywhere((transport) => attempt(otherTenant[transport], own, victim), refusal);
       expect([await versions(), await parts()]).toEqual(before);
 
@@ -249,12 +249,12 @@ test("a site that a tenant may use does not let it into another account's bucket
   const foreign = await createBucket(ownerThere, 'victim');
   await ownerThere('PutObject', { Bucket: foreign, Key, Body: BODY });
   const replicateInto = async (destination) => {
-    const Bucket = await createBucket(otherTenant.nats, 'stranger');
+    const Bucket = await createBucket(otherTenant.nats, 'outsider');
     await otherTenant.nats('PutBucketReplication', { Bucket, ...replicationTo('common', destination) });
     await otherTenant.nats('PutObject', { Bucket, Key, Body: Buffer.from('overwritten') });
     return Bucket;
   };
-  const own = await createBucket(otherTenantThere, 'stranger');
+  const own = await createBucket(otherTenantThere, 'outsider');
   const [refused, accepted] = [await replicateInto(foreign), await replicateInto(own)];
   const problems = async () =>
     JSON.stringify(await operator.nats('AdminReplicationList', { bucket: refused }));
@@ -293,7 +293,7 @@ describe.each(TRANSPORTS)('over %s', (transport) => {
     await allowStranger(Bucket, 's3:*');
     const encryption = { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: kmsKey.arn };
     await owner.nats('PutObject', { Bucket, Key: 'sealed', Body: BODY, ...encryption });
-    const own = await createBucket(otherTenant.nats, 'stranger');
+    const own = await createBucket(otherTenant.nats, 'outsider');
     const reads = (key) => [
       outcomeOf(otherTenant[transport]('GetObject', { Bucket, Key: key })),
       outcomeOf(otherTenant[transport]('CopyObject', { Bucket: own, Key, CopySource: `${Bucket}/${key}` })),
@@ -375,7 +375,7 @@ test('OptionsObject needs no account, and tells only origins that the owner allo
   await installSetting(owner.nats, operations.GetBucketCors, victim);
   const preflight = (Origin) =>
     otherTenant.nats('OptionsObject', { Bucket: victim.Bucket, Origin, RequestMethod: 'GET' });
-  expect(await outcomeOf(preflight('https://stranger.example'))).toBe('AccessForbidden');
+  expect(await outcomeOf(preflight('https://outsider.example'))).toBe('AccessForbidden');
   expect(await outcomeOf(preflight('https://example.org'))).toBe('ok');
 });
 
@@ -406,7 +406,7 @@ test('a website serves only what the owner made public, and ResolveWebsite is fo
 
 test("a notification target neither receives nor forges the events of another account's bucket", async () => {
   const { Bucket, Key } = await newVictim();
-  const own = await createBucket(otherTenant.nats, 'stranger');
+  const own = await createBucket(otherTenant.nats, 'outsider');
   const subjects = [];
   const subscription = clientConnection.subscribe('s3.events.>', {
     callback: (_error, { subject }) => void subjects.push(subject),

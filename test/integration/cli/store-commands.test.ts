@@ -165,9 +165,9 @@ describe('the commands on the store', () => {
   test('end with a code that tells what happened', async () => {
     expect((await run('stat', ['films/x'])).code).toBe(3);
     expect((await run('rm', ['photos/none'])).code).toBe(3);
-    const stranger = await run('ls', ['photos'], { PREDASTORE_ACCOUNT: '999999999999' });
-    expect(stranger).toMatchObject({ code: 4 });
-    expect(stranger.told).toContain('--account');
+    const outsider = await run('ls', ['photos'], { PREDASTORE_ACCOUNT: '999999999999' });
+    expect(outsider).toMatchObject({ code: 4 });
+    expect(outsider.told).toContain('--account');
     await fixture.close();
     expect((await run('stat', ['photos'])).code).toBe(5);
   });
