@@ -14,10 +14,10 @@ import { filesBelow, KeySearch } from './key-search.ts';
 /** Events and replication follow the stream too. They get this long to read what precedes the padding. */
 const FOLLOWER_GRACE_MS = 4_000;
 /**
- * A server compacts its files within about two minutes. If they hold a key for longer, the stream is padded
- * again.
+ * While the files hold a key, the stream is padded again, after pauses that double. A server that was down
+ * during the padding receives only its end, so its last block still holds the old records.
  */
-const PAD_AGAIN_MS = 10 * 60_000;
+const PAD_AGAIN_MS = 15_000;
 const PAD_AGAIN_MS_MAX = DAY_MS;
 
 export interface StreamErasureParts {
