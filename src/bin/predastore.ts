@@ -2,7 +2,7 @@
 // Entry point of the `predastore` CLI. It runs one command of cli/command-table.ts and maps errors to exit
 // codes.
 
-import { EXIT } from '../cli/command.ts';
+import { CommandError, EXIT } from '../cli/command.ts';
 import { runCommand } from '../cli/run-command.ts';
 import { processOutput } from '../cli/store/output.ts';
 import { isPredastoreError, messageOf } from '../core/errors.ts';
@@ -11,6 +11,7 @@ import { isPredastoreError, messageOf } from '../core/errors.ts';
 const NOT_READ = 141;
 
 function exitCodeOf(error: unknown): number {
+  if (error instanceof CommandError) return error.exitCode;
   if (!isPredastoreError(error)) return EXIT.failed;
   if (error.code === 'peer-unreachable') return EXIT.unavailable;
   return error.code === 'invalid-config' ? EXIT.misused : EXIT.failed;

@@ -1,17 +1,19 @@
 // Declares every command of `predastore` once. Parsing, help, suggestions, shell completions and the type of
 // each handler's input are derived from this table.
 //
-// To add a command, add an entry here and a file that exports `(input: Input<'name'>) => Promise<number>`.
-// `load` imports that file on demand, so a command loads only its own dependencies and `--help` loads none.
+// To add a command, declare it in a file of declarations/, list it here, and write a handler of the type
+// `(input: Input<'name'>) => Promise<number>`. `load` imports the handler on demand, so a command loads only
+// its own dependencies and `--help` loads none.
 
 /* eslint max-lines: off -- The table is data, and it grows with every command. */
 
 import { EXIT, say, type Command, type FlagsOf } from './command.ts';
+import { NODE } from './declarations/node.ts';
 import { completionScript } from './help.ts';
 import { REBUILD_OPTIONS } from './s3d-flags.ts';
+import { ACCESS, JSON_OPTION, OPERATOR, STORE } from './shared-options.ts';
 import type { Output } from './store/output.ts';
 
-const JSON_OPTION = { '--json': 'print JSON' } as const;
 const RECURSIVE = { '-r, --recursive': 'apply to a whole directory or prefix' } as const;
 const VERSION = { '--version-id ID': 'a specific version of the object' } as const;
 const OWNER = {
@@ -19,38 +21,6 @@ const OWNER = {
 } as const;
 const TARGET = { '--bucket NAME': 'select a bucket', '--account DIGITS': 'select an account' } as const;
 const SELECTION = { '--bucket NAME': 'only this bucket', '--site NAME': 'only this site' } as const;
-
-const STORE = {
-  options: {
-    '--nats URL[,URL]': 'NATS servers (NATS_URL)',
-    '--nkey FILE': 'NKEY seed file, mode 0600 (NATS_NKEY)',
-    '--creds FILE': 'credentials file, mode 0600 (NATS_CREDS; or NATS_TOKEN, NATS_USER, NATS_PASSWORD)',
-    '--ca FILE': 'CA certificate of the servers (NATS_CA)',
-    '--inbox-prefix PREFIX': 'prefix of reply subjects (NATS_INBOX_PREFIX)',
-    '--account ID': 'account to act as, 12 digits (PREDASTORE_ACCOUNT)',
-    '--sign': 'sign requests, for trust = "signed" (PREDASTORE_SIGN=1)',
-    '--quic': 'transfer bodies over QUIC if enabled (PREDASTORE_QUIC=1)',
-    '--json': 'print results as JSON lines',
-    '-q, --quiet': 'suppress messages and progress bars',
-  },
-  details: `Object commands connect over NATS only. \`predastore client-key FILE\` writes a key and prints these
-variables. --sign needs AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
-Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 access denied, 5 unavailable.`,
-} as const;
-
-const ACCESS = {
-  options: {
-    '--encryption-key-file FILE': 'encryption key of the nodes (PREDASTORE_ENCRYPTION_KEY_FILE)',
-    '--cluster-key-file FILE': 'cluster key, if the nodes use a separate one (PREDASTORE_CLUSTER_KEY_FILE)',
-    '--nkey FILE': 'operator key, instead of the two keys above (PREDASTORE_NKEY)',
-    '--nats URL[,URL]': 'NATS servers, instead of the configured ones (PREDASTORE_NATS)',
-    '--ca FILE': 'additional CA certificates to trust (PREDASTORE_CA)',
-  },
-  details: `CLUSTER is the configuration file of the nodes (PREDASTORE_CONFIG). A cluster of \`predastore up\` or \`dev\`
-needs none of these options; PREDA_DIR names its directory. \`predastore client-key --role operator FILE\`
-writes an operator key and prints the variables to set. With that key, neither the configuration nor the
-encryption key has to leave the nodes.`,
-} as const;
 
 const SITE_SETTINGS = {
   '--endpoint URL': 'the S3 endpoint, such as https://10.9.0.1:8443',
@@ -65,8 +35,6 @@ const SITE_SETTINGS = {
   '--full-speed HOURS': 'when that limit does not apply, such as 22:00-06:00',
 } as const;
 
-/** A command that connects to a running cluster as an operator. */
-const OPERATOR = { args: '[CLUSTER]', shared: ACCESS } as const;
 const TASK_STATUS = { summary: 'show the progress on every node' } as const;
 const TASK = {
   ...OPERATOR,
@@ -276,23 +244,7 @@ Without --requests, --bytes and --lift the command lists the limits.`,
     summary: 'show or start metadata backups',
     load: async () => (await import('./commands/maintenance.ts')).task('copies'),
   },
-  node: {
-    ...OPERATOR,
-    summary: 'list, add, drain or remove storage nodes',
-    subcommands: {
-      list: { summary: 'list the nodes' },
-      add: { args: 'ID', summary: 'start placing shards on a node, or cancel its drain' },
-      drain: { args: 'ID', summary: 'move all shards off a node, to decommission it' },
-      remove: {
-        args: 'ID',
-        summary: 'remove a drained node',
-        options: { '--force': 'remove a lost node and rebuild its shards elsewhere' },
-      },
-      accept: { args: 'ID', summary: 'accept a new key from a node whose node.key was lost' },
-    },
-    options: { '--count': 'count the shards of each node even in a large cluster' },
-    load: async () => (await import('./commands/node.ts')).node,
-  },
+  node: NODE,
   key: {
     ...OPERATOR,
     summary: 'create, list, restrict or revoke S3 access keys',

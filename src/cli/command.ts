@@ -95,6 +95,22 @@ export function misuse(message: string, cause?: unknown): PredastoreError {
   return new PredastoreError('invalid-config', message, cause);
 }
 
+/** A failure that has an exit code of its own. The program prints the message and exits with that code. */
+export class CommandError extends Error {
+  override readonly name = 'CommandError';
+  readonly exitCode: number;
+
+  constructor(exitCode: number, message: string, cause?: unknown) {
+    super(message, cause === undefined ? undefined : { cause });
+    this.exitCode = exitCode;
+  }
+}
+
+/** The key, node, bucket or other thing that the command line names does not exist. The exit code is 3. */
+export function notFound(message: string, cause?: unknown): CommandError {
+  return new CommandError(EXIT.missing, message, cause);
+}
+
 export function say(...lines: readonly string[]): void {
   for (const line of lines) process.stdout.write(`${line}\n`);
 }
