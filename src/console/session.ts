@@ -17,6 +17,16 @@ import {
 } from './sign.ts';
 import { parseXml, textIn } from './xml.ts';
 
+/** A file or a part of one, with its SHA-256. The browser streams it from the disk. */
+export interface FileBody {
+  readonly blob: Blob;
+  readonly digest: Uint8Array;
+}
+
+export async function fileBodyOf(blob: Blob): Promise<FileBody> {
+  return { blob, digest: await digestOf(new Uint8Array(await blob.arrayBuffer())) };
+}
+
 export interface Call {
   readonly method: string;
   readonly bucket?: string;
@@ -24,7 +34,7 @@ export interface Call {
   readonly query?: Readonly<Record<string, string>>;
   /** Lower-case names. */
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Uint8Array<ArrayBuffer> | string;
+  readonly body?: FileBody | string;
   readonly signal?: AbortSignal;
   /** Bytes of the body that are on their way. */
   readonly onSent?: (bytes: number) => void;
@@ -101,8 +111,7 @@ export class Session {
   }
 
   async #send(path: string, call: Call): Promise<Answer> {
-    const body = typeof call.body === 'string' ? new TextEncoder().encode(call.body) : call.body;
-    const digest = await digestOf(body ?? new Uint8Array());
+    const { body, digest } = await payloadOf(call.body);
     const checksum =
       body === undefined || call.sumsObject === true ? {} : { 'x-amz-checksum-sha256': base64(digest) };
     const query = call.query ?? {};
@@ -113,7 +122,13 @@ export class Session {
   }
 }
 
-type Sending = Omit<Call, 'body'> & { readonly body: Uint8Array<ArrayBuffer> | undefined };
+type Sending = Omit<Call, 'body'> & { readonly body: Blob | Uint8Array<ArrayBuffer> | undefined };
+
+async function payloadOf(body: Call['body']): Promise<Pick<Sending, 'body'> & Pick<FileBody, 'digest'>> {
+  if (typeof body === 'object') return { body: body.blob, digest: body.digest };
+  const bytes = new TextEncoder().encode(body);
+  return { body: body === undefined ? undefined : bytes, digest: await digestOf(bytes) };
+}
 
 /** XMLHttpRequest, because `fetch` does not report upload progress. */
 function exchange(

@@ -5,8 +5,8 @@
 
 import { abortUpload, beginUpload, completeUpload, listParts, listUploads } from './s3.ts';
 import type { Place, StoredPart } from './s3.ts';
-import { isRefusal, describeFailure, Refusal, type Session } from './session.ts';
-import { base64, digestOf } from './sign.ts';
+import { describeFailure, fileBodyOf, isRefusal, Refusal, type FileBody, type Session } from './session.ts';
+import { base64 } from './sign.ts';
 
 const MIB = 1024 * 1024;
 const PART_BYTES_MIN = 8 * MIB;
@@ -89,8 +89,7 @@ export class Upload {
 
   async #sendWhole(): Promise<void> {
     const headers = this.file.type === '' ? {} : { 'content-type': this.file.type };
-    const body = new Uint8Array(await this.file.arrayBuffer());
-    await this.#put(0, { headers, body });
+    await this.#put(0, { headers, body: await fileBodyOf(this.file) });
   }
 
   async #sendParts(): Promise<void> {
@@ -132,7 +131,7 @@ export class Upload {
   async #isOfFile([first]: readonly StoredPart[], partBytes: number): Promise<boolean> {
     if (first === undefined) return false;
     const piece = this.file.slice((first.number - 1) * partBytes, first.number * partBytes);
-    return base64(await digestOf(new Uint8Array(await piece.arrayBuffer()))) === first.digest;
+    return base64((await fileBodyOf(piece)).digest) === first.digest;
   }
 
   async #sendPart(
@@ -141,28 +140,28 @@ export class Upload {
     { piece, stored }: { readonly piece: Blob; readonly stored: StoredPart | undefined },
   ): Promise<StoredPart> {
     if (this.#stopping.signal.aborted) throw new Refusal('Stopped', 0, 'Stopped.');
-    const body = new Uint8Array(await piece.arrayBuffer());
-    const digest = base64(await digestOf(body));
-    if (stored?.digest === digest && stored.bytes === body.length) {
-      this.#sent(number, body.length);
+    const body = await fileBodyOf(piece);
+    const digest = base64(body.digest);
+    if (stored?.digest === digest && stored.bytes === piece.size) {
+      this.#sent(number, piece.size);
       return stored;
     }
     const query = { partNumber: String(number), uploadId: id };
     const tag = await this.#put(number, { query, body });
-    return { number, bytes: body.length, tag, digest };
+    return { number, bytes: piece.size, tag, digest };
   }
 
   /** Sends bytes, again where the store had no time or the line broke; answers their entity tag. */
   async #put(
     part: number,
-    call: { query?: Record<string, string>; headers?: Record<string, string>; body: Uint8Array<ArrayBuffer> },
+    call: { query?: Record<string, string>; headers?: Record<string, string>; body: FileBody },
   ): Promise<string> {
     const { signal } = this.#stopping;
     const onSent = (bytes: number): void => this.#sent(part, bytes);
     for (let tries = 1; ; tries += 1) {
       try {
         const answer = await this.#session.s3({ method: 'PUT', ...this.place, ...call, signal, onSent });
-        this.#sent(part, call.body.length);
+        this.#sent(part, call.body.blob.size);
         return answer.header('etag');
       } catch (error) {
         const isTransientFailure = error instanceof Refusal && PASSING.has(error.status);

@@ -45,6 +45,30 @@ export function openBrowser(executablePath: string): Promise<Browser> {
   });
 }
 
+/**
+ * Keeps the page's requests to matching addresses from being sent; they end only when the page aborts them.
+ * `page.route` would copy the body of every request through the DevTools protocol, which takes seconds of CPU
+ * for each part of an upload.
+ */
+export async function holdRequests(page: Page, addresses: RegExp) {
+  const state = await page.evaluateHandle((pattern) => {
+    const holding = { isActive: true, count: 0 };
+    window.XMLHttpRequest = class extends XMLHttpRequest {
+      override open(method: string, address: string | URL): void {
+        super.open(method, address);
+        if (!holding.isActive || !pattern.test(String(address))) return;
+        this.send = () => void (holding.count += 1);
+        this.abort = () => void this.dispatchEvent(new ProgressEvent('abort'));
+      }
+    };
+    return holding;
+  }, addresses);
+  return {
+    held: () => state.evaluate(({ count }) => count),
+    release: () => state.evaluate((holding) => void (holding.isActive = false)),
+  };
+}
+
 /** Tabs to the element with this label or text, and presses a key there. */
 export async function press(page: Page, key: 'Enter' | 'Space', words: string): Promise<void> {
   const wordsHere = (): Promise<string> =>

@@ -25,7 +25,14 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import type { Browser, Page } from 'playwright-core';
 import { presigned } from '../../../src/console/sign.ts';
 import { ACTIVE_OBJECTS, XHTML } from '../../support/active-objects.ts';
-import { expectToFit, findBrowser, findFirefox, openBrowser, press } from '../../support/browser.ts';
+import {
+  expectToFit,
+  findBrowser,
+  findFirefox,
+  holdRequests,
+  openBrowser,
+  press,
+} from '../../support/browser.ts';
 import { Firefox } from '../../support/firefox.ts';
 import { underLoad } from '../../support/load.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TEST_KEYS, TestCluster } from '../../support/cluster.ts';
@@ -178,13 +185,14 @@ account_id = "000000000000"`;
     async () => {
       await signIn(TEST_CREDENTIALS, '#bucket/films/');
       // Seven parts of 8 MiB, of which the network takes three.
-      const later = /partNumber=[4-7]/;
-      await page.route(later, () => undefined);
+      const network = await holdRequests(page, /partNumber=[4-7]/);
       await page.locator('input[type=file]').setInputFiles(file);
+      // Three parts travel at once, so the first three are stored when the next three are held.
+      await until(async () => (await network.held()) === 3);
       await page.getByText('24.0 MiB of 50.0 MiB').waitFor();
       await page.getByRole('button', { name: 'Stop' }).click();
       await page.getByText('stopped at 24.0 MiB').waitFor();
-      await page.unroute(later);
+      await network.release();
       const parts: (string | null)[] = [];
       page.on('request', (request) => {
         if (request.method() === 'PUT') parts.push(new URL(request.url()).searchParams.get('partNumber'));
