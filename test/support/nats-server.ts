@@ -5,9 +5,10 @@
 
 import { spawn, type ChildProcess } from 'node:child_process';
 import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:net';
+import { createServer, type ListenOptions, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -19,6 +20,7 @@ import { silentLogger } from '../../src/platform/log.ts';
 const CACHE_DIRECTORY = fileURLToPath(new URL('../../.cache', import.meta.url));
 const READY_TIMEOUT_MS = 30_000;
 const POLL_MS = 25;
+const START_ATTEMPTS = 3;
 
 /** Name and password of who may ask the servers about themselves. */
 export const SYSTEM_USER = 'system';
@@ -45,22 +47,37 @@ interface JetStreamStatus {
 /** Below the ports that the kernel gives to outgoing connections: a probed port stays free until the server has it. */
 const PORTS = { first: 10_000, count: 20_000 };
 
-/** A port that was free a moment ago. */
+/** A free port that no other test process is given while this one runs. */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = PORTS.first + randomInt(PORTS.count);
-    if (await isFree(port)) return port;
+    if ((await reserve(port)) && (await isFree(port))) return port;
   }
 }
 
-function isFree(port: number): Promise<boolean> {
+/**
+ * A probe alone can return one port twice before its server has started, or while it restarts. A socket in
+ * Linux's abstract namespace is a lock that ends with the process and leaves no file.
+ */
+function reserve(port: number): Promise<boolean> {
+  if (process.platform !== 'linux') return Promise.resolve(true);
+  return listens(createServer().unref(), { path: `\0predastore-test-port-${port}` });
+}
+
+async function isFree(port: number): Promise<boolean> {
   const probe = createServer();
+  if (!(await listens(probe, { port, host: '127.0.0.1' }))) return false;
+  await once(probe.close(), 'close');
+  return true;
+}
+
+function listens(server: Server, address: ListenOptions): Promise<boolean> {
   return new Promise((resolve, reject) => {
-    probe.once('error', (error: NodeJS.ErrnoException) => {
+    server.once('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'EADDRINUSE') resolve(false);
       else reject(error);
     });
-    probe.listen(port, '127.0.0.1', () => probe.close(() => resolve(true)));
+    server.listen(address, () => resolve(true));
   });
 }
 
@@ -157,7 +174,9 @@ export class TestNatsServer {
   /** The last lines of the server's log. */
   async logTail(): Promise<string> {
     const log = await readFile(join(this.directory, `${this.name}.log`), 'utf8').catch(() => '');
-    return log.split('\n').slice(-20).join('\n');
+    const lines = log.split('\n');
+    // A report may show only the beginning of a message, so fatal errors come first.
+    return [...lines.filter((line) => line.includes('[FTL]')), ...lines.slice(-20)].join('\n');
   }
 
   async #monitor(path: string): Promise<unknown> {
@@ -212,6 +231,17 @@ export class TestNats {
 
 /** Starts one server or a cluster of three and waits until JetStream takes requests. */
 export async function startNats(options: TestNatsOptions = {}): Promise<TestNats> {
+  // A process that does not use `freePort` can still take a port between the probe and the start.
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await startOnNewPorts(options);
+    } catch (error) {
+      if (attempt === START_ATTEMPTS || !String(error).includes('address already in use')) throw error;
+    }
+  }
+}
+
+async function startOnNewPorts(options: TestNatsOptions): Promise<TestNats> {
   const binary = await ensureNatsServer({
     cacheDirectory: CACHE_DIRECTORY,
     environmentPath: process.env['NATS_SERVER_BIN'],
