@@ -368,7 +368,8 @@ export class NodeParts {
     );
     const made = { adminKeys, keyService, sites, adminReplication: replication.answer };
     const rateLimits = await this.#startRateLimits({ bus, metadata });
-    const plan = { ...edges, ...tickets, ...admin, ...made, rateLimits };
+    const clusterAdmin = {};
+    const plan = { ...edges, ...tickets, ...admin, ...made, rateLimits, clusterAdmin };
     const service = await this.#parts.start(
       'service',
       () => startService(plan, this.#runtime),

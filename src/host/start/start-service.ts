@@ -15,7 +15,7 @@ import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { BusCallers } from '../../service/access/bus-callers.ts';
-import type { HealthSource } from '../../service/admin/operations.ts';
+import type { ClusterAdmin, ClusterSource } from '../../service/admin/operations.ts';
 import { IdempotencyStore, openIdempotencyBucket } from '../../service/idempotency/idempotency-store.ts';
 import { withIdempotency } from '../../service/idempotency/idempotent.ts';
 import { withCapacityCheck } from '../../service/access/guards.ts';
@@ -31,7 +31,7 @@ import type { AccessLog } from './start-access-log.ts';
 import type { Identities } from './start-identities.ts';
 import type { Stores } from './start-objects.ts';
 
-interface ServerPlan extends Required<HealthSource> {
+interface ServerPlan {
   readonly config: Config;
   readonly self: NodeId;
   readonly bus: Bus;
@@ -39,11 +39,13 @@ interface ServerPlan extends Required<HealthSource> {
   readonly identities: Identities;
   readonly admission: Admission;
   readonly tickets?: TicketRegistry;
+  readonly adminHealth: ClusterAdmin['AdminHealth'];
   readonly adminStatus: () => Promise<ReplyOf<'AdminStatus'>>;
 }
 
 export interface ServicePlan extends ServerPlan {
   readonly stores: Stores;
+  readonly clusterAdmin: Omit<ClusterAdmin, 'AdminHealth'>;
   readonly accessLog: AccessLog;
   readonly adminMaintenance: ServiceParts['adminMaintenance'];
   readonly adminMembership: ServiceParts['adminMembership'];
@@ -58,7 +60,7 @@ export interface ServicePlan extends ServerPlan {
 
 export function startService(plan: ServicePlan, runtime: Runtime): Promise<OperationServer> {
   const { config, stores } = plan;
-  const parts: ServiceParts & HealthSource = {
+  const parts: ServiceParts & ClusterSource = {
     ...stores,
     identities: plan.identities.identities,
     accounts: plan.identities.accounts,
@@ -75,7 +77,7 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
       'Listings that returned more than 1000 entries because of unlimited_list_accounts or unlimited_list.',
     ),
     adminStatus: plan.adminStatus,
-    adminHealth: plan.adminHealth,
+    clusterAdmin: { ...plan.clusterAdmin, AdminHealth: plan.adminHealth },
     adminMaintenance: plan.adminMaintenance,
     adminMembership: plan.adminMembership,
     adminTraffic: plan.adminTraffic,
@@ -111,7 +113,7 @@ export function startFencedService(plan: ServerPlan, runtime: Runtime): Promise<
     throw new PredastoreError('metadata-fenced', `metadata is fenced: ${fenceReason}`);
   };
   const state: OperationHandler = async () => ({ result: { ...(await plan.adminStatus()) } });
-  const health: OperationHandler = async () => ({ result: { ...(await plan.adminHealth()) } });
+  const health: OperationHandler = async () => ({ result: { ...(await plan.adminHealth({})) } });
   const refusals = Object.fromEntries(operationNames.map((name) => [name, refuse])) as OperationTable;
   return serve(plan, { ...refusals, AdminStatus: state, AdminHealth: health }, runtime);
 }

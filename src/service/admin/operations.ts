@@ -1,23 +1,42 @@
 // Handles the admin operations by delegating to the node's components. NATS permissions restrict who may call
 // them; over HTTP, ../access/operators.ts does.
 
-import type { ReplyOf } from '../../contracts/operations.ts';
+import type { OperationName, ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { type ServiceParts, resultHandlers, type KeyService, invalidRequest } from '../handler.ts';
 
-export interface HealthSource {
-  /** The verdict for `s3.admin.health`; absent in a service that is not part of a cluster. */
-  readonly adminHealth?: () => Promise<ReplyOf<'AdminHealth'>>;
+export interface ClusterSource {
+  /** Absent in a service that is not part of a cluster. */
+  readonly clusterAdmin?: ClusterAdmin;
 }
 
-export const adminOperations = (parts: ServiceParts & HealthSource) =>
+/** The operations that change or inspect the shape of a cluster. Their features live above the service. */
+const CLUSTER_OPERATIONS = [
+  'AdminHealth',
+] as const satisfies readonly OperationName[];
+
+type ClusterOperation = (typeof CLUSTER_OPERATIONS)[number];
+
+export type ClusterAdmin = {
+  readonly [Name in ClusterOperation]: (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
+};
+
+export const adminOperations = (parts: ServiceParts & ClusterSource) => ({
+  ...resultHandlers<ClusterOperation>(parts.clusterAdmin ?? withoutCluster()),
+  ...nodeOperations(parts),
+});
+
+function withoutCluster(): ClusterAdmin {
+  const refuse = (): never => {
+    throw new S3Error('ServiceUnavailable', 'This service is not part of a cluster.');
+  };
+  const entries = CLUSTER_OPERATIONS.map((name) => [name, refuse]);
+  return Object.fromEntries(entries) as Record<ClusterOperation, typeof refuse>;
+}
+
+const nodeOperations = (parts: ServiceParts) =>
   resultHandlers({
     AdminStatus: () => parts.adminStatus(),
-    AdminHealth: () => {
-      if (parts.adminHealth === undefined)
-        throw new S3Error('ServiceUnavailable', 'This service does not monitor a cluster.');
-      return parts.adminHealth();
-    },
     AdminTraffic: () => parts.adminTraffic(),
     AdminMaintenance: (request) => parts.adminMaintenance(request),
     AdminMembership: (request) => parts.adminMembership(request),
