@@ -15,6 +15,7 @@ import type { CapacityReport } from '../metadata/space/metadata-capacity.ts';
 import type { MetadataPlane, PlaneStatus } from '../metadata/metadata-store.ts';
 import { nativeCoreProblem, nativeCoreState } from '../platform/native-status.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
+import { nodeFailuresOfCode } from '../shards/placement.ts';
 import type { ClusterMembership } from './membership.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import type { ServedCertificate } from '../pki/served-certificate.ts';
@@ -111,6 +112,7 @@ function redundancyOf(
 }
 
 function shardsOf({ config, metadata, sweeps }: StatusSources): StatusFields {
+  const { dataShards: k, parityShards: m } = config.erasure;
   if (sweeps === undefined) return { shards_missing: 0, shards_unchecked: 'it has not opened its store' };
   const { gap } = sweeps.coverage;
   const { missing, protection } = sweeps.report();
@@ -121,7 +123,12 @@ function shardsOf({ config, metadata, sweeps }: StatusSources): StatusFields {
     ...(ring && { ring_epoch: ring.record.epoch }),
     ...(protection && {
       // Objects written since the sweep have the configured parity.
-      lowest_parity: Math.min(config.erasure.parityShards, protection.lowestParity ?? Infinity),
+      lowest_parity: Math.min(m, protection.lowestParity ?? Infinity),
+      node_failures_tolerated: Math.min(
+        ring ? nodeFailuresOfCode(ring.record.nodes, { k, m }) : m,
+        protection.nodeFailures ?? Infinity,
+      ),
+      shards_to_move: protection.toMove,
       shards_unplaced: protection.unplaced,
       critical_domains: [...protection.criticalDomains],
     }),

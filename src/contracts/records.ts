@@ -349,6 +349,10 @@ export interface RingMember {
   readonly state: 'active' | 'draining';
   /** Epoch in which the node joined: shards written before may move to it. */
   readonly since: number;
+  /** Disks that take new shards. Absent: one. */
+  readonly disks?: number;
+  /** The last rise of the weight. Shards that were written before `epoch` may move to the node. */
+  readonly grown?: { readonly epoch: number; readonly from: number };
 }
 
 /** What a completed object remembers of a part, for reads by part number and GetObjectAttributes. */

@@ -6,6 +6,7 @@
 // which objects are affected.
 
 import type { ReplyOf } from '../contracts/operations.ts';
+import { capacityOf } from './capacity.ts';
 import { counted, nodeList } from './phrases.ts';
 import { shardStateOf, type NodeObservation, type ShardState } from './shard-state.ts';
 
@@ -48,7 +49,10 @@ export function healthOf(observed: Observations): Health {
   const outage = outageOf(statuses, holders, aspects[0]?.best);
   const tolerated = outage === undefined ? toleratedBy(aspects) : 0;
   const caughtUp = outage === undefined && faults.length + unknowns.length === 0;
-  const state = stateOf({ outage, tolerated, caughtUp });
+  // A failed disk needs an operator even after its shards were rebuilt, but it does not delay a restart.
+  const diskFaults = holders.flatMap(diskFaultsOf);
+  const state = stateOf({ outage, tolerated, isWhole: caughtUp && diskFaults.length === 0 });
+  const reasons = [...diskFaults, ...faults, ...unknowns, ...aspects.flatMap(({ limits }) => limits)];
   return {
     state,
     caught_up: caughtUp,
@@ -56,9 +60,25 @@ export function healthOf(observed: Observations): Health {
     ...(best !== undefined && { failures_tolerated_max: best }),
     ...(hasUnprotectedObjects(statuses) && { unprotected_objects: true }),
     summary: outage ?? summaryOf(state, tolerated),
-    reasons: [...faults, ...unknowns, ...aspects.flatMap(({ limits }) => limits)].slice(0, REASONS_MAX),
+    reasons: reasons.slice(0, REASONS_MAX),
+    ...storageOf(holders),
     ...(replicas && { metadata_servers: [...replicas.servers], metadata_nodes: [...replicas.nodes] }),
   };
+}
+
+function storageOf(holders: readonly NodeObservation[]): Pick<Health, 'capacity' | 'shards_to_move'> {
+  const statuses = holders.flatMap(({ status }) => status ?? []);
+  const capacity = capacityOf(statuses, holders.length);
+  const toMove = Math.max(0, ...statuses.map(({ shards_to_move: count = 0 }) => count));
+  return { ...(capacity && { capacity }), ...(toMove > 0 && { shards_to_move: toMove }) };
+}
+
+function diskFaultsOf({ id, status }: NodeObservation): readonly string[] {
+  return (status?.disks ?? []).flatMap(({ disk, state }) => {
+    if (state !== 'failed' && state !== 'read-only') return [];
+    const fault = state === 'failed' ? 'has failed' : 'is read-only';
+    return `Disk ${disk} of node ${id} ${fault}. Run "predastore disk list" for the cause, and replace it.`;
+  });
 }
 
 function hasUnprotectedObjects(statuses: readonly Status[]): boolean {
@@ -99,18 +119,18 @@ function outageOf(
 function stateOf(verdict: {
   readonly outage: string | undefined;
   readonly tolerated: number | undefined;
-  readonly caughtUp: boolean;
+  readonly isWhole: boolean;
 }): Health['state'] {
   if (verdict.outage !== undefined) return 'unavailable';
   if (verdict.tolerated === undefined) return 'unknown';
-  return verdict.caughtUp ? 'healthy' : 'degraded';
+  return verdict.isWhole ? 'healthy' : 'degraded';
 }
 
 function summaryOf(state: Health['state'], tolerated: number | undefined): string {
   if (tolerated === undefined) return 'It is not known yet how many node failures the cluster tolerates.';
   if (state === 'healthy')
     return tolerated === 0
-      ? 'Nothing is missing, but the cluster tolerates no node failure.'
+      ? 'Healthy: nothing is missing, but the cluster tolerates no node failure.'
       : `Healthy: the cluster tolerates ${counted(tolerated, 'node failure')}.`;
   return tolerated === 0
     ? 'Degraded: the cluster tolerates no further node failure. Do not stop a node now.'
@@ -125,15 +145,22 @@ function assessShards(
   const states = holders.map((node) => shardStateOf(node, membership));
   const unplaced = Math.max(0, ...statuses.map(({ shards_unplaced: count = 0 }) => count));
   const parity = lowest(statuses.map(({ lowest_parity: shards }) => shards));
+  const nodes = lowest(statuses.map((status) => status.node_failures_tolerated ?? status.lowest_parity));
   const failed = states.filter(({ faults }) => faults.length > 0).length;
   const unlisted = membership === undefined ? ['No node could list the members of the cluster.'] : [];
   return {
-    margin: parity === undefined ? undefined : parity - failed,
-    best: parity,
+    margin: nodes === undefined ? undefined : nodes - failed,
+    best: nodes,
     faults: [...sentencesOf(states, 'faults'), ...(unplaced === 0 ? [] : [unplacedSentence(unplaced)])],
     unknowns: [...unlisted, ...sentencesOf(states, 'unknowns')],
-    limits: parityLimits(parity, statuses),
+    limits: [...parityLimits(parity, statuses), ...sharedNodeLimits(parity, nodes)],
   };
+}
+
+function sharedNodeLimits(parity = 0, nodes = 0): readonly string[] {
+  if (nodes >= parity) return [];
+  const survived = `${counted(parity, 'failed disk')} but ${counted(nodes, 'failed node')}`;
+  return [`Some nodes hold several shards of an object on separate disks, so objects survive ${survived}.`];
 }
 
 function sentencesOf(states: readonly ShardState[], kind: keyof ShardState): readonly string[] {
@@ -151,7 +178,7 @@ function parityLimits(parity: number | undefined, statuses: readonly Status[]): 
   const domains = new Set(statuses.flatMap(({ critical_domains: names = [] }) => names));
   const older =
     `Some stored objects have ${counted(parity, 'parity shard')}, although new ones get ${configured}. ` +
-    'Upload them again to protect them equally; a server-side copy keeps the old shards.';
+    '"predastore rs" shows whether they are being re-encoded, and "predastore rs set" starts that.';
   return [
     ...(parity < configured ? [older] : []),
     ...[...domains].map((name) => `Some objects become unreadable if all of failure domain ${name} fails.`),

@@ -1,6 +1,7 @@
 // Starts and stops the background tasks of a node: repair, scrubbing, orphan collection, lifecycle rules and
 // metadata backups.
 
+import type { BlobRecord } from '../contracts/records.ts';
 import { AWS_CALENDAR } from '../objects/expiry.ts';
 import { supervise } from '../platform/supervise.ts';
 import { messageOf } from '../core/errors.ts';
@@ -121,6 +122,10 @@ export class Maintenance {
     if (task === 'lifecycle') this.#lifecycle.hurry();
     if (task === 'orphans' && accept) this.#orphans.accept();
     this.#tasks[task].ask();
+  }
+
+  noteNewBlob(blob: BlobRecord): void {
+    this.#sweep.noteNewBlob(blob);
   }
 
   /** Ends every task after the step under way. */

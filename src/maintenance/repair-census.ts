@@ -4,10 +4,15 @@ import type { BlobRecord } from '../contracts/records.ts';
 import { shardBytes } from '../objects/layout.ts';
 import { shapeOf } from '../objects/read/read-plan.ts';
 import type { MoveRing, ShardMove } from '../objects/repair/shard-moves.ts';
+import { nodeFailuresTolerated } from '../shards/placement.ts';
 
 export interface Protection {
   /** The fewest parity shards of any blob, less its unplaced shards; undefined if nothing is stored. */
   readonly lowestParity: number | undefined;
+  /** The fewest node failures that any blob tolerates; undefined if nothing is stored. */
+  readonly nodeFailures: number | undefined;
+  /** Shards that await a move to any node. */
+  readonly toMove: number;
   /** Shards of removed nodes that no node can take, because each holds another shard of the blob. */
   readonly unplaced: number;
   /** Failure domains that hold more shards of some blob than it has parity shards. */
@@ -16,12 +21,20 @@ export interface Protection {
 
 export class ProtectionCensus {
   #lowestParity: number | undefined;
+  #nodeFailures: number | undefined;
+  #toMove = 0;
   #unplaced = 0;
   readonly #criticalDomains = new Set<string>();
 
   get result(): Protection {
     const criticalDomains = [...this.#criticalDomains].sort();
-    return { lowestParity: this.#lowestParity, unplaced: this.#unplaced, criticalDomains };
+    return {
+      lowestParity: this.#lowestParity,
+      nodeFailures: this.#nodeFailures,
+      toMove: this.#toMove,
+      unplaced: this.#unplaced,
+      criticalDomains,
+    };
   }
 
   /** `moves` are those of this blob under `ring`, towards any node. */
@@ -34,7 +47,15 @@ export class ProtectionCensus {
         !ring.members.has(node) && hasBytes(index) && !moves.some((move) => move.index === index),
     ).length;
     this.#unplaced += unplaced;
-    this.#lowestParity = Math.min(this.#lowestParity ?? Infinity, Math.max(0, blob.m - unplaced));
+    this.#toMove += moves.length;
+    const parity = Math.max(0, blob.m - unplaced);
+    this.#lowestParity = Math.min(this.#lowestParity ?? Infinity, parity);
+    // A shard of a removed node counts where it is being rebuilt, because the verdict waits for that anyway.
+    const holders = blob.nodes.flatMap((node, index) => {
+      if (!hasBytes(index)) return [];
+      return ring.members.has(node) ? node : (moves.find((move) => move.index === index)?.to ?? []);
+    });
+    this.#nodeFailures = Math.min(this.#nodeFailures ?? Infinity, nodeFailuresTolerated(holders, parity));
     const domains = blob.nodes.flatMap((node, index) => {
       const domain = ring.members.get(node)?.domain;
       return domain !== undefined && hasBytes(index) ? [domain] : [];

@@ -49,7 +49,9 @@ export class SweepCoverage {
   #event = 'it started';
   #tickMs: number;
   #wasObstructed = false;
+  /** Sweeps since the last one that showed progress. */
   #retries = 0;
+  #leftBefore = 0;
   /** When the last sweep was first seen to have ended with work left. */
   #idleSinceMs: number | undefined;
   /**
@@ -144,8 +146,12 @@ export class SweepCoverage {
   }
 
   #retryIfDue(): void {
-    const { running, completedPass, missing, walkMs } = this.#parts.report();
-    if (running || (completedPass >= this.#neededPass && missing === 0)) {
+    const { running, completedPass, missing, walkMs, protection } = this.#parts.report();
+    // A move of one node can change the moves of another, and only a later sweep sees the result.
+    const left = missing + (protection?.toMove ?? 0);
+    if (!running && left < this.#leftBefore) this.#retries = 0;
+    if (!running) this.#leftBefore = left;
+    if (running || (completedPass >= this.#neededPass && left === 0)) {
       this.#idleSinceMs = undefined;
       return;
     }

@@ -9,6 +9,7 @@
 //   1. The sweep reads a view that has caught up with the stream, and judges only this node's shards.
 //   2. Memory use is one page of blobs and one batch of repairs, regardless of how much is lost.
 
+import type { BlobRecord } from '../contracts/records.ts';
 import { errorCodeOf, messageOf } from '../core/errors.ts';
 import { shardBytes } from '../objects/layout.ts';
 import { shapeOf } from '../objects/read/read-plan.ts';
@@ -63,15 +64,17 @@ export class RepairSweep {
   readonly #unhealthy: GaugeMetric;
   readonly #throttle: ScanThrottle;
   #startedMs = 0;
-  #report: Omit<SweepReport, 'missing'> = {
+  #report: Omit<SweepReport, 'missing' | 'protection'> = {
     ...NOTHING_FOUND,
     running: false,
     completedMs: 0,
     startedPass: 0,
     completedPass: 0,
     walkMs: 0,
-    protection: undefined,
   };
+  /** The census of the current sweep, and that of the last completed one. */
+  #census = new ProtectionCensus();
+  #completedCensus: ProtectionCensus | undefined;
   /** Missing shards that the current sweep has found and not rebuilt. */
   #missingNow = 0;
   /** The same at the end of the last completed sweep. */
@@ -94,7 +97,19 @@ export class RepairSweep {
   }
 
   get report(): SweepReport {
-    return { ...this.#report, missing: Math.max(this.#missingBefore, this.#missingNow) };
+    const missing = Math.max(this.#missingBefore, this.#missingNow);
+    return { ...this.#report, missing, protection: this.#completedCensus?.result };
+  }
+
+  /**
+   * Counts a new blob if it is weaker than those that are written now, or misplaced. Its write may have begun
+   * under an earlier erasure code or ring, and been committed after a sweep had passed its place.
+   */
+  noteNewBlob(blob: BlobRecord): void {
+    const { ring, objects } = this.#context;
+    const moves = movesOf(blob, ring);
+    if (moves.length === 0 && blob.m >= objects.coding.m) return;
+    for (const census of new Set([this.#census, this.#completedCensus])) census?.add(blob, ring, moves);
   }
 
   /** Somebody waits for the next pass. */
@@ -110,23 +125,26 @@ export class RepairSweep {
     this.#missingBefore = this.report.missing;
     this.#missingNow = 0;
     this.#startedMs = clock.monotonicMs();
+    // A request that arrives during the catch-up concerns the next pass, so the throttle is reset before it.
+    this.#throttle.beginScan();
     try {
       await metadata.blobs.catchUp();
-      const protection = await this.#sweep();
+      await this.#sweep();
       if (this.#stopping.aborted) return;
       this.#missingBefore = this.#missingNow;
       this.#unhealthy.set(this.#report.failed);
-      this.#report = { ...this.#report, completedMs: clock.nowMs(), completedPass: startedPass, protection };
+      this.#completedCensus = this.#census;
+      this.#report = { ...this.#report, completedMs: clock.nowMs(), completedPass: startedPass };
     } finally {
       this.#report = { ...this.#report, running: false, etaMs: 0 };
     }
   }
 
-  async #sweep(): Promise<Protection> {
+  async #sweep(): Promise<void> {
     const { metadata, clock } = this.#context;
     const census = new ProtectionCensus();
+    this.#census = census;
     let waitedMs = 0;
-    this.#throttle.beginScan();
     const batch = new RepairBatch<Finding>({
       repairer: this.#repairer,
       workers: this.#workers,
@@ -150,7 +168,6 @@ export class RepairSweep {
     } finally {
       await batch.finish();
     }
-    return census.result;
   }
 
   #progress(blobs: number, waitedMs: number): void {

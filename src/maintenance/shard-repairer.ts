@@ -191,7 +191,6 @@ export class ShardRepairer {
 
   async #stageMove(write: WriteId, move: ShardMove): Promise<StagedRepair> {
     const { metadata, ring } = this.#context;
-    const { epoch } = ring;
     const blob = await this.#find(write, ({ nodes }) => nodes[move.index] === move.from);
     if (blob === undefined) return { write, outcome: 'void', isMove: true };
     const watch = metadata.objects.watchWrite(write);
@@ -201,7 +200,7 @@ export class ShardRepairer {
       watch.end();
       throw error;
     }
-    const correct = (named: BlobRecord): BlobRecord => movedBlob(named, move, epoch);
+    const correct = (named: BlobRecord): BlobRecord => movedBlob(named, move, ring);
     return { write, outcome: 'rebuilt', isMove: true, correct, adoption: { blob, move, watch } };
   }
 

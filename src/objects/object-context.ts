@@ -4,6 +4,7 @@
 import type { CommitQueue } from './commit/commit-queue.ts';
 import type { KmsSecrets } from './customer-key.ts';
 import type { MetadataStore } from '../metadata/metadata-store.ts';
+import type { RingMember } from '../contracts/records.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
@@ -30,6 +31,7 @@ interface Coding {
 /** The ring of the current epoch, as far as placement needs it. */
 export interface PlacementRing {
   readonly epoch: number;
+  readonly members?: ReadonlyMap<NodeId, RingMember>;
   /** Every node once, in this object's order of preference. */
   order(objectHash: Uint8Array): readonly NodeId[];
 }

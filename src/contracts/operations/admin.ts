@@ -9,6 +9,7 @@ import {
   SHARDS_MAX,
   TRAFFIC_SAMPLES_MAX,
 } from '../../core/limits.ts';
+import { diskStatus } from '../disk-status.ts';
 import { text, oneOf, integer, number, flag, list, object } from '../shape.ts';
 
 const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
@@ -102,6 +103,10 @@ export const adminStatus = operation('AdminStatus', {
     ready: flag('The node can serve requests, as in `/-/readyz`.').optional(),
     not_ready: text(1024, 'Why the node is not ready, if so.').optional(),
     free_fraction: number([0, 1], 'Free fraction of the shard disk.').optional(),
+    capacity_bytes: counter('Size of the file systems that hold its shards.').optional(),
+    used_bytes: counter('Bytes of its shards, including deleted ones that await compaction.').optional(),
+    free_bytes: counter('Free bytes of those file systems.').optional(),
+    disks: list(65_535, diskStatus, 'Its disks.').optional(),
     certificate_expires: text(
       64,
       'Expiry of the S3 endpoint certificate, ISO 8601; absent without one.',
@@ -138,6 +143,13 @@ export const adminStatus = operation('AdminStatus', {
       SHARDS_MAX,
       'The fewest parity shards of any object that its last sweep saw, or that it writes now; absent before the first sweep.',
     ).optional(),
+    node_failures_tolerated: integer(
+      SHARDS_MAX,
+      'The node failures that those objects tolerate. It is below `lowest_parity` if a node holds several shards of one.',
+    ).optional(),
+    shards_to_move: counter(
+      'Shards of the whole cluster that await rebalancing, as of its last sweep.',
+    ).optional(),
     critical_domains: list(
       65_535,
       text(255),
@@ -156,7 +168,7 @@ export const adminHealth = operation('AdminHealth', {
   reply: {
     state: oneOf(
       ['healthy', 'degraded', 'unknown', 'unavailable'],
-      '`degraded`: a node, a shard or a metadata replica is missing. `unavailable`: requests may fail already.',
+      '`degraded`: a node, a disk, a shard or a metadata replica is missing. `unavailable`: requests may fail already.',
     ),
     caught_up: flag(
       'All nodes are ready and have all their shards, and all metadata replicas are up to date.',
@@ -170,6 +182,17 @@ export const adminHealth = operation('AdminHealth', {
       'The same with all nodes up and nothing missing; absent while it is not known.',
     ).optional(),
     unprotected_objects: flag('Some stored objects have no parity, although new ones get some.').optional(),
+    shards_to_move: counter('Shards that await rebalancing; absent if there are none.').optional(),
+    capacity: object(
+      {
+        raw_bytes: counter('Size of the file systems that hold shards.'),
+        usable_bytes: counter('Bytes of objects that fit into them with the current erasure code.'),
+        used_bytes: counter('Bytes of shards, parity included.'),
+        free_bytes: counter('Free bytes of the file systems.'),
+        nodes_reporting: counter('Nodes that these sums include.'),
+      },
+      'Disk space; absent if no node reports it.',
+    ).optional(),
     summary: text(1024, 'Human-readable summary.'),
     reasons: list(100, text(2048), 'What is missing, what is not known yet, and what limits the layout.'),
     metadata_servers: metadataServers,

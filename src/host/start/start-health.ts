@@ -64,6 +64,7 @@ export function startSweepCoverage(
   ring.onEpoch(() => coverage.invalidate('the last membership change'));
   // A node that stopped may have committed degraded writes without adding them to the repair journal.
   membership.onReturn((id) => coverage.invalidate(`node ${id} started`));
-  metadata.blobs.changes.watch(lateWriteWatcher({ self: objects.self, ring, coverage }));
+  const onNewBlob = maintenance.noteNewBlob.bind(maintenance);
+  metadata.blobs.changes.watch(lateWriteWatcher({ self: objects.self, ring, coverage, onNewBlob }));
   return coverage;
 }

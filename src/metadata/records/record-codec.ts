@@ -182,14 +182,10 @@ const accessKey = fields(
   { id: text, account: text, name: text, secret: text, created: text },
   { expires: text, policy: text },
 );
+const weight = is((value) => typeof value === 'number' && value > 0);
 const ringMember = fields(
-  {
-    id: node,
-    weight: is((value) => typeof value === 'number' && value > 0),
-    state: oneOf('active', 'draining'),
-    since: count,
-  },
-  { domain: text },
+  { id: node, weight, state: oneOf('active', 'draining'), since: count },
+  { domain: text, disks: count, grown: fields({ epoch: count, from: weight }, {}) },
 );
 const ring = fields(
   { epoch: count, changed: text, nodes: that(list(ringMember), ({ length }) => length > 0) },

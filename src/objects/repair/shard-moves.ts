@@ -1,15 +1,20 @@
 // Computes which shards of a blob must move to another node after a membership change. The function is pure.
 //
 // Invariants:
-//   V1. The ring under which a blob was written or last moved causes no rebalancing of that blob.
-//   V2. A move never puts two shards of a blob on one node.
-//   V3. Shards leave nodes that are draining or removed. A node that joined receives only the shards that
-//       placement would have given it.
+//   V1. The ring under which a blob was written or last moved causes no rebalancing of that blob, unless a
+//       node holds several of its shards.
+//   V2. A node receives a second shard of a blob only if every other node has one, and only if it has a disk
+//       for each.
+//   V3. Shards leave nodes that are draining or removed, and nodes and failure domains that hold more of the
+//       blob than they need to. A node that joined or gained weight receives only its share.
 //   V4. All nodes compute the same moves from the same record and ring, so they need no coordination.
+//   V5. Moves end: each one empties a leaving node, spreads the blob better, or reaches a preferred node
+//       without spreading it worse.
 
 import { createHash } from 'node:crypto';
 import type { BlobRecord, RingMember } from '../../contracts/records.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { slotsOf } from '../../shards/placement.ts';
 
 export interface MoveRing {
   readonly epoch: number;
@@ -22,51 +27,151 @@ export interface ShardMove {
   readonly index: number;
   readonly from: NodeId;
   readonly to: NodeId;
+  /** The most shards of the blob that `to` may hold afterwards. Absent: one. */
+  readonly limit?: number;
 }
 
 export function movesOf(blob: BlobRecord, ring: MoveRing): readonly ShardMove[] {
   const isSettled = blob.epoch >= ring.epoch;
-  if (isSettled && blob.nodes.every((node) => ring.members.get(node)?.state === 'active')) return [];
-  // By the write, not by the key: every record that names the blob must come to the same answer.
-  const order = ring.order(createHash('sha256').update(blob.write, 'latin1').digest());
-  return [...departures(blob, ring, order), ...(isSettled ? [] : arrivals(blob, ring, order))];
+  const isActive = (node: NodeId): boolean => ring.members.get(node)?.state === 'active';
+  if (isSettled && blob.nodes.every(isActive) && new Set(blob.nodes).size === blob.nodes.length) return [];
+  const plan = new MovePlan(blob, ring);
+  plan.leaveInactiveNodes();
+  plan.spreadOverNodes();
+  if (!isSettled) {
+    plan.spreadOverDomains();
+    plan.fillNewNodes();
+  }
+  return plan.moves;
 }
 
-/** Shards on nodes that take no new ones. */
-function departures(blob: BlobRecord, ring: MoveRing, order: readonly NodeId[]): readonly ShardMove[] {
-  const free = order.filter((node) => !blob.nodes.includes(node));
-  return blob.nodes.flatMap((from, index) => {
-    if (ring.members.get(from)?.state === 'active') return [];
-    const to = free.shift();
-    return to === undefined ? [] : [{ index, from, to }];
-  });
+/** Counts the shards of a node or of its failure domain, by default after the moves planned so far. */
+type Load = (id: NodeId, nodes?: readonly NodeId[]) => number;
+
+/** Applies moves to a copy of the blob's node list, so that each decision sees the earlier ones. */
+class MovePlan {
+  readonly #blob: BlobRecord;
+  readonly #members: MoveRing['members'];
+  readonly #hash: Buffer;
+  readonly #order: readonly NodeId[];
+  readonly #nodes: NodeId[];
+
+  constructor(blob: BlobRecord, ring: MoveRing) {
+    this.#blob = blob;
+    this.#members = ring.members;
+    // The hash is that of the write, not of the key: every record that names the blob must agree.
+    this.#hash = createHash('sha256').update(blob.write, 'latin1').digest();
+    this.#order = ring.order(this.#hash);
+    this.#nodes = [...blob.nodes];
+  }
+
+  get moves(): readonly ShardMove[] {
+    return this.#blob.nodes.flatMap((from, index) => {
+      const to = this.#nodes[index] ?? from;
+      const limit = this.#load(to);
+      return to === from ? [] : [{ index, from, to, ...(limit > 1 && { limit }) }];
+    });
+  }
+
+  leaveInactiveNodes(): void {
+    this.#nodes.forEach((from, index) => {
+      if (!this.#isActive(from)) this.#nodes[index] = this.#bestTarget() ?? from;
+    });
+  }
+
+  spreadOverNodes(): void {
+    for (const [index, from] of this.#unmoved(this.#load)) {
+      const to = this.#load(from) > 1 ? this.#bestTarget() : undefined;
+      if (to !== undefined && this.#excess(this.#load, from, to) > 1) this.#nodes[index] = to;
+    }
+  }
+
+  spreadOverDomains(): void {
+    for (const [index, from] of this.#unmoved(this.#domainLoad)) {
+      const to = this.#domainLoad(from) > 1 ? this.#bestTarget() : undefined;
+      if (to === undefined || !this.#isFree(to)) continue;
+      if (this.#excess(this.#domainLoad, from, to) > 1) this.#nodes[index] = to;
+    }
+  }
+
+  /** A node that would have been given a shard takes one from a node that would have been given none. */
+  fillNewNodes(): void {
+    const preferred = this.#order.slice(0, this.#nodes.length);
+    const spare = this.#order.slice(this.#nodes.length).reverse();
+    for (const to of preferred) {
+      if (!this.#isFree(to) || !this.#isNew(to)) continue;
+      const keepsSpread = (from: NodeId): boolean =>
+        this.#isSameDomain(from, to) || this.#excess(this.#domainLoad, from, to) > 0;
+      const index = spare
+        .map((from) => this.#blob.nodes.indexOf(from))
+        .find((at, rank) => at >= 0 && this.#nodes[at] === spare[rank] && keepsSpread(this.#nodes[at] ?? to));
+      if (index !== undefined) this.#nodes[index] = to;
+    }
+  }
+
+  /** A node whose weight has risen counts as new for the share of the blobs that it has gained. */
+  #isNew(id: NodeId): boolean {
+    const { since = 0, weight = 1, grown } = this.#members.get(id) ?? {};
+    if (since > this.#blob.epoch) return true;
+    if (grown === undefined || grown.epoch <= this.#blob.epoch) return false;
+    // The ring uses the first bytes of the hash, so the last ones are independent of the order.
+    return this.#hash.readUInt32BE(28) / 2 ** 32 >= grown.from / weight;
+  }
+
+  /** The node with a free disk that holds the fewest shards, then that of the least used domain. */
+  #bestTarget(): NodeId | undefined {
+    return this.#order
+      .filter((id) => this.#load(id) < slotsOf(this.#members.get(id)))
+      .sort((a, b) => this.#load(a) - this.#load(b) || this.#domainLoad(a) - this.#domainLoad(b))[0];
+  }
+
+  /** The shards that no move concerns yet, those with the highest `loadOf` their node first. */
+  #unmoved(loadOf: Load): readonly (readonly [number, NodeId])[] {
+    return [...this.#blob.nodes.entries()]
+      .filter(([index, node]) => this.#nodes[index] === node)
+      .sort(([first, a], [second, b]) => loadOf(b) - loadOf(a) || second - first);
+  }
+
+  /**
+   * How many more shards `from` has than `to`. Nodes make their moves in any order, so this is the lower of
+   * the values with and without the moves planned so far.
+   */
+  #excess(loadOf: Load, from: NodeId, to: NodeId): number {
+    return Math.min(
+      ...[this.#nodes, this.#blob.nodes].map((nodes) => loadOf(from, nodes) - loadOf(to, nodes)),
+    );
+  }
+
+  #isFree(id: NodeId): boolean {
+    return !this.#nodes.includes(id) && !this.#blob.nodes.includes(id);
+  }
+
+  readonly #load: Load = (id, nodes = this.#nodes) => nodes.filter((node) => node === id).length;
+
+  /** Shards on leaving nodes do not count, because they are about to move. */
+  readonly #domainLoad: Load = (id, nodes = this.#nodes) =>
+    nodes.filter((node) => this.#isActive(node) && this.#isSameDomain(node, id)).length;
+
+  #isSameDomain(one: NodeId, other: NodeId): boolean {
+    const domain = this.#members.get(one)?.domain;
+    return one === other || (domain !== undefined && domain === this.#members.get(other)?.domain);
+  }
+
+  #isActive(id: NodeId): boolean {
+    return this.#members.get(id)?.state === 'active';
+  }
 }
 
-/** Shards that nodes which joined since would have been given, from those that would have been given none. */
-function arrivals(blob: BlobRecord, ring: MoveRing, order: readonly NodeId[]): readonly ShardMove[] {
-  const leaving = blob.nodes.filter((node) => ring.members.get(node)?.state !== 'active').length;
-  const preferred = order.slice(0, blob.nodes.length);
-  const newcomers = preferred.filter(
-    (node) => !blob.nodes.includes(node) && (ring.members.get(node)?.since ?? 0) > blob.epoch,
-  );
-  const spare = order.filter((node) => blob.nodes.includes(node) && !preferred.includes(node)).reverse();
-  // Those that take over from leaving nodes come first in `departures`.
-  return newcomers.slice(leaving).flatMap((to, at) => {
-    const from = spare[at];
-    return from === undefined ? [] : [{ index: blob.nodes.indexOf(from), from, to }];
-  });
-}
-
-/** The blob after a move; the very same where the move does not fit it any more. */
-export function moved(blob: BlobRecord, { index, from, to }: ShardMove, epoch: number): BlobRecord {
-  if (blob.nodes[index] !== from || blob.nodes.includes(to)) return blob;
+/**
+ * Returns the blob after a move, or the same object if the move no longer applies. The blob gets the epoch of
+ * the ring with its last move, because that epoch ends its rebalancing.
+ */
+export function moved(blob: BlobRecord, move: ShardMove, ring: MoveRing): BlobRecord {
+  const { index, from, to, limit = 1 } = move;
+  if (blob.nodes[index] !== from || blob.nodes.filter((node) => node === to).length >= limit) return blob;
   const { missing = [], ...rest } = blob;
   const left = missing.filter((other) => other !== index);
   const nodes = blob.nodes.map((node, at) => (at === index ? to : node));
-  return {
-    ...rest,
-    nodes,
-    epoch: Math.max(blob.epoch, epoch),
-    ...(left.length === 0 ? {} : { missing: left }),
-  };
+  const after = { ...rest, nodes, ...(left.length === 0 ? {} : { missing: left }) };
+  return movesOf(after, ring).length > 0 ? after : { ...after, epoch: Math.max(blob.epoch, ring.epoch) };
 }

@@ -26,6 +26,7 @@ import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 import type { ErasureCode } from '../../shards/erasure/reed-solomon.ts';
+import { withRepeats } from '../../shards/placement.ts';
 
 export interface BlobWrite {
   readonly bucket: string;
@@ -113,7 +114,8 @@ class BlobWriting {
     const shape: BlobShape = { sizeBytes: write.body.lengthBytes, k, m, cellBytes: CELL_BYTES };
     const objectHash = objectHashOf(write.bucket, write.key);
     const writeId = composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
-    const order = context.ring().order(objectHash);
+    const ring = context.ring();
+    const order = withRepeats(ring.order(objectHash), k + m, ring.members);
     const spared = sparedNodes(context, order);
     const placement = place(
       shape,
@@ -333,8 +335,8 @@ interface Placement {
  *
  * The ring gives an order of preference. Nodes that are up come first, in that order, and the others fill the
  * remaining places. Non-empty shards are assigned before empty ones and data before parity, so an unavailable
- * node costs a parity shard rather than a data shard. `order` names every node once; it has at least K+M
- * entries (checked when the configuration is read).
+ * node costs a parity shard rather than a data shard. `order` has at least K+M entries
+ * (shards/placement.ts).
  */
 export function place(
   shape: BlobShape,

@@ -1,10 +1,12 @@
 // Which shards move when nodes come and go: the same answer everywhere, and no more than has to.
 
+import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { expect, test } from '@jest/globals';
 import type { BlobRecord, RingMember } from '../../../src/contracts/records.ts';
 import { composeWriteId, nodeId, type NodeId } from '../../../src/core/ids.ts';
 import { moved, movesOf, type MoveRing } from '../../../src/objects/repair/shard-moves.ts';
+import { shardSlots, withRepeats } from '../../../src/shards/placement.ts';
 import { createRing } from '../../../src/shards/ring.ts';
 
 const WIDTH = 3;
@@ -57,7 +59,7 @@ const scenes = fc
 test('after every move has been made each shard is on an active node, none share one, and nothing moves again', () => {
   fc.assert(
     fc.property(scenes, ({ ring, blob }) => {
-      const after = movesOf(blob, ring).reduce((now, move) => moved(now, move, ring.epoch), blob);
+      const after = movesOf(blob, ring).reduce((now, move) => moved(now, move, ring), blob);
       expect(new Set(after.nodes).size).toBe(WIDTH);
       for (const node of after.nodes) expect(ring.members.get(node)?.state).toBe('active');
       expect(movesOf(after, ring)).toEqual([]);
@@ -70,10 +72,8 @@ test('the moves can be made in any order, and made twice', () => {
   fc.assert(
     fc.property(scenes, ({ ring, blob }) => {
       const moves = movesOf(blob, ring);
-      const forward = moves.reduce((now, move) => moved(now, move, ring.epoch), blob);
-      const backward = [...moves, ...moves]
-        .reverse()
-        .reduce((now, move) => moved(now, move, ring.epoch), blob);
+      const forward = moves.reduce((now, move) => moved(now, move, ring), blob);
+      const backward = [...moves, ...moves].reverse().reduce((now, move) => moved(now, move, ring), blob);
       expect(backward.nodes).toEqual(forward.nodes);
     }),
     { numRuns: 2_000 },
@@ -91,4 +91,88 @@ test('a shard stays where it is unless its node leaves or a newcomer would have 
     }),
     { numRuns: 2_000 },
   );
+});
+
+const member = (id, more = {}) => ({ id: nodeId(id), weight: 1, state: 'active', since: 1, ...more });
+
+/** Makes the moves one at a time, as nodes do, and plans again after each. */
+function settle(blob, ring, pick = 0) {
+  let now = blob;
+  for (let steps = 0; movesOf(now, ring).length > 0; steps += 1) {
+    expect(steps).toBeLessThan(4 * blob.nodes.length);
+    const moves = movesOf(now, ring);
+    now = moved(now, moves[pick % moves.length], ring);
+  }
+  return now;
+}
+
+const mostOf = (values) => Math.max(...values.map((one) => values.filter((other) => other === one).length));
+
+test('moves end with the blob spread as well as nodes, disks and failure domains permit', () => {
+  const members = fc.array(
+    fc.record({
+      disks: fc.integer({ min: 1, max: 4 }),
+      domain: fc.constantFrom('a', 'b', 'c', 'd'),
+      since: fc.integer({ min: 1, max: 2 }),
+    }),
+    { minLength: 1, maxLength: 8 },
+  );
+  const holders = fc.array(fc.nat(8), { minLength: 6, maxLength: 6 });
+  fc.assert(
+    fc.property(members, holders, fc.nat(0xffff_ffff), (list, places, seed) => {
+      const all = list.map((more, at) => member(at + 1, more));
+      fc.pre(shardSlots(all) >= 6);
+      const ring = ringOf(2, all);
+      // Node 9 was removed. No other node holds more shards than it has disks.
+      const nodes = places.map((at, index) => {
+        const earlier = places.slice(0, index).filter((other) => other === at).length;
+        return earlier < (all[at]?.disks ?? 0) ? nodeId(at + 1) : nodeId(9);
+      });
+      const after = settle({ ...blobOn(nodes, seed, 1), k: 4, m: 2 }, ring, seed).nodes;
+      for (const id of after)
+        expect(after.filter((node) => node === id).length).toBeLessThanOrEqual(ring.members.get(id).disks);
+      const fresh = withRepeats(ring.order(Buffer.alloc(32, seed)), 6, ring.members).slice(0, 6);
+      expect(mostOf(after)).toBe(mostOf(fresh));
+      const domainsOf = (ids) => ids.map((id) => ring.members.get(id).domain);
+      if (all.length >= 6) expect(mostOf(domainsOf(after))).toBe(mostOf(domainsOf(fresh)));
+    }),
+    { numRuns: 500, seed: 33 },
+  );
+});
+
+/** The fraction of all shards that moves when `before` becomes `after`, by receiving node. */
+function movedShares(before, after, width) {
+  const [old, now] = [ringOf(1, before), ringOf(2, after)];
+  const shares = {};
+  const blobs = 4_000;
+  for (let seed = 0; seed < blobs; seed += 1) {
+    const placed = old.order(createHash('sha256').update(`key ${seed}`).digest()).slice(0, width);
+    settle(blobOn(placed, seed, 1), now, seed).nodes.forEach((node, index) => {
+      if (node !== placed[index]) shares[node] = (shares[node] ?? 0) + 1 / (blobs * width);
+    });
+  }
+  return shares;
+}
+
+test.each([3, 6])('a seventh equal node receives at most 1.2 times its share, at width %d', (width) => {
+  const six = [1, 2, 3, 4, 5, 6].map((id) => member(id));
+  const shares = movedShares(six, [...six, member(7, { since: 2 })], width);
+  expect(Object.keys(shares)).toEqual(['7']);
+  expect(shares[7] * 7).toBeGreaterThan(0.8);
+  expect(shares[7] * 7).toBeLessThan(1.2);
+});
+
+test('nodes that join together all receive their share', () => {
+  const three = [1, 2, 3].map((id) => member(id));
+  const shares = movedShares(three, [...three, ...[4, 5, 6].map((id) => member(id, { since: 2 }))], 3);
+  for (const id of [4, 5, 6]) expect(shares[id] * 6).toBeGreaterThan(0.8);
+});
+
+test('a node whose weight doubles receives about what it has gained', () => {
+  const others = [2, 3, 4, 5, 6, 7, 8, 9].map((id) => member(id));
+  const grown = member(1, { weight: 2, grown: { epoch: 2, from: 1 } });
+  const shares = movedShares([member(1), ...others], [grown, ...others], 3);
+  expect(Object.keys(shares)).toEqual(['1']);
+  expect(shares[1]).toBeGreaterThan(0.04);
+  expect(shares[1]).toBeLessThan(2 / 10 - 1 / 9);
 });

@@ -182,3 +182,43 @@ describe('during a rolling upgrade', () => {
     expect(verdict([up(1), earlier(2), earlier(3, repair)]).caught_up).toBe(false);
   });
 });
+
+describe('with several disks', () => {
+  const alone = { metadata_replicas: 1, metadata_replicas_following: 1, metadata_nodes: [1] };
+
+  test('shards that share a node protect against the failure of a disk, not of the node', () => {
+    const shared = {
+      ...WIDE,
+      metadata_replicas: 3,
+      metadata_replicas_following: 3,
+      node_failures_tolerated: 0,
+    };
+    const health = verdict([up(1, shared), up(2, shared), up(3, shared)]);
+    expect(brief(health)).toEqual(['healthy', 0, true]);
+    expect(health.summary).toMatch(/^Healthy: /);
+    expect(health.reasons).toContainEqual(expect.stringContaining('2 failed disks but 0 failed nodes'));
+  });
+
+  test('a failed disk is reported after its shards were rebuilt, and delays no restart', () => {
+    const health = verdict([up(1), up(2), up(3, { disks: [{ disk: 2, state: 'failed' }] })]);
+    expect(brief(health)).toEqual(['degraded', 1, true]);
+    expect(health.reasons).toEqual([expect.stringContaining('Disk 2 of node 3 has failed.')]);
+  });
+
+  test.each([
+    ['equal nodes', [300, 300, 300], 600],
+    ['one node that is too large to fill', [3000, 300, 300], 600],
+    ['a large node among many', [600, 300, 300, 300, 300], 1200],
+    ['one machine', [900], 600],
+  ])('the usable capacity of %s at RS(2,1)', (_name, sizes, usable) => {
+    const space = (bytes) => ({
+      ...alone,
+      data_shards: 2,
+      capacity_bytes: bytes,
+      used_bytes: 1,
+      free_bytes: 2,
+    });
+    const { capacity } = verdict(sizes.map((bytes, at) => up(at + 1, space(bytes))));
+    expect(capacity).toMatchObject({ usable_bytes: usable, used_bytes: sizes.length });
+  });
+});

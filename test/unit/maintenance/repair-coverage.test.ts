@@ -92,6 +92,16 @@ test('shards that could not be rebuilt are retried with backoff, and rarely wher
   expect(node.requests).toBe(1 + 6 + 1);
 });
 
+test('sweeps repeat while shards await a move to any node, and stop when none does', async () => {
+  const node = startCoverage();
+  for (const toMove of [30, 20, 10, 0]) {
+    node.sweep({ protection: { toMove } });
+    await node.wait(2);
+  }
+  await node.wait(60);
+  expect([coverage.gap, node.requests]).toEqual([undefined, 1 + 3]);
+});
+
 /** Node 1 has finished a sweep under a ring from which node 4 was removed. `put` commits a record of one blob. */
 const afterSweep = (run) => () =>
   inTemporaryDirectory(async (directory) => {

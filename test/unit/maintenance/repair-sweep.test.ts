@@ -23,7 +23,16 @@ function sweepOver(pages, { isLost = () => false, repair = async () => undefined
     },
   };
   const ring = { epoch: 0, members: new Map(owed.nodes.map((id) => [id, { state: 'active' }])) };
-  const context = { self: 1, metadata: { blobs }, ring, clock, metrics: noMetrics, logger: silentLogger };
+  const objects = { coding: { m: owed.m } };
+  const context = {
+    self: 1,
+    metadata: { blobs },
+    objects,
+    ring,
+    clock,
+    metrics: noMetrics,
+    logger: silentLogger,
+  };
   const limits = { stopping: new AbortController().signal, workers: 1 };
   const sweep = new RepairSweep(context, { repair }, limits);
   const share = async () => {
@@ -83,4 +92,21 @@ test('a move that reached only one of two records of a blob is finished', async 
   const repairer = { adopt: async (_write, move) => adopted.push(move) };
   await new RepairSweep(context, repairer, { stopping: new AbortController().signal, workers: 1 }).pass();
   expect(adopted).toEqual([{ index: 0, from: 1, to: 4 }]);
+});
+
+test('a request that arrives while a pass starts makes the next pass hurry', async () => {
+  const { sweep, share } = sweepOver(20_000);
+  const first = share();
+  sweep.hurry();
+  await first;
+  expect(await share()).toBe(0.5);
+});
+
+test('a blob of an earlier erasure code counts even if it is committed after the sweep', async () => {
+  const { sweep } = sweepOver(1);
+  await sweep.pass();
+  sweep.noteNewBlob(someBlob({ nodes: [1, 2, 3] }));
+  expect(sweep.report.protection.lowestParity).toBeUndefined();
+  sweep.noteNewBlob(someBlob({ k: 1, m: 0, nodes: [1] }));
+  expect(sweep.report.protection).toMatchObject({ lowestParity: 0, nodeFailures: 0 });
 });

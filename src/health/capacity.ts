@@ -1,0 +1,41 @@
+// Sums the disk space that the nodes report, and estimates how many bytes of objects fit into it.
+
+import type { ReplyOf } from '../contracts/operations.ts';
+
+type Status = ReplyOf<'AdminStatus'>;
+type Capacity = NonNullable<ReplyOf<'AdminHealth'>['capacity']>;
+
+/** Undefined if no node reports its capacity. `nodes` is the number of storage nodes that were asked. */
+export function capacityOf(statuses: readonly Status[], nodes: number): Capacity | undefined {
+  const reporting = statuses.filter(({ capacity_bytes: bytes }) => bytes !== undefined);
+  const [first] = reporting;
+  if (first === undefined) return undefined;
+  const { data_shards: data = 1, parity_shards: parity = 0 } = first;
+  const sizes = reporting.map(({ capacity_bytes: bytes = 0 }) => bytes);
+  // The same shard count as in a cluster whose nodes all answer.
+  const shardsPerNode = Math.ceil((data + parity) / nodes);
+  const shares = Math.min((data + parity) / shardsPerNode, reporting.length);
+  return {
+    raw_bytes: sum(sizes),
+    usable_bytes: Math.floor((fillableBytes(sizes, shares) * data) / (data + parity)),
+    used_bytes: sum(reporting.map(({ used_bytes: bytes = 0 }) => bytes)),
+    free_bytes: sum(reporting.map(({ free_bytes: bytes = 0 }) => bytes)),
+    nodes_reporting: reporting.length,
+  };
+}
+
+/**
+ * A node holds at most one of the `shares` equal parts of every object, so a node that is much larger than
+ * the others cannot be filled.
+ */
+function fillableBytes(sizes: readonly number[], shares: number): number {
+  const descending = [...sizes].sort((a, b) => b - a);
+  const bounds = descending.map((_, capped) =>
+    capped < shares ? (sum(descending.slice(capped)) * shares) / (shares - capped) : Infinity,
+  );
+  return Math.min(...bounds);
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}
