@@ -1,11 +1,11 @@
 // Validates the cluster as a whole: enough storage nodes, at least one NATS server, and no duplicate peer ids
-// or listener addresses.
+// or listener addresses. A file with `cluster_id` may describe only a part of its cluster.
 
 import type { Config, NodeConfig } from './config.ts';
 import { natsNodes, storageNodes } from './config.ts';
 import { refuseConfig } from './schema.ts';
 
-type Topology = Pick<Config, 'file' | 'nodes' | 'erasure' | 'nats'>;
+type Topology = Pick<Config, 'file' | 'nodes' | 'erasure' | 'nats' | 'clusterId'>;
 
 export function checkTopology(topology: Topology): void {
   checkStorage(topology);
@@ -13,10 +13,10 @@ export function checkTopology(topology: Topology): void {
   checkListeners(topology);
 }
 
-function checkStorage({ file, nodes, erasure }: Topology): void {
+function checkStorage({ file, nodes, erasure, clusterId }: Topology): void {
   const stores = storageNodes({ nodes });
   const { dataShards, parityShards } = erasure;
-  if (stores.length < dataShards + parityShards) {
+  if (clusterId === undefined && stores.length < dataShards + parityShards) {
     refuseConfig(
       `${file}: [rs]`,
       `data + parity is ${dataShards + parityShards} but there are ${stores.length} storage nodes`,
@@ -30,8 +30,8 @@ function checkStorage({ file, nodes, erasure }: Topology): void {
   }
 }
 
-function checkControlPlane({ file, nodes, nats }: Topology): void {
-  if (nats.urls.length === 0 && natsNodes({ nodes, nats }).length === 0) {
+function checkControlPlane({ file, nodes, nats, clusterId }: Topology): void {
+  if (clusterId === undefined && nats.urls.length === 0 && natsNodes({ nodes, nats }).length === 0) {
     const remedy = 'Add a [[db]] entry for each node that runs a NATS server, or name yours in [nats] urls.';
     refuseConfig(file, 'there is no NATS server', remedy);
   }

@@ -2,6 +2,7 @@
 // with a format version. A released version never changes its meaning, so a new field needs a new version or
 // a safe default.
 
+import type { Machine } from './cluster-record.ts';
 import type { DigestAlgorithm } from '../core/body.ts';
 import type { NodeId, WriteId } from '../core/ids.ts';
 import type { AclRecord } from './acl-record.ts';
@@ -187,6 +188,18 @@ export interface NodeRecord {
   readonly peerId: string;
   /** ISO 8601 with milliseconds. */
   readonly startedAt: string;
+  /** How the node describes itself. Earlier releases write none of the optional fields. */
+  readonly machine?: Machine;
+  /** Its last few shard addresses, as `host:port`. A file that still names one of them is outdated. */
+  readonly formerAddresses?: readonly string[];
+  /** From its own file: the defaults for `node add`. */
+  readonly weight?: number;
+  readonly domain?: string;
+  /** Values or digests of the settings that all files should agree on, by name. */
+  readonly settings?: Readonly<Record<string, string>>;
+  /** The total size and the number of its active disks, as last observed. */
+  readonly capacityBytes?: number;
+  readonly disks?: number;
 }
 
 /** A key to the S3 API that was made while the cluster ran; those of the configuration have no record. */
@@ -337,6 +350,8 @@ export interface RingRecord {
   readonly epoch: number;
   /** In the order of their ids, each once. */
   readonly nodes: readonly RingMember[];
+  /** The capacity that has weight 1. Absent: the weights do not follow capacity. */
+  readonly unitBytes?: number;
   /** ISO 8601 with milliseconds. */
   readonly changed: string;
 }
@@ -344,6 +359,8 @@ export interface RingRecord {
 export interface RingMember {
   readonly id: NodeId;
   readonly weight: number;
+  /** An operator has chosen the weight, so it does not follow capacity. */
+  readonly fixedWeight?: boolean;
   readonly domain?: string;
   /** `draining` takes no new shards, and the others take over what it has. */
   readonly state: 'active' | 'draining';

@@ -27,6 +27,7 @@ import { withClusterKeyCheck } from '../data-directory/cluster-key-check.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import { ShardViewTransport } from './start/start-view-transport.ts';
 import { ClusterRing } from '../cluster/cluster-ring.ts';
+import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import { onShutdownNotice, announceShutdown } from '../cluster/shutdown-notices.ts';
 import { ClusterMembership, requirePinnedKey } from '../cluster/membership.ts';
 import { adminStatusOf, gatewayReadiness, readinessOf, type StatusSources } from '../cluster/node-status.ts';
@@ -85,6 +86,7 @@ interface Ground {
   readonly directory: DataDirectory;
   readonly load: RunningAdmission;
   readonly certificate: ServedCertificate | undefined;
+  readonly layout: ClusterLayout;
 }
 
 export class NodeParts {
@@ -94,6 +96,7 @@ export class NodeParts {
   readonly #directory: DataDirectory;
   readonly #load: RunningAdmission;
   readonly #certificate: ServedCertificate | undefined;
+  readonly #layout: ClusterLayout;
   readonly #lines: ShardViewTransport;
   readonly #refusals: Refusals;
   #traffic: TrafficExchange | undefined;
@@ -105,6 +108,7 @@ export class NodeParts {
     this.#directory = ground.directory;
     this.#load = ground.load;
     this.#certificate = ground.certificate;
+    this.#layout = ground.layout;
     this.#lines = new ShardViewTransport(settings.config, runtime);
     this.#refusals = new Refusals(runtime);
   }
@@ -131,6 +135,11 @@ export class NodeParts {
       return undefined;
     }
     const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
+    await this.#parts.start(
+      'layout',
+      () => this.#layout.follow(metadata.members),
+      () => this.#layout.stop(),
+    );
     const { accessKeys } = metadata;
     const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey, accessKeys });
     if ((await metadata.status()).fenced) {
@@ -256,6 +265,7 @@ export class NodeParts {
     const record = { v: 1, id: self, host, port, peerId: nodeKey.peerId, startedAt } as const;
     this.#lines.door = record;
     await withStartupRetry(this.#runtime, 'joining', () => metadata.members.register(record));
+    await withStartupRetry(this.#runtime, 'announcing the address', () => this.#layout.announce());
     return { bus, metadata, membership, shards, store };
   }
 

@@ -15,6 +15,7 @@ import {
   releaseDataDirectory,
   type DataDirectory,
 } from '../data-directory/data-directory.ts';
+import { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import { requireFreeAddresses } from '../cluster/free-addresses.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
 import { zeroizeKeys, persistKeyChoice, loadNodeKeys, type NodeKeys } from '../data-directory/node-keys.ts';
@@ -65,12 +66,14 @@ class NodeBuilder {
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
   readonly #directory: DataDirectory;
+  readonly #layout: ClusterLayout;
   #store: ShardStore | undefined;
   #certificate: ServedCertificate | undefined;
 
   constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime) {
     this.#parts = parts;
-    this.#settings = settings;
+    this.#layout = new ClusterLayout(settings, runtime);
+    this.#settings = { ...settings, config: this.#layout.config, node: this.#layout.node };
     this.#runtime = runtime;
     this.#directory = dataDirectoryOf(settings.basePath, settings.node.id);
   }
@@ -116,7 +119,7 @@ class NodeBuilder {
     // Loading the rest of the program takes a second, and the NATS servers need longer to elect their
     // leaders.
     const { NodeParts } = await import('./node-parts.ts');
-    const ground = { directory: this.#directory, load, certificate: this.#certificate };
+    const ground = { directory: this.#directory, load, certificate: this.#certificate, layout: this.#layout };
     this.#store = await new NodeParts(this.#parts, this.#settings, this.#runtime, ground).start(keys);
   }
 

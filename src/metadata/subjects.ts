@@ -6,7 +6,7 @@
 //   u.<bucket id>.<upload id>.<key>              _b.<node id>, _b.padding (barriers)
 //   p.<bucket id>.<upload id>.<part number>      _g.<node id>.<number> (guards)
 //   _x.<write id> (orphan marks)                 _w.<store id> (earlier versions only)
-//   _m.floor, _m.succession, _m.truncation, _m.lifecycle
+//   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster
 //   _m.quota.<account>, _m.rate.<account>, _m.site.<name>
 //
 // In a name, '/' becomes '.', `[A-Za-z0-9_-]` stay as they are, every other UTF-8 byte becomes `=HH`, and an
@@ -38,6 +38,8 @@ export const TRUNCATION_SUBJECT = '$KV.s3._m.truncation';
 export const PADDING_SUBJECT = '$KV.s3._b.padding';
 /** Which nodes take new shards. */
 export const RING_SUBJECT = '$KV.s3.c.ring';
+/** The cluster record. It is a note because views of earlier releases keep notes and drop unknown subjects. */
+export const CLUSTER_SUBJECT = '$KV.s3._m.cluster';
 export const REPAIR_STREAM = 'S3_REPAIR';
 export const REPAIR_SUBJECTS = 's3.journal.repair.>';
 
@@ -232,7 +234,7 @@ export function siteNameOf(subject: string): string | undefined {
 
 /** Notes that an operator has set. Unlike the others, they belong in backups. */
 export const isOperatorNote = (subject: string): boolean =>
-  subject.startsWith(QUOTAS) || subject.startsWith(RATE_LIMITS) || subject.startsWith(SITES);
+  subject === CLUSTER_SUBJECT || [QUOTAS, RATE_LIMITS, SITES].some((start) => subject.startsWith(start));
 
 /** Where a write is marked as an orphan (blob-ledger.ts). */
 export function orphanMarkSubject(write: WriteId): string {

@@ -3,6 +3,7 @@
 // To add a setting, add one entry here or to its table. It becomes a typed field of the Config, and
 // `npm run generate` adds it to docs/configuration.md, in the order of the declarations.
 
+import { CLUSTER_ID_PATTERN } from '../../contracts/cluster-record.ts';
 import { PORT } from '../address.ts';
 import {
   choice,
@@ -32,6 +33,15 @@ const VERSION: Setting<unknown, { required: true }> = {
     section.refuse(key, 'is not supported', 'Write version = 1.'),
 };
 
+/** A file that names its cluster needs no [rs]. The cluster record replaces this value before it is used. */
+const RS_OF_FILE: typeof RS = {
+  ...RS,
+  parse: (value, section, key) =>
+    section.has('cluster_id') && !section.has(key)
+      ? { dataShards: 1, parityShards: 0, writeFloor: 1, degradedWrites: true }
+      : RS.parse(value, section, key),
+};
+
 export const SETTINGS = {
   version: VERSION,
   region: text('S3 region that clients sign requests for.', {
@@ -43,11 +53,15 @@ export const SETTINGS = {
     ['quic', 'tls'],
     { default: 'quic' },
   ),
+  cluster_id: text(
+    'The cluster of this node. With it, the file needs no [rs], no [[db]] and no other nodes, and the node starts only with a data directory of that cluster.',
+    { check: matching(CLUSTER_ID_PATTERN, '32 lower-case hex digits') },
+  ),
   ring_epoch: integer(
     'Increment it when you change the storage nodes in this file. Not needed with `predastore node`.',
     { min: 1, max: 2 ** 31 - 1, default: 1 },
   ),
-  rs: RS,
+  rs: RS_OF_FILE,
   db: repeated(DB, 'id'),
   storage: repeated(STORAGE, 'id'),
   host: repeated(HOST, 'id'),
@@ -90,6 +104,8 @@ export const CONFIG_FILE = table('The configuration file.', SETTINGS, (fields, r
     /** The path of the file, for messages. */
     file: root.source.file,
     erasure: rs,
+    /** The file has an `[rs]` table. */
+    namesErasure: root.has('rs'),
     /** The file uses `[[host]]` entries, as written and read by Spinifex. */
     hostEntries: root.has('host'),
     nodes,

@@ -76,7 +76,7 @@ export const RS = table(
     const min = degradedWrites ? data : all;
     const fallback = degradedWrites && parity >= 2 ? data + 1 : min;
     const writeFloor = integer('', { min, max: all }).parse(given ?? fallback, section, 'write_floor');
-    return { ...rest, dataShards: data, parityShards: parity, writeFloor };
+    return { ...rest, dataShards: data, parityShards: parity, writeFloor, degradedWrites };
   },
 );
 

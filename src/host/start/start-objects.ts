@@ -42,11 +42,13 @@ export function createObjectContext(
   runtime: Runtime,
 ): ObjectContext {
   const { clock, random } = runtime;
-  const { dataShards, parityShards, writeFloor } = config.erasure;
   const logger = runtime.log.child({ part: 'objects' });
   return {
     self,
-    coding: { k: dataShards, m: parityShards, floor: writeFloor },
+    get coding() {
+      const { dataShards, parityShards, writeFloor } = config.erasure;
+      return { k: dataShards, m: parityShards, floor: writeFloor };
+    },
     ring: () => ring,
     turns: new CommitQueue(),
     kmsSecrets,

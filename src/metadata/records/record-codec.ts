@@ -8,6 +8,7 @@
 // (blob-pack.ts). The other fields stay plain, so a listing unpacks nothing.
 
 import { quota, rateLimit, settings } from '../../contracts/bucket-settings.ts';
+import { clusterFields, machineFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
 import type {
   AccessKeyRecord,
   BlobRecord,
@@ -60,6 +61,7 @@ export function encodeRecord(
   record:
     | AccessKeyRecord
     | BucketRecord
+    | ClusterRecord
     | FloorRecord
     | KmsKeyRecord
     | LifecycleRecord
@@ -165,7 +167,18 @@ const bucket = fields(
   },
   { versioning: oneOf('Enabled', 'Suspended'), settings },
 );
-const member = fields({ id: node, port: count, host: text, peerId: text, startedAt: text }, {});
+const member = fields(
+  { id: node, port: count, host: text, peerId: text, startedAt: text },
+  {
+    machine: machineFields,
+    formerAddresses: list(text),
+    weight: is((value) => typeof value === 'number' && value > 0),
+    domain: text,
+    settings: texts,
+    capacityBytes: count,
+    disks: count,
+  },
+);
 const kmsKey = fields(
   {
     id: text,
@@ -228,6 +241,7 @@ export const decodeKmsKey = (bytes: Uint8Array) => decode('encryption key', kmsK
 export const decodeAccessKey = (bytes: Uint8Array) =>
   decode('access key', accessKey, bytes) as AccessKeyRecord;
 export const decodeRing = (bytes: Uint8Array) => decode('ring', ring, bytes) as RingRecord;
+export const decodeCluster = (bytes: Uint8Array) => decode('cluster', clusterFields, bytes) as ClusterRecord;
 export const decodeLifecycle = (bytes: Uint8Array) =>
   decode('lifecycle', lifecycle, bytes) as LifecycleRecord;
 export const decodeSuccession = (bytes: Uint8Array) =>

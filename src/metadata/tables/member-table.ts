@@ -1,15 +1,16 @@
-// Stores the members of the cluster and the placement ring. Every node registers its address and the
-// fingerprint of its key.
+// Stores the members of the cluster, the placement ring and the cluster record. Every node registers its
+// address and the fingerprint of its key.
 //
 // Invariant: the key of a member never changes unnoticed. A process that claims a member's id with another
 // key is refused until an operator removes the member's record.
 
+import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
-import { decoded, decodeNode, encodeRecord } from '../records/record-codec.ts';
-import { nodeSubject, RING_SUBJECT } from '../subjects.ts';
+import { decodeCluster, decoded, decodeNode, encodeRecord } from '../records/record-codec.ts';
+import { CLUSTER_SUBJECT, nodeSubject, RING_SUBJECT } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
 /**
@@ -63,6 +64,18 @@ export function memberTable(parts: TableParts) {
     /** Changes it; in the view when it resolves with `committed`. */
     changeRing: (record: RingRecord, expected: Expectation): Promise<CommitOutcome> =>
       commitAndAwaitView(parts, { subject: RING_SUBJECT, record: encodeRecord(record), expected }),
+
+    /** As of the local view; undefined while the configuration files describe the cluster. */
+    get cluster(): Versioned<ClusterRecord> | undefined {
+      return view.decoded.cluster;
+    },
+
+    /** The same with every commit that was acknowledged before the call. */
+    readCluster: async (): Promise<Versioned<ClusterRecord> | undefined> =>
+      decoded(await read(CLUSTER_SUBJECT), decodeCluster),
+
+    changeCluster: (record: ClusterRecord, expected: Expectation): Promise<CommitOutcome> =>
+      commitAndAwaitView(parts, { subject: CLUSTER_SUBJECT, record: encodeRecord(record), expected }),
 
     /**
      * Once this resolves, a conditional commit that was checked against an older ring is in the stream

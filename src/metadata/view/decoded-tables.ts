@@ -5,6 +5,7 @@
 import { LRUCache } from 'lru-cache';
 import type { TailBatch } from '../../bus/jetstream/stream-tail.ts';
 import type { Quota, RateLimit } from '../../contracts/bucket-settings.ts';
+import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type {
   AccessKeyRecord,
   BucketRecord,
@@ -16,6 +17,7 @@ import type { SiteRecord } from '../../contracts/sites.ts';
 import type { Versioned } from '../log/commits.ts';
 import * as codec from '../records/record-codec.ts';
 import {
+  CLUSTER_SUBJECT,
   kmsKeyOf,
   parseSubject,
   quotaAccount,
@@ -48,6 +50,7 @@ export class DecodedTables {
   readonly sites: DecodedRows<SiteRecord>;
   readonly #nodes: DecodedRows<NodeRecord>;
   readonly #rings: DecodedRows<RingRecord>;
+  readonly #cluster: DecodedRows<ClusterRecord>;
   readonly #truncation: DecodedRows<number>;
   readonly #tables: { clear(): void }[] = [];
   /** The revisions at which recent uploads ended. Parts in flight are checked against them. */
@@ -71,6 +74,7 @@ export class DecodedTables {
     this.sites = table({ decode: codec.decodeSite, keepsLastOnDamage: true });
     this.#nodes = table({ decode: codec.decodeNode });
     this.#rings = table({ decode: codec.decodeRing, keepsLastOnDamage: true });
+    this.#cluster = table({ decode: codec.decodeCluster, keepsLastOnDamage: true });
     this.#truncation = table({ decode: codec.decodeTruncation });
   }
 
@@ -81,6 +85,10 @@ export class DecodedTables {
   /** Which nodes take new shards; undefined if that was never changed. */
   get ring(): Versioned<RingRecord> | undefined {
     return this.#rings.get(RING_ROW.toString());
+  }
+
+  get cluster(): Versioned<ClusterRecord> | undefined {
+    return this.#cluster.get(CLUSTER_SUBJECT);
   }
 
   /** The sequence up to which records may have left the stream. */
@@ -114,7 +122,7 @@ export class DecodedTables {
       const name = parseSubject(subject);
       if (name.kind === 'upload' && payload.length === 0) this.#endedUploads.set(name.uploadId, sequence);
       if (smallTableLocation(name, subject) !== undefined) this.#take(name, subject, rowOf(message));
-      if (name.kind === 'node' || name.kind === 'ring') membersChanged = true;
+      if (name.kind === 'node' || name.kind === 'ring' || subject === CLUSTER_SUBJECT) membersChanged = true;
     }
     return membersChanged;
   }
@@ -122,6 +130,7 @@ export class DecodedTables {
   /** `row` is undefined when the note was removed. Notes that requests do not read are ignored. */
   takeNote(subject: string, row: Buffer | undefined): void {
     if (subject === TRUNCATION_SUBJECT) this.#truncation.take(subject, row);
+    if (subject === CLUSTER_SUBJECT) this.#cluster.take(subject, row);
     const account = quotaAccount(subject);
     if (account !== undefined) this.quotas.take(account, row);
     const limited = rateLimitAccount(subject);

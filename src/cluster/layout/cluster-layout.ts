@@ -1,0 +1,240 @@
+// Holds the layout of the cluster as this node knows it: the cluster record if there is one, otherwise the
+// configuration file. It follows the record in the metadata, keeps the local copy current, and changes the
+// record by compare-and-set.
+//
+// Invariants:
+//   1. The ring is in the metadata before the record is. A change of the machines therefore never changes
+//      the placement of shards by itself.
+//   2. The id of a removed machine is never used again, and a removed machine does not start.
+//   3. A restore of the metadata does not take the layout back: a node writes its newer copy again.
+
+import { isDeepStrictEqual } from 'node:util';
+import { nodeOf, type Config, type NodeConfig } from '../../config/config.ts';
+import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
+import { withoutUndefined } from '../../config/schema.ts';
+import { clusterFields, type ClusterRecord, type Machine } from '../../contracts/cluster-record.ts';
+import { assert, present } from '../../core/assert.ts';
+import { messageOf, PredastoreError } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { dataDirectoryOf, type DataDirectory } from '../../data-directory/data-directory.ts';
+import type { MemberTable } from '../../metadata/metadata-store.ts';
+import type { Timer } from '../../platform/clock.ts';
+import { supervise } from '../../platform/supervise.ts';
+import { ringOfConfig } from '../cluster-ring.ts';
+import { layoutCopyFile, readLayoutCopy, writeLayoutCopy } from './layout-copy.ts';
+import { machineOf, newClusterRecord, overlay, seededMachines, withMachine } from './machines.ts';
+
+const CHANGE_TRIES_MAX = 20;
+const SAVE_RETRY_MS = 5_000;
+
+/** The node was removed from its cluster, and must not start. */
+export class RemovedNodeError extends PredastoreError {
+  constructor(id: NodeId) {
+    const remedy = 'To use this machine again, join it as a new node with an empty data directory';
+    super('invalid-config', `node ${id} was removed from the cluster. ${remedy}.`);
+  }
+}
+
+export class ClusterLayout {
+  /** The configuration as the file has it. */
+  readonly file: Config;
+  /** The configuration in force. Its `nodes` and `erasure` are getters, so read them when you need them. */
+  readonly config: Config;
+  readonly self: NodeId;
+  readonly #directory: DataDirectory;
+  readonly #runtime: Pick<Runtime, 'clock' | 'random' | 'log'>;
+  readonly #listeners = new Set<() => void>();
+  #record: ClusterRecord | undefined;
+  #inForce: Config;
+  #members: MemberTable | undefined;
+  #hasAnnounced = false;
+  #saved: ClusterRecord | undefined;
+  #saving: Promise<void> = Promise.resolve();
+  #saveRetry: Timer | undefined;
+  #unfollow: (() => void) | undefined;
+
+  /** Applies the local copy. Throws `invalid-config` if that is unusable or says that the node was removed. */
+  constructor(
+    { config, node, basePath }: Pick<NodeSettings, 'config' | 'node' | 'basePath'>,
+    runtime: Pick<Runtime, 'clock' | 'random' | 'log'>,
+  ) {
+    this.file = config;
+    this.self = node.id;
+    this.#directory = dataDirectoryOf(basePath, node.id);
+    this.#runtime = runtime;
+    this.#record = this.#saved = readLayoutCopy(this.#directory, config);
+    if (this.isRemoved) throw new RemovedNodeError(node.id);
+    this.#inForce = this.#record === undefined ? config : overlay(config, this.#record, node.id);
+    const inForce = (): Config => this.#inForce;
+    this.config = Object.freeze({
+      ...config,
+      get nodes() {
+        return inForce().nodes;
+      },
+      get erasure() {
+        return inForce().erasure;
+      },
+    });
+  }
+
+  /** Undefined while the file rules. */
+  get record(): ClusterRecord | undefined {
+    return this.#record;
+  }
+
+  /** This node, with the role that it has now. */
+  get node(): NodeConfig {
+    return nodeOf(this.#inForce, this.self);
+  }
+
+  get isRemoved(): boolean {
+    return this.#record?.removed.includes(this.self) === true;
+  }
+
+  /** Calls `listener` after every change of the record. The returned function ends that. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /**
+   * Follows the record in a view that has caught up. Rejects with `invalid-config` if the metadata belongs to
+   * another cluster than the data directory, or says that this node was removed.
+   */
+  async follow(members: MemberTable): Promise<void> {
+    const [ours, theirs] = [this.#record?.id, members.cluster?.record.id];
+    if (ours !== undefined && theirs !== undefined && ours !== theirs) {
+      throw new PredastoreError(
+        'invalid-config',
+        `${layoutCopyFile(this.#directory)} belongs to cluster ${ours}, but the NATS servers hold the metadata of cluster ${theirs}. Check the data directory and the addresses in ${this.file.file}.`,
+      );
+    }
+    this.#members = members;
+    this.#take(members.cluster?.record);
+    if (this.isRemoved) {
+      await this.saved();
+      throw new RemovedNodeError(this.self);
+    }
+    this.#unfollow = members.onChange(() => this.#take(members.cluster?.record));
+  }
+
+  /** Writes this node's address into the record, if there is a record. Call it once the node is a member. */
+  async announce(): Promise<void> {
+    this.#hasAnnounced = true;
+    if (this.#record === undefined) return;
+    await this.change((record) => {
+      if (record.removed.includes(this.self)) return record;
+      const known = record.machines.find(({ id }) => id === this.self);
+      return withMachine(record, announced(machineOf(this.node), known));
+    });
+  }
+
+  /**
+   * Changes the record, and seeds it from the file if there is none. `edit` may run several times, and may
+   * throw to refuse; then nothing changes. The epoch, the time and the list of removed ids are set here. When
+   * this resolves, the result is in force on this node.
+   */
+  async change(edit: (record: ClusterRecord) => ClusterRecord): Promise<ClusterRecord> {
+    const members = present(this.#members, 'the metadata of the layout');
+    for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
+      const stored = await members.readCluster();
+      this.#take(stored?.record);
+      const before = this.#record ?? this.#seed(members);
+      const edited = edit(before);
+      if (isDeepStrictEqual(edited, stored?.record)) return edited;
+      const next = this.#successor(before, edited);
+      if (members.ring === undefined) await members.changeRing(ringOfConfig(this.config), 'absent');
+      const expected = stored === undefined ? 'absent' : { revision: stored.revision };
+      if ((await members.changeCluster(next, expected)).kind !== 'committed') continue;
+      this.#take(next);
+      return next;
+    }
+    throw new PredastoreError('metadata-unavailable', 'the cluster record keeps changing');
+  }
+
+  /** Resolves when the local copy durably holds the current record. Rejects if it cannot be written. */
+  saved(): Promise<void> {
+    const save = async (): Promise<void> => {
+      const record = this.#record;
+      if (record === undefined || record === this.#saved) return;
+      await writeLayoutCopy(this.#directory, record);
+      this.#saved = record;
+    };
+    this.#saving = this.#saving.then(save, save);
+    return this.#saving;
+  }
+
+  async stop(): Promise<void> {
+    this.#unfollow?.();
+    this.#unfollow = undefined;
+    this.#saveRetry?.cancel();
+    await this.saved();
+  }
+
+  #seed(members: MemberTable): ClusterRecord {
+    const machines = seededMachines(this.file, members.list(), members.ring?.record);
+    return { ...newClusterRecord({ machines, erasure: this.file.erasure }, this.#runtime), epoch: 0 };
+  }
+
+  #successor(before: ClusterRecord, edited: ClusterRecord): ClusterRecord {
+    const now = new Date(this.#runtime.clock.nowMs()).toISOString();
+    const kept = new Set(edited.machines.map(({ id }) => id));
+    const gone = before.machines.map(({ id }) => id).filter((id) => !kept.has(id));
+    const next = {
+      ...edited,
+      id: before.id,
+      epoch: before.epoch + 1,
+      changed: now > before.changed ? now : before.changed,
+      removed: [...new Set([...before.removed, ...edited.removed, ...gone])].sort((a, b) => a - b),
+    };
+    const flaw = clusterFields(next);
+    assert(flaw === undefined, `an edit leaves the cluster record valid${flaw ?? ''}`);
+    return next;
+  }
+
+  #take(record: ClusterRecord | undefined): void {
+    if (record === undefined || !replaces(record, this.#record)) return;
+    const { log } = this.#runtime;
+    this.#record = record;
+    this.#inForce = overlay(this.file, record, this.self);
+    log.info('the cluster layout changed', { epoch: record.epoch, machines: record.machines.length });
+    if (this.isRemoved) log.error('this node was removed from the cluster: stop it');
+    this.#saveInBackground();
+    if (this.#hasAnnounced && !this.isRemoved && !record.machines.some(({ id }) => id === this.self))
+      supervise(this.announce(), log, 'adding this node to the cluster record');
+    for (const listener of this.#listeners) listener();
+  }
+
+  #saveInBackground(): void {
+    const { clock, log } = this.#runtime;
+    this.saved().catch((error: unknown) => {
+      log.error('cannot write the local copy of the cluster record', { reason: messageOf(error) });
+      this.#saveRetry?.cancel();
+      if (this.#unfollow !== undefined)
+        this.#saveRetry = clock.after(SAVE_RETRY_MS, () => this.#saveInBackground());
+    });
+  }
+}
+
+/**
+ * A record with a lower epoch is from a view that is behind or was restored. It wins only if it was changed
+ * later, that is, after the restore.
+ */
+function replaces(record: ClusterRecord, known: ClusterRecord | undefined): boolean {
+  if (known === undefined) return true;
+  return record.changed === known.changed ? record.epoch > known.epoch : record.changed > known.changed;
+}
+
+/** The addresses are the node's own. The record keeps deciding whether it runs a NATS server. */
+function announced(own: Machine, known: Machine | undefined): Machine {
+  if (known === undefined) return own;
+  const hasMoved = known.host !== own.host || known.shardPort !== own.shardPort;
+  const { id, host, shardPort, s3Port, runBy } = own;
+  const nats = known.nats && { ...known.nats, host: undefined, ...own.nats };
+  return withoutUndefined({
+    ...known,
+    ...{ id, host, shardPort, s3Port, runBy },
+    nats: nats && withoutUndefined(nats),
+    seeded: hasMoved ? undefined : known.seeded,
+  });
+}

@@ -1,0 +1,77 @@
+// Reads and writes a node's copy of the cluster record, `cluster.json` in its data directory.
+//
+// A node needs the layout before it can read the metadata: the layout says whether the node runs a NATS
+// server, and where the others are. The copy is the same on every node.
+//
+// Invariant: a copy that is damaged, or missing although the file names a cluster, stops the start. The file
+// alone may describe a single machine, which would come up as an empty store next to the real cluster.
+
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Config } from '../../config/config.ts';
+import { clusterFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
+import { anyFields, checked, fields, text } from '../../contracts/stored-fields.ts';
+import { messageOf, PredastoreError, systemCodeOf } from '../../core/errors.ts';
+import type { DataDirectory } from '../../data-directory/data-directory.ts';
+import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
+
+type Place = Pick<DataDirectory, 'path'>;
+
+const COPY_FILE = 'cluster.json';
+const copyFields = fields({ sha256: text, record: anyFields }, {});
+
+export function layoutCopyFile({ path }: Place): string {
+  return join(path, COPY_FILE);
+}
+
+/** Replaces the copy atomically and durably. The directory must exist. */
+export function writeLayoutCopy(directory: Place, record: ClusterRecord): Promise<void> {
+  const copy = JSON.stringify({ sha256: digestOf(record), record }, undefined, 2);
+  return replaceFile(layoutCopyFile(directory), `${copy}\n`, PRIVATE_MODE);
+}
+
+/** Undefined if there is no copy and the file needs none. Throws `invalid-config` if it cannot be used. */
+export function readLayoutCopy(
+  directory: Place,
+  { file, clusterId }: Pick<Config, 'file' | 'clusterId'>,
+): ClusterRecord | undefined {
+  const path = layoutCopyFile(directory);
+  const record = recordIn(path);
+  if (clusterId === undefined || clusterId === record?.id) return record;
+  throw new PredastoreError(
+    'invalid-config',
+    record === undefined
+      ? `${file} names cluster ${clusterId}, but ${path} is missing. Check that the data directory is mounted. If its disk was lost, copy ${COPY_FILE} there from another node.`
+      : `${file} names cluster ${clusterId}, but ${directory.path} belongs to cluster ${record.id}. Use the data directory of this cluster.`,
+  );
+}
+
+function recordIn(path: string): ClusterRecord | undefined {
+  try {
+    return parseCopy(readFileSync(path, 'utf8'));
+  } catch (error) {
+    const code = systemCodeOf(error);
+    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
+    const remedy =
+      code === 'EACCES'
+        ? 'Run the command as the owner of the data directory'
+        : `Replace it with the ${COPY_FILE} of another node`;
+    throw new PredastoreError(
+      'invalid-config',
+      `${path} cannot be read: ${messageOf(error)}. ${remedy}.`,
+      error,
+    );
+  }
+}
+
+function parseCopy(content: string): ClusterRecord {
+  const { sha256, record } = checked(copyFields, JSON.parse(content), 'copy');
+  if (sha256 !== digestOf(record)) throw new PredastoreError('store-damaged', 'its checksum does not match');
+  if (record['v'] !== 1) throw new PredastoreError('store-damaged', 'a later release has written it');
+  return { v: 1, ...checked(clusterFields, record, 'cluster record') };
+}
+
+function digestOf(record: object): string {
+  return createHash('sha256').update(JSON.stringify(record)).digest('hex');
+}

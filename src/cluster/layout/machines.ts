@@ -1,0 +1,119 @@
+// Converts between the nodes of a configuration and the machines of the cluster record. All functions are
+// pure.
+//
+// The record decides which machines exist, their roles and the erasure code. A node's own file decides where
+// that node listens, because only the machine itself knows when its address has changed.
+
+import type { Config, NodeConfig } from '../../config/config.ts';
+import { withoutUndefined } from '../../config/schema.ts';
+import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
+import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
+import { NODE_ID_MAX, nodeId, type NodeId } from '../../core/ids.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { Random } from '../../platform/random.ts';
+
+const CLUSTER_ID_BYTES = 16;
+
+export function machineOf({ id, host, runBy, storage, gateway, natsServer }: NodeConfig): Machine {
+  const nats = natsServer && {
+    port: natsServer.port,
+    clusterPort: natsServer.clusterPort,
+    ...(natsServer.host !== host && { host: natsServer.host }),
+  };
+  return withoutUndefined({ id, host, shardPort: storage?.port, s3Port: gateway?.port, nats, runBy });
+}
+
+/** Describes a registered node. A node of an earlier release has published only its shard address. */
+export function machineOfMember(member: NodeRecord, listed?: NodeConfig): Machine {
+  const { id, host, port: shardPort } = member;
+  return member.machine ?? { ...(listed && machineOf(listed)), id, host, shardPort };
+}
+
+/** The first record of a cluster, with a new cluster id. */
+export function newClusterRecord(
+  { machines, erasure }: Pick<ClusterRecord, 'machines' | 'erasure'>,
+  { clock, random }: { readonly clock: Clock; readonly random: Random },
+): ClusterRecord {
+  const id = random.bytes(CLUSTER_ID_BYTES).toString('hex');
+  const changed = new Date(clock.nowMs()).toISOString();
+  return { v: 1, id, epoch: 1, changed, machines, removed: [], erasure };
+}
+
+/** The machines of a cluster without a record: the registered nodes, and those that only the file lists. */
+export function seededMachines(
+  file: Config,
+  members: readonly NodeRecord[],
+  ring: RingRecord | undefined,
+): readonly Machine[] {
+  const listed = new Map(file.nodes.map((node) => [node.id, node]));
+  const registered = members.map((member) => machineOfMember(member, listed.get(member.id)));
+  const others = file.nodes.filter(({ id }) => !members.some((member) => member.id === id));
+  // A storage node outside the ring was removed earlier, or will announce itself when it starts. Its NATS
+  // server may still count for the quorum.
+  const expected = others.filter(
+    ({ id, storage, natsServer }) =>
+      storage === undefined ||
+      natsServer !== undefined ||
+      (ring?.nodes.some((node) => node.id === id) ?? true),
+  );
+  return byId([...registered, ...expected.map(machineOf)]).map((machine) => ({ ...machine, seeded: true }));
+}
+
+/** Adds a machine, or replaces the one with its id. */
+export function withMachine(record: ClusterRecord, machine: Machine): ClusterRecord {
+  return { ...record, machines: byId([...record.machines.filter(({ id }) => id !== machine.id), machine]) };
+}
+
+/** The lowest id that no machine has or has had; undefined if all are taken. */
+export function unusedId({ machines, removed }: ClusterRecord): NodeId | undefined {
+  const taken = new Set<number>([...machines.map(({ id }) => id), ...removed]);
+  for (let id = 1; id <= NODE_ID_MAX; id += 1) if (!taken.has(id)) return nodeId(id);
+  return undefined;
+}
+
+/**
+ * The configuration of `file` with the nodes and the erasure code of the record. `self` stays as its file
+ * describes it while the record does not list it.
+ */
+export function overlay(file: Config, record: ClusterRecord, self?: NodeId): Config {
+  const listed = new Map(file.nodes.map((node) => [node.id, node]));
+  const nodes = record.machines.map((machine) => {
+    const own = listed.get(machine.id);
+    if (own === undefined) return nodeOfMachine(machine);
+    return machine.id === self || machine.seeded === true
+      ? withRoleOf(machine, own)
+      : relocated(machine, own);
+  });
+  const unlisted = file.nodes.filter(({ id }) => id === self && !nodes.some((node) => node.id === id));
+  return { ...file, nodes: byId([...nodes, ...unlisted]), erasure: record.erasure };
+}
+
+function nodeOfMachine({ id, host, runBy, shardPort, s3Port, nats }: Machine): NodeConfig {
+  return withoutUndefined({
+    id,
+    host,
+    runBy,
+    storage: shardPort === undefined ? undefined : { host, port: shardPort, weight: 1 },
+    gateway: s3Port === undefined ? undefined : { host, port: s3Port },
+    natsServer: nats && { host: nats.host ?? host, port: nats.port, clusterPort: nats.clusterPort },
+    locations: {},
+  });
+}
+
+/** The addresses of the file, with a NATS server only if the record has one. */
+function withRoleOf(machine: Machine, listed: NodeConfig): NodeConfig {
+  const { natsServer: configured, ...rest } = listed;
+  const { natsServer } = nodeOfMachine({ ...machine, host: listed.host });
+  return natsServer === undefined ? rest : { ...rest, natsServer: configured ?? natsServer };
+}
+
+/** The addresses of the record, with what only a file says: a pinned key, and paths. */
+function relocated(machine: Machine, listed: NodeConfig): NodeConfig {
+  const node = { ...nodeOfMachine(machine), locations: listed.locations };
+  if (node.storage === undefined || listed.storage === undefined) return node;
+  return { ...node, storage: { ...listed.storage, host: node.storage.host, port: node.storage.port } };
+}
+
+function byId<T extends { readonly id: NodeId }>(entries: readonly T[]): readonly T[] {
+  return [...entries].sort((a, b) => a.id - b.id);
+}
