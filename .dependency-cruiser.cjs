@@ -116,7 +116,8 @@ module.exports = {
     {
       name: 'no-dev-dependency-in-src',
       severity: 'error',
-      from: { path: '^src/' },
+      // The build replaces this module with a bundle.
+      from: { path: '^src/', pathNot: '^src/observability/tracing/opentelemetry\\.ts$' },
       to: { dependencyTypes: ['npm-dev'], pathNot: 'node_modules/@types/' },
     },
   ],

@@ -5,6 +5,7 @@ cd "$(dirname "$0")/.."
 # typescript7 compiles, in a quarter of the time; `typescript` is the older one whose API eslint reads.
 tsc=node_modules/typescript7/bin/tsc
 "$tsc" -p tsconfig.build.json
+node dist/scripts/bundle-opentelemetry.js
 "$tsc" -p src/console
 cp src/console/*.html src/console/*.css src/console/*.svg dist/src/console/
 # The console imports these modules of @noble/hashes through the import map in index.html.

@@ -2,10 +2,10 @@
 // configure its endpoint and sampling.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { Context, Span as OpenSpan, Tracer as OpenTracer } from '@opentelemetry/api';
 import type { Logger } from '../../platform/log.ts';
 import type { Span, Tracer } from '../../platform/tracer.ts';
 import { predastoreVersion } from '../../platform/version.ts';
+import type { Context, OpenSpan, OpenTracer } from './opentelemetry.ts';
 import { unusedTracingVariables } from './unused-variables.ts';
 
 const DESTINATIONS = ['OTEL_EXPORTER_OTLP_ENDPOINT', 'OTEL_EXPORTER_OTLP_TRACES_ENDPOINT'];
@@ -26,31 +26,25 @@ export async function startTracing(
   const isTracing = isWanted(environment);
   for (const notice of unusedTracingVariables(environment, isTracing)) log.warn(notice);
   if (!isTracing) return undefined;
-  const [api, core, resources, sdk, { OTLPTraceExporter }] = await Promise.all([
-    import('@opentelemetry/api'),
-    import('@opentelemetry/core'),
-    import('@opentelemetry/resources'),
-    import('@opentelemetry/sdk-trace-base'),
-    import('@opentelemetry/exporter-trace-otlp-http'),
-  ]);
+  const otel = await import('./opentelemetry.ts');
   const say = (message: string): void => log.warn('traces', { problem: message });
   const quiet = (): void => undefined;
-  api.diag.setLogger(
+  otel.diag.setLogger(
     { error: say, warn: say, info: quiet, debug: quiet, verbose: quiet },
-    api.DiagLogLevel.WARN,
+    otel.DiagLogLevel.WARN,
   );
   const own = {
     'service.name': 'predastore',
     'service.version': predastoreVersion(),
     'service.instance.id': String(node),
   };
-  const provider = new sdk.BasicTracerProvider({
-    resource: resources
+  const provider = new otel.BasicTracerProvider({
+    resource: otel
       .resourceFromAttributes(own)
-      .merge(resources.detectResources({ detectors: [resources.envDetector] })),
-    spanProcessors: [new sdk.BatchSpanProcessor(new OTLPTraceExporter())],
+      .merge(otel.detectResources({ detectors: [otel.envDetector] })),
+    spanProcessors: [new otel.BatchSpanProcessor(new otel.OTLPTraceExporter())],
   });
-  const tracer = new OpenTelemetryTracer(provider.getTracer('predastore'), api, core.parseTraceParent);
+  const tracer = new OpenTelemetryTracer(provider.getTracer('predastore'), otel);
   return { tracer, stop: () => provider.shutdown() };
 }
 
@@ -61,20 +55,17 @@ function isWanted(environment: NodeJS.ProcessEnv): boolean {
   return DESTINATIONS.some((name) => (environment[name] ?? '') !== '');
 }
 
-type Api = typeof import('@opentelemetry/api');
-type ParseTraceParent = typeof import('@opentelemetry/core').parseTraceParent;
+type Api = typeof import('./opentelemetry.ts');
 
 class OpenTelemetryTracer implements Tracer {
   readonly #tracer: OpenTracer;
   readonly #api: Api;
-  readonly #parse: ParseTraceParent;
   readonly #running = new AsyncLocalStorage<Context>();
   readonly #contexts = new WeakMap<Span, Context>();
 
-  constructor(tracer: OpenTracer, api: Api, parse: ParseTraceParent) {
+  constructor(tracer: OpenTracer, api: Api) {
     this.#tracer = tracer;
     this.#api = api;
-    this.#parse = parse;
   }
 
   start(name: string, kind: 'server' | 'client', parent?: string): Span {
@@ -102,7 +93,7 @@ class OpenTelemetryTracer implements Tracer {
   #contextOf(parent: string | undefined): Context {
     const { ROOT_CONTEXT, trace } = this.#api;
     if (parent === undefined) return this.#running.getStore() ?? ROOT_CONTEXT;
-    const remote = this.#parse(parent);
+    const remote = this.#api.parseTraceParent(parent);
     return remote === null ? ROOT_CONTEXT : trace.setSpanContext(ROOT_CONTEXT, { ...remote, isRemote: true });
   }
 
