@@ -7,8 +7,13 @@ import { PredastoreError } from '../core/errors.ts';
  * two.
  */
 const OLDEST = { major: 2, minor: 14 } as const;
-/** The newest patch that we know of each minor version. */
-const NEWEST_PATCHES: Readonly<Record<string, number>> = { '2.14': 10, '2.15': 3 };
+/** The version that Predastore is tested with, downloads, and includes in its packages. */
+export const SUPPLIED_SERVER = '2.15.1';
+/**
+ * The patch release to recommend for each minor version. It is never newer than the supplied server, because
+ * an operator who runs that one has done nothing wrong.
+ */
+const RECOMMENDED = ['2.14.10', SUPPLIED_SERVER];
 const VERSION = /(\d+)\.(\d+)\.(\d+)/;
 
 export const OLDEST_SERVER = `${OLDEST.major}.${OLDEST.minor}`;
@@ -23,11 +28,17 @@ export function isSuitableServer(version: string): boolean {
   return major > OLDEST.major || (major === OLDEST.major && minor >= OLDEST.minor);
 }
 
-/** The newest known patch release of this minor version; undefined if there is no newer one. */
+/** Negative if version `a` is older than `b`, zero if they are equal, and otherwise positive. */
+export function compareVersions(a: string, b: string): number {
+  return a.localeCompare(b, 'en', { numeric: true });
+}
+
+/** The recommended patch release of this minor version; undefined if `version` is at least that. */
 export function newerPatchOf(version: string): string | undefined {
-  const [, major = 0, minor = 0, patch = 0] = (VERSION.exec(version) ?? []).map(Number);
-  const newest = NEWEST_PATCHES[`${major}.${minor}`];
-  return newest === undefined || patch >= newest ? undefined : `${major}.${minor}.${newest}`;
+  const [running = '', major = '', minor = ''] = VERSION.exec(version) ?? [];
+  return RECOMMENDED.find(
+    (patch) => patch.startsWith(`${major}.${minor}.`) && compareVersions(running, patch) < 0,
+  );
 }
 
 /** Throws `server-unsuitable` when a server is too old to keep what it acknowledges. */

@@ -17,12 +17,12 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true }));
 
 /** What somebody reads who has no nats-server, in an environment of his own. */
-async function answerIn(environment) {
+async function answerIn(environment, options = {}) {
   const program = `
     import { ensureNatsServer } from '${MODULES}src/nats-server/nats-binary.ts';
     import { silentLogger } from '${MODULES}src/platform/log.ts';
-    await ensureNatsServer({ cacheDirectory: '${folder}', log: silentLogger })
-      .catch((error) => console.log(error.code, error.message));`;
+    await ensureNatsServer({ cacheDirectory: '${folder}', log: silentLogger, ...${JSON.stringify(options)} })
+      .then(console.log, (error) => console.log(error.code, error.message));`;
   const args = [
     '--import',
     `${MODULES}test/support/typescript-hooks.js`,
@@ -39,6 +39,20 @@ test('where neither nats-server nor apt is, one line says what to install', asyn
   expect(await answerIn({ PATH: folder })).toMatch(
     /^server-unsuitable no nats-server here, and this system has no apt-get .*; install nats-server 2\.\d+ or newer and .*\n$/,
   );
+});
+
+test.each([
+  ['no other server', undefined, 'included'],
+  ['an older server on PATH', '2.14.3', 'included'],
+  ['the same version on PATH', '2.15.2', 'included'],
+  ['a newer server on PATH', '2.15.10', 'nats-server'],
+])('a package that includes a server, with %s', async (_, onPath, expected) => {
+  const program = (name, version) =>
+    writeFile(join(folder, name), `#!/bin/sh\necho nats-server: v${version}\n`, { mode: 0o755 });
+  await program('included', '2.15.2');
+  if (onPath !== undefined) await program('nats-server', onPath);
+  const answer = await answerIn({ PATH: folder }, { includedPath: join(folder, 'included') });
+  expect(answer).toBe(`${join(folder, expected)}\n`);
 });
 
 (existsSync(APT) ? test : test.skip)(

@@ -4,6 +4,7 @@ import {
   newerPatchOf,
   requireSuitableServer,
   serverVersionIn,
+  SUPPLIED_SERVER,
 } from '../../../src/bus/server-version.ts';
 
 test.each([
@@ -35,4 +36,9 @@ test('a newer patch is named where one is known, and none is made up', () => {
 test('the version is read from what the binary says', () => {
   expect(serverVersionIn('nats-server: v2.15.1\n')).toBe('2.15.1');
   expect(serverVersionIn('command not found')).toBeUndefined();
+});
+
+test('the server that Predastore supplies itself gets no advice to upgrade', () => {
+  expect(newerPatchOf(SUPPLIED_SERVER)).toBeUndefined();
+  expect(newerPatchOf('2.14.9')).toBe('2.14.10');
 });
