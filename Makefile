@@ -9,7 +9,7 @@ LONG_TESTS := 'test/cluster/(console/|tenants/feature-matrix|host/rolling-restar
 
 .DEFAULT_GOAL := help
 .PHONY: help build dev test-tools test test-long test-without-core test-faults test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
-	docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
+	package test-package docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -73,6 +73,13 @@ bench: build ## measure a cluster
 
 bench-overload: build ## slow, flooding and aborting clients against one node, 9 minutes; ARGS=--help lists the options
 	node dist/scripts/bench/overload.js $(ARGS)
+
+package: $(NODE_MODULES) ## a tarball and a .deb that install without a network, in dist/packages; ARGS=--fast compresses less
+	npm run --silent build:native
+	node dist/scripts/package.js $(ARGS)
+
+test-package: package ## install both in a bare Debian root without a network, and use them; needs root and debootstrap
+	./scripts/test-package.sh dist/packages
 
 docker: ## build the image `predastore`
 	docker build --tag predastore .

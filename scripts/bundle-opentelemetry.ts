@@ -17,7 +17,9 @@ const { metafile } = buildSync({
   mainFields: ['module', 'main'],
   conditions: ['module'],
   // A CommonJS module in the bundle needs `require` for the modules of Node.js.
-  banner: { js: "import { createRequire } from 'node:module';\nconst require = createRequire(import.meta.url);" },
+  banner: {
+    js: "import { createRequire } from 'node:module';\nconst require = createRequire(import.meta.url);",
+  },
   metafile: true,
   logLevel: 'warning',
 });

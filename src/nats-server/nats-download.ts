@@ -211,7 +211,11 @@ async function runApt(program: string, args: readonly string[], cwd: string): Pr
 }
 
 /** The path of the downloaded package, or undefined when the archive does not offer it. */
-async function downloadVersion(apt: Apt, home: string, version: string | undefined): Promise<string | undefined> {
+async function downloadVersion(
+  apt: Apt,
+  home: string,
+  version: string | undefined,
+): Promise<string | undefined> {
   try {
     await apt(['download', '-qq', version === undefined ? 'nats-server' : `nats-server=${version}`]);
   } catch (error) {

@@ -13,8 +13,16 @@ export const PROJECT_DIRECTORY = present(
   'package.json above this file',
 );
 
-/** The version of package.json. */
+/** Read once, because an upgrade replaces package.json while the previous version still runs. */
+const RUNNING_VERSION = installedVersion();
+
+/** The version of this process. */
 export function predastoreVersion(): string {
+  return RUNNING_VERSION;
+}
+
+/** The version that a process would have if it started now. */
+export function installedVersion(): string {
   const text = readFileSync(join(PROJECT_DIRECTORY, 'package.json'), 'utf8');
   return (JSON.parse(text) as { version: string }).version;
 }

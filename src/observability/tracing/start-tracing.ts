@@ -39,9 +39,7 @@ export async function startTracing(
     'service.instance.id': String(node),
   };
   const provider = new otel.BasicTracerProvider({
-    resource: otel
-      .resourceFromAttributes(own)
-      .merge(otel.detectResources({ detectors: [otel.envDetector] })),
+    resource: otel.resourceFromAttributes(own).merge(otel.detectResources({ detectors: [otel.envDetector] })),
     spanProcessors: [new otel.BatchSpanProcessor(new otel.OTLPTraceExporter())],
   });
   const tracer = new OpenTelemetryTracer(provider.getTracer('predastore'), otel);

@@ -20,7 +20,8 @@ async function buildPackage() {
   const root = join(folder, 'package');
   await mkdir(join(root, 'DEBIAN'), { recursive: true, mode: 0o755 });
   await mkdir(join(root, 'usr/sbin'), { recursive: true });
-  const control = 'Package: nats-server\nVersion: 1\nArchitecture: all\nMaintainer: Test\nDescription: Mock\n';
+  const control =
+    'Package: nats-server\nVersion: 1\nArchitecture: all\nMaintainer: Test\nDescription: Mock\n';
   await writeFile(join(root, 'DEBIAN/control'), control);
   await writeFile(join(root, 'usr/sbin/nats-server'), '#!/bin/sh\necho v2.15.7\n', { mode: 0o755 });
   await run('dpkg-deb', ['-Zgzip', '--build', root, join(folder, 'mock.deb')]);
@@ -45,7 +46,13 @@ async function download(source, urls) {
     import { silentLogger } from '${MODULES}src/platform/log.ts';
     await downloadNatsServer({ log: silentLogger, ...${JSON.stringify({ cacheDirectory, pinned: { sha256, urls } })} })
       .then(console.log, (error) => console.log(error.code, error.message));`;
-  const args = ['--import', `${MODULES}test/support/typescript-hooks.js`, '--input-type=module', '-e', program];
+  const args = [
+    '--import',
+    `${MODULES}test/support/typescript-hooks.js`,
+    '--input-type=module',
+    '-e',
+    program,
+  ];
   const env = { PATH: '/usr/bin:/bin', APT_CONFIG: join(home, 'settings.apt') };
   return { printed: (await run(process.execPath, args, { env })).stdout, cacheDirectory };
 }

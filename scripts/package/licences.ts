@@ -1,0 +1,74 @@
+// Collects the licence texts of everything that a package includes into its licenses/ directory.
+
+import { existsSync, readFileSync, readdirSync, realpathSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { filesIn, run, write } from './tools.ts';
+
+const LICENCE_FILE = /^(licen[cs]e|copying|notice)/i;
+const BUNDLED_LICENCES = /\.LICENSE$/;
+
+interface Component {
+  readonly name: string;
+  readonly version: string;
+  readonly license?: string | null;
+}
+
+export function writeLicences(tree: string, node: string): void {
+  const bundled = filesIn(join(tree, 'dist')).filter((name) => BUNDLED_LICENCES.test(name));
+  const files = {
+    'node.txt': nodeLicence(node),
+    'nats-server.txt': readFileSync('scripts/package/nats-server-licences.txt', 'utf8'),
+    'npm-packages.txt': [
+      ...npmLicences(tree),
+      ...bundled.map((name) => readFileSync(join(tree, 'dist', name), 'utf8')),
+    ].join('\n\n'),
+    'rust-crates.txt': crateLicences().join('\n\n'),
+  };
+  for (const [name, text] of Object.entries(files)) write(join(tree, 'licenses', name), text);
+}
+
+/** The official archive has the licence at its top, and the .deb of NodeSource among its documents. */
+function nodeLicence(node: string): string {
+  const prefix = dirname(dirname(realpathSync(node)));
+  const places = ['LICENSE', 'share/doc/nodejs/LICENSE'].map((path) => join(prefix, path));
+  const found = places.find((path) => existsSync(path));
+  if (found === undefined)
+    throw new Error(
+      `the licence of Node.js is not at ${places.join(' or ')}. Use --node with an official build.`,
+    );
+  return readFileSync(found, 'utf8');
+}
+
+function npmLicences(tree: string): string[] {
+  const lock = JSON.parse(readFileSync('package-lock.json', 'utf8')) as {
+    readonly packages: Readonly<Record<string, Omit<Component, 'name'>>>;
+  };
+  return Object.entries(lock.packages)
+    .filter(([path]) => path !== '' && existsSync(join(tree, path)))
+    .map(([path, entry]) =>
+      describe({ ...entry, name: path.replace(/^.*node_modules\//, '') }, join(tree, path)),
+    );
+}
+
+function crateLicences(): string[] {
+  const [, host = ''] = /^host: (.+)$/m.exec(run('cargo', ['-vV'])) ?? [];
+  const args = ['metadata', '--locked', '--format-version=1', `--filter-platform=${host}`];
+  const { packages } = JSON.parse(run('cargo', args, 'src/native/core')) as {
+    readonly packages: readonly (Component & {
+      readonly source: string | null;
+      readonly manifest_path: string;
+    })[];
+  };
+  return packages
+    .filter(({ source }) => source !== null)
+    .map((crate) => describe(crate, dirname(crate.manifest_path)));
+}
+
+function describe({ name, version, license }: Component, directory: string): string {
+  const texts = readdirSync(directory)
+    .filter((file) => LICENCE_FILE.test(file) && statSync(join(directory, file)).isFile())
+    .map((file) => readFileSync(join(directory, file), 'utf8'));
+  if (texts.length === 0 && typeof license !== 'string')
+    throw new Error(`${name} ${version} states no licence`);
+  return [`${name} ${version} (${license ?? 'see below'})`, ...texts].join('\n\n');
+}
