@@ -1,0 +1,60 @@
+// Hosts for a test: each has a network namespace on one bridge, and ext4 file systems on loop devices.
+//
+// The caller must run in a network and mount namespace of its own (scripts/growth.sh), so that nothing
+// outside is reachable and everything is released when it ends.
+
+import { execFileSync } from 'node:child_process';
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+
+const NETWORK = '10.33.0';
+const BRIDGE = 'br0';
+const DISK_SIZE = '6G';
+
+function run(line: string, ...more: string[]): void {
+  const [program, ...args] = line.split(' ');
+  execFileSync(program, [...args, ...more], { stdio: ['ignore', 'ignore', 'inherit'] });
+}
+
+export function createNetwork(): void {
+  const links = JSON.parse(execFileSync('ip', ['-json', 'link'], { encoding: 'utf8' }));
+  if (links.some(({ operstate }) => operstate !== 'DOWN'))
+    throw new Error('this test needs an empty network namespace: run scripts/growth.sh');
+  mkdirSync('/run/netns', { recursive: true });
+  run('mount -t tmpfs tmpfs /run/netns');
+  run('ip link set lo up');
+  run(`ip link add ${BRIDGE} type bridge`);
+  run(`ip address add ${NETWORK}.254/24 dev ${BRIDGE}`);
+  run(`ip link set ${BRIDGE} up`);
+}
+
+/** Returns the address of the new host, and the words that run a command on it. */
+export function createHost(number: number): { address: string; prefix: string[] } {
+  const name = `host${number}`;
+  const address = `${NETWORK}.${number}`;
+  run(`ip netns add ${name}`);
+  run(`ip link add ${name} type veth peer name eth0 netns ${name}`);
+  run(`ip link set ${name} master ${BRIDGE} up`);
+  run(`ip -n ${name} address add ${address}/24 dev eth0`);
+  for (const link of ['lo', 'eth0']) run(`ip -n ${name} link set ${link} up`);
+  run(`ip -n ${name} route add default via ${NETWORK}.254`);
+  // Unlike `ip netns exec`, nsenter keeps the mount namespace, so the host sees disks come and go.
+  return { address, prefix: ['nsenter', `--net=/run/netns/${name}`] };
+}
+
+/** Mounts a new file system at `root/name`, and returns that path. */
+export function mountDisk(root: string, name: string): string {
+  const path = join(root, name);
+  mkdirSync(path);
+  run(`truncate -s ${DISK_SIZE}`, `${path}.img`);
+  run('mkfs.ext4 -q -m 0', `${path}.img`);
+  run('mount -o loop', `${path}.img`, path);
+  return path;
+}
+
+/** Makes every further access to the file system fail with EIO, as after the disk was pulled. */
+export function pullDisk(path: string): void {
+  // EXT4_IOC_SHUTDOWN, without a flush of the journal.
+  const shutDown = "import fcntl, os, struct, sys; fcntl.ioctl(os.open(sys.argv[1], 0), 0x8004587D, struct.pack('I', 2))";
+  run('python3 -c', shutDown, path);
+}
