@@ -86,6 +86,8 @@ function objectHashOf(bucket: string, key: string): Buffer {
 class BlobWriting {
   readonly #context: BlobContext;
   readonly #shape: BlobShape;
+  /** That of the erasure code with which the write began, which may change while it runs. */
+  readonly #floor: number;
   readonly #writeId: WriteId;
   readonly #code: ErasureCode;
   readonly #nodes: readonly NodeId[];
@@ -95,6 +97,7 @@ class BlobWriting {
   private constructor(parts: {
     context: BlobContext;
     shape: BlobShape;
+    floor: number;
     writeId: WriteId;
     nodes: readonly NodeId[];
     queues: readonly ShardUploadQueue[];
@@ -102,6 +105,7 @@ class BlobWriting {
   }) {
     this.#context = parts.context;
     this.#shape = parts.shape;
+    this.#floor = parts.floor;
     this.#writeId = parts.writeId;
     this.#nodes = parts.nodes;
     this.#queues = parts.queues;
@@ -110,7 +114,7 @@ class BlobWriting {
   }
 
   static async open(context: BlobContext, write: BlobWrite): Promise<BlobWriting> {
-    const { k, m } = context.coding;
+    const { k, m, floor } = context.coding;
     const shape: BlobShape = { sizeBytes: write.body.lengthBytes, k, m, cellBytes: CELL_BYTES };
     const objectHash = objectHashOf(write.bucket, write.key);
     const writeId = composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
@@ -142,7 +146,7 @@ class BlobWriting {
     };
     const queues = await Promise.all(nodes.map((_, index) => openQueue(index)));
     const opened = queues.filter((queue) => queue !== undefined);
-    return new BlobWriting({ context, shape, writeId, nodes, queues: opened, failures });
+    return new BlobWriting({ context, shape, floor, writeId, nodes, queues: opened, failures });
   }
 
   async run(
@@ -224,7 +228,7 @@ class BlobWriting {
 
   async #commit(record: Uint8Array): Promise<boolean> {
     const committing = this.#queues.map((queue) => queue.commit(record));
-    const floorReached = countResolved(committing, this.#context.coding.floor - this.#emptyShards());
+    const floorReached = countResolved(committing, this.#floor - this.#emptyShards());
     await Promise.race([floorReached, Promise.allSettled(committing)]);
     this.#requireFloor();
     const everyone = Promise.allSettled(committing);
@@ -260,7 +264,7 @@ class BlobWriting {
   }
 
   #requireFloor(): void {
-    const { floor } = this.#context.coding;
+    const floor = this.#floor;
     const safe = this.#nodes.length - this.#missing().length;
     if (safe >= floor) return;
     const failures = [...this.#failures, ...this.#queues.map((queue) => queue.failure)].filter(

@@ -55,6 +55,7 @@ export function mountDisk(root: string, name: string): string {
 /** Makes every further access to the file system fail with EIO, as after the disk was pulled. */
 export function pullDisk(path: string): void {
   // EXT4_IOC_SHUTDOWN, without a flush of the journal.
-  const shutDown = "import fcntl, os, struct, sys; fcntl.ioctl(os.open(sys.argv[1], 0), 0x8004587D, struct.pack('I', 2))";
+  const shutDown =
+    "import fcntl, os, struct, sys; fcntl.ioctl(os.open(sys.argv[1], 0), 0x8004587D, struct.pack('I', 2))";
   run('python3 -c', shutDown, path);
 }
