@@ -102,13 +102,12 @@ export class RepairSweep {
   }
 
   /**
-   * Counts a new blob if it is weaker than those that are written now, or misplaced. Its write may have begun
-   * under an earlier erasure code or ring, and been committed after a sweep had passed its place.
+   * Counts a blob that no sweep has seen. The erasure code or the ring may change before the next sweep, or
+   * may have changed since the write began.
    */
   noteNewBlob(blob: BlobRecord): void {
-    const { ring, objects } = this.#context;
+    const { ring } = this.#context;
     const moves = movesOf(blob, ring);
-    if (moves.length === 0 && blob.m >= objects.coding.m) return;
     for (const census of new Set([this.#census, this.#completedCensus])) census?.add(blob, ring, moves);
   }
 
