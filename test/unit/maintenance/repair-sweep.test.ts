@@ -23,11 +23,9 @@ function sweepOver(pages, { isLost = () => false, repair = async () => undefined
     },
   };
   const ring = { epoch: 0, members: new Map(owed.nodes.map((id) => [id, { state: 'active' }])) };
-  const objects = { coding: { m: owed.m } };
   const context = {
     self: 1,
     metadata: { blobs },
-    objects,
     ring,
     clock,
     metrics: noMetrics,
@@ -106,7 +104,7 @@ test('a blob of an earlier erasure code counts even if it is committed after the
   const { sweep } = sweepOver(1);
   await sweep.pass();
   sweep.noteNewBlob(someBlob({ nodes: [1, 2, 3] }));
-  expect(sweep.report.protection.lowestParity).toBeUndefined();
+  expect(sweep.report.protection.lowestParity).toBe(1);
   sweep.noteNewBlob(someBlob({ k: 1, m: 0, nodes: [1] }));
   expect(sweep.report.protection).toMatchObject({ lowestParity: 0, nodeFailures: 0 });
 });
