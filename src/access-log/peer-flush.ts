@@ -14,7 +14,7 @@ export interface Peers {
   readonly connection: BusConnection;
   readonly self: NodeId;
   /** The nodes that hold lines, which may include this one. */
-  readonly nodes: readonly NodeId[];
+  readonly nodes: () => readonly NodeId[];
 }
 
 /** Answers each request when `flush` has ended. The returned function stops answering. */
@@ -35,6 +35,6 @@ export function answerFlushRequests(
 
 /** Failures are expected: a node that is down, or of an earlier version, has no subscriber. */
 export async function flushPeers({ connection, self, nodes }: Peers, timeoutMs: number): Promise<void> {
-  const others = nodes.filter((node) => node !== self);
+  const others = nodes().filter((node) => node !== self);
   await Promise.allSettled(others.map((node) => connection.ask(`${SUBJECT}${node}`, '', timeoutMs)));
 }

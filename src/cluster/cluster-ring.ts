@@ -10,6 +10,7 @@ import type { NodeId } from '../core/ids.ts';
 import type { MemberTable } from '../metadata/metadata-store.ts';
 import type { MoveRing } from '../objects/repair/shard-moves.ts';
 import { createRing, type Ring } from '../shards/ring.ts';
+import { withMachineDomains } from './layout/machine-domains.ts';
 
 export class ClusterRing implements MoveRing {
   readonly #configured: RingRecord;
@@ -68,7 +69,13 @@ export function ringOfConfig(config: Config): RingRecord {
     state: 'active' as const,
     since: config.ringEpoch,
   }));
-  return { v: 1, epoch: config.ringEpoch, nodes, changed: '' };
+  return { v: 1, epoch: config.ringEpoch, nodes: withMachineDomains(nodes, config.nodes), changed: '' };
+}
+
+/** A ring that is not in force, to plan moves with. */
+export function moveRingOf(record: RingRecord): MoveRing {
+  const { ring, byId } = built(record);
+  return { epoch: record.epoch, members: byId, order: (hash) => ring.order(hash) };
 }
 
 function built(record: RingRecord): {
@@ -77,7 +84,7 @@ function built(record: RingRecord): {
   byId: ReadonlyMap<NodeId, RingMember>;
 } {
   const active = record.nodes.filter(({ state }) => state === 'active');
-  // A ring without an active node cannot be written (ring-changes.ts); one that came about by hand keeps its
+  // A ring without an active node cannot be written (ring-edits.ts); one that came about by hand keeps its
   // nodes.
   const ring = createRing({ epoch: record.epoch, nodes: active.length > 0 ? active : record.nodes });
   return { record, ring, byId: new Map(record.nodes.map((node) => [node.id, node])) };

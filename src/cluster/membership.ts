@@ -1,6 +1,6 @@
-// Resolves the address and public key of each storage node. Addresses come from the configuration file, or
-// from the member record for a node that the file does not list. Keys come from the member records, unless
-// the file pins them.
+// Resolves the address and public key of each storage node. Addresses come from the configuration in force,
+// or from the member record if the configuration lacks the node or has an address that the node has left.
+// Keys come from the member records, unless the file pins them.
 //
 // Invariant: a key is trusted only if the configuration pins it (`peer_id`) or it is in a member record,
 // which only holders of the cluster's NATS credentials can write. No other peer is a member.
@@ -10,6 +10,7 @@ import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { MemberTable } from '../metadata/metadata-store.ts';
 import type { NodeLocation } from '../shards/client/node-shard-client.ts';
+import { slotsOf } from '../shards/placement.ts';
 import type { PeerId } from '../transport/transport.ts';
 
 /** Refuses a key that is not the one the configuration pins for this node. */
@@ -21,13 +22,13 @@ export function requirePinnedKey(node: StorageNode, peerId: PeerId, keyFile: str
 }
 
 export class ClusterMembership {
-  readonly #nodes: ReadonlyMap<NodeId, StorageNode>;
+  readonly #config: Config;
   readonly #members: MemberTable;
   #keys: ReadonlyMap<NodeId, PeerId> = new Map();
   #peers: ReadonlySet<PeerId> = new Set();
 
   constructor(config: Config, members: MemberTable) {
-    this.#nodes = new Map(storageNodes(config).map((node) => [node.id, node]));
+    this.#config = config;
     this.#members = members;
     members.onChange(() => this.#refresh());
     this.#refresh();
@@ -39,9 +40,11 @@ export class ClusterMembership {
   /** Where a node is and who it must prove to be; undefined while it has not introduced itself. */
   readonly locate = (id: NodeId): NodeLocation | undefined => {
     const peerId = this.#keys.get(id);
-    // This node may reach the others at addresses of its own; a node that the file does not know says where
-    // it is.
-    const address = this.#nodes.get(id)?.storage ?? this.#members.list().find((record) => record.id === id);
+    const listed = this.#config.nodes.find((node) => node.id === id)?.storage;
+    const member = this.#members.list().find((record) => record.id === id);
+    // Any other difference is deliberate: this node may reach the others at addresses of its own.
+    const hasMoved = listed && member?.formerAddresses?.includes(`${listed.host}:${listed.port}`);
+    const address = hasMoved === true ? member : (listed ?? member);
     if (address === undefined || peerId === undefined) return undefined;
     return { address: { host: address.host, port: address.port }, peerId };
   };
@@ -58,14 +61,15 @@ export class ClusterMembership {
     });
   };
 
-  /** Storage nodes whose key is known. */
-  get knownNodes(): number {
-    return this.#keys.size;
+  /** How many shards of one object the storage nodes whose key is known can hold. */
+  get knownSlots(): number {
+    const ring = new Map(this.#members.ring?.record.nodes.map((node) => [node.id, node]));
+    return [...this.#keys.keys()].reduce((sum, id) => sum + slotsOf(ring.get(id)), 0);
   }
 
   #refresh(): void {
     const keys = new Map<NodeId, PeerId>(this.#members.list().map(({ id, peerId }) => [id, peerId]));
-    for (const [id, { storage }] of this.#nodes) {
+    for (const { id, storage } of storageNodes(this.#config)) {
       if (storage.peerId !== undefined) keys.set(id, storage.peerId);
     }
     this.#keys = keys;

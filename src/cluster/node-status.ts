@@ -7,7 +7,7 @@ import type { Config } from '../config/config.ts';
 import { natsNodes, storageNodes } from '../config/config.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Readiness } from '../gateway/node-routes.ts';
-import { askOverBus, firstAnswer } from '../health/observe.ts';
+import { askOverBus, firstAnswer, membersOf } from '../health/observe.ts';
 import { isReady } from '../health/shard-state.ts';
 import type { SweepCoverage } from '../maintenance/repair-coverage.ts';
 import type { SweepReport } from '../maintenance/repair-sweep.ts';
@@ -16,6 +16,8 @@ import type { MetadataPlane, PlaneStatus } from '../metadata/metadata-store.ts';
 import { nativeCoreProblem, nativeCoreState } from '../platform/native-status.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { nodeFailuresOfCode } from '../shards/placement.ts';
+import type { ClusterLayout } from './layout/cluster-layout.ts';
+import { configConflicts } from './layout/config-conflicts.ts';
 import type { ClusterMembership } from './membership.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import type { ServedCertificate } from '../pki/served-certificate.ts';
@@ -23,6 +25,7 @@ import { predastoreVersion } from '../platform/version.ts';
 
 export interface StatusSources {
   readonly config: Config;
+  readonly layout: ClusterLayout;
   readonly self: NodeId;
   readonly metadata: MetadataPlane;
   readonly membership: ClusterMembership;
@@ -68,6 +71,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     parity_shards: config.erasure.parityShards,
     ...redundancyOf(status, pending, sources),
     ...vaultOf(sources),
+    ...conflictsOf(sources),
     ...(viewProblem !== undefined && { view_problem: viewProblem }),
     ...(certificate === undefined
       ? {}
@@ -81,6 +85,11 @@ const NATIVE_CORE: StatusFields = {
   native_core: nativeCoreState,
   ...(nativeCoreProblem !== undefined && { native_core_problem: nativeCoreProblem.slice(0, 1024) }),
 };
+
+function conflictsOf({ layout, metadata }: StatusSources): StatusFields {
+  const conflicts = configConflicts(layout, metadata.members);
+  return conflicts.length === 0 ? {} : { config_conflicts: conflicts };
+}
 
 function vaultOf({ vault }: StatusSources): StatusFields {
   if (vault === undefined) return {};
@@ -150,17 +159,23 @@ export async function readinessOf(sources: StatusSources): Promise<Readiness> {
 export async function gatewayReadiness(config: Config, bus: Bus): Promise<Readiness> {
   if (!bus.control.connected) return { ready: false, reason: 'not connected to NATS' };
   const ask = askOverBus(bus);
-  const ready = await firstAnswer(
-    storageNodes(config).map(async ({ id }) => {
-      const status = await ask(id, 'AdminStatus');
-      return status !== undefined && isReady(status) ? id : undefined;
-    }),
-  );
+  const firstReady = (ids: readonly NodeId[]): Promise<NodeId | undefined> =>
+    firstAnswer(
+      ids.map(async (id) => {
+        const status = await ask(id, 'AdminStatus');
+        return status !== undefined && isReady(status) ? id : undefined;
+      }),
+    );
+  // It has no view, so only the other nodes know which nodes were added since its file was written.
+  const ready =
+    (await firstReady(storageNodes(config).map(({ id }) => id))) ??
+    (await firstReady(membersOf([], await ask(undefined, 'AdminMembership'))));
   return ready === undefined ? { ready: false, reason: 'no storage node is ready' } : { ready: true };
 }
 
-function judge(status: PlaneStatus, { config, membership, metadata }: StatusSources): Readiness {
+function judge(status: PlaneStatus, { config, layout, membership, metadata }: StatusSources): Readiness {
   const { room, replicas } = status;
+  if (layout.isRemoved) return { ready: false, reason: 'this node was removed from the cluster' };
   if (status.fenced) return { ready: false, reason: 'metadata is fenced' };
   const { viewProblem } = metadata;
   if (viewProblem !== undefined) return { ready: false, reason: viewProblem };
@@ -172,13 +187,17 @@ function judge(status: PlaneStatus, { config, membership, metadata }: StatusSour
     return { ready: false, reason };
   }
   const { writeFloor } = config.erasure;
-  if (membership.knownNodes < writeFloor) {
+  if (membership.knownSlots < writeFloor) {
     return {
       ready: false,
-      reason: `${membership.knownNodes} of ${writeFloor} needed storage nodes have joined`,
+      reason: `${membership.knownSlots} of ${writeFloor} needed storage nodes have joined`,
     };
   }
-  if (status.rotten) return { ready: true, reason: 'ready, but part of the metadata view is corrupt' };
+  return readyDespite(status);
+}
+
+function readyDespite({ rotten, room }: PlaneStatus): Readiness {
+  if (rotten) return { ready: true, reason: 'ready, but part of the metadata view is corrupt' };
   return room.isLow ? { ready: true, reason: `ready, but ${describeRoom(room)}` } : { ready: true };
 }
 

@@ -1,194 +1,254 @@
-// Adds, drains and removes nodes, and lets a node rejoin with a new key. It validates an operator's request
-// and writes the new ring by compare-and-set.
+// Adds, changes, drains and removes nodes, and lets a node rejoin with a new key. It carries out an
+// operator's request on the ring and on the cluster record.
 //
 // Invariants:
-//   1. A ring that is written has at least K + M active nodes.
-//   2. A node is removed only when no record refers to it, or by force when it is permanently lost. Its
+//   1. A node is removed only when no record refers to it, or by force when it is permanently lost. Its
 //      shards are then rebuilt on other nodes.
-//   3. Of two concurrent changes, one fails with an error.
-//   4. The shard count that permits a removal starts only when the node can no longer record a move to itself
+//   2. A drain or a removal fails if the ring changed while its checks ran.
+//   3. The shard count that permits a removal starts only when the node can no longer record a move to itself
 //      (maintenance/shard-repairer.ts).
+//   4. A node enters the cluster record before the ring, and leaves it after the ring. An interrupted request
+//      can be repeated.
 
+import { natsNodes } from '../config/config.ts';
 import { messageOf } from '../core/errors.ts';
 import { nodeId, type NodeId } from '../core/ids.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
-import type { RingMember, RingRecord } from '../contracts/records.ts';
+import type { BlobRecord, NodeRecord, RingRecord } from '../contracts/records.ts';
+import type { AskNode } from '../health/observe.ts';
 import { Barrier } from '../metadata/log/barrier.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import type { ClusterRing } from './cluster-ring.ts';
+import type { ClusterLayout } from './layout/cluster-layout.ts';
+import { describeMembers } from './layout/describe-members.ts';
+import { DrainCheck } from './layout/drain-check.ts';
+import { machineOfMember, withMachine } from './layout/machines.ts';
+import {
+  memberOf,
+  refusal,
+  withAdded,
+  withDraining,
+  without,
+  withPlacement,
+  type Departure,
+  type Placement,
+} from './layout/ring-edits.ts';
+import { updateRing } from './layout/update-ring.ts';
 
-const BREATH_MS = 1;
+const PAUSE_MS = 1;
 const CHANGED_MEANWHILE = 'the ring was changed by a concurrent request; check the nodes and try again';
 
 export interface RingChangeParts {
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
-  /** K + M: nodes that a new object needs. */
-  readonly width: number;
+  readonly layout: ClusterLayout;
+  readonly ask: AskNode;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-type Action = NonNullable<RequestOf<'AdminMembership'>['action']>;
-/** Shards of each node, as records name them. */
+type Request = RequestOf<'AdminMembership'>;
+/** Blobs with a shard on each node, as records name them. */
 type Counts = ReadonlyMap<NodeId, number>;
 
 export class RingChanges {
   readonly #parts: RingChangeParts;
   /** A walk takes a minute for a million objects, and most of the thread: one at a time. */
   readonly #walks = new Barrier(() => this.#walk());
+  /** The drain checks that the next walk feeds. */
+  readonly #checks: DrainCheck[] = [];
 
   constructor(parts: RingChangeParts) {
     this.#parts = parts;
   }
 
   /**
-   * What `s3.admin.membership` is answered with. Refusals are `InvalidRequest` and change nothing, except
-   * that a removal may leave its node draining.
+   * Answers `s3.admin.membership`. Refusals are `InvalidRequest` and change nothing, except that a removal
+   * may leave its node draining.
    */
-  async answer(request: RequestOf<'AdminMembership'>): Promise<ReplyOf<'AdminMembership'>> {
+  async answer(request: Request): Promise<ReplyOf<'AdminMembership'>> {
     const { action, node } = request;
     if (action === undefined)
       return describeMembers(this.#parts, request.count === true ? await this.#walks.pass() : undefined);
     if (node === undefined) throw refusal('name the node');
-    if (action === 'remove' && request.force !== true) await this.#prepareRemoval(nodeId(node), request);
-    await this.#act(action, nodeId(node), request);
+    requireCoherent(request);
+    const { metadata, ring, logger } = this.#parts;
+    const id = nodeId(node);
+    // The checks below read the local view, so it must contain every earlier change.
+    await metadata.members.readRing();
+    const force = request.force === true;
+    if (action === 'add') await this.#add(id, request);
+    if (action === 'set') await this.#set(id, request);
+    if (action === 'drain') await this.#drain(id, force);
+    if (action === 'remove') await this.#remove(id, force);
+    if (action === 'accept') await this.#accept(id);
+    else logger.warn('the ring was changed', { action, member: id, epoch: ring.epoch });
     return describeMembers(this.#parts);
+  }
+
+  async #add(id: NodeId, placement: Placement): Promise<void> {
+    const { layout, metadata, ring } = this.#parts;
+    const added = (record: RingRecord): RingRecord =>
+      withAdded(record, this.#registered(id), this.#supported(id, placement), metadata.members.list());
+    // A refusal must come before the first write.
+    added(ring.record);
+    await layout.change((record) => {
+      const member = this.#registered(id);
+      if (record.machines.some((machine) => machine.id === id)) return record;
+      const listed = layout.file.nodes.find((node) => node.id === id);
+      return withMachine(record, machineOfMember(member, listed));
+    });
+    await this.#update(added);
+  }
+
+  async #set(id: NodeId, placement: Placement): Promise<void> {
+    const { metadata, ring } = this.#parts;
+    memberOf(ring.record, id);
+    const supported = this.#supported(id, placement);
+    await this.#update((record) => withPlacement(record, id, supported, metadata.members.list()));
+  }
+
+  async #drain(id: NodeId, force: boolean): Promise<void> {
+    const { ring, layout, ask } = this.#parts;
+    const { record } = ring;
+    const draining = withDraining(record, this.#departure(id, force));
+    if (!force && memberOf(record, id).state === 'active') {
+      const check = new DrainCheck(id, draining);
+      await this.#count(check);
+      await check.requireFeasible(ask, layout.config.watermark.fullFraction);
+    }
+    await this.#updateFrom(record.epoch, (current) => withDraining(current, this.#departure(id, force)));
+  }
+
+  async #remove(id: NodeId, force: boolean): Promise<void> {
+    const { ring, layout, metadata } = this.#parts;
+    const isKnown = [...layout.config.nodes, ...metadata.members.list()].some((node) => node.id === id);
+    if (!isKnown) memberOf(ring.record, id);
+    this.#requireNoOtherRole(id);
+    if (ring.members.has(id)) {
+      const epoch = force ? ring.epoch : await this.#prepareRemoval(id);
+      await this.#updateFrom(epoch, (record) => without(record, this.#departure(id, force)));
+    }
+    await layout.change((record) => {
+      this.#requireNoOtherRole(id);
+      const machines = record.machines.filter((machine) => machine.id !== id);
+      return { ...record, machines, removed: [...new Set([...record.removed, id])] };
+    });
+    // From now on the other nodes refuse its key.
+    await metadata.members.forget(id);
+  }
+
+  #requireNoOtherRole(id: NodeId): void {
+    const { config } = this.#parts.layout;
+    if (natsNodes(config).some((node) => node.id === id))
+      throw refusal(`node ${id} is a metadata member. Run "predastore metadata remove ${id}" first`);
+    const hosted = config.nodes.filter(({ runBy }) => runBy === id).map((node) => node.id);
+    if (hosted.length > 0)
+      throw refusal(`the process of node ${id} also runs node ${hosted.join(', ')}. Remove that first`);
   }
 
   /**
    * An active node may have copied shards that it has not recorded yet, so it is drained and counted again.
+   * Returns the epoch in which it was found empty.
    */
-  async #prepareRemoval(id: NodeId, request: RequestOf<'AdminMembership'>): Promise<void> {
+  async #prepareRemoval(id: NodeId): Promise<number> {
     const { ring, metadata } = this.#parts;
-    if (!ring.members.has(id)) return;
-    if (ring.members.get(id)?.state === 'active') {
-      await this.#requireEmpty(id, ring.record.epoch);
-      await this.#act('drain', id, request);
+    if (memberOf(ring.record, id).state === 'active') {
+      const { epoch } = ring;
+      await this.#requireEmpty(id);
+      await this.#updateFrom(epoch, (record) => withDraining(record, this.#departure(id, false)));
     }
     if (ring.members.get(id)?.state !== 'draining') throw refusal(CHANGED_MEANWHILE);
-    const { epoch } = ring.record;
+    const { epoch } = ring;
     await metadata.members.enforceRing();
-    await this.#requireEmpty(id, epoch);
+    await this.#requireEmpty(id);
+    return epoch;
   }
 
-  async #requireEmpty(id: NodeId, epoch: number): Promise<void> {
-    const { ring } = this.#parts;
-    const named = (await this.#walks.pass()).get(id) ?? 0;
-    if (named > 0) {
-      const isActive = ring.members.get(id)?.state === 'active';
-      const remedy = isActive ? 'drain it first' : 'it is draining, so wait until they have moved';
-      throw refusal(
-        `${named} shards are on node ${id}: ${remedy}, or force the removal if the node is permanently lost`,
-      );
-    }
-    if (ring.record.epoch !== epoch) throw refusal(CHANGED_MEANWHILE);
+  async #requireEmpty(id: NodeId): Promise<void> {
+    const { record } = this.#parts.ring;
+    const check = memberOf(record, id).state === 'draining' ? new DrainCheck(id, record) : undefined;
+    const named = (await this.#count(check)).get(id) ?? 0;
+    if (named === 0) return;
+    const shards = `${named} shards are on node ${id}`;
+    if (check?.obstacle !== undefined)
+      throw refusal(`${shards}, and its drain cannot finish: ${check.obstacle}`);
+    const remedy = check === undefined ? 'drain it first' : 'it is draining, so wait until they have moved';
+    throw refusal(`${shards}: ${remedy}, or force the removal if the node is permanently lost`);
   }
 
-  async #act(action: Action, id: NodeId, request: RequestOf<'AdminMembership'>): Promise<void> {
-    const { metadata, ring, logger } = this.#parts;
-    if (action === 'accept') {
-      if (!(await metadata.members.forget(id))) throw refusal(`node ${id} is not a member`);
-      logger.warn('removed a member record: the node may rejoin with a new key', { member: id });
-      return;
-    }
-    const before = ring.record;
-    const nodes = this.#changed(action, id, request);
-    const active = nodes.filter(({ state }) => state === 'active').length;
-    if (active < this.#parts.width)
-      throw refusal(`${active} active nodes would be left; data + parity need ${this.#parts.width}`);
-    await this.#write({ ...before, nodes });
-    logger.warn('the ring was changed', { action, member: id, epoch: before.epoch + 1 });
-    // From now on its key opens nothing.
-    if (action === 'remove') await metadata.members.forget(id);
+  async #accept(id: NodeId): Promise<void> {
+    const { metadata, logger } = this.#parts;
+    if (!(await metadata.members.forget(id))) throw refusal(`node ${id} is not a member`);
+    logger.warn('removed a member record: the node may rejoin with a new key', { member: id });
   }
 
-  #changed(action: Action, id: NodeId, request: RequestOf<'AdminMembership'>): readonly RingMember[] {
-    const { nodes } = this.#parts.ring.record;
-    if (action === 'add') return this.#withAdded(id, request);
-    if (!nodes.some((node) => node.id === id)) throw refusal(`node ${id} is not in the ring`);
-    if (action === 'drain')
-      return nodes.map((node) => (node.id === id ? { ...node, state: 'draining' } : node));
-    return nodes.filter((node) => node.id !== id);
+  #registered(id: NodeId): NodeRecord {
+    const { layout, metadata } = this.#parts;
+    if (layout.record?.removed.includes(id) === true)
+      throw refusal(`node ${id} was removed, and ids are not used again. Give the machine a new id`);
+    const member = metadata.members.list().find((record) => record.id === id);
+    if (member === undefined) throw refusal(`node ${id} has not registered with the cluster: start it first`);
+    return member;
   }
 
-  #withAdded(id: NodeId, request: RequestOf<'AdminMembership'>): readonly RingMember[] {
-    const { ring, metadata } = this.#parts;
-    const { nodes, epoch } = ring.record;
-    const known = nodes.find((node) => node.id === id);
-    if (known?.state === 'active') throw refusal(`node ${id} is already active`);
-    if (!metadata.members.list().some((member) => member.id === id))
-      throw refusal(`node ${id} has not registered with the cluster: start it first`);
-    const { weight = known?.weight ?? 1, domain = known?.domain } = request;
-    const place = domain === undefined ? {} : { domain };
-    // Also one that was draining is new: what left it in the meantime comes back.
-    const added: RingMember = { id, weight, ...place, state: 'active', since: epoch + 1 };
-    return [...nodes.filter((node) => node.id !== id), added].sort((a, b) => a.id - b.id);
+  #supported(id: NodeId, placement: Placement): Placement {
+    if (placement.auto_weight !== true || this.#registered(id).capacityBytes !== undefined) return placement;
+    throw refusal(
+      `node ${id} has not reported its capacity. Upgrade and start it, or give a number as weight`,
+    );
   }
 
-  async #write(record: RingRecord): Promise<void> {
-    const { metadata, clock } = this.#parts;
-    const current = metadata.members.ring;
-    const changed = new Date(clock.nowMs()).toISOString();
-    const next = { ...record, epoch: record.epoch + 1, changed };
-    const expected = current === undefined ? 'absent' : { revision: current.revision };
-    const outcome = await metadata.members.changeRing(next, expected);
-    if (outcome.kind !== 'committed') throw refusal(CHANGED_MEANWHILE);
+  #departure(id: NodeId, force: boolean): Departure {
+    return { id, force, erasure: this.#parts.layout.config.erasure };
   }
 
-  /** In a view that has caught up. */
+  async #update(edit: (ring: RingRecord) => RingRecord): Promise<void> {
+    const { layout, metadata, clock } = this.#parts;
+    await updateRing({ config: layout.config, members: metadata.members, clock }, edit);
+  }
+
+  #updateFrom(epoch: number, edit: (ring: RingRecord) => RingRecord): Promise<void> {
+    return this.#update((ring) => {
+      if (ring.epoch !== epoch) throw refusal(CHANGED_MEANWHILE);
+      return edit(ring);
+    });
+  }
+
+  /** Counts in a walk that begins after this call, and shows every blob of that walk to `check`. */
+  #count(check: DrainCheck | undefined): Promise<Counts> {
+    if (check !== undefined) this.#checks.push(check);
+    return this.#walks.pass();
+  }
+
   async #walk(): Promise<Counts> {
     const { metadata, clock } = this.#parts;
+    const checks = this.#checks.splice(0);
     try {
       await metadata.blobs.catchUp();
     } catch (error) {
       throw new S3Error('ServiceUnavailable', `the metadata cannot be counted: ${messageOf(error)}`);
     }
     const counts = new Map<NodeId, number>();
+    const take = (blobs: readonly BlobRecord[]): void => {
+      for (const node of new Set(blobs.flatMap(({ nodes }) => nodes)))
+        counts.set(node, (counts.get(node) ?? 0) + 1);
+      for (const check of checks) for (const blob of blobs) check.add(blob);
+    };
     for (const page of metadata.blobs.pages()) {
-      for (const { blobs } of page) {
-        for (const node of new Set(blobs.flatMap(({ nodes }) => nodes))) {
-          counts.set(node, (counts.get(node) ?? 0) + 1);
-        }
-      }
-      await clock.sleep(BREATH_MS);
+      for (const { blobs } of page) take(blobs);
+      await clock.sleep(PAUSE_MS);
     }
     return counts;
   }
 }
 
-/** The ring in force and every node that has introduced itself, from the local view. */
-export function describeMembers(
-  { metadata, ring }: Pick<RingChangeParts, 'metadata' | 'ring'>,
-  counts?: Counts,
-): ReplyOf<'AdminMembership'> {
-  const members = new Map(metadata.members.list().map((member) => [member.id, member]));
-  const { epoch, nodes, changed } = ring.record;
-  const ids = [...new Set([...nodes.map(({ id }) => id), ...members.keys()])].sort((a, b) => a - b);
-  return {
-    epoch,
-    source: metadata.members.ring === undefined ? 'configuration' : 'metadata',
-    changed,
-    nodes: ids.map((id) => {
-      const member = members.get(id);
-      const inRing = ring.members.get(id);
-      const shards = counts === undefined ? {} : { shards: counts.get(id) ?? 0 };
-      return {
-        node: id,
-        state: inRing?.state ?? 'outside',
-        weight: inRing?.weight ?? 0,
-        domain: inRing?.domain ?? '',
-        since: inRing?.since ?? 0,
-        address: member === undefined ? '' : `${member.host}:${member.port}`,
-        ...shards,
-      };
-    }),
-  };
-}
-
-function refusal(message: string): S3Error {
-  return new S3Error('InvalidRequest', message);
+function requireCoherent(request: Request): void {
+  const weights = [request.weight !== undefined, request.auto_weight === true].filter(Boolean).length;
+  const domains = [request.domain !== undefined, request.default_domain === true].filter(Boolean).length;
+  if (weights > 1 || domains > 1) throw refusal('give either a value or its default, not both');
+  if (request.action === 'set' && weights + domains === 0) throw refusal('give a weight or a domain');
 }

@@ -25,6 +25,8 @@ export interface HostNameOptions {
   readonly domains: readonly string[];
   /** Names that never begin with a bucket; `*` stands for every name outside `domains`. */
   readonly pathStyleHosts?: readonly string[];
+  /** The addresses of the nodes right now. They never begin with a bucket either. */
+  readonly nodeHosts?: () => readonly string[];
   /** Whether the certificate lists this very name, not just a wildcard that matches it. */
   readonly isCertified?: (name: string) => boolean;
   readonly client: S3Client;
@@ -72,14 +74,14 @@ export class HostNames {
   bucketOf(host: string | undefined): string | undefined {
     if (host === undefined || this.#domains.length === 0) return undefined;
     const name = nameOf(host);
-    if (this.#pathStyle.has(name)) return undefined;
+    if (this.#isPathStyle(name)) return undefined;
     const domain = this.#domains.find((candidate) => name.endsWith(`.${candidate}`));
     return domain === undefined ? undefined : name.slice(0, -(domain.length + 1));
   }
 
   /** Whether the configuration lists this name as one of the store itself. */
   namesStore(host: string | undefined): boolean {
-    return this.#pathStyle.has(nameOf(host ?? ''));
+    return this.#isPathStyle(nameOf(host ?? ''));
   }
 
   /** Whether the configuration leaves open what the Host header of an S3 request means. */
@@ -88,7 +90,13 @@ export class HostNames {
     if (host.startsWith('[') || this.#pathStyle.has('*')) return false;
     const name = nameOf(host);
     if (!name.includes('.') || name.length > NAME_CHARACTERS_MAX) return false;
-    return !this.#pathStyle.has(name) && isIP(name) === 0;
+    return isIP(name) === 0 && !this.#isPathStyle(name);
+  }
+
+  #isPathStyle(name: string): boolean {
+    return (
+      this.#pathStyle.has(name) || this.#options.nodeHosts?.().some((host) => nameOf(host) === name) === true
+    );
   }
 
   /** Refuses a request to an unknown name if it looks virtual-hosted. */

@@ -13,15 +13,19 @@ const REPORT_TIMEOUT_MS = 2_000;
 
 type Report = 'AdminStatus' | 'AdminMaintenance' | 'AdminMembership';
 
-/** Asks one node for a report. Resolves with undefined if the node does not answer or refuses. */
+/** Asks one node, or any, for a report. Resolves with undefined if the node does not answer or refuses. */
 export type AskNode = <Name extends Report>(
-  node: NodeId,
+  node: NodeId | undefined,
   operation: Name,
 ) => Promise<ReplyOf<Name> | undefined>;
 
 export function askOverBus(bus: Bus): AskNode {
-  return async <Name extends Report>(node: NodeId, operation: Name) => {
-    const client = createClient({ bus, node, silenceTimeoutMs: REPORT_TIMEOUT_MS });
+  return async <Name extends Report>(node: NodeId | undefined, operation: Name) => {
+    const client = createClient({
+      bus,
+      ...(node !== undefined && { node }),
+      silenceTimeoutMs: REPORT_TIMEOUT_MS,
+    });
     const context = { requestId: bus.random.bytes(8).toString('hex').toUpperCase() };
     try {
       return (await client.call<ReplyOf<Name>>(operation, {}, { context })).result;
@@ -34,13 +38,14 @@ export function askOverBus(bus: Bus): AskNode {
   };
 }
 
-/** The union of the nodes in a configuration file and those in the metadata, in order. */
+/** The union of the nodes in a configuration file and those in the metadata, in order, without removed ones. */
 export function membersOf(
   configured: readonly NodeId[],
   membership: Membership | undefined,
 ): readonly NodeId[] {
   const listed = membership?.nodes.map(({ node }) => nodeId(node)) ?? [];
-  return [...new Set([...configured, ...listed])].sort((a, b) => a - b);
+  const kept = configured.filter((id) => membership?.removed?.includes(id) !== true);
+  return [...new Set([...kept, ...listed])].sort((a, b) => a - b);
 }
 
 export async function observeNode(id: NodeId, ask: AskNode): Promise<NodeObservation> {

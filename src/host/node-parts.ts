@@ -9,6 +9,7 @@ import { createClient, type Client } from '../client/client.ts';
 import { natsNodes, storageNodes, type StorageNode } from '../config/config.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
 import { present } from '../core/assert.ts';
+import type { NodeId } from '../core/ids.ts';
 import type { Readiness } from '../gateway/node-routes.ts';
 import type { Maintenance } from '../maintenance/maintenance.ts';
 import { startReclaimer } from '../maintenance/reclaimer.ts';
@@ -27,6 +28,9 @@ import { withClusterKeyCheck } from '../data-directory/cluster-key-check.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import { ShardViewTransport } from './start/start-view-transport.ts';
 import { ClusterRing } from '../cluster/cluster-ring.ts';
+import { CapacityPublisher } from '../cluster/layout/capacity-publisher.ts';
+import { askOverBus } from '../health/observe.ts';
+import { startMember } from './start/start-layout.ts';
 import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import { onShutdownNotice, announceShutdown } from '../cluster/shutdown-notices.ts';
 import { ClusterMembership, requirePinnedKey } from '../cluster/membership.ts';
@@ -97,6 +101,7 @@ export class NodeParts {
   readonly #load: RunningAdmission;
   readonly #certificate: ServedCertificate | undefined;
   readonly #layout: ClusterLayout;
+  readonly #weights: CapacityPublisher;
   readonly #lines: ShardViewTransport;
   readonly #refusals: Refusals;
   #traffic: TrafficExchange | undefined;
@@ -109,6 +114,7 @@ export class NodeParts {
     this.#load = ground.load;
     this.#certificate = ground.certificate;
     this.#layout = ground.layout;
+    this.#weights = new CapacityPublisher(ground.layout, runtime);
     this.#lines = new ShardViewTransport(settings.config, runtime);
     this.#refusals = new Refusals(runtime);
   }
@@ -173,7 +179,14 @@ export class NodeParts {
     const { log } = this.#runtime;
     log.error('metadata is fenced: this node serves nothing until the stream is restored (docs/operate.md)');
     const membership = new ClusterMembership(config, metadata.members);
-    const sources = { config, self, metadata, membership, certificate: this.#certificate };
+    const sources = {
+      config,
+      layout: this.#layout,
+      self,
+      metadata,
+      membership,
+      certificate: this.#certificate,
+    };
     const reports = await this.#startReports(bus, new ClusterRing(config, metadata.members), sources);
     const { admission } = this.#load;
     const plan = { config, self, bus, identities, admission, metadata, ...reports };
@@ -264,8 +277,18 @@ export class NodeParts {
     const startedAt = new Date(this.#runtime.clock.nowMs()).toISOString();
     const record = { v: 1, id: self, host, port, peerId: nodeKey.peerId, startedAt } as const;
     this.#lines.door = record;
-    await withStartupRetry(this.#runtime, 'joining', () => metadata.members.register(record));
-    await withStartupRetry(this.#runtime, 'announcing the address', () => this.#layout.announce());
+    const member = {
+      ...keys,
+      layout: this.#layout,
+      weights: this.#weights,
+      members: metadata.members,
+      record,
+    };
+    await this.#parts.start(
+      'member',
+      () => startMember(member, this.#runtime),
+      (started) => started.stop(),
+    );
     return { bus, metadata, membership, shards, store };
   }
 
@@ -356,12 +379,27 @@ export class NodeParts {
     const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
     const upkeep = { metadata, store, objects, ring, stores: expiring };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
-    const sources = { config, self, metadata, membership, store, sweeps, certificate: this.#certificate };
+    const layout = this.#layout;
+    const sources = {
+      config,
+      layout,
+      self,
+      metadata,
+      membership,
+      store,
+      sweeps,
+      certificate: this.#certificate,
+    };
     const reports = await this.#startReports(bus, ring, { ...sources, vault });
     const adminMaintenance = maintenanceHandler(self, maintenance);
-    const { dataShards, parityShards } = config.erasure;
-    const width = dataShards + parityShards;
-    const changes = new RingChanges({ metadata, ring, width, clock, logger: log.child({ part: 'ring' }) });
+    const changes = new RingChanges({
+      metadata,
+      ring,
+      layout,
+      ask: askOverBus(bus),
+      clock,
+      logger: log.child({ part: 'ring' }),
+    });
     const adminMembership: ServicePlan['adminMembership'] = (request) => changes.answer(request);
     const traffic = present(this.#traffic, 'samples of the last hour');
     traffic.repairs = () => maintenance.report.repair;
@@ -470,7 +508,7 @@ export class NodeParts {
 
   #startAccessLog(planes?: Pick<Planes, 'bus' | 'metadata'>): Promise<AccessLog> {
     const { config, node } = this.#settings;
-    const nodes = storageNodes(config).map(({ id }) => id);
+    const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
     const ofBuckets = planes && {
       metadata: planes.metadata,
       peers: { connection: planes.bus.control, self: node.id, nodes },

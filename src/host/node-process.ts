@@ -1,6 +1,7 @@
 // Starts the nodes of one `s3d` process: its main node and any further blob nodes of the same `[[host]]`.
 // Each has its own data directory.
 
+import { RemovedNodeError } from '../cluster/layout/cluster-layout.ts';
 import { createMetrics } from '../platform/prometheus.ts';
 import { dataDirectoryOf } from '../data-directory/data-directory.ts';
 import { rejectGoData } from '../data-directory/go-data.ts';
@@ -21,20 +22,26 @@ export async function startNodes(settings: NodeSettings, runtime: Runtime): Prom
   const further = config.nodes.filter(({ runBy }) => runBy === node.id);
   const starting = [
     startNode(settings, runtime),
-    ...further.map((own) => {
+    ...further.map(async (own) => {
       const log = runtime.log.child({ blobNode: own.id });
-      return startNode({ ...shared, node: own }, { ...runtime, log, metrics: createMetrics() });
+      try {
+        return await startNode({ ...shared, node: own }, { ...runtime, log, metrics: createMetrics() });
+      } catch (error) {
+        if (!(error instanceof RemovedNodeError)) throw error;
+        log.warn('this blob node was removed from the cluster and is not started');
+        return undefined;
+      }
     }),
   ];
-  const running: RunningNode[] = [];
+  const running: (RunningNode | undefined)[] = [];
   try {
     await Promise.all(starting.map(async (one) => void running.push(await one)));
   } catch (error) {
     // What is still starting waits for a cluster that will not come; it ends with the process.
-    await Promise.all(running.map((one) => one.stop()));
+    await Promise.all(running.map(async (one) => one?.stop()));
     throw error;
   }
-  return together(await Promise.all(starting));
+  return together((await Promise.all(starting)).filter((one) => one !== undefined));
 }
 
 function together(nodes: readonly RunningNode[]): RunningNode {

@@ -19,7 +19,7 @@ interface PeerClocksParts {
   readonly connection: Connection;
   readonly self: NodeId;
   /** All storage nodes, including this one. */
-  readonly nodes: readonly NodeId[];
+  readonly nodes: () => readonly NodeId[];
   readonly clock: Clock;
 }
 
@@ -38,7 +38,7 @@ export class PeerClocks {
   /** The absolute difference to each node that answers. Undefined if there is no other node. */
   async differencesMs(): Promise<readonly number[] | undefined> {
     const { connection, self, nodes, clock } = this.#parts;
-    const peers = nodes.filter((node) => node !== self);
+    const peers = nodes().filter((node) => node !== self);
     if (peers.length === 0) return undefined;
     const answers = await Promise.allSettled(
       peers.map(async (node) => {

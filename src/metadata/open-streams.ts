@@ -56,6 +56,9 @@ const RESTORATION_LOOK_MS = 1_000;
  * loss.
  */
 const EMPTY_STREAM_MS = 3_000;
+/** A running node without a NATS server needs a moment to connect to one that has just started. */
+const RECONNECT_WAIT_MS = 3_000;
+const RECONNECT_LOOK_MS = 100;
 const JOURNAL_OPEN_WAIT_MS = 100;
 const UNLIMITED = -1;
 
@@ -214,8 +217,13 @@ async function begin(
 /**
  * An empty store must not begin next to a node that has data: it would answer 404 for acknowledged objects.
  */
-async function requireEmptyPeers({ connection, peers = [] }: StreamsOptions): Promise<void> {
-  const answers = await askPeers(connection, peers);
+async function requireEmptyPeers({ connection, clock, peers = [] }: StreamsOptions): Promise<void> {
+  const untilMs = clock.monotonicMs() + RECONNECT_WAIT_MS;
+  let answers = await askPeers(connection, peers);
+  while (lacksOnlyOptional(answers) && clock.monotonicMs() < untilMs) {
+    await clock.sleep(RECONNECT_LOOK_MS);
+    answers = await askPeers(connection, peers);
+  }
   const used = answers.find(
     ({ stored }) => stored !== undefined && (stored.applied > 0 || stored.holdsShards),
   );
@@ -224,8 +232,13 @@ async function requireEmptyPeers({ connection, peers = [] }: StreamsOptions): Pr
   if (silent.length === 0) return;
   throw new PredastoreError(
     'peer-unreachable',
-    `a new cluster is created only when every node with a [[db]] entry has confirmed that it is empty: start node ${silent.map(({ id }) => id).join(', ')}`,
+    `a new cluster is created only when the other nodes have confirmed that they are empty: start node ${silent.map(({ id }) => id).join(', ')}`,
   );
+}
+
+function lacksOnlyOptional(answers: readonly PeerAnswer[]): boolean {
+  const silent = answers.filter(({ stored }) => stored === undefined);
+  return silent.length > 0 && !silent.some(({ isRequired }) => isRequired);
 }
 
 /**

@@ -3,14 +3,17 @@
 import { storageNodes, type Config } from '../../config/config.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { PredastoreError } from '../../core/errors.ts';
-import { nodeId, type NodeId } from '../../core/ids.ts';
+import { NODE_ID_MAX, nodeId, type NodeId } from '../../core/ids.ts';
+import { RING_WEIGHT_MAX } from '../../core/limits.ts';
 import type { Membership } from '../../health/verdict.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, say } from '../command.ts';
+import { misuse, notFound, report } from '../command.ts';
 import { NodeCalls, withCalls, type NodeAnswer } from './node-calls.ts';
 
 const MIB = 1024 * 1024;
 const MINUTE_S = 60;
+const WEIGHT_MIN = 0.01;
+const DOMAIN_PATTERN = /^\P{C}{1,255}$/u;
 /** Counting reads every record: a minute for a million. */
 const COUNTED_OBJECTS_MAX = 100_000;
 
@@ -19,7 +22,7 @@ export async function node(input: Input<'node'>): Promise<number> {
   return withCalls(input, async (calls, access) => {
     const { ids: nodes, membership } = await calls.members();
     if (request.action !== undefined)
-      await first(calls, nodes, withPlacement(request, access.config, membership));
+      await first(calls, nodes, withPlacement(request, access.config, membership), membership);
     // Programs read the counts, however long they take.
     const count = input.flags.count === true || !process.stdout.isTTY || (await isSoonCounted(calls, nodes));
     const ring = await first(calls, nodes, { count });
@@ -27,18 +30,19 @@ export async function node(input: Input<'node'>): Promise<number> {
     const states = await Promise.all(
       ids.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', {})),
     );
-    say(...describeRing(ring, states));
-    if (!count)
-      say(
-        'Shard counts are omitted because counting this many objects is slow. Use --count to include them.',
-      );
+    const omitted =
+      'Shard counts are omitted because counting this many objects is slow. Use --count to include them.';
+    report(input.flags, documentOf(ring, states), [
+      ...describeRing(ring, states),
+      ...(count ? [] : [omitted]),
+    ]);
     return 0;
   });
 }
 
 /**
- * A node joins with the weight and failure domain of the file. One that is only draining keeps those of the
- * ring.
+ * Without flags, a node joins with the weight and failure domain that this file sets, or else its own file.
+ * One that is only draining keeps those of the ring.
  */
 function withPlacement(
   request: RequestOf<'AdminMembership'>,
@@ -51,7 +55,11 @@ function withPlacement(
   const configured = config && storageNodes(config).find(({ id }) => id === request.node);
   if (request.action !== 'add' || configured === undefined || isDraining === true) return request;
   const { weight, domain } = configured.storage;
-  return { ...request, weight, ...(domain !== undefined && { domain }) };
+  return {
+    ...(weight !== 1 && request.auto_weight !== true && { weight }),
+    ...(domain !== undefined && request.default_domain !== true && { domain }),
+    ...request,
+  };
 }
 
 async function isSoonCounted(calls: NodeCalls, nodes: readonly NodeId[]): Promise<boolean> {
@@ -64,9 +72,29 @@ async function isSoonCounted(calls: NodeCalls, nodes: readonly NodeId[]): Promis
 
 function requestOf({ subcommand, flags, args: [id = ''] }: Input<'node'>): RequestOf<'AdminMembership'> {
   if (subcommand === 'list') return {};
-  if (!/^[1-9]\d{0,4}$/.test(id))
+  if (!/^[1-9]\d{0,4}$/.test(id) || Number(id) > NODE_ID_MAX)
     throw misuse(`invalid node ID. Usage: predastore node ${subcommand} ID [CLUSTER]`);
-  return { action: subcommand, node: Number(id), ...(flags.force === true && { force: true }) };
+  if (subcommand === 'set' && flags.weight === undefined && flags.domain === undefined)
+    throw misuse('there is nothing to change. Give --weight, --domain or both.');
+  const placement = { ...weightOf(flags.weight), ...domainOf(flags.domain) };
+  return { action: subcommand, node: Number(id), ...placement, ...(flags.force === true && { force: true }) };
+}
+
+function weightOf(text: string | undefined): RequestOf<'AdminMembership'> {
+  if (text === undefined) return {};
+  if (text === 'auto') return { auto_weight: true };
+  const weight = /^\d*\.?\d+$/.test(text) ? Number(text) : 0;
+  if (weight >= WEIGHT_MIN && weight <= RING_WEIGHT_MAX) return { weight };
+  throw misuse(
+    `--weight must be "auto" or a number from ${WEIGHT_MIN} to ${RING_WEIGHT_MAX}, got "${text}".`,
+  );
+}
+
+function domainOf(domain: string | undefined): RequestOf<'AdminMembership'> {
+  if (domain === undefined) return {};
+  if (domain === 'auto') return { default_domain: true };
+  if (DOMAIN_PATTERN.test(domain)) return { domain };
+  throw misuse('--domain must be "auto" or a name of 1 to 255 printable characters.');
 }
 
 /** The answer of the first node that gives one; a refusal is an answer too, and thrown. */
@@ -74,15 +102,33 @@ async function first(
   calls: NodeCalls,
   nodes: readonly NodeId[],
   request: RequestOf<'AdminMembership'>,
+  membership?: Membership,
 ): Promise<ReplyOf<'AdminMembership'>> {
   const reasons: string[] = [];
   for (const id of nodes) {
     const answer = await calls.ask<ReplyOf<'AdminMembership'>>(id, 'AdminMembership', request);
     if (answer.kind === 'answer') return answer.result;
-    if (answer.reason.startsWith('InvalidRequest')) throw misuse(answer.reason);
+    if (answer.reason.startsWith('InvalidRequest')) {
+      const isKnown = membership?.nodes.some((member) => member.node === request.node) ?? true;
+      const message = `${answer.reason.replace('InvalidRequest: ', '')}.`;
+      throw isKnown ? misuse(message) : notFound(message);
+    }
     reasons.push(`node ${id}: ${answer.reason}`);
   }
   throw new PredastoreError('peer-unreachable', `no node answers. ${reasons.join('; ')}`);
+}
+
+/** The reply of the cluster. A node that answers also has its `repair` report, which covers moved shards. */
+function documentOf(
+  ring: ReplyOf<'AdminMembership'>,
+  states: readonly NodeAnswer<ReplyOf<'AdminMaintenance'>>[],
+): object {
+  const nodes = ring.nodes.map((member) => {
+    const state = states.find((answer) => Number(answer.node) === member.node);
+    const repair = state?.kind === 'answer' ? state.result.repair : undefined;
+    return { ...member, answers: repair !== undefined, repair };
+  });
+  return { ...ring, nodes };
 }
 
 /** The ring, a line per node, with the pass that is under way there. */
@@ -97,7 +143,7 @@ function describeRing(
       const state = states.find((answer) => Number(answer.node) === member.node);
       return [
         `node ${member.node}  ${member.state}`,
-        `weight ${member.weight}`,
+        `weight ${member.weight}${member.auto_weight === true ? ' (by capacity)' : ''}`,
         ...(member.domain === '' ? [] : [`domain ${member.domain}`]),
         ...(member.shards === undefined ? [] : [`${member.shards} shards`]),
         member.address === '' ? 'has not introduced itself' : member.address,

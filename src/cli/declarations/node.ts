@@ -1,14 +1,24 @@
 // Declares `predastore node`.
 
-import { OPERATOR } from '../shared-options.ts';
+import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
+
+const PLACEMENT = {
+  '--weight NUMBER': 'share of the data, 0.01 to 64, or "auto" to follow the capacity of its disks',
+  '--domain NAME': 'failure domain, such as a rack, or "auto" for its machine',
+} as const;
 
 export const NODE = {
   ...OPERATOR,
-  summary: 'list, add, drain or remove storage nodes',
+  summary: 'list, add, change, drain or remove storage nodes',
   subcommands: {
     list: { summary: 'list the nodes' },
-    add: { args: 'ID', summary: 'start placing shards on a node, or cancel its drain' },
-    drain: { args: 'ID', summary: 'move all shards off a node, to decommission it' },
+    add: { args: 'ID', summary: 'start placing shards on a node, or cancel its drain', options: PLACEMENT },
+    set: { args: 'ID', summary: 'change the weight or failure domain of a node', options: PLACEMENT },
+    drain: {
+      args: 'ID',
+      summary: 'move all shards off a node, to decommission it',
+      options: { '--force': 'drain without checking the room and redundancy that remain' },
+    },
     remove: {
       args: 'ID',
       summary: 'remove a drained node',
@@ -16,6 +26,6 @@ export const NODE = {
     },
     accept: { args: 'ID', summary: 'accept a new key from a node whose node.key was lost' },
   },
-  options: { '--count': 'count the shards of each node even in a large cluster' },
+  options: { ...JSON_OPTION, '--count': 'count the shards of each node even in a large cluster' },
   load: async () => (await import('../commands/node.ts')).node,
 } as const;

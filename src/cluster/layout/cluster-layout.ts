@@ -19,7 +19,6 @@ import type { NodeId } from '../../core/ids.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../data-directory/data-directory.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Timer } from '../../platform/clock.ts';
-import { supervise } from '../../platform/supervise.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import { layoutCopyFile, readLayoutCopy, writeLayoutCopy } from './layout-copy.ts';
 import { machineOf, newClusterRecord, overlay, seededMachines, withMachine } from './machines.ts';
@@ -47,7 +46,6 @@ export class ClusterLayout {
   #record: ClusterRecord | undefined;
   #inForce: Config;
   #members: MemberTable | undefined;
-  #hasAnnounced = false;
   #saved: ClusterRecord | undefined;
   #saving: Promise<void> = Promise.resolve();
   #saveRetry: Timer | undefined;
@@ -74,6 +72,7 @@ export class ClusterLayout {
       get erasure() {
         return inForce().erasure;
       },
+      ...(this.#record && { clusterId: this.#record.id }),
     });
   }
 
@@ -109,6 +108,7 @@ export class ClusterLayout {
         `${layoutCopyFile(this.#directory)} belongs to cluster ${ours}, but the NATS servers hold the metadata of cluster ${theirs}. Check the data directory and the addresses in ${this.file.file}.`,
       );
     }
+    this.#unfollow?.();
     this.#members = members;
     this.#take(members.cluster?.record);
     if (this.isRemoved) {
@@ -118,14 +118,12 @@ export class ClusterLayout {
     this.#unfollow = members.onChange(() => this.#take(members.cluster?.record));
   }
 
-  /** Writes this node's address into the record, if there is a record. Call it once the node is a member. */
+  /** Writes this node's address into the record, if that lists it. Call it once the node has registered. */
   async announce(): Promise<void> {
-    this.#hasAnnounced = true;
     if (this.#record === undefined) return;
     await this.change((record) => {
-      if (record.removed.includes(this.self)) return record;
       const known = record.machines.find(({ id }) => id === this.self);
-      return withMachine(record, announced(machineOf(this.node), known));
+      return known === undefined ? record : withMachine(record, announced(machineOf(this.node), known));
     });
   }
 
@@ -152,6 +150,11 @@ export class ClusterLayout {
     throw new PredastoreError('metadata-unavailable', 'the cluster record keeps changing');
   }
 
+  /** Takes a record that a peer has passed on. One that is outdated or of another cluster is ignored. */
+  adopt(record: ClusterRecord): void {
+    if ((this.#record?.id ?? record.id) === record.id) this.#take(record);
+  }
+
   /** Resolves when the local copy durably holds the current record. Rejects if it cannot be written. */
   saved(): Promise<void> {
     const save = async (): Promise<void> => {
@@ -172,7 +175,11 @@ export class ClusterLayout {
   }
 
   #seed(members: MemberTable): ClusterRecord {
-    const machines = seededMachines(this.file, members.list(), members.ring?.record);
+    const machines = seededMachines(
+      this.file,
+      members.list(),
+      members.ring?.record ?? ringOfConfig(this.file),
+    );
     return { ...newClusterRecord({ machines, erasure: this.file.erasure }, this.#runtime), epoch: 0 };
   }
 
@@ -200,8 +207,6 @@ export class ClusterLayout {
     log.info('the cluster layout changed', { epoch: record.epoch, machines: record.machines.length });
     if (this.isRemoved) log.error('this node was removed from the cluster: stop it');
     this.#saveInBackground();
-    if (this.#hasAnnounced && !this.isRemoved && !record.machines.some(({ id }) => id === this.self))
-      supervise(this.announce(), log, 'adding this node to the cluster record');
     for (const listener of this.#listeners) listener();
   }
 
@@ -220,14 +225,13 @@ export class ClusterLayout {
  * A record with a lower epoch is from a view that is behind or was restored. It wins only if it was changed
  * later, that is, after the restore.
  */
-function replaces(record: ClusterRecord, known: ClusterRecord | undefined): boolean {
+export function replaces(record: ClusterRecord, known: ClusterRecord | undefined): boolean {
   if (known === undefined) return true;
   return record.changed === known.changed ? record.epoch > known.epoch : record.changed > known.changed;
 }
 
 /** The addresses are the node's own. The record keeps deciding whether it runs a NATS server. */
-function announced(own: Machine, known: Machine | undefined): Machine {
-  if (known === undefined) return own;
+function announced(own: Machine, known: Machine): Machine {
   const hasMoved = known.host !== own.host || known.shardPort !== own.shardPort;
   const { id, host, shardPort, s3Port, runBy } = own;
   const nats = known.nats && { ...known.nats, host: undefined, ...own.nats };

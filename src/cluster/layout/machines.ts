@@ -8,7 +8,7 @@ import type { Config, NodeConfig } from '../../config/config.ts';
 import { withoutUndefined } from '../../config/schema.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
-import { NODE_ID_MAX, nodeId, type NodeId } from '../../core/ids.ts';
+import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Random } from '../../platform/random.ts';
 
@@ -39,36 +39,29 @@ export function newClusterRecord(
   return { v: 1, id, epoch: 1, changed, machines, removed: [], erasure };
 }
 
-/** The machines of a cluster without a record: the registered nodes, and those that only the file lists. */
+/**
+ * The machines of a cluster without a record. A storage node outside the ring was removed earlier or has not
+ * been added yet, so it is left out unless its NATS server counts for the quorum.
+ */
 export function seededMachines(
   file: Config,
   members: readonly NodeRecord[],
-  ring: RingRecord | undefined,
+  ring: RingRecord,
 ): readonly Machine[] {
   const listed = new Map(file.nodes.map((node) => [node.id, node]));
-  const registered = members.map((member) => machineOfMember(member, listed.get(member.id)));
-  const others = file.nodes.filter(({ id }) => !members.some((member) => member.id === id));
-  // A storage node outside the ring was removed earlier, or will announce itself when it starts. Its NATS
-  // server may still count for the quorum.
-  const expected = others.filter(
-    ({ id, storage, natsServer }) =>
-      storage === undefined ||
-      natsServer !== undefined ||
-      (ring?.nodes.some((node) => node.id === id) ?? true),
-  );
-  return byId([...registered, ...expected.map(machineOf)]).map((machine) => ({ ...machine, seeded: true }));
+  const machines = new Map(file.nodes.map((node) => [node.id, machineOf(node)]));
+  for (const member of members) machines.set(member.id, machineOfMember(member, listed.get(member.id)));
+  return byId([...machines.values()])
+    .filter(
+      ({ id, shardPort, nats }) =>
+        shardPort === undefined || nats !== undefined || ring.nodes.some((node) => node.id === id),
+    )
+    .map((machine) => ({ ...machine, seeded: true }));
 }
 
 /** Adds a machine, or replaces the one with its id. */
 export function withMachine(record: ClusterRecord, machine: Machine): ClusterRecord {
   return { ...record, machines: byId([...record.machines.filter(({ id }) => id !== machine.id), machine]) };
-}
-
-/** The lowest id that no machine has or has had; undefined if all are taken. */
-export function unusedId({ machines, removed }: ClusterRecord): NodeId | undefined {
-  const taken = new Set<number>([...machines.map(({ id }) => id), ...removed]);
-  for (let id = 1; id <= NODE_ID_MAX; id += 1) if (!taken.has(id)) return nodeId(id);
-  return undefined;
 }
 
 /**
@@ -85,7 +78,7 @@ export function overlay(file: Config, record: ClusterRecord, self?: NodeId): Con
       : relocated(machine, own);
   });
   const unlisted = file.nodes.filter(({ id }) => id === self && !nodes.some((node) => node.id === id));
-  return { ...file, nodes: byId([...nodes, ...unlisted]), erasure: record.erasure };
+  return { ...file, nodes: byId([...nodes, ...unlisted]), erasure: record.erasure, clusterId: record.id };
 }
 
 function nodeOfMachine({ id, host, runBy, shardPort, s3Port, nats }: Machine): NodeConfig {

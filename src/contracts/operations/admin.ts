@@ -124,6 +124,11 @@ export const adminStatus = operation('AdminStatus', {
     metadata_servers: metadataServers,
     metadata_nodes: metadataNodes,
     view_problem: text(1024, 'Why the node cannot read from its metadata view; absent if it can.').optional(),
+    config_conflicts: list(
+      100,
+      text(1024),
+      'Where the configuration file of this node disagrees with the cluster; absent if it does not.',
+    ).optional(),
     vault_up: flag(
       'Whether it last found Vault reachable and unsealed; absent without `[vault]`.',
     ).optional(),
@@ -291,14 +296,19 @@ export const adminMembership = operation('AdminMembership', {
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
   request: {
     action: oneOf(
-      ['add', 'drain', 'remove', 'accept'],
-      '`add`: a registered node starts to store shards, or stops draining. `drain`: it takes no new shards, and its shards move to other nodes. `remove`: it leaves the ring. `accept`: its id may rejoin with a new key. Absent: only report.',
+      ['add', 'set', 'drain', 'remove', 'accept'],
+      '`add`: a registered node starts to store shards, or stops draining. `set`: changes its weight or domain. `drain`: it takes no new shards, and its shards move to other nodes. `remove`: it leaves the cluster, and its id is never used again. `accept`: its id may rejoin with a new key. Absent: only report.',
     ).optional(),
     node: integer([1, 65_535], 'The node to change.').optional(),
-    weight: number([0.01, 64], 'With `add`: share of the data relative to the others. Default 1.').optional(),
-    domain: text([1, 255], 'With `add`: its failure domain.').optional(),
+    weight: number(
+      [0.01, 64],
+      'With `add` or `set`: share of the data relative to the others. Default: from its file.',
+    ).optional(),
+    auto_weight: flag('With `add` or `set`: the weight follows the capacity of the node.').optional(),
+    domain: text([1, 255], 'With `add` or `set`: its failure domain. Default: from its file.').optional(),
+    default_domain: flag('With `add` or `set`: its failure domain is its machine.').optional(),
     force: flag(
-      'With `remove`: removes a permanently lost node that records still reference. Its shards are rebuilt. Default false.',
+      'With `remove`: removes a permanently lost node that records still reference. Its shards are rebuilt. With `drain`: skips the checks of room and redundancy. Default false.',
     ).optional(),
     count: flag('Counts the shards of every node by scanning all records. Default false.').optional(),
   },
@@ -309,6 +319,8 @@ export const adminMembership = operation('AdminMembership', {
       'Source of the ring; a ring in the metadata takes precedence.',
     ),
     changed: text(64, 'When it was last changed. ISO 8601; empty: never.'),
+    cluster_id: text(64, 'Id of the cluster; absent while the configuration files describe it.').optional(),
+    removed: list(65_535, integer([1, 65_535]), 'Ids of removed nodes.').optional(),
     nodes: list(
       65_535,
       object({
@@ -318,6 +330,10 @@ export const adminMembership = operation('AdminMembership', {
         domain: text(255, 'Failure domain; empty: the node is its own domain.'),
         since: counter('Epoch in which it joined.'),
         address: text(255, 'Address of its shard server; empty if it has not registered.'),
+        auto_weight: flag('Its weight follows its capacity.').optional(),
+        s3_port: integer([1, 65_535], 'Port of its S3 endpoint.').optional(),
+        disks: counter('Its disks, as it last reported them.').optional(),
+        capacity_bytes: counter('Their total size.').optional(),
         shards: counter('Blobs with a shard on this node; only with `count`.').optional(),
       }),
       'In the order of their ids.',

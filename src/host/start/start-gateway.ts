@@ -125,10 +125,11 @@ export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise
 function hostNamesOf({
   config,
   certificate,
-}: GatewayPlan): Pick<GatewayOptions, 'domains' | 'pathStyleHosts' | 'isCertified'> {
+}: GatewayPlan): Pick<GatewayOptions, 'domains' | 'pathStyleHosts' | 'nodeHosts' | 'isCertified'> {
   return {
     domains: config.s3.domains,
-    pathStyleHosts: [...config.s3.pathStyleHosts, ...config.nodes.map(({ host }) => host)],
+    pathStyleHosts: config.s3.pathStyleHosts,
+    nodeHosts: () => config.nodes.map(({ host }) => host),
     isCertified: (name) =>
       certificate !== undefined &&
       new X509Certificate(certificate.current.cert).checkHost(name, { wildcards: false }) === name,

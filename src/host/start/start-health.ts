@@ -11,7 +11,7 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
 import type { ClusterRing } from '../../cluster/cluster-ring.ts';
 import type { ClusterMembership } from '../../cluster/membership.ts';
-import { describeMembers } from '../../cluster/ring-changes.ts';
+import { describeMembers } from '../../cluster/layout/describe-members.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 
 interface HealthPlan {

@@ -2,6 +2,7 @@
 
 import type { Bus } from '../../bus/connection.ts';
 import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
+import type { NodeId } from '../../core/ids.ts';
 import { KeyErasure } from '../../kms/erasure/key-erasure.ts';
 import { KmsKeys } from '../../kms/kms-keys.ts';
 import { PeerClocks } from '../../kms/peer-clocks.ts';
@@ -48,11 +49,11 @@ export function startKeys(
     ...runtime,
     steps: metadata.keyErasure,
     directories: { ...directory, natsStore: natsStoreOf(directory.nats) },
-    needsBackup: storageNodes(config).length === 1 && config.maintenance.copies.enabled,
-    hasOtherNatsServers:
+    needsBackup: () => storageNodes(config).length === 1 && config.maintenance.copies.enabled,
+    hasOtherNatsServers: () =>
       config.nats.urls.length > 0 || natsNodes(config).some(({ storage }) => storage === undefined),
   });
-  const nodes = storageNodes(config).map(({ id }) => id);
+  const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
   const peerClocks = new PeerClocks({ connection: bus.control, self: node.id, nodes, clock });
   const keyService = new KmsKeys({
     ...runtime,

@@ -127,12 +127,12 @@ function replicaPlanOf(config: Config): ReplicaPlan {
 
 /**
  * A cluster that grows keeps the `[[db]]` entries it had, so any metadata from before is on one of those
- * nodes.
+ * nodes. With a cluster record the metadata members change, so any node may have it.
  */
 function peersOf(config: Config, self: NodeId): readonly Peer[] {
   const servers = new Set(natsNodes(config).map(({ id }) => id));
   const others = storageNodes(config).filter(({ id }) => id !== self);
-  return others.map(({ id }) => ({ id, isRequired: servers.has(id) }));
+  return others.map(({ id }) => ({ id, isRequired: servers.has(id) || config.clusterId !== undefined }));
 }
 
 async function durabilityOf({ nats }: Config, log: Logger): Promise<Durability> {

@@ -30,9 +30,9 @@ export interface KeyErasureParts {
   readonly steps: KeyErasureSteps;
   readonly directories: ErasedDirectories;
   /** True for a single storage node that makes metadata backups. */
-  readonly needsBackup: boolean;
+  readonly needsBackup: () => boolean;
   /** True if some NATS server does not belong to a storage node, so that no node can search its files. */
-  readonly hasOtherNatsServers: boolean;
+  readonly hasOtherNatsServers: () => boolean;
   readonly clock: Clock;
   readonly log: Logger;
   readonly metrics: Metrics;
@@ -88,7 +88,7 @@ export class KeyErasure {
   }
 
   reportOn(id: string): ErasureReport {
-    return { pending: this.#pendingFor(id), other_nats_servers: this.#parts.hasOtherNatsServers };
+    return { pending: this.#pendingFor(id), other_nats_servers: this.#parts.hasOtherNatsServers() };
   }
 
   #pendingFor(id: string): string[] {

@@ -23,7 +23,7 @@ const PAD_AGAIN_MS_MAX = DAY_MS;
 export interface StreamErasureParts {
   readonly steps: KeyErasureSteps;
   readonly directories: ErasedDirectories;
-  readonly needsBackup: boolean;
+  readonly needsBackup: () => boolean;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -75,7 +75,7 @@ export class StreamErasure {
   /** On a single node, truncation would otherwise leave a new key in one file only. */
   async #areLiveKeysSafe(): Promise<boolean> {
     const { steps, directories, needsBackup } = this.#parts;
-    if (!needsBackup) return true;
+    if (!needsBackup()) return true;
     const [newest] = await new BackupDirectory(directories.metadataCopies, systemFiles).copies();
     return steps
       .keys()

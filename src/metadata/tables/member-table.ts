@@ -9,7 +9,7 @@ import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
-import { decodeCluster, decoded, decodeNode, encodeRecord } from '../records/record-codec.ts';
+import { decodeCluster, decoded, decodeNode, decodeRing, encodeRecord } from '../records/record-codec.ts';
 import { CLUSTER_SUBJECT, nodeSubject, RING_SUBJECT } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
@@ -17,6 +17,7 @@ import { commitAndAwaitView, type TableParts } from './table-parts.ts';
  * Two processes that claim one id at the same time disagree at most this often before one of them is refused.
  */
 const REGISTER_TRIES_MAX = 5;
+const FORMER_ADDRESSES_MAX = 8;
 
 export type MemberTable = ReturnType<typeof memberTable>;
 
@@ -28,17 +29,12 @@ export function memberTable(parts: TableParts) {
      * Introduces this node, or brings its record up to date; in the view when it resolves. Rejects with
      * `peer-rejected` when a member with this id has another key.
      */
-    register: async (record: NodeRecord): Promise<void> => {
-      const subject = nodeSubject(record.id);
-      for (let tries = 0; tries < REGISTER_TRIES_MAX; tries += 1) {
-        const last = decoded(await read(subject), decodeNode);
-        if (last !== undefined) throwIfKeyDiffers(record, last.record);
-        const expected = last === undefined ? 'absent' : { revision: last.revision };
-        const outcome = await commitAndAwaitView(parts, { subject, record: encodeRecord(record), expected });
-        if (outcome.kind === 'committed') return;
-      }
-      throw new PredastoreError('metadata-unavailable', `the record of node ${record.id} keeps changing`);
-    },
+    register: (record: NodeRecord): Promise<void> =>
+      changeMember(parts, record.id, (last) => (last === undefined ? record : succeeding(last, record))),
+
+    /** Changes the record of a member. Does nothing if there is none, or if `edit` returns its argument. */
+    update: (id: NodeId, edit: (record: NodeRecord) => NodeRecord): Promise<void> =>
+      changeMember(parts, id, (last) => last && edit(last)),
 
     /**
      * Forgets a member, so that its id may come back with another key. False when there is none, or it has
@@ -60,6 +56,10 @@ export function memberTable(parts: TableParts) {
     get ring(): Versioned<RingRecord> | undefined {
       return view.decoded.ring;
     },
+
+    /** The same with every commit that was acknowledged before the call. */
+    readRing: async (): Promise<Versioned<RingRecord> | undefined> =>
+      decoded(await read(RING_SUBJECT), decodeRing),
 
     /** Changes it; in the view when it resolves with `committed`. */
     changeRing: (record: RingRecord, expected: Expectation): Promise<CommitOutcome> =>
@@ -93,6 +93,37 @@ export function memberTable(parts: TableParts) {
     notify: (): void => {
       for (const listener of listeners) listener();
     },
+  };
+}
+
+async function changeMember(
+  parts: TableParts,
+  id: NodeId,
+  edit: (last: NodeRecord | undefined) => NodeRecord | undefined,
+): Promise<void> {
+  const subject = nodeSubject(id);
+  for (let tries = 0; tries < REGISTER_TRIES_MAX; tries += 1) {
+    const last = decoded(await parts.read(subject), decodeNode);
+    const record = edit(last?.record);
+    if (record === undefined || record === last?.record) return;
+    const expected = last === undefined ? 'absent' : { revision: last.revision };
+    const outcome = await commitAndAwaitView(parts, { subject, record: encodeRecord(record), expected });
+    if (outcome.kind === 'committed') return;
+  }
+  throw new PredastoreError('metadata-unavailable', `the record of node ${id} keeps changing`);
+}
+
+/** The record of a node that starts again keeps its last capacity and remembers its former addresses. */
+function succeeding(last: NodeRecord, record: NodeRecord): NodeRecord {
+  throwIfKeyDiffers(record, last);
+  const { capacityBytes, disks } = last;
+  const formerAddresses = [...(last.formerAddresses ?? []), `${last.host}:${last.port}`]
+    .filter((address) => address !== `${record.host}:${record.port}`)
+    .slice(-FORMER_ADDRESSES_MAX);
+  return {
+    ...record,
+    ...(capacityBytes !== undefined && disks !== undefined && { capacityBytes, disks }),
+    ...(formerAddresses.length > 0 && { formerAddresses }),
   };
 }
 

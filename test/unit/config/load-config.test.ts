@@ -39,7 +39,7 @@ function parse(text: string, overrides = {}): Config {
 describe('a complete configuration', () => {
   test('fills every default and is frozen to the bottom', () => {
     const config = parse(HEAD + RS + NODES);
-    expect(config.erasure).toEqual({ dataShards: 2, parityShards: 1, writeFloor: 2 });
+    expect(config.erasure).toEqual({ dataShards: 2, parityShards: 1, writeFloor: 2, degradedWrites: true });
     expect(config.nats).toMatchObject({ urls: [], syncIntervalAlways: true, queueGroup: 'predastore' });
     expect(config.s3).toMatchObject({ tls: true, minTlsVersion: 'TLSv1.2', pathStyleHosts: [] });
     expect(config.transport).toBe('quic');

@@ -6,7 +6,12 @@ import { readinessOf } from '../../../src/cluster/node-status.ts';
 function readiness({ viewProblem = undefined, following = 3, reachable = true }) {
   const status = { reachable, replicas: { configured: 3, following }, room: { isLow: false } };
   const metadata = { viewProblem, status: () => Promise.resolve(status) };
-  return readinessOf({ config: { erasure: { writeFloor: 2 } }, membership: { knownNodes: 3 }, metadata });
+  return readinessOf({
+    config: { erasure: { writeFloor: 2 } },
+    layout: {},
+    membership: { knownSlots: 3 },
+    metadata,
+  });
 }
 
 test('a problem of the view makes the node unready, with that reason', async () => {

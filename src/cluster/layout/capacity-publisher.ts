@@ -1,0 +1,80 @@
+// Publishes the capacity and the number of disks of this node in its member record, and updates the weights
+// of the ring from it (weights.ts). A failed attempt is repeated until the node stops.
+
+import type { Runtime } from '../../config/node-settings.ts';
+import type { NodeRecord } from '../../contracts/records.ts';
+import { messageOf } from '../../core/errors.ts';
+import type { MemberTable } from '../../metadata/metadata-store.ts';
+import type { Timer } from '../../platform/clock.ts';
+import type { ClusterLayout } from './cluster-layout.ts';
+import { updateRing } from './update-ring.ts';
+import { byCapacity, reweighed } from './weights.ts';
+
+const RETRY_MS = 2_000;
+/** Some file systems report a size that varies with their content. That must not move shards. */
+const IGNORED_CHANGE = 0.05;
+
+export interface Capacity {
+  readonly capacityBytes: number;
+  /** Disks that take new shards. */
+  readonly disks: number;
+}
+
+export class CapacityPublisher {
+  readonly #layout: ClusterLayout;
+  readonly #runtime: Pick<Runtime, 'clock' | 'log'>;
+  #members: MemberTable | undefined;
+  #capacity: Capacity | undefined;
+  #publishing: Promise<void> = Promise.resolve();
+  #retry: Timer | undefined;
+
+  constructor(layout: ClusterLayout, runtime: Pick<Runtime, 'clock' | 'log'>) {
+    this.#layout = layout;
+    this.#runtime = runtime;
+  }
+
+  /** Resolves after one attempt, or at once before `start`. It never rejects. */
+  publishCapacity({ capacityBytes, disks }: Capacity): Promise<void> {
+    this.#capacity = { capacityBytes: Math.floor(capacityBytes), disks: Math.max(1, disks) };
+    return this.#enqueue();
+  }
+
+  /** Call it once the node has registered. */
+  start(members: MemberTable): Promise<void> {
+    this.#members = members;
+    return this.#enqueue();
+  }
+
+  stop(): Promise<void> {
+    this.#members = undefined;
+    this.#retry?.cancel();
+    return this.#publishing;
+  }
+
+  #enqueue(): Promise<void> {
+    const { clock, log } = this.#runtime;
+    this.#retry?.cancel();
+    this.#publishing = this.#publishing
+      .then(() => this.#publish())
+      .catch((error: unknown) => {
+        if (this.#members === undefined) return;
+        log.warn('cannot publish the capacity of this node yet', { reason: messageOf(error) });
+        this.#retry?.cancel();
+        this.#retry = clock.after(RETRY_MS, () => void this.#enqueue());
+      });
+    return this.#publishing;
+  }
+
+  async #publish(): Promise<void> {
+    const [members, capacity, layout] = [this.#members, this.#capacity, this.#layout];
+    if (members === undefined || capacity === undefined) return;
+    await members.update(layout.self, (own) => (isAbout(own, capacity) ? own : { ...own, ...capacity }));
+    await updateRing({ config: layout.config, members, clock: this.#runtime.clock }, (ring) =>
+      reweighed(layout.record?.capacityWeights === true ? byCapacity(ring) : ring, members.list()),
+    );
+  }
+}
+
+function isAbout({ capacityBytes = 0, disks }: NodeRecord, now: Capacity): boolean {
+  return disks === now.disks && Math.abs(now.capacityBytes - capacityBytes) <= IGNORED_CHANGE * capacityBytes;
+}

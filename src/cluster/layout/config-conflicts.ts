@@ -1,0 +1,157 @@
+// Finds where the configuration file of this node disagrees with the cluster, as sentences for the log and
+// for the status.
+//
+// Nodes, weights and the erasure code are compared with the metadata, which wins. The other cluster-wide
+// settings still come from each node's file, so they are compared with what the other nodes have published.
+// Settings that may contain secrets are published as digests keyed with the cluster key.
+
+import { createHmac } from 'node:crypto';
+import { storageNodes, type Config, type NodeConfig } from '../../config/config.ts';
+import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
+import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
+import type { MemberTable } from '../../metadata/metadata-store.ts';
+import type { Logger } from '../../platform/log.ts';
+import { deriveSecret } from '../../platform/master-key.ts';
+import type { ClusterLayout } from './cluster-layout.ts';
+import { machineOf } from './machines.ts';
+
+/** The limits of the status reply. */
+const CONFLICTS_MAX = 100;
+const SENTENCE_CHARACTERS_MAX = 1024;
+const DIGEST_CHARACTERS = 16;
+const ERASURE = '[rs]';
+
+type Layout = Pick<ClusterLayout, 'file' | 'record' | 'self'>;
+type Members = Pick<MemberTable, 'list' | 'ring'>;
+
+/** What a node publishes about itself and its file in its member record. */
+export function selfDescription(
+  { file, node }: Pick<ClusterLayout, 'file' | 'node'>,
+  clusterKey: Uint8Array,
+): Pick<NodeRecord, 'machine' | 'weight' | 'domain' | 'settings'> {
+  const { weight = 1, domain } = node.storage ?? {};
+  const key = deriveSecret(clusterKey, 'settings digest v1');
+  const digestOf = (entries: readonly object[]): string => {
+    const sorted = entries.map((entry) => JSON.stringify(entry)).sort();
+    return createHmac('sha256', key).update(sorted.join('\n')).digest('hex').slice(0, DIGEST_CHARACTERS);
+  };
+  const settings = {
+    region: file.region,
+    transport: file.transport,
+    '[nats] trust': file.nats.trust,
+    '[[auth]]': digestOf(file.credentials),
+    '[[bucket]]': digestOf(file.buckets),
+    ...(file.namesErasure && { [ERASURE]: codeText(file.erasure) }),
+  };
+  key.fill(0);
+  return {
+    machine: machineOf(node),
+    ...(weight !== 1 && { weight }),
+    ...(domain !== undefined && { domain }),
+    settings,
+  };
+}
+
+export function configConflicts(layout: Layout, members: Members): string[] {
+  const { file, record } = layout;
+  const ring = members.ring?.record;
+  return [
+    ...(record === undefined ? [] : [...erasureConflicts(file, record), ...nodeConflicts(layout, record)]),
+    ...(ring === undefined ? [] : ringConflicts(file, ring)),
+    ...settingConflicts(layout, members.list()),
+  ]
+    .slice(0, CONFLICTS_MAX)
+    .map((sentence) => sentence.slice(0, SENTENCE_CHARACTERS_MAX));
+}
+
+/** Logs each conflict when it appears. The returned function ends that. */
+export function logConfigConflicts(layout: Layout, members: MemberTable, log: Logger): () => void {
+  let logged: readonly string[] = [];
+  const look = (): void => {
+    const conflicts = configConflicts(layout, members);
+    for (const conflict of conflicts.filter((sentence) => !logged.includes(sentence)))
+      log.warn('the configuration file disagrees with the cluster', { file: layout.file.file, conflict });
+    logged = conflicts;
+  };
+  look();
+  return members.onChange(look);
+}
+
+function codeText({ dataShards, parityShards, writeFloor }: Config['erasure']): string {
+  return `${dataShards}+${parityShards} with write floor ${writeFloor}`;
+}
+
+function erasureConflicts(file: Config, record: ClusterRecord): readonly string[] {
+  const [ours, theirs] = [codeText(file.erasure), codeText(record.erasure)];
+  if (!file.namesErasure || ours === theirs) return [];
+  return [
+    `The file sets [rs] to ${ours}, but the cluster uses ${theirs}. Change the code with "predastore rs set", or correct the file.`,
+  ];
+}
+
+function nodeConflicts({ file, self }: Layout, record: ClusterRecord): readonly string[] {
+  const listed = file.nodes.flatMap((node) => {
+    const machine = record.machines.find(({ id }) => id === node.id);
+    if (machine !== undefined)
+      return [
+        ...roleConflicts(file, node, machine),
+        ...(node.id === self ? [] : addressConflicts(node, machine)),
+      ];
+    const isRemoved = record.removed.includes(node.id);
+    if (isRemoved) return `The file lists node ${node.id}, which was removed. Delete its entries.`;
+    const remedy =
+      node.storage && ` Start it and run "predastore node add ${node.id}", or delete its entries.`;
+    return `The file lists node ${node.id}, which is not part of the cluster.${remedy ?? ''}`;
+  });
+  const unlisted = record.machines.filter(({ id }) => !file.nodes.some((node) => node.id === id));
+  if (unlisted.length === 0 || file.clusterId !== undefined) return listed;
+  const ids = unlisted.map(({ id }) => id).join(', ');
+  const remedy = `Add the entries, or write cluster_id = "${record.id}" at the top of the file.`;
+  return [...listed, `The file does not list node ${ids} of the cluster. ${remedy}`];
+}
+
+function roleConflicts(file: Config, { id, natsServer }: NodeConfig, { nats }: Machine): readonly string[] {
+  if (file.nats.urls.length > 0 || (natsServer === undefined) === (nats === undefined)) return [];
+  const remedy = 'Change the members with "predastore metadata", or correct the file.';
+  if (nats === undefined)
+    return [`The file gives node ${id} a NATS server, but that node is not a metadata member. ${remedy}`];
+  return file.clusterId === undefined
+    ? [`The file gives node ${id} no NATS server, but that node is a metadata member. ${remedy}`]
+    : [];
+}
+
+function addressConflicts({ id, storage }: NodeConfig, { host, shardPort }: Machine): readonly string[] {
+  if (storage === undefined || shardPort === undefined) return [];
+  const [ours, theirs] = [`${storage.host}:${storage.port}`, `${host}:${shardPort}`];
+  if (ours === theirs) return [];
+  return [`The file lists node ${id} at ${ours}, but that node listens at ${theirs}. Correct the file.`];
+}
+
+/** A default in the file contradicts nothing. */
+function ringConflicts(file: Config, ring: RingRecord): readonly string[] {
+  return storageNodes(file).flatMap(({ id, storage: { weight, domain } }) => {
+    const member = ring.nodes.find((node) => node.id === id);
+    if (member === undefined) return [];
+    const differences = [
+      ...(weight === 1 || weight === member.weight ? [] : [['weight', weight, member.weight]]),
+      ...(domain === undefined || domain === member.domain
+        ? []
+        : [['domain', domain, member.domain ?? 'none']]),
+    ];
+    return differences.map(
+      ([name, ours, theirs]) =>
+        `The file gives node ${id} the ${name} ${ours}, but the cluster uses ${theirs}. Change it with "predastore node set ${id} --${name}", or correct the file.`,
+    );
+  });
+}
+
+function settingConflicts({ self, record }: Layout, members: readonly NodeRecord[]): readonly string[] {
+  const own = members.find(({ id }) => id === self)?.settings ?? {};
+  return Object.entries(own).flatMap(([name, value]) => {
+    if (name === ERASURE && record !== undefined) return [];
+    const others = members.filter(({ settings }) => (settings?.[name] ?? value) !== value);
+    if (others.length === 0) return [];
+    const ids = others.map(({ id }) => id).join(', ');
+    return `The file differs in ${name} from the file with which node ${ids} last started. Make the files agree, and restart the nodes whose file changes.`;
+  });
+}

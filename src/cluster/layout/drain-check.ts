@@ -1,0 +1,66 @@
+// Refuses a drain that could never finish. It plans the moves of every stored blob that has a shard on a
+// draining node, as the nodes would, and compares them with the free space that the nodes report.
+//
+// A node that does not report its space does not cause a refusal: draining is often urgent when nodes fail.
+
+import type { BlobRecord, RingRecord } from '../../contracts/records.ts';
+import type { NodeId } from '../../core/ids.ts';
+import type { AskNode } from '../../health/observe.ts';
+import { shardBytes } from '../../objects/layout.ts';
+import { movesOf, type MoveRing } from '../../objects/repair/shard-moves.ts';
+import { moveRingOf } from '../cluster-ring.ts';
+import { refusal } from './ring-edits.ts';
+
+const MIB = 1024 * 1024;
+
+export class DrainCheck {
+  readonly #id: NodeId;
+  readonly #ring: MoveRing;
+  readonly #incomingBytes = new Map<NodeId, number>();
+  #stranded = 0;
+  #widest: BlobRecord | undefined;
+
+  /** In `ring`, node `id` is draining already. */
+  constructor(id: NodeId, ring: RingRecord) {
+    this.#id = id;
+    this.#ring = moveRingOf(ring);
+  }
+
+  add(blob: BlobRecord): void {
+    const isLeaving = (node: NodeId): boolean => this.#ring.members.get(node)?.state !== 'active';
+    if (!blob.nodes.some(isLeaving)) return;
+    const moves = movesOf(blob, this.#ring).filter(({ from }) => isLeaving(from));
+    const shape = { sizeBytes: blob.size, k: blob.k, m: blob.m, cellBytes: blob.cell };
+    for (const { index, to } of moves)
+      this.#incomingBytes.set(to, (this.#incomingBytes.get(to) ?? 0) + shardBytes(shape, index));
+    if (!blob.nodes.includes(this.#id) || moves.length === blob.nodes.filter(isLeaving).length) return;
+    this.#stranded += 1;
+    if (blob.nodes.length > (this.#widest?.nodes.length ?? 0)) this.#widest = blob;
+  }
+
+  /** Why the node cannot become empty, with the remedy; undefined if every shard has a place to go. */
+  get obstacle(): string | undefined {
+    if (this.#widest === undefined) return undefined;
+    const { k, m } = this.#widest;
+    return (
+      `no other node is free to take the shards of ${this.#stranded} stored objects or parts, because their erasure code ${k}+${m} needs ${k + m} nodes or disks. ` +
+      'Add a node, or re-encode them with "predastore rs set"'
+    );
+  }
+
+  /** `fullFraction` is the part of a disk that a node keeps free. */
+  async requireFeasible(ask: AskNode, fullFraction: number): Promise<void> {
+    const { obstacle } = this;
+    if (obstacle !== undefined) throw refusal(`node ${this.#id} cannot be drained: ${obstacle}`);
+    await Promise.all(
+      [...this.#incomingBytes].map(async ([node, bytes]) => {
+        const { free_bytes: free, capacity_bytes: capacity = 0 } = (await ask(node, 'AdminStatus')) ?? {};
+        const roomBytes = Math.max(0, (free ?? Infinity) - fullFraction * capacity);
+        if (bytes <= roomBytes) return;
+        throw refusal(
+          `node ${this.#id} cannot be drained: node ${node} would receive ${Math.ceil(bytes / MIB)} MiB, but has room for ${Math.floor(roomBytes / MIB)} MiB. Add a disk or a node, or delete data`,
+        );
+      }),
+    );
+  }
+}

@@ -1,0 +1,115 @@
+// Applies an operator's request to the placement ring, or refuses it. The functions are pure.
+//
+// Invariant: a ring that is returned can hold every shard of a new object.
+
+import type { Config } from '../../config/config.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
+import type { NodeRecord, RingMember, RingRecord } from '../../contracts/records.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { nodeFailuresOfCode, shardSlots } from '../../shards/placement.ts';
+import { withMachineDomains } from './machine-domains.ts';
+import { byCapacity, reweighed } from './weights.ts';
+
+export type Placement = Pick<
+  RequestOf<'AdminMembership'>,
+  'weight' | 'auto_weight' | 'domain' | 'default_domain'
+>;
+
+export function refusal(message: string): S3Error {
+  return new S3Error('InvalidRequest', message);
+}
+
+export function memberOf(ring: RingRecord, id: NodeId): RingMember {
+  const member = ring.nodes.find((node) => node.id === id);
+  if (member === undefined) throw refusal(`node ${id} is not in the ring`);
+  return member;
+}
+
+/** Adds a registered node, by default with the weight and domain of its own file, or ends its drain. */
+export function withAdded(
+  ring: RingRecord,
+  own: NodeRecord,
+  placement: Placement,
+  members: readonly NodeRecord[],
+): RingRecord {
+  const { id, weight, domain, disks = 1 } = own;
+  const known = ring.nodes.find((node) => node.id === id);
+  if (known?.state === 'active')
+    throw refusal(`node ${id} is already active. Use "predastore node set ${id}" to change it`);
+  const fresh = {
+    id,
+    weight: weight ?? 1,
+    ...(weight !== undefined && { fixedWeight: true }),
+    ...(domain !== undefined && { domain }),
+    ...(disks > 1 && { disks }),
+  };
+  // A node that was draining counts as new too, so that the shards that left it come back.
+  const added: RingMember = { ...(known ?? fresh), state: 'active', since: ring.epoch + 1 };
+  const nodes = [...ring.nodes.filter((node) => node !== known), added].sort((a, b) => a.id - b.id);
+  const grown = { ...ring, nodes };
+  return withPlacement(disks > 1 ? byCapacity(grown) : grown, id, placement, members);
+}
+
+/** Changes the weight or the failure domain of a node. */
+export function withPlacement(
+  before: RingRecord,
+  id: NodeId,
+  placement: Placement,
+  members: readonly NodeRecord[],
+): RingRecord {
+  const ring = placement.auto_weight === true ? byCapacity(before) : before;
+  const changed = withDomain(withWeight(memberOf(ring, id), placement), placement);
+  const nodes = ring.nodes.map((node) => (node.id === id ? changed : node));
+  return reweighed({ ...ring, nodes: withMachineDomains(nodes, members) }, members);
+}
+
+function withWeight(node: RingMember, { weight, auto_weight: isAutomatic }: Placement): RingMember {
+  if (weight !== undefined) return { ...node, weight, fixedWeight: true };
+  const { fixedWeight: _, ...automatic } = node;
+  return isAutomatic === true ? automatic : node;
+}
+
+function withDomain(node: RingMember, { domain, default_domain: isDefault }: Placement): RingMember {
+  if (domain !== undefined) return { ...node, domain };
+  const { domain: _, ...alone } = node;
+  return isDefault === true ? alone : node;
+}
+
+export interface Departure {
+  readonly id: NodeId;
+  readonly erasure: Config['erasure'];
+  /** Accepts that new objects tolerate fewer failed nodes afterwards. */
+  readonly force: boolean;
+}
+
+export function withDraining(ring: RingRecord, departure: Departure): RingRecord {
+  const leaving = memberOf(ring, departure.id);
+  const nodes = ring.nodes.map((node) => (node === leaving ? { ...node, state: 'draining' as const } : node));
+  if (leaving.state === 'active') requireEnoughNodes(ring.nodes, nodes, departure);
+  return { ...ring, nodes };
+}
+
+export function without(ring: RingRecord, departure: Departure): RingRecord {
+  const { nodes } = withDraining(ring, departure);
+  return { ...ring, nodes: nodes.filter(({ id }) => id !== departure.id) };
+}
+
+function requireEnoughNodes(
+  before: readonly RingMember[],
+  after: readonly RingMember[],
+  { id, erasure: { dataShards: k, parityShards: m }, force }: Departure,
+): void {
+  const slots = shardSlots(after);
+  const active = after.filter(({ state }) => state === 'active').length;
+  const remedy = 'Add a node first, or choose a narrower code with "predastore rs set"';
+  if (slots < k + m) {
+    const left = slots === active ? `${active} active nodes` : `${slots} disks on ${active} active nodes`;
+    throw refusal(`${left} would be left; data + parity need ${k + m}. ${remedy}`);
+  }
+  const [now, then] = [nodeFailuresOfCode(before, { k, m }), nodeFailuresOfCode(after, { k, m })];
+  if (then >= now || force) return;
+  throw refusal(
+    `without node ${id}, nodes would hold several shards of an object, and the node failures tolerated would fall from ${now} to ${then}. ${remedy}, or accept that with --force`,
+  );
+}

@@ -1,0 +1,46 @@
+// Writes a changed placement ring by compare-and-set.
+//
+// Invariant: the epoch rises only if the placement changes, because every new epoch makes all nodes sweep
+// their shards. An edit that changes nothing writes nothing.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Config } from '../../config/config.ts';
+import type { RingRecord } from '../../contracts/records.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import type { MemberTable } from '../../metadata/metadata-store.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { ringOfConfig } from '../cluster-ring.ts';
+import { withGrowth } from './weights.ts';
+
+const TRIES_MAX = 20;
+
+export interface RingPlace {
+  readonly config: Config;
+  readonly members: MemberTable;
+  readonly clock: Clock;
+}
+
+/** `edit` may run several times, and may throw to refuse. The result is in the view when this resolves. */
+export async function updateRing(
+  { config, members, clock }: RingPlace,
+  edit: (ring: RingRecord) => RingRecord,
+): Promise<RingRecord> {
+  for (let tries = 0; tries < TRIES_MAX; tries += 1) {
+    const stored = await members.readRing();
+    const before = stored?.record ?? ringOfConfig(config);
+    const edited = edit(before);
+    if (isDeepStrictEqual(edited, before)) return before;
+    const epoch = before.epoch + 1;
+    const changed = new Date(clock.nowMs()).toISOString();
+    const next = isDeepStrictEqual(placementOf(edited), placementOf(before))
+      ? edited
+      : { ...edited, nodes: withGrowth(before, edited, epoch), epoch, changed };
+    const expected = stored === undefined ? 'absent' : { revision: stored.revision };
+    if ((await members.changeRing(next, expected)).kind === 'committed') return next;
+  }
+  throw new PredastoreError('metadata-unavailable', 'the ring keeps changing');
+}
+
+function placementOf({ nodes }: RingRecord): readonly unknown[] {
+  return nodes.map(({ id, weight, domain, state, disks }) => [id, weight, domain, state, disks]);
+}

@@ -1,0 +1,34 @@
+// Makes this node a member of the cluster: it registers, announces its address and publishes its capacity.
+
+import type { CapacityPublisher } from '../../cluster/layout/capacity-publisher.ts';
+import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
+import { logConfigConflicts, selfDescription } from '../../cluster/layout/config-conflicts.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import type { NodeRecord } from '../../contracts/records.ts';
+import type { MemberTable } from '../../metadata/metadata-store.ts';
+import { withStartupRetry } from '../../platform/startup-retry.ts';
+
+interface MemberPlan {
+  readonly layout: ClusterLayout;
+  readonly weights: CapacityPublisher;
+  readonly members: MemberTable;
+  readonly record: NodeRecord;
+  readonly clusterKey: Uint8Array;
+}
+
+export async function startMember(
+  { layout, weights, members, record, clusterKey }: MemberPlan,
+  runtime: Runtime,
+): Promise<{ stop(): Promise<void> }> {
+  const described = { ...record, ...selfDescription(layout, clusterKey) };
+  await withStartupRetry(runtime, 'joining', () => members.register(described));
+  await withStartupRetry(runtime, 'announcing the address', () => layout.announce());
+  await weights.start(members);
+  const stopLogging = logConfigConflicts(layout, members, runtime.log);
+  return {
+    stop: () => {
+      stopLogging();
+      return weights.stop();
+    },
+  };
+}
