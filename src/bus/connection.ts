@@ -12,7 +12,6 @@
 
 import {
   credsAuthenticator,
-  nkeyAuthenticator,
   tokenAuthenticator,
   usernamePasswordAuthenticator,
   type Authenticator,
@@ -30,6 +29,7 @@ import type { Logger } from '../platform/log.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
 import { connectWired, type ChunkWire } from './body/chunk-wire.ts';
+import { signChallenge } from './nkey.ts';
 import { Outbox } from './outbox.ts';
 
 export type BusAuth =
@@ -358,7 +358,7 @@ function authenticatorOf(auth: BusAuth): Authenticator {
     case 'password':
       return usernamePasswordAuthenticator(auth.user, auth.password);
     case 'nkey':
-      return nkeyAuthenticator(new TextEncoder().encode(auth.seed.trim()));
+      return (nonce) => signChallenge(auth.seed, nonce);
     case 'creds':
       return credsAuthenticator(new TextEncoder().encode(auth.creds));
   }

@@ -1,11 +1,16 @@
 // Derives the NKEYs for the embedded NATS servers from the master key, so that no NKEY has to be generated,
 // stored or distributed.
 //
+// It also signs the login challenge of a server. The NKEY library would do that in JavaScript, for about
+// 0.1 s of CPU time in a process that has just started, so the keys are those of node:crypto.
+//
 // Invariant: a master key and a role give the same NKEY in every release. test/unit/bus/nkey.test.ts has a
 // test vector.
 
-import { Prefix, fromSeed } from '@nats-io/nkeys';
+import { createPublicKey, sign, type KeyObject } from 'node:crypto';
+import { Prefix } from '@nats-io/nkeys';
 import { Codec } from '@nats-io/nkeys/lib/codec.js';
+import { ed25519KeyOf } from '../platform/ed25519.ts';
 import { deriveSecret } from '../platform/master-key.ts';
 
 /**
@@ -25,6 +30,22 @@ export interface Nkey {
 }
 
 export function deriveNkey(masterKey: Uint8Array, role: KeyRole): Nkey {
-  const seed = Codec.encodeSeed(Prefix.User, deriveSecret(masterKey, `nats ${role} v1`));
-  return { seed: Buffer.from(seed).toString('ascii'), publicKey: fromSeed(seed).getPublicKey() };
+  const secret = deriveSecret(masterKey, `nats ${role} v1`);
+  return {
+    seed: Buffer.from(Codec.encodeSeed(Prefix.User, secret)).toString('ascii'),
+    publicKey: publicNkeyOf(Prefix.User, ed25519KeyOf(secret)),
+  };
+}
+
+/** The `nkey` and `sig` of a CONNECT message. Throws the library's error if `seed` is malformed. */
+export function signChallenge(seed: string, nonce = ''): { readonly nkey: string; readonly sig: string } {
+  const { prefix, buf: secret } = Codec.decodeSeed(Buffer.from(seed.trim()));
+  const key = ed25519KeyOf(secret);
+  const sig = nonce === '' ? '' : sign(undefined, Buffer.from(nonce), key).toString('base64');
+  return { nkey: publicNkeyOf(prefix, key), sig };
+}
+
+function publicNkeyOf(prefix: Prefix, key: KeyObject): string {
+  const { x = '' } = createPublicKey(key).export({ format: 'jwk' });
+  return Buffer.from(Codec.encode(prefix, new Uint8Array(Buffer.from(x, 'base64url')))).toString('ascii');
 }

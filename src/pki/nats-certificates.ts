@@ -9,39 +9,38 @@
 //   1. The same cluster key always yields the same CA certificate, byte for byte, because clients store it.
 //   2. A certificate names the addresses of its server, and its key never leaves the server's directory.
 
-import 'reflect-metadata';
-import { createPrivateKey, createPublicKey, webcrypto } from 'node:crypto';
+import { createPublicKey, sign, webcrypto, type KeyObject } from 'node:crypto';
 import { isIP } from 'node:net';
-import * as x509 from '@peculiar/x509';
+import { ed25519KeyOf } from '../platform/ed25519.ts';
 import { deriveSecret } from '../platform/master-key.ts';
 import type { Random } from '../platform/random.ts';
+import { caCertificatePem } from './ca-certificate.ts';
+import { loadX509 } from './load-x509.ts';
 
 const ALGORITHM = { name: 'Ed25519' };
 /** Ends come from the cluster's key, not from a date: RFC 5280, 4.1.2.5 has this one for "no expiry". */
 const NOT_BEFORE = new Date('2000-01-01T00:00:00Z');
 const NOT_AFTER = new Date('9999-12-31T23:59:59Z');
-/**
- * PKCS#8 around the seed of an ed25519 key: SEQUENCE { 0, SEQUENCE { OID 1.3.101.112 }, OCTET STRING { seed }
- * }
- */
-const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
 const SERIAL_BYTES = 16;
-const NAME = 'CN=Predastore NATS authority';
+const AUTHORITY_NAME = 'Predastore NATS authority';
 
 export interface NatsCertificate {
   readonly certPem: string;
   readonly keyPem: string;
 }
 
-interface Authority {
-  readonly certificate: x509.X509Certificate;
-  readonly privateKey: webcrypto.CryptoKey;
-}
-
 /** What clients of the embedded servers trust, as PEM. */
-export async function natsAuthorityPem(clusterKey: Uint8Array): Promise<string> {
-  const { certificate } = await openAuthority(clusterKey);
-  return `${certificate.toString('pem')}\n`;
+export function natsAuthorityPem(clusterKey: Uint8Array): Promise<string> {
+  const key = authorityKeyOf(clusterKey);
+  return Promise.resolve(
+    caCertificatePem({
+      commonName: AUTHORITY_NAME,
+      publicKey: createPublicKey(key).export({ type: 'spki', format: 'der' }),
+      pathLength: 0,
+      algorithm: 'ed25519',
+      sign: (bytes) => sign(undefined, bytes, key),
+    }),
+  );
 }
 
 /** A certificate for a server at `hosts`, which it shows to clients and, as both ends, to other servers. */
@@ -50,8 +49,11 @@ export async function issueNatsCertificate(
   hosts: readonly string[],
   random: Random,
 ): Promise<NatsCertificate> {
-  const authority = await openAuthority(clusterKey);
+  const x509 = await loadX509();
   const { subtle } = webcrypto;
+  const authorityKey = authorityKeyOf(clusterKey).export({ type: 'pkcs8', format: 'der' });
+  const signingKey = await subtle.importKey('pkcs8', authorityKey, ALGORITHM, false, ['sign']);
+  authorityKey.fill(0);
   const keys = (await subtle.generateKey(ALGORITHM, true, ['sign', 'verify'])) as webcrypto.CryptoKeyPair;
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
   // Clients that know an address only (no name) compare with `localhost`.
@@ -60,12 +62,12 @@ export async function issueNatsCertificate(
     {
       serialNumber: serialOf(random.bytes(SERIAL_BYTES)),
       subject: 'CN=Predastore NATS server',
-      issuer: authority.certificate.subject,
+      issuer: `CN=${AUTHORITY_NAME}`,
       notBefore: NOT_BEFORE,
       notAfter: NOT_AFTER,
       signingAlgorithm: ALGORITHM,
       publicKey: keys.publicKey,
-      signingKey: authority.privateKey,
+      signingKey,
       extensions: [
         new x509.BasicConstraintsExtension(false, undefined, true),
         new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
@@ -84,32 +86,8 @@ export async function issueNatsCertificate(
   };
 }
 
-async function openAuthority(clusterKey: Uint8Array): Promise<Authority> {
-  x509.cryptoProvider.set(webcrypto);
-  const pkcs8 = Buffer.concat([PKCS8_PREFIX, deriveSecret(clusterKey, 'nats authority v1')]);
-  const spki = createPublicKey(createPrivateKey({ key: pkcs8, format: 'der', type: 'pkcs8' })).export({
-    type: 'spki',
-    format: 'der',
-  });
-  const { subtle } = webcrypto;
-  const privateKey = await subtle.importKey('pkcs8', pkcs8, ALGORITHM, false, ['sign']);
-  const publicKey = await subtle.importKey('spki', spki, ALGORITHM, true, ['verify']);
-  const certificate = await x509.X509CertificateGenerator.createSelfSigned(
-    {
-      serialNumber: '01',
-      name: NAME,
-      notBefore: NOT_BEFORE,
-      notAfter: NOT_AFTER,
-      signingAlgorithm: ALGORITHM,
-      keys: { privateKey, publicKey },
-      extensions: [
-        new x509.BasicConstraintsExtension(true, 0, true),
-        new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
-      ],
-    },
-    webcrypto,
-  );
-  return { certificate, privateKey };
+function authorityKeyOf(clusterKey: Uint8Array): KeyObject {
+  return ed25519KeyOf(deriveSecret(clusterKey, 'nats authority v1'));
 }
 
 /** A positive number without leading zero. */

@@ -5,17 +5,14 @@
 // Invariant: the same cluster key always yields the same CA certificate, byte for byte, because clients store
 // it and compare fingerprints.
 
-import 'reflect-metadata';
-import { createHash, createPrivateKey, createPublicKey, webcrypto, type KeyObject } from 'node:crypto';
+import { createHash, createPrivateKey, createPublicKey, webcrypto } from 'node:crypto';
 import { p256 } from '@noble/curves/nist.js';
-import * as x509 from '@peculiar/x509';
-import { assert } from '../core/assert.ts';
+import type * as x509 from '@peculiar/x509';
 import { deriveSecret } from '../platform/master-key.ts';
+import { caCertificatePem } from './ca-certificate.ts';
+import { loadX509 } from './load-x509.ts';
 
 export const S3_ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
-/** Ends come from the cluster's key, not from a date: RFC 5280, 4.1.2.5 has this one for "no expiry". */
-const NOT_BEFORE = new Date('2000-01-01T00:00:00Z');
-const NOT_AFTER = new Date('9999-12-31T23:59:59Z');
 /**
  * Every authority of this kind is called so, with a mark of its key behind it: a trust store may hold those
  * of several clusters.
@@ -35,6 +32,11 @@ const PKCS8_PREFIX = Buffer.from(
  * (certificates.ts).
  */
 const PATH_LENGTH = 1;
+/** An uncompressed point ends the SubjectPublicKeyInfo. */
+const POINT_BYTES = 65;
+
+// A process signs once or twice. The library's table of multiples would cost more than it saves.
+p256.Point.BASE.precompute(1);
 
 export interface S3Authority {
   readonly certificate: x509.X509Certificate;
@@ -43,22 +45,20 @@ export interface S3Authority {
 }
 
 export async function openS3Authority(clusterKey: Uint8Array): Promise<S3Authority> {
-  const seed = deriveSecret(clusterKey, 's3 authority v1', p256.lengths.seed);
-  const { secretKey } = p256.keygen(seed);
-  const pkcs8 = Buffer.concat([PKCS8_PREFIX, secretKey]);
-  const publicKey = createPublicKey(createPrivateKey({ key: pkcs8, format: 'der', type: 'pkcs8' }));
+  const { pem, pkcs8 } = deriveAuthority(clusterKey);
   try {
     const key = await webcrypto.subtle.importKey('pkcs8', pkcs8, S3_ALGORITHM, false, ['sign']);
-    const certificate = await selfSigned(publicKey, (bytes) => p256.sign(bytes, secretKey));
-    return { certificate, key };
+    return { certificate: new (await loadX509()).X509Certificate(pem), key };
   } finally {
-    for (const secret of [seed, secretKey, pkcs8]) secret.fill(0);
+    pkcs8.fill(0);
   }
 }
 
 /** What clients of the S3 endpoints trust, as PEM. */
-export async function s3AuthorityPem(clusterKey: Uint8Array): Promise<string> {
-  return pemOf((await openS3Authority(clusterKey)).certificate);
+export function s3AuthorityPem(clusterKey: Uint8Array): Promise<string> {
+  const { pem, pkcs8 } = deriveAuthority(clusterKey);
+  pkcs8.fill(0);
+  return Promise.resolve(pem);
 }
 
 /** Whether a certificate is that of some cluster's authority, of this key or another. */
@@ -70,43 +70,26 @@ export function pemOf(certificate: x509.X509Certificate): string {
   return `${certificate.toString('pem')}\n`;
 }
 
-/**
- * WebCrypto's ECDSA signatures are random, so that no two certificates would be the same; those of `sign` are
- * not (RFC 6979).
- */
-async function selfSigned(
-  publicKey: KeyObject,
-  sign: (bytes: Uint8Array) => Uint8Array,
-): Promise<x509.X509Certificate> {
-  const spki = publicKey.export({ type: 'spki', format: 'der' });
-  const mark = createHash('sha256').update(spki).digest('hex').slice(0, MARK_LETTERS);
-  const name = `CN=${NAME} ${mark}`;
-  const content = {
-    serialNumber: '01',
-    subject: name,
-    issuer: name,
-    notBefore: NOT_BEFORE,
-    notAfter: NOT_AFTER,
-    signingAlgorithm: S3_ALGORITHM,
-    publicKey: spki,
-    extensions: [
-      new x509.BasicConstraintsExtension(true, PATH_LENGTH, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
-      await x509.SubjectKeyIdentifierExtension.create(spki, false, webcrypto),
-    ],
-  };
-  const draft = { ...content, signature: new Uint8Array(p256.lengths.signature ?? 0).fill(1) };
-  const unsigned = await x509.X509CertificateGenerator.create(draft, webcrypto);
-  const signature = new Uint8Array(sign(signedPartOf(Buffer.from(unsigned.rawData))));
-  return x509.X509CertificateGenerator.create({ ...content, signature }, webcrypto);
-}
-
-/** The first element of the sequence that a certificate is; both have lengths of two bytes. */
-function signedPartOf(der: Buffer): Buffer {
-  const [header, lengthOfTwoBytes] = [4, 0x82];
-  assert(
-    der[1] === lengthOfTwoBytes && der[header + 1] === lengthOfTwoBytes,
-    'a certificate of 256 bytes or more',
-  );
-  return der.subarray(header, header + header + der.readUInt16BE(header + 2));
+/** The certificate and the private key of the CA. The caller zeroes the key. */
+function deriveAuthority(clusterKey: Uint8Array): { readonly pem: string; readonly pkcs8: Buffer } {
+  const seed = deriveSecret(clusterKey, 's3 authority v1', p256.lengths.seed);
+  const secretKey = p256.utils.randomSecretKey(seed);
+  try {
+    const pkcs8 = Buffer.concat([PKCS8_PREFIX, secretKey]);
+    const privateKey = createPrivateKey({ key: pkcs8, format: 'der', type: 'pkcs8' });
+    const publicKey = createPublicKey(privateKey).export({ type: 'spki', format: 'der' });
+    const mark = createHash('sha256').update(publicKey).digest('hex').slice(0, MARK_LETTERS);
+    const pem = caCertificatePem({
+      commonName: `${NAME} ${mark}`,
+      publicKey,
+      pathLength: PATH_LENGTH,
+      keyIdentifier: createHash('sha1').update(publicKey.subarray(-POINT_BYTES)).digest(),
+      algorithm: 'ecdsa-with-sha256',
+      // The ECDSA signatures of node:crypto are random. These are deterministic (RFC 6979).
+      sign: (bytes) => p256.sign(bytes, secretKey, { format: 'der' }),
+    });
+    return { pem, pkcs8 };
+  } finally {
+    for (const secret of [seed, secretKey]) secret.fill(0);
+  }
 }
