@@ -6,6 +6,7 @@ cd "$(dirname "$0")/.."
 tsc=node_modules/typescript7/bin/tsc
 "$tsc" -p tsconfig.build.json
 node dist/scripts/bundle-opentelemetry.js
+node dist/scripts/bundle-cli.js
 "$tsc" -p src/console
 cp src/console/*.html src/console/*.css src/console/*.svg dist/src/console/
 # The console imports these modules of @noble/hashes through the import map in index.html.

@@ -6,18 +6,20 @@ directory="${1:-$root/bin}"
 mkdir -p "$directory"
 cp "$root/scripts/require-node.cjs" "$directory/"
 
-# launcher NAME FLAGS [VARIABLE]
+# launcher NAME FILE FLAGS [VARIABLE]
 launcher() {
   cat > "$directory/$1" <<LAUNCHER
 #!/bin/sh
 here="\$(dirname "\$(readlink -f "\$0")")"
 command -v node >/dev/null || { echo "$1: there is no Node.js on PATH. Install it, or add its directory to PATH." >&2; exit 127; }
-${3:+export $3}
-exec node $2 --require "\$here/require-node.cjs" "\$here/../dist/src/bin/$1.js" "\$@"
+${4:+export $4}
+exec node $3 --require "\$here/require-node.cjs" "\$here/../dist/src/bin/$2" "\$@"
 LAUNCHER
   chmod 755 "$directory/$1"
 }
 
 # NODE_PROCESS_FLAGS and NODE_POOL_THREADS of src/cli/local/local-cluster.ts, with the reasons.
-launcher s3d --initial-old-space-size=256 'UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"'
-launcher predastore ''
+launcher s3d s3d.js --initial-old-space-size=256 'UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"'
+# Without this flag Node.js parses its own 150 CA certificates for the first TLS connection, even if that names
+# another CA, which takes 0.08 s. The command loads them itself where it needs them.
+launcher predastore predastore.cjs --use-openssl-ca

@@ -43,7 +43,6 @@ export interface CaCertificate {
   readonly pathLength: 0 | 1;
   readonly keyIdentifier?: Uint8Array;
   readonly algorithm: 'ed25519' | 'ecdsa-with-sha256';
-  /** Must be deterministic. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
 }
 

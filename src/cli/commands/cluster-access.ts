@@ -85,7 +85,7 @@ export class ClusterAccess {
     const pem = await this.withClusterKey(async (key) =>
       of === 'nats'
         ? (await import('../../pki/nats-certificates.ts')).natsAuthorityPem(key)
-        : (await import('../../pki/s3-authority.ts')).s3AuthorityPem(key),
+        : (await import('../../pki/s3-trust-anchor.ts')).s3TrustAnchorPem(key),
     );
     return [pem, ...named];
   }

@@ -1,9 +1,13 @@
 // A command costs what it needs itself: the modules that it loads, not the time that a busy machine takes, say whether it does.
 
-import { execFile } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { pathToFileURL } from 'node:url';
 import { expect, test } from '@jest/globals';
-import { ENTRY, PREDASTORE } from '../../support/cluster.ts';
+import { ENTRY, PREDASTORE as BUNDLED } from '../../support/cluster.ts';
 import { freePort } from '../../support/nats-server.ts';
+
+/** The same program with a file for each module. The bundle evaluates the same modules. */
+const PREDASTORE = BUNDLED.replace(/\.cjs$/, '.js');
 
 /** Prints the address of every module that is imported. */
 const REPORT = `export async function load(url, context, next) {
@@ -74,3 +78,26 @@ test.each([
   },
   60_000,
 );
+
+test('the modules of `status` include no library for certificates or curves', () => {
+  const modules = ['cli/commands/status.js', 'pki/nats-certificates.js', 'pki/s3-trust-anchor.js'];
+  const imports = modules.map(
+    (path) => `await import('${new URL(`../${path}`, pathToFileURL(PREDASTORE))}')`,
+  );
+  const preload = `data:text/javascript,${encodeURIComponent(HOOKS)}`;
+  const command = ['--no-warnings', '--import', preload, '--input-type=module', '-e', imports.join(';')];
+  const { stderr } = spawnSync(process.execPath, command, { encoding: 'utf8' });
+  expect(stderr).toContain('s3-trust-anchor.js');
+  expect(stderr).not.toMatch(/node_modules\/(@peculiar|@noble|reflect-metadata|ajv|lmdb|express|pino)/);
+}, 60_000);
+
+test('V8 accepts the code cache of the bundle, with the flags of the launcher', () => {
+  const script = `require(${JSON.stringify(BUNDLED)}).load().cachedDataRejected`;
+  expect(execFileSync(process.execPath, ['--use-openssl-ca', '-p', script]).toString()).toBe('false\n');
+}, 60_000);
+
+test('the bundle also runs on a V8 that rejects its code cache', () => {
+  // The cache is valid only for the flags that it was made with.
+  const printed = execFileSync(process.execPath, ['--no-flush-bytecode', BUNDLED, '--version']);
+  expect(printed.toString()).toMatch(/^predastore \d/);
+}, 60_000);

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { deriveNkey } from '../../../src/bus/nkey.ts';
+import { nkeyAuthenticator } from '@nats-io/transport-node';
+import { deriveNkey, signChallenge } from '../../../src/bus/nkey.ts';
 
 const master = Buffer.alloc(32, 7);
 
@@ -21,4 +22,9 @@ test('roles and master keys do not share NKEYs', () => {
     expect(key.seed).toMatch(/^SU[A-Z2-7]{56}$/);
     expect(key.publicKey).toMatch(/^U[A-Z2-7]{55}$/);
   }
+});
+
+test.each(['a nonce', undefined])('a login with %s is the one that the NATS library sends', (nonce) => {
+  const { seed } = deriveNkey(master, 'client');
+  expect(signChallenge(`${seed}\n`, nonce)).toEqual(nkeyAuthenticator(new TextEncoder().encode(seed))(nonce));
 });

@@ -25,13 +25,13 @@ afterAll(() => rmSync(join(launchers, '..'), { recursive: true }));
 
 /** The source of what the build puts under `dist`. */
 function hasSource(built: string): boolean {
-  const source = built.replace(/^(\.\/)?dist\//, '').replace(/(\.d\.ts|\.js)$/, '.ts');
+  const source = built.replace(/^(\.\/)?dist\//, '').replace(/(\.d\.ts|\.c?js)$/, '.ts');
   return existsSync(new URL(source, root));
 }
 
 test.each(Object.entries(entries.bin))('the command %s runs what the build makes', (name, path) => {
   expect(path).toBe(`bin/${name}`);
-  const built = /dist\/\S+\.js/.exec(readFileSync(join(launchers, basename(path)), 'utf8'));
+  const built = /dist\/\S+\.c?js/.exec(readFileSync(join(launchers, basename(path)), 'utf8'));
   expect(hasSource(String(built?.[0]))).toBe(true);
 });
 

@@ -1,0 +1,44 @@
+// Runs the bundle of the `predastore` command with its V8 code cache. The build copies this file to
+// dist/src/bin/predastore.cjs (see bundle-cli.ts).
+//
+// V8 rejects a cache of another version of Node.js and compiles the source instead, which costs about 0.1 s.
+// `writeCodeCache` makes a cache for the Node.js that calls it.
+'use strict';
+
+const { existsSync, readFileSync, renameSync, writeFileSync } = require('node:fs');
+const { Script } = require('node:vm');
+
+const BUNDLE = `${__dirname}/predastore.bundle.cjs`;
+const CACHE = `${__dirname}/predastore.bundle.cache`;
+
+/** The bundle is one function expression. */
+function compile(cachedData) {
+  return new Script(readFileSync(BUNDLE, 'utf8'), { filename: BUNDLE, cachedData });
+}
+
+/** The entry points that bundle-cli.ts defines. */
+function programOf(script) {
+  const program = {};
+  script.runInThisContext()(program, require, __dirname);
+  return program;
+}
+
+async function writeCodeCache() {
+  const { setFlagsFromString } = require('node:v8');
+  const script = compile(undefined);
+  const program = programOf(script);
+  // V8 then compiles the methods of a module together with the module, and not at their first call.
+  setFlagsFromString('--no-lazy');
+  await program.loadCommonModules();
+  // A cache records the flags, which must be those of a normal start.
+  setFlagsFromString('--lazy');
+  writeFileSync(`${CACHE}.tmp`, script.createCachedData());
+  renameSync(`${CACHE}.tmp`, CACHE);
+}
+
+function load() {
+  return compile(existsSync(CACHE) ? readFileSync(CACHE) : undefined);
+}
+
+if (require.main === module) programOf(load()).run();
+else module.exports = { load, writeCodeCache };
