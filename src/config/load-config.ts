@@ -25,6 +25,9 @@ import { openTextFile, readSecretFile, textIn } from '../platform/text-file.ts';
 
 /** A configuration is written by hand; more than this is another kind of file. */
 const CONFIG_BYTES_MAX = 1024 * 1024;
+/** Characters that come with text from a web page or a word processor, and look like a space or nothing. */
+const INVISIBLE = /[\u00a0\u00ad\u2000-\u200f\u2028-\u202f\u205f\u2060\u3000\ufeff]/;
+const STRING_OR_COMMENT = /"(?:[^"\\]|\\.)*"|'[^']*'|#.*/g;
 
 /** Reads and checks `file`. Throws `invalid-config`, and nothing else, when it cannot be used. */
 export function loadConfig(file: string, overrides: ConfigOverrides = {}): Config {
@@ -97,8 +100,23 @@ function parseToml(text: string, file: string): Record<string, unknown> {
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     const problem = messageOf(error).split('\n')[0] ?? 'not TOML';
-    return refuseConfig(`${file}:${error.line}:${error.column}`, problem, 'Correct that line.');
+    const line = text.split('\n')[error.line - 1] ?? '';
+    const { index, 0: character = '' } = INVISIBLE.exec(line.replaceAll(STRING_OR_COMMENT, blank)) ?? {};
+    if (index === undefined)
+      return refuseConfig(`${file}:${error.line}:${error.column}`, problem, 'Correct that line.');
+    const code = `U+${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
+    const what = character === '\u00a0' ? 'a no-break space' : 'an invisible character';
+    const place = `${file}:${error.line}:${index + 1}`;
+    return refuseConfig(
+      place,
+      `TOML does not allow ${what} (${code}) here`,
+      'Delete it, or type a normal space.',
+    );
   }
+}
+
+function blank(text: string): string {
+  return ' '.repeat(text.length);
 }
 
 /** Freezes a plain value with everything in it. */

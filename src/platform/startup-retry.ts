@@ -54,7 +54,9 @@ export async function withStartupRetry<T>(
       if (nowMs - loggedAtMs >= NOTICE_INTERVAL_MS) {
         loggedAtMs = nowMs;
         const waitedS = Math.round((nowMs - sinceMs) / 1000);
-        log.warn(`${what} has to wait for the cluster`, { waitedS, reason: messageOf(error) });
+        // Every healthy start waits a moment for the other nodes and for the election of leaders.
+        const level = nowMs - sinceMs < NOTICE_INTERVAL_MS ? 'info' : 'warn';
+        log[level](`${what} has to wait for the cluster`, { waitedS, reason: messageOf(error) });
       }
       await clock.sleep(backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS));
     }

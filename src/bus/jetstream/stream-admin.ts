@@ -156,7 +156,7 @@ export class StreamAdmin {
     if (created === undefined) {
       throw new PredastoreError(
         'metadata-unavailable',
-        `stream ${settings.name} vanished after its creation`,
+        `stream ${settings.name} was created, and the NATS servers do not report it yet`,
       );
     }
     return created;

@@ -487,3 +487,14 @@ describe('files', () => {
     }
   });
 });
+
+describe('characters that look like a space', () => {
+  test.each([
+    ['data =\u00a02', /:4:7: TOML does not allow a no-break space \(U\+00A0\)/],
+    ['\u00a0data = 2', /:4:1: TOML does not allow a no-break space/],
+    ['data = 2\u200b', /:4:9: TOML does not allow an invisible character \(U\+200B\)/],
+    ['data = two # a\u00a0comment', /:4:8: .*Correct that line/],
+  ])('%j is refused with the cause', (line, message) => {
+    expect(() => parse(`${HEAD}[rs]\n${line}\nparity = 1\n${NODES}`)).toThrow(message);
+  });
+});

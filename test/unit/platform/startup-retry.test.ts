@@ -36,6 +36,14 @@ test('a cluster that does not answer is waited for as long as it takes, with a l
   expect(state.ending).toBe('done');
 });
 
+test('the short wait of a healthy start is no warning', async () => {
+  const state = waitFor('metadata-unavailable');
+  await state.clock.advance(9_000);
+  expect(state.lines).toEqual([]);
+  await state.clock.advance(2_000);
+  expect(state.lines).toMatchObject([{ waitedS: 10 }]);
+});
+
 test('what the cluster says for a minute is believed', async () => {
   const state = waitFor('metadata-fenced');
   await state.clock.advance(MINUTE_MS / 2);
