@@ -7,13 +7,14 @@
 
 /* eslint max-lines: off -- The table is data, and it grows with every command. */
 
-import { EXIT, say, type Command, type FlagsOf } from './command.ts';
+import { EXIT, report, type Command, type FlagsOf } from './command.ts';
 import { NODE } from './declarations/node.ts';
 import { completionScript } from './help.ts';
 import { REBUILD_OPTIONS } from './s3d-flags.ts';
 import { ACCESS, JSON_OPTION, OPERATOR, STORE } from './shared-options.ts';
 import type { Output } from './store/output.ts';
 
+const JSON_LINES_OPTION = { '--json': 'print one line of JSON for each update' } as const;
 const RECURSIVE = { '-r, --recursive': 'apply to a whole directory or prefix' } as const;
 const VERSION = { '--version-id ID': 'a specific version of the object' } as const;
 const OWNER = {
@@ -39,6 +40,7 @@ const TASK_STATUS = { summary: 'show the progress on every node' } as const;
 const TASK = {
   ...OPERATOR,
   subcommands: { status: TASK_STATUS, start: { summary: 'start a pass now' } },
+  options: JSON_OPTION,
 } as const;
 
 export const COMMANDS = {
@@ -126,27 +128,31 @@ bucket or the account. Retention and legal holds are kept if the bucket here has
   dev: {
     args: '[CLUSTER]',
     summary: 'run a cluster on this machine until Ctrl-C',
+    options: JSON_LINES_OPTION,
     load: async () => (await import('./commands/dev.ts')).dev,
   },
   up: {
     args: '[CLUSTER]',
     summary: 'start a cluster on this machine',
-    options: { '-w, --wait': 'wait until it is ready' },
+    options: { '-w, --wait': 'wait until it is ready', ...JSON_OPTION },
     load: async () => (await import('./commands/local.ts')).up,
   },
   down: {
     args: '[CLUSTER]',
     summary: 'stop a cluster on this machine',
+    options: JSON_OPTION,
     load: async () => (await import('./commands/local.ts')).down,
   },
   clean: {
     args: '[CLUSTER]',
     summary: 'stop a cluster on this machine and remove all of its data',
+    options: JSON_OPTION,
     load: async () => (await import('./commands/local.ts')).clean,
   },
   certs: {
     args: '[CLUSTER]',
     summary: 'generate TLS certificates for a cluster on this machine',
+    options: JSON_OPTION,
     load: async () => (await import('./commands/local.ts')).certs,
   },
   status: {
@@ -166,7 +172,7 @@ have no parity, because losing a disk would destroy them.`,
   top: {
     ...OPERATOR,
     summary: 'show live request rates, latency and throughput of every node',
-    options: { '--seconds N': 'refresh interval; default 2' },
+    options: { '--seconds N': 'refresh interval; default 2', ...JSON_LINES_OPTION },
     details: 'The PENDING column counts the shards that a node is missing and has yet to repair.',
     load: async () => (await import('./commands/top.ts')).top,
   },
@@ -232,6 +238,7 @@ Without --requests, --bytes and --lift the command lists the limits.`,
         options: { '--accept': 'collect the shards even if the pass is held' },
       },
     },
+    options: JSON_OPTION,
     load: async () => (await import('./commands/maintenance.ts')).task('orphans'),
   },
   lifecycle: {
@@ -357,6 +364,7 @@ For a [[site]] of the configuration file, site set changes only accounts and buc
       '--base-path DIR': 'base directory of the data (PREDASTORE_BASE_PATH)',
       '--encryption-key-file FILE': ACCESS.options['--encryption-key-file FILE'],
       '--previous-encryption-key-file FILE': 'the old key, during key rotation',
+      ...JSON_OPTION,
     },
     details: `By default, the metadata is restored from the most recent intact view of a node. For nodes that
 \`predastore up\` did not start, pass the same directory and keys as to \`s3d\`.`,
@@ -365,19 +373,20 @@ For a [[site]] of the configuration file, site set changes only accounts and buc
   env: {
     ...OPERATOR,
     summary: 'print shell exports that point AWS tools at a cluster',
-    options: { '--endpoints': 'list the S3 endpoints instead' },
+    options: { '--endpoints': 'list the S3 endpoints instead', ...JSON_OPTION },
     load: async () => (await import('./commands/local.ts')).env,
   },
   keygen: {
     args: 'FILE',
     summary: 'write a new encryption key (32 bytes, mode 0600)',
+    options: JSON_OPTION,
     load: async () => (await import('./commands/credentials.ts')).keygen,
   },
   'client-key': {
     ...OPERATOR,
     args: 'FILE [CLUSTER]',
     summary: 'write a NATS key for a role; a client key may only call s3.*',
-    options: { '--role ROLE': 'client (the default), operator, gateway or node' },
+    options: { '--role ROLE': 'client (the default), operator, gateway or node', ...JSON_OPTION },
     details:
       'An operator key can run `status`, `node` and the like from any machine. Protect it like a node key.',
     load: async () => (await import('./commands/credentials.ts')).clientKey,
@@ -385,25 +394,32 @@ For a [[site]] of the configuration file, site set changes only accounts and buc
   'nats-users': {
     ...OPERATOR,
     summary: 'print NATS users and permissions for external NATS servers',
-    options: { '--nsc': 'print nsc commands instead of a part of nats.conf' },
+    options: { '--nsc': 'print nsc commands instead of a part of nats.conf', ...JSON_OPTION },
     load: async () => (await import('./commands/credentials.ts')).natsUsers,
   },
   ca: {
     ...OPERATOR,
     summary: 'print the CA certificate of the S3 endpoints (for AWS_CA_BUNDLE)',
+    options: JSON_OPTION,
     details: 'Nodes that have no configured certificate generate one, signed by this CA.',
     load: async () => (await import('./commands/credentials.ts')).ca,
   },
   completion: {
     args: 'SHELL',
     summary: 'print the completion script for bash, zsh or fish',
+    options: JSON_OPTION,
     details: 'Load it with `source <(predastore completion bash)`, or `predastore completion fish | source`.',
     load: () => Promise.resolve(completion),
   },
 } as const;
 
-function completion({ args: [shell] }: { readonly args: readonly string[] }): number {
-  say(completionScript(shell, COMMANDS));
+function completion(input: {
+  readonly args: readonly string[];
+  readonly flags: { readonly json?: boolean };
+}): number {
+  const [shell] = input.args;
+  const script = completionScript(shell, COMMANDS);
+  report(input.flags, { shell, script }, [script]);
   return EXIT.ok;
 }
 

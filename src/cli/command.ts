@@ -123,3 +123,12 @@ export function report(
 ): void {
   say(flags.json === true ? JSON.stringify(document, undefined, 2) : lines.join('\n'));
 }
+
+/** Prints one of a series of results: the document as one line with --json, and otherwise the lines. */
+export function reportEvent(
+  flags: { readonly json?: boolean },
+  document: unknown,
+  lines: readonly string[],
+): void {
+  say(flags.json === true ? JSON.stringify(document) : lines.join('\n'));
+}

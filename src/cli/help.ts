@@ -48,29 +48,54 @@ export function commandHelp(name: string, command: Command): string {
     .join('\n\n');
 }
 
-/** A script that completes commands, subcommands and options, and otherwise file names. */
+/** What can follow a command, or a command and one of its subcommands. */
+interface Completions {
+  readonly name: string;
+  readonly subcommand?: string;
+  readonly words: readonly string[];
+  /** Long options, without the dashes. */
+  readonly flags: readonly string[];
+}
+
+const SHELLS = ['bash', 'zsh', 'fish'];
+
+/** A script that completes commands, subcommands and their options, and otherwise file names. */
 export function completionScript(shell: string | undefined, commands: Commands): string {
-  const names = [...Object.keys(commands), 'help'].join(' ');
-  const rows = Object.entries(commands).map(([name, command]) => ({
-    name,
-    words: Object.keys(command.subcommands ?? {}).join(' '),
-    flags: [...namesOf(optionsOf(command)), 'help'],
-  }));
-  if (shell === 'fish') {
-    const lines = rows.map(({ name, words, flags }) => {
-      const when = `test (commandline -opc)[2] = ${name}`;
-      return `complete -c predastore -n 'not __fish_use_subcommand; and ${when}' -a '${words}' -l ${flags.join(' -l ')}`;
-    });
-    return [`complete -c predastore -f -n __fish_use_subcommand -a '${names}'`, ...lines].join('\n');
-  }
-  if (shell !== 'bash' && shell !== 'zsh')
-    throw misuse(`the shell must be bash, zsh or fish, not "${shell}"`);
-  const prelude = shell === 'zsh' ? 'autoload -U +X bashcompinit && bashcompinit\n' : '';
-  return `${prelude}_predastore() {
-  local word=\${COMP_WORDS[COMP_CWORD]} choices= flags=
-  case \${COMP_WORDS[1]} in
-    help) choices='${names}' ;;
-${rows.map(({ name, words, flags }) => `    ${name}) choices='${words}' flags='--${flags.join(' --')}' ;;`).join('\n')}
+  if (!SHELLS.includes(shell ?? '')) throw misuse(`the shell must be bash, zsh or fish, not "${shell}"`);
+  const names = Object.keys(commands);
+  const rows = [
+    ...Object.entries(commands).flatMap(([name, command]) => completionsOf(name, command)),
+    { name: 'help', words: names, flags: ['help'] },
+  ];
+  const all = [...names, 'help'].join(' ');
+  if (shell === 'fish') return fishScript(all, rows);
+  return (shell === 'zsh' ? 'autoload -U +X bashcompinit && bashcompinit\n' : '') + bashScript(all, rows);
+}
+
+/** The row without a subcommand comes last, and has the options of the default subcommand. */
+function completionsOf(name: string, { subcommands = {}, options, shared, args }: Command): Completions[] {
+  const flagsOf = (own?: Options): string[] => [
+    ...namesOf({ ...own, ...options, ...shared?.options }),
+    'help',
+  ];
+  const entries = Object.entries(subcommands);
+  const words = args === 'SHELL' ? SHELLS : Object.keys(subcommands);
+  return [
+    ...entries.map(([subcommand, one]) => ({ name, subcommand, words: [], flags: flagsOf(one.options) })),
+    { name, words, flags: flagsOf(entries[0]?.[1].options) },
+  ];
+}
+
+function bashScript(names: string, rows: readonly Completions[]): string {
+  const cases = rows.map(
+    ({ name, subcommand = '*', words, flags }) =>
+      `    ${name}:${subcommand}) choices='${words.join(' ')}' flags='--${flags.join(' --')}' ;;`,
+  );
+  return `_predastore() {
+  local word=\${COMP_WORDS[COMP_CWORD]} choices= flags= subcommand=
+  [ "$COMP_CWORD" -le 2 ] || subcommand=\${COMP_WORDS[2]}
+  case \${COMP_WORDS[1]}:$subcommand in
+${cases.join('\n')}
   esac
   case $COMP_CWORD:$word in
     1:*) choices='${names} --help --version' ;;
@@ -81,4 +106,21 @@ ${rows.map(({ name, words, flags }) => `    ${name}) choices='${words}' flags='-
   COMPREPLY=($(compgen -W "$choices" -- "$word"))
 }
 complete -o default -F _predastore predastore`;
+}
+
+function fishScript(names: string, rows: readonly Completions[]): string {
+  const lines = rows.flatMap(({ name, subcommand, words, flags }) => {
+    const isCommand = `contains -- ${name} (commandline -opc)[2]`;
+    const when =
+      subcommand === undefined
+        ? isCommand
+        : `${isCommand}; and contains -- ${subcommand} (commandline -opc)[3]`;
+    return [
+      `complete -c predastore -n '${when}' -l ${flags.join(' -l ')}`,
+      ...(words.length === 0
+        ? []
+        : [`complete -c predastore -f -n '${isCommand}; and __fish_is_nth_token 2' -a '${words.join(' ')}'`]),
+    ];
+  });
+  return [`complete -c predastore -f -n __fish_use_subcommand -a '${names}'`, ...lines].join('\n');
 }

@@ -41,7 +41,9 @@ function overview(): string {
   return `Usage: predastore COMMAND [options]\n\n${commandList(COMMANDS)}
 
 CLUSTER is a configuration file: a path, or a name in config/ such as 3node. \`predastore help COMMAND\` lists
-the options of a command and explains how it connects to a cluster.`;
+the options of a command and explains how it connects to a cluster. Every command takes --json.
+
+Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 access denied, 5 unavailable.`;
 }
 
 function parseCommand(program: string, command: Command, line: readonly string[]): object {

@@ -64,7 +64,7 @@ export const REBUILD_OPTIONS = {
 export const S3D_COMMANDS = {
   'rotate-key': {
     summary: 'switch to the new key in the encryption key file',
-    options: {},
+    options: { '--json': 'print JSON' },
     load: async () => (await import('./maintenance/rotate-key.ts')).rotate,
   },
   'rebuild-index': {
@@ -79,7 +79,7 @@ export const S3D_COMMANDS = {
   },
   'export-records': {
     summary: "export a stopped node's shard records, for rebuild-metadata on another machine",
-    options: {},
+    options: { '--json': 'print the summary, which goes to standard error, as JSON' },
     load: async () => (await import('./maintenance/rebuild-metadata.ts')).exportRecords,
   },
   segscan: {

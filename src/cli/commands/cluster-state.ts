@@ -1,7 +1,7 @@
 // Collects the state of a cluster for `status`, `top` and `dev`. It combines the status that each node
 // reports over NATS with health checks of the S3 endpoints from this machine.
 
-import { rootCertificates } from 'node:tls';
+import type { SecureContext } from 'node:tls';
 import { storageNodes, type NodeConfig } from '../../config/config.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { isPredastoreError } from '../../core/errors.ts';
@@ -9,7 +9,8 @@ import type { NodeId } from '../../core/ids.ts';
 import { METADATA_LOW_FRACTION } from '../../core/limits.ts';
 import { membersOf, observeNode } from '../../health/observe.ts';
 import { isReady, type NodeObservation } from '../../health/shard-state.ts';
-import { healthOf, type Health } from '../../health/verdict.ts';
+import { healthOf, type Health, type Membership } from '../../health/verdict.ts';
+import { trustedContext } from '../../platform/trusted-authorities.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeOutcome } from '../local/endpoint-probe.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls } from './node-calls.ts';
@@ -30,9 +31,18 @@ export interface NodeState extends NodeObservation {
   readonly pid: number | undefined;
   /** Undefined when its metrics cannot be read from here. */
   readonly traffic: Traffic | undefined;
+  /** Why `traffic` is undefined, and what to do about it. */
+  readonly trafficProblem: string | undefined;
   readonly freeFraction: number | undefined;
   /** Shards that it should have and has not. */
   readonly pendingRepairShards: number | undefined;
+}
+
+export interface ClusterState {
+  readonly nodes: readonly NodeState[];
+  readonly health: Health;
+  /** Undefined if no node answers. */
+  readonly membership: Membership | undefined;
 }
 
 /**
@@ -42,6 +52,7 @@ export interface NodeState extends NodeObservation {
 export class ClusterWatcher {
   readonly #access: ClusterAccess;
   #authorities: Promise<readonly string[]> | undefined;
+  #systemCas: Promise<SecureContext> | undefined;
   #calls: NodeCalls | undefined;
   #natsProblem: string | undefined;
 
@@ -49,23 +60,27 @@ export class ClusterWatcher {
     this.#access = access;
   }
 
+  /** The state of every node, with its traffic counters. */
   async look(): Promise<readonly NodeState[]> {
-    return (await this.assess()).nodes;
+    return (await this.assess({ withTraffic: true })).nodes;
   }
 
   /** The state of every node of the file and of the metadata, and the health verdict computed from them. */
-  async assess(): Promise<{ readonly nodes: readonly NodeState[]; readonly health: Health }> {
+  async assess({ withTraffic = false } = {}): Promise<ClusterState> {
     const { config } = this.#access;
     const calls = await this.#connected();
     const membership = (await calls?.members())?.membership;
     const configured = new Map(config?.nodes.map((node) => [node.id, node]));
     const ids = membersOf([...configured.keys()], membership);
-    const nodes = await Promise.all(ids.map((id) => this.#readNode(calls, id, configured.get(id))));
+    const nodes = await Promise.all(
+      ids.map((id) => this.#readNode(calls, id, configured.get(id), withTraffic)),
+    );
     const storing = membersOf(
       config === undefined ? [] : storageNodes(config).map(({ id }) => id),
       membership,
     );
-    return { nodes, health: healthOf({ membership, nodes: nodes.filter(({ id }) => storing.includes(id)) }) };
+    const health = healthOf({ membership, nodes: nodes.filter(({ id }) => storing.includes(id)) });
+    return { nodes, health, membership };
   }
 
   /** What all nodes did in the last hour; undefined where no node tells. */
@@ -97,13 +112,18 @@ export class ClusterWatcher {
     return this.#calls;
   }
 
-  async #readNode(calls: NodeCalls | undefined, id: NodeId, node?: NodeConfig): Promise<NodeState> {
+  async #readNode(
+    calls: NodeCalls | undefined,
+    id: NodeId,
+    node: NodeConfig | undefined,
+    withTraffic: boolean,
+  ): Promise<NodeState> {
     const { config, local } = this.#access;
     const endpoint = config && node && endpointOf(config, node);
     const [pid, ready, metrics, observed] = await Promise.all([
       local?.pidOf(id),
       this.#probe(endpoint, READY_PATH),
-      this.#probe(endpoint, METRICS_PATH),
+      withTraffic ? this.#probe(endpoint, METRICS_PATH) : undefined,
       calls && observeNode(id, calls.report),
     ]);
     const status = observed?.status;
@@ -116,6 +136,7 @@ export class ClusterWatcher {
       status,
       repair: observed?.repair,
       traffic: samples === undefined ? undefined : trafficIn(samples),
+      trafficProblem: withTraffic ? trafficProblemOf(metrics, config !== undefined) : undefined,
       freeFraction: status?.free_fraction ?? sumOf(samples ?? '', 'predastore_segments_free_fraction'),
       pendingRepairShards: sumOf(samples ?? '', 'predastore_repair_outstanding_shards'),
     };
@@ -125,7 +146,8 @@ export class ClusterWatcher {
     if (endpoint === undefined) return undefined;
     this.#authorities ??= this.#access.authorities('s3');
     const names = this.#access.config?.s3.domains ?? [];
-    return probeEndpoint({ endpoint, path, ca: [...(await this.#authorities), ...rootCertificates], names });
+    const otherCas = (): Promise<SecureContext> => (this.#systemCas ??= trustedContext());
+    return probeEndpoint({ endpoint, path, ca: await this.#authorities, otherCas, names });
   }
 }
 
@@ -160,6 +182,21 @@ function judged(ready: boolean, reason: string): Judgement {
 
 function samplesIn(metrics: ProbeOutcome | undefined): string | undefined {
   return metrics?.kind === 'answer' && metrics.status === 200 ? metrics.body : undefined;
+}
+
+/** Undefined if the metrics were read. */
+export function trafficProblemOf(metrics: ProbeOutcome | undefined, hasConfig: boolean): string | undefined {
+  if (metrics === undefined)
+    return hasConfig
+      ? 'the configuration names no S3 endpoint for it'
+      : 'they come from the S3 endpoints, which only the configuration file names. Pass it as CLUSTER';
+  if (metrics.kind === 'answer')
+    return metrics.status === 200
+      ? undefined
+      : `${METRICS_PATH} answers with status ${metrics.status}. It needs [s3] metrics = true`;
+  return metrics.kind === 'silent'
+    ? `its S3 endpoint does not answer (${metrics.reason})`
+    : `its certificate cannot be verified (${metrics.reason}). Name its CA with --ca FILE`;
 }
 
 export function describeNode({ id, condition, pid, status, freeFraction }: NodeState): string {

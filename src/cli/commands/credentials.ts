@@ -12,9 +12,9 @@ import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../platform/atomic-fi
 import { createMasterKey } from '../../platform/master-key.ts';
 import { systemRandom } from '../../platform/random.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, say } from '../command.ts';
+import { misuse, report } from '../command.ts';
 import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
-import { exportLine } from './shell-lines.ts';
+import { exportLines, type Variables } from './shell-lines.ts';
 
 export async function clientKey(input: Input<'client-key'>): Promise<number> {
   // The lines are for a shell that may go elsewhere.
@@ -23,40 +23,41 @@ export async function clientKey(input: Input<'client-key'>): Promise<number> {
   const access = clusterAccess(input);
   const seed = await access.withClusterKey((key) => deriveNkey(key, role).seed);
   await replaceFile(file, `${seed}\n`, PRIVATE_MODE);
-  const lines = role === 'operator' ? await operatorLines(access, file) : [];
-  say(...(await natsLines(access, file, role)), ...lines);
-  say(`# nats --inbox-prefix=${INBOX_PREFIX[role]} …: the only inboxes this key may read`);
+  if (access.natsEncrypted || role === 'operator') await writeAuthorities(access, caFileOf(file));
+  const environment = {
+    ...natsVariables(access, file, role),
+    ...(role === 'operator' && operatorVariables(access, file)),
+  };
+  report(input.flags, { file, role, environment }, [
+    ...exportLines(environment),
+    `# nats --inbox-prefix=${INBOX_PREFIX[role]} …: the only inboxes this key may read`,
+  ]);
   return 0;
 }
 
 /** For `nats`, the commands on the store and client libraries. */
-async function natsLines(access: ClusterAccess, file: string, role: NatsRole): Promise<readonly string[]> {
-  const caFile = `${file}.ca.pem`;
-  if (access.natsEncrypted) await writeAuthorities(access, caFile);
-  const account = access.config?.credentials[0]?.accountId;
-  return [
-    exportLine('NATS_URL', access.natsUrls.join(',')),
-    exportLine('NATS_NKEY', file),
-    ...(access.natsEncrypted ? [exportLine('NATS_CA', caFile)] : []),
-    exportLine('NATS_INBOX_PREFIX', INBOX_PREFIX[role]),
-    ...(account === undefined ? [] : [exportLine('PREDASTORE_ACCOUNT', account)]),
-  ];
+function natsVariables(access: ClusterAccess, file: string, role: NatsRole): Variables {
+  return {
+    NATS_URL: access.natsUrls.join(','),
+    NATS_NKEY: file,
+    NATS_CA: access.natsEncrypted ? caFileOf(file) : undefined,
+    NATS_INBOX_PREFIX: INBOX_PREFIX[role],
+    PREDASTORE_ACCOUNT: access.config?.credentials[0]?.accountId,
+  };
 }
 
 /**
  * For the commands that look after a cluster, on machines that have neither its configuration nor its
  * encryption key.
  */
-async function operatorLines(access: ClusterAccess, file: string): Promise<readonly string[]> {
-  const caFile = `${file}.ca.pem`;
-  await writeAuthorities(access, caFile);
+function operatorVariables(access: ClusterAccess, file: string): Variables {
   // Without the configuration the scheme has to say that connections are encrypted.
   const urls = access.natsUrls.map((url) => (access.natsEncrypted ? url.replace(/^nats:/, 'tls:') : url));
-  return [
-    exportLine('PREDASTORE_NATS', urls.join(',')),
-    exportLine('PREDASTORE_NKEY', file),
-    exportLine('PREDASTORE_CA', caFile),
-  ];
+  return { PREDASTORE_NATS: urls.join(','), PREDASTORE_NKEY: file, PREDASTORE_CA: caFileOf(file) };
+}
+
+function caFileOf(keyFile: string): string {
+  return `${keyFile}.ca.pem`;
 }
 
 /** Whom to trust, in one file: NATS servers and S3 endpoints have an authority each. */
@@ -80,34 +81,45 @@ function roleOf(name: string): NatsRole {
 
 export async function natsUsers(input: Input<'nats-users'>): Promise<number> {
   if (input.flags.nsc === true) {
-    for (const role of NATS_ROLES) say(`${nscCommand(role)}\n`);
+    const commands = NATS_ROLES.map((role) => nscCommand(role));
+    report(
+      input.flags,
+      { commands },
+      commands.map((command) => `${command}\n`),
+    );
     return 0;
   }
-  const publicKeys = await clusterAccess(input).withClusterKey((key) =>
-    NATS_ROLES.map((role) => [role, deriveNkey(key, role).publicKey] as const),
+  const users = await clusterAccess(input).withClusterKey((key) =>
+    NATS_ROLES.map((role) => ({
+      role,
+      nkey: deriveNkey(key, role).publicKey,
+      inbox_prefix: INBOX_PREFIX[role],
+    })),
   );
-  say(
+  const lines = [
     '# For nats.conf: inside `authorization { … }`, or inside an account of yours that has JetStream enabled.',
-  );
-  say('users: [');
-  for (const [role, publicKey] of publicKeys) {
-    say(
-      `  # ${role}: inbox prefix ${INBOX_PREFIX[role]}; its seed: predastore client-key --role ${role} FILE`,
-    );
-    say(`  { nkey: ${publicKey}, permissions: ${permissionsConf(role, '  ')} }`);
-  }
-  say(']');
+    'users: [',
+    ...users.flatMap(({ role, nkey, inbox_prefix: prefix }) => [
+      `  # ${role}: inbox prefix ${prefix}; its seed: predastore client-key --role ${role} FILE`,
+      `  { nkey: ${nkey}, permissions: ${permissionsConf(role, '  ')} }`,
+    ]),
+    ']',
+  ];
+  report(input.flags, { users, nats_conf: `${lines.join('\n')}\n` }, lines);
   return 0;
 }
 
 export async function ca(input: Input<'ca'>): Promise<number> {
   const { s3AuthorityPem } = await import('../../pki/s3-authority.ts');
-  process.stdout.write(await clusterAccess(input).withClusterKey(s3AuthorityPem));
+  const pem = await clusterAccess(input).withClusterKey(s3AuthorityPem);
+  report(input.flags, { pem }, [pem.trimEnd()]);
   return 0;
 }
 
-export async function keygen({ args: [file = ''] }: Input<'keygen'>): Promise<number> {
+export async function keygen({ flags, args: [file = ''] }: Input<'keygen'>): Promise<number> {
   await createMasterKey(file, systemRandom);
-  say(`${file}: written. Copy it to every node, and somewhere safe: without it the data cannot be read.`);
+  report(flags, { file }, [
+    `${file}: written. Copy it to every node, and somewhere safe: without it the data cannot be read.`,
+  ]);
   return 0;
 }

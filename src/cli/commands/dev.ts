@@ -1,23 +1,26 @@
-// `predastore dev` runs a local cluster in the foreground with a live status line, until Ctrl-C.
+// `predastore dev` runs a local cluster in the foreground with a live status line, until Ctrl-C. With
+// --json it prints one line of JSON for each event.
 
 import type { NodeId } from '../../core/ids.ts';
 import { systemClock } from '../../platform/clock.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { Input } from '../command-table.ts';
-import { say } from '../command.ts';
+import { reportEvent } from '../command.ts';
 import { ClusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeCluster, requestsOf } from './cluster-state.ts';
 import { endpointsOf, clusterNamed, servingNodes } from './clusters.ts';
 import { prepare } from './local.ts';
-import { awsLines } from './shell-lines.ts';
+import { awsLines, awsVariables } from './shell-lines.ts';
 
 /** On a terminal the line is redrawn; elsewhere it is printed now and then, for a log. */
 const TERMINAL_INTERVAL_MS = 1_000;
 const PLAIN_INTERVAL_MS = 30_000;
 const ERASE_LINE = '\r\u001b[2K';
 
-export async function dev(input: Input<'dev'>): Promise<number> {
-  const cluster = clusterNamed(input.cluster);
+type Flags = Input<'dev'>['flags'];
+
+export async function dev({ flags, cluster: name }: Input<'dev'>): Promise<number> {
+  const cluster = clusterNamed(name);
   await cluster.requireSpaceAndAddresses();
   const interrupted = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
@@ -25,44 +28,57 @@ export async function dev(input: Input<'dev'>): Promise<number> {
   const ended = new Promise<void>((resolve) => interrupted.signal.addEventListener('abort', () => resolve()));
   const started: NodeId[] = [];
   try {
-    await Promise.race([prepare(cluster), ended]);
+    await Promise.race([prepare(cluster, flags), ended]);
     // Not given up half-way: what has been started has to be known when it is stopped.
-    await launch(cluster, started, interrupted.signal);
-    await Promise.race([showReady(cluster, started), ended]);
-    await watch(cluster, interrupted.signal);
+    await launch(cluster, started, interrupted.signal, flags);
+    await Promise.race([showReady(cluster, started, flags), ended]);
+    await watch(cluster, interrupted.signal, flags);
   } finally {
-    say('stopping');
+    reportEvent(flags, { event: 'stopping' }, ['stopping']);
     await Promise.all(started.map((id) => cluster.stop(id)));
-    say('stopped');
+    reportEvent(flags, { event: 'stopped' }, ['stopped']);
   }
   return 0;
 }
 
 /** Starts the nodes that do not run yet; the others are not stopped. */
-async function launch(cluster: LocalCluster, started: NodeId[], interrupted: AbortSignal): Promise<void> {
-  say(`starting ${cluster.nodes.length} nodes in ${cluster.directory}`);
-  for (const { id } of cluster.nodes) {
+async function launch(
+  cluster: LocalCluster,
+  started: NodeId[],
+  interrupted: AbortSignal,
+  flags: Flags,
+): Promise<void> {
+  const { directory, nodes } = cluster;
+  reportEvent(flags, { event: 'starting', directory }, [`starting ${nodes.length} nodes in ${directory}`]);
+  for (const { id } of nodes) {
     if (interrupted.aborted) return;
     if (await cluster.start(id)) started.push(id);
-    else say(`node ${id} runs already and is left running at the end; \`predastore down\` stops it`);
+    else
+      reportEvent(flags, { event: 'already-running', node: id }, [
+        `node ${id} runs already and is left running at the end; \`predastore down\` stops it`,
+      ]);
   }
 }
 
-async function showReady(cluster: LocalCluster, started: readonly NodeId[]): Promise<void> {
+async function showReady(cluster: LocalCluster, started: readonly NodeId[], flags: Flags): Promise<void> {
   await cluster.untilReadyWhileProgressing(servingNodes(cluster));
-  say('');
   const endpoints = endpointsOf(cluster);
-  for (const endpoint of endpoints) say(`endpoint   ${endpoint}`);
-  say(`console    ${endpoints[0] ?? ''}/-/console`);
-  say(`authority  ${cluster.certificates.caFile}`);
-  say(`logs       ${cluster.directory}/logs`);
-  say('', ...awsLines(cluster), '');
   const isAll = started.length === cluster.nodes.length;
-  say(`Ctrl-C stops ${isAll ? 'everything' : 'what was started here'}; the data stays.`);
+  reportEvent(flags, { event: 'ready', endpoints, environment: awsVariables(cluster) }, [
+    '',
+    ...endpoints.map((endpoint) => `endpoint   ${endpoint}`),
+    `console    ${endpoints[0] ?? ''}/-/console`,
+    `authority  ${cluster.certificates.caFile}`,
+    `logs       ${cluster.directory}/logs`,
+    '',
+    ...awsLines(cluster),
+    '',
+    `Ctrl-C stops ${isAll ? 'everything' : 'what was started here'}; the data stays.`,
+  ]);
 }
 
-async function watch(cluster: LocalCluster, interrupted: AbortSignal): Promise<void> {
-  const isTerminal = process.stdout.isTTY;
+async function watch(cluster: LocalCluster, interrupted: AbortSignal, flags: Flags): Promise<void> {
+  const isTerminal = process.stdout.isTTY && flags.json !== true;
   const intervalMs = isTerminal ? TERMINAL_INTERVAL_MS : PLAIN_INTERVAL_MS;
   const watcher = new ClusterWatcher(new ClusterAccess(cluster));
   let before = { requests: 0, atMs: systemClock.monotonicMs() };
@@ -73,10 +89,11 @@ async function watch(cluster: LocalCluster, interrupted: AbortSignal): Promise<v
       (Math.max(0, now.requests - before.requests) * 1000) / Math.max(1, now.atMs - before.atMs);
     before = now;
     const line = describeCluster(nodes, perSecond);
+    const ready = nodes.filter((node) => node.ready).map(({ id }) => id);
     if (isTerminal) process.stdout.write(`${ERASE_LINE}${line}`);
-    else say(line);
+    else reportEvent(flags, { event: 'status', ready_nodes: ready, requests_per_second: perSecond }, [line]);
     await systemClock.sleep(intervalMs, interrupted);
   }
   await watcher.close();
-  if (isTerminal) say('');
+  if (isTerminal) process.stdout.write('\n');
 }

@@ -4,12 +4,12 @@ import { policyWithScope, type KeyScope } from '../../auth/policy/key-scope.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
 import { isPredastoreError, messageOf } from '../../core/errors.ts';
-import { BUCKET_POLICY_BYTES_MAX } from '../../core/limits.ts';
 import { systemClock } from '../../platform/clock.ts';
-import { openTextFile, readPrivateText, textIn } from '../../platform/text-file.ts';
+import { readPrivateText } from '../../platform/text-file.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, report, say } from '../command.ts';
+import { misuse, notFound, report } from '../command.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
+import { readPolicyFile } from './policy-file.ts';
 import { exportLine } from './shell-lines.ts';
 
 type Flags = Input<'key'>['flags'];
@@ -63,7 +63,7 @@ async function list(calls: NodeCalls, { flags }: Asked): Promise<void> {
 async function find(calls: NodeCalls, id: string): Promise<Key> {
   const { keys } = await calls.askAny('AdminListKeys', { access_key_id: id });
   const [found] = keys;
-  if (found === undefined) throw misuse(`there is no key ${id} among the keys created at run time`);
+  if (found === undefined) throw notFound(`there is no key ${id} among the keys created at run time`);
   return found;
 }
 
@@ -84,7 +84,7 @@ async function limit(calls: NodeCalls, { flags, id }: Asked): Promise<void> {
     (sent) => calls.askAny('AdminLimitKey', { access_key_id: id, ...sent }),
     async () => (await find(calls, id)).policy ?? '',
   );
-  say(`${id}  ${describe(changed)}`);
+  report(flags, changed, [`${id}  ${describe(changed)}`]);
 }
 
 /**
@@ -120,9 +120,9 @@ function policyFor(before: string, change: Partial<KeyScope>): string {
   }
 }
 
-async function revoke(calls: NodeCalls, { id }: Asked): Promise<void> {
+async function revoke(calls: NodeCalls, { flags, id }: Asked): Promise<void> {
   const ended = await calls.askAny('AdminRevokeKey', { access_key_id: id });
-  say(`${id}  is revoked (${describe(ended)})`);
+  report(flags, ended, [`${id}  is revoked (${describe(ended)})`]);
 }
 
 function limitsIn(flags: Flags): Limits {
@@ -156,7 +156,9 @@ function eitherOf(flags: Flags, on: keyof Flags, off: keyof Flags): boolean | un
 
 function policyIn(file: string): string {
   if (file === 'none') return '';
-  return textIn(file, openTextFile(file, { what: 'policy', limitBytes: BUCKET_POLICY_BYTES_MAX }).decoded);
+  const { text, warnings } = readPolicyFile(file);
+  for (const warning of warnings) process.stderr.write(`predastore: warning: ${warning}\n`);
+  return text;
 }
 
 const SPAN = /^(\d{1,5})([dh])$/;

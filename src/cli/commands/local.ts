@@ -6,40 +6,44 @@ import { ensureNatsServer } from '../../nats-server/nats-binary.ts';
 import type { LogFields, Logger } from '../../platform/log.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, say } from '../command.ts';
+import { misuse, report, say } from '../command.ts';
 import { clusterNamed, servingNodes, endpointsOf } from './clusters.ts';
-import { awsLines } from './shell-lines.ts';
+import { awsLines, awsVariables } from './shell-lines.ts';
 import { clusterAccess } from './cluster-access.ts';
 
-export async function up(input: Input<'up'>): Promise<number> {
-  const cluster = clusterNamed(input.cluster);
+export async function up({ flags, cluster: name }: Input<'up'>): Promise<number> {
+  const cluster = clusterNamed(name);
   await cluster.requireSpaceAndAddresses();
-  await prepare(cluster);
+  await prepare(cluster, flags);
   const started = [];
   for (const { id } of cluster.nodes) if (await cluster.start(id)) started.push(id);
   const others = cluster.nodes.length - started.length;
-  say(
-    `started ${started.length} nodes${others === 0 ? '' : `, ${others} ran already`}; logs in ${cluster.directory}/logs`,
-  );
-  if (input.flags.wait !== true) return 0;
-  await cluster.untilReadyWhileProgressing(servingNodes(cluster));
-  say('ready', ...awsLines(cluster));
+  const { directory } = cluster;
+  if (flags.json !== true)
+    say(
+      `started ${started.length} nodes${others === 0 ? '' : `, ${others} ran already`}; logs in ${directory}/logs`,
+    );
+  if (flags.wait === true) await cluster.untilReadyWhileProgressing(servingNodes(cluster));
+  const document = { started, directory, endpoints: endpointsOf(cluster) };
+  if (flags.wait === true)
+    report(flags, { ...document, environment: awsVariables(cluster) }, ['ready', ...awsLines(cluster)]);
+  else if (flags.json === true) report(flags, document, []);
   return 0;
 }
 
 export async function down(input: Input<'down'>): Promise<number> {
   const cluster = clusterNamed(input.cluster);
   const stopped = await cluster.stopAll();
-  say(stopped === 0 ? 'nothing was running' : `stopped ${stopped} nodes`);
-  const left = await cluster.unrecordedProcesses();
-  say(...left);
-  return left.length === 0 ? 0 : 1;
+  const problems = await cluster.unrecordedProcesses();
+  const summary = stopped === 0 ? 'nothing was running' : `stopped ${stopped} nodes`;
+  report(input.flags, { stopped, problems }, [summary, ...problems]);
+  return problems.length === 0 ? 0 : 1;
 }
 
 export async function clean(input: Input<'clean'>): Promise<number> {
   const cluster = clusterNamed(input.cluster);
   await cluster.remove();
-  say(`removed ${cluster.directory}`);
+  report(input.flags, { removed: cluster.directory }, [`removed ${cluster.directory}`]);
   return 0;
 }
 
@@ -47,13 +51,14 @@ export async function certs(input: Input<'certs'>): Promise<number> {
   const cluster = clusterNamed(input.cluster);
   await cluster.prepare();
   const { caFile, certFile, keyFile } = cluster.certificates;
-  say(`authority    ${caFile}
+  const text = `authority    ${caFile}
 certificate  ${certFile}
 private key  ${keyFile}
 
 To add the CA certificate to the system trust store:
   Debian, Ubuntu  sudo cp ${caFile} /usr/local/share/ca-certificates/predastore.crt && sudo update-ca-certificates
-  RHEL, Fedora    sudo cp ${caFile} /etc/pki/ca-trust/source/anchors/predastore.pem && sudo update-ca-trust`);
+  RHEL, Fedora    sudo cp ${caFile} /etc/pki/ca-trust/source/anchors/predastore.pem && sudo update-ca-trust`;
+  report(input.flags, { ca_file: caFile, certificate_file: certFile, key_file: keyFile }, [text]);
   return 0;
 }
 
@@ -63,12 +68,13 @@ export function env(input: Input<'env'>): number {
   if (local === undefined)
     throw misuse('name the configuration file, which lists the endpoints; see --help.');
   if (input.flags.endpoints === true) {
-    say(endpointsOf(local).join(','));
+    const endpoints = endpointsOf(local);
+    report(input.flags, { endpoints }, [endpoints.join(',')]);
     return 0;
   }
-  const lines = awsLines(local, caFile);
-  say(...lines);
-  if (local.config.s3.tls && !lines.some((line) => line.includes('AWS_CA_BUNDLE')))
+  const environment = awsVariables(local, caFile);
+  report(input.flags, { environment }, awsLines(local, caFile));
+  if (local.config.s3.tls && environment['AWS_CA_BUNDLE'] === undefined)
     process.stderr.write(`${untrusted(caFile ?? local.certificates.caFile)}\n`);
   return 0;
 }
@@ -79,25 +85,21 @@ function untrusted(caFile: string): string {
 }
 
 /** Also downloads nats-server if necessary, so that the nodes do not each download it. */
-export async function prepare(cluster: LocalCluster): Promise<void> {
+export async function prepare(cluster: LocalCluster, flags: { readonly json?: boolean }): Promise<void> {
   await cluster.prepare();
   await ensureNatsServer({
     cacheDirectory: await cacheDirectoryFor(cluster.directory, process.env),
     environmentPath: process.env['NATS_SERVER_BIN'],
-    log: terminal,
+    log: terminalLogger(flags.json === true ? process.stderr : process.stdout),
   });
 }
 
-/** For a terminal, not for a log. */
-const terminal: Logger = {
-  debug: () => {},
-  info: printLog,
-  warn: printLog,
-  error: printLog,
-  child: () => terminal,
-};
-
-function printLog(message: string, fields: LogFields = {}): void {
-  const words = Object.entries(fields).map(([name, value]) => `${name} ${String(value)}`);
-  say([message, ...words].join(', '));
+/** Writes plain lines for a person. */
+function terminalLogger(stream: NodeJS.WriteStream): Logger {
+  const print = (message: string, fields: LogFields = {}): void => {
+    const words = Object.entries(fields).map(([name, value]) => `${name} ${String(value)}`);
+    stream.write(`${[message, ...words].join(', ')}\n`);
+  };
+  const logger: Logger = { debug: () => {}, info: print, warn: print, error: print, child: () => logger };
+  return logger;
 }

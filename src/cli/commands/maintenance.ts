@@ -3,7 +3,7 @@
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { Input } from '../command-table.ts';
-import { say } from '../command.ts';
+import { report } from '../command.ts';
 import { withCalls } from './node-calls.ts';
 
 type Task = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
@@ -21,11 +21,14 @@ export function task(name: Task): (input: Input<'orphans'>) => Promise<number> {
       const answers = await Promise.all(
         nodes.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', request)),
       );
-      for (const answer of answers) {
-        say(
+      const documents = answers.map(({ node, ...answer }) =>
+        answer.kind === 'answer' ? { node, [name]: answer.result[name] } : { node, problem: answer.reason },
+      );
+      const lines = answers.map(
+        (answer) =>
           `node ${answer.node}  ${answer.kind === 'answer' ? DESCRIBE[name](answer.result) : answer.reason}`,
-        );
-      }
+      );
+      report(input.flags, { nodes: documents }, lines);
       return answers.every(({ kind }) => kind === 'answer') ? 0 : 1;
     });
 }

@@ -6,7 +6,7 @@ import { createClient } from '../../client/client.ts';
 import { storageNodes } from '../../config/config.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
-import { messageOf, PredastoreError, isPredastoreError } from '../../core/errors.ts';
+import { messageOf, isPredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { askOverBus, firstAnswer, membersOf, type AskNode } from '../../health/observe.ts';
 import type { Membership } from '../../health/verdict.ts';
@@ -17,6 +17,7 @@ import { loginOf } from '../../nats-server/start-bus.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { silentLogger } from '../../platform/log.ts';
 import { readPrivateText } from '../../platform/text-file.ts';
+import { commandErrorOf } from './admin-errors.ts';
 import { refusal, clusterAccess, type ClusterAccess, type AccessInput } from './cluster-access.ts';
 
 const CONNECT_TIMEOUT_MS = 5_000;
@@ -99,7 +100,7 @@ export class NodeCalls {
     }
   }
 
-  /** Asks any node; a refusal is thrown as a mistake of the user. */
+  /** Asks any node; a refusal is thrown as the error of the command. */
   async askAny<Name extends OperationName>(
     operation: Name,
     parameters: RequestOf<Name>,
@@ -109,9 +110,7 @@ export class NodeCalls {
       // The client has checked the reply against the schema that this type is inferred from.
       return (await this.#call(undefined, operation, parameters, silenceTimeoutMs)) as ReplyOf<Name>;
     } catch (error) {
-      if (!isS3Error(error)) throw error;
-      const code = error.code === 'InvalidRequest' ? 'invalid-config' : 'peer-unreachable';
-      throw new PredastoreError(code, error.message, error);
+      throw isS3Error(error) ? commandErrorOf(error) : error;
     }
   }
 

@@ -18,10 +18,12 @@ import {
   rebuildModeOf,
   type StoppedNode,
 } from '../maintenance/shard-metadata.ts';
-import { describeView, markForRestoring, reportView } from '../maintenance/view-report.ts';
+import { describeView, markForRestoring, reportView, type ViewReport } from '../maintenance/view-report.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, say } from '../command.ts';
+import { misuse, report, say } from '../command.ts';
 import { clusterAccess, variable, type ClusterAccess } from './cluster-access.ts';
+
+type Flags = Input<'rebuild-metadata'>['flags'];
 
 export async function rebuildMetadata(input: Input<'rebuild-metadata'>): Promise<number> {
   const { flags } = input;
@@ -35,23 +37,33 @@ export async function rebuildMetadata(input: Input<'rebuild-metadata'>): Promise
     };
     return fromShards(nodes, files, flags);
   }
-  for (const node of nodes)
-    say(`node ${node.id}  ${describeCopies(await copiesOf([node]), systemClock.nowMs())}`);
-  const directories = nodes.filter(({ directory }) => existsSync(directory.view));
-  const found = [];
-  for (const { id, directory } of directories) {
-    const report = await reportView(directory, id);
-    say(`node ${id}  ${describeView(report)}`);
-    if (report.unusable === undefined) found.push({ id, directory, report });
-  }
-  const intact = found.filter(({ report }) => report.damage === undefined);
-  const [best] = (intact.length > 0 ? intact : found).sort((a, b) => b.report.applied - a.report.applied);
+  const views = await viewsOf(nodes, flags);
+  const found = views.filter(({ view }) => view.unusable === undefined);
+  const intact = found.filter(({ view }) => view.damage === undefined);
+  const [best] = (intact.length > 0 ? intact : found).sort((a, b) => b.view.applied - a.view.applied);
   if (best === undefined)
     throw misuse(
       `no view of a node that can be used is in ${placesOf(nodes)}. Is --base-path right? If so, use --from-copies, or --from-shards if there is no metadata backup`,
     );
   if (flags.apply === true) await markForRestoring(best.directory);
-  return conclude(best.id, flags.apply);
+  return conclude(flags, best.id, { views: views.map(({ id, view }) => ({ node: id, ...view })) });
+}
+
+/** Prints what it finds as it goes, because reading a large view takes minutes. */
+async function viewsOf(
+  nodes: readonly StoppedNode[],
+  flags: Flags,
+): Promise<readonly (StoppedNode & { readonly view: ViewReport })[]> {
+  const isText = flags.json !== true;
+  for (const node of isText ? nodes : [])
+    say(`node ${node.id}  ${describeCopies(await copiesOf([node]), systemClock.nowMs())}`);
+  const views = [];
+  for (const node of nodes.filter(({ directory }) => existsSync(directory.view))) {
+    const view = await reportView(node.directory, node.id);
+    if (isText) say(`node ${node.id}  ${describeView(view)}`);
+    views.push({ ...node, view });
+  }
+  return views;
 }
 
 function nodesOf({ local }: ClusterAccess, basePath: string | undefined): readonly StoppedNode[] {
@@ -69,24 +81,25 @@ function placesOf(nodes: readonly StoppedNode[]): string {
 async function fromShards(
   all: readonly StoppedNode[],
   keyFiles: StoreKeyFiles,
-  flags: Input<'rebuild-metadata'>['flags'],
+  flags: Flags,
 ): Promise<number> {
   const nodes = all.filter(({ directory }) => existsSync(directory.segments));
   const [target] = nodes;
   if (target === undefined)
     throw misuse(`no shards of a node are in ${placesOf(all)}. Is --base-path right?`);
-  const report = await withStoreKeys(keyFiles, (keys) =>
+  const rebuilt = await withStoreKeys(keyFiles, (keys) =>
     metadataFromShards({ nodes, target, keys, ...rebuildModeOf(flags) }),
   );
-  say(describeShardMetadata(report));
-  return conclude(target.id, flags.apply);
+  if (flags.json !== true) say(describeShardMetadata(rebuilt));
+  return conclude(flags, target.id, { rebuilt });
 }
 
-function conclude(id: number, isApplied = false): number {
-  say(
-    isApplied
+function conclude(flags: Flags, id: number, findings: object): number {
+  const applied = flags.apply === true;
+  report(flags, { node: id, applied, ...findings }, [
+    applied
       ? `Node ${id} restores the stream when it is started; the others wait for it. Start all of them.`
       : `Nothing was changed. --apply: node ${id} restores the stream when it is started.`,
-  );
+  ]);
   return 0;
 }

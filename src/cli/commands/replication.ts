@@ -5,7 +5,7 @@ import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { bytesText } from '../store/progress.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, report, say } from '../command.ts';
+import { misuse, notFound, report, say } from '../command.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 
 const STATES = ['pending', 'failed', 'excluded'] as const;
@@ -35,7 +35,7 @@ function caughtUpCode(status: Status, site: string | undefined): number {
     status.exact === true &&
     status.by_site?.some((one) => one.site === site) !== true
   )
-    throw usageError(`there is no site named ${site}, and predastore site list shows the names`);
+    throw notFound(`there is no site named ${site}, and predastore site list shows the names`);
   return isCaughtUp(status, site) ? 0 : 1;
 }
 

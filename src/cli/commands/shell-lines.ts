@@ -13,6 +13,15 @@ export function exportLine(name: string, value: string): string {
   return `export ${name}=${PLAIN.test(value) ? value : `'${value.replaceAll("'", "'\\''")}'`}`;
 }
 
+export type Variables = Readonly<Record<string, string | undefined>>;
+
+/** Sets the variables that have a value. */
+export function exportLines(variables: Variables): readonly string[] {
+  return Object.entries(variables).flatMap(([name, value]) =>
+    value === undefined ? [] : [exportLine(name, value)],
+  );
+}
+
 /**
  * AWS CLI does not read AWS_ENDPOINT_URL before 1.29 and 2.13, which distributions still ship, and would talk
  * to Amazon: a function tells it where to go. An alias of that name would not let it be defined. The line
@@ -20,22 +29,20 @@ export function exportLine(name: string, value: string): string {
  */
 const AWS_FUNCTION = `export AWS_EC2_METADATA_DISABLED=true; unset AWS_SESSION_TOKEN; unalias aws 2>/dev/null || :; eval 'aws() { command aws --endpoint-url "\${AWS_ENDPOINT_URL:?}" "$@"; }'`;
 
-/**
- * Makes AWS tools use the cluster. The authority is named where its file is there: aws fails for a name
- * without one.
- */
-export function awsLines(cluster: LocalCluster, caFile = cluster.certificates.caFile): readonly string[] {
+/** Makes AWS tools use the cluster. */
+export function awsLines(cluster: LocalCluster, caFile?: string): readonly string[] {
+  return [...exportLines(awsVariables(cluster, caFile)), AWS_FUNCTION];
+}
+
+/** AWS_CA_BUNDLE has a value only if the file exists, because the AWS CLI fails otherwise. */
+export function awsVariables(cluster: LocalCluster, caFile = cluster.certificates.caFile): Variables {
   const [endpoint] = endpointsOf(cluster);
   const [credential] = cluster.config.credentials;
-  const variables = {
+  return {
     AWS_ENDPOINT_URL: endpoint,
     AWS_ACCESS_KEY_ID: credential?.accessKeyId,
     AWS_SECRET_ACCESS_KEY: credential?.secretAccessKey,
     AWS_DEFAULT_REGION: cluster.config.region,
     AWS_CA_BUNDLE: existsSync(caFile) ? resolve(caFile) : undefined,
   };
-  const lines = Object.entries(variables).flatMap(([name, value]) =>
-    value === undefined ? [] : [exportLine(name, value)],
-  );
-  return [...lines, AWS_FUNCTION];
 }

@@ -1,10 +1,12 @@
-// `predastore top` shows live request rates, latency and throughput for every node, until Ctrl-C.
+// `predastore top` shows live request rates, latency and throughput for every node, until Ctrl-C. The
+// rates are the differences between two reads of each node's Prometheus metrics.
 
 import type { NodeId } from '../../core/ids.ts';
+import { nodeList } from '../../health/phrases.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { bytesText } from '../store/progress.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, say } from '../command.ts';
+import { misuse, reportEvent, say } from '../command.ts';
 import { clusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeCluster, type NodeState } from './cluster-state.ts';
 import { hourLine, ratesBetween, type Rates, type Traffic } from './traffic.ts';
@@ -40,7 +42,9 @@ export async function top(input: Input<'top'>): Promise<number> {
       const [nodes, hour] = await Promise.all([watcher.look(), watcher.lookBack()]);
       const now = lookAt(nodes);
       const past = hour === undefined || hour.samples.length === 0 ? [] : ['', hourLine(hour)];
-      if (before !== undefined) draw([...pictureOf(nodes, before, now), ...past]);
+      const rates = before && ratesOf(before, now);
+      if (rates && input.flags.json === true) reportEvent(input.flags, documentOf(nodes, rates), []);
+      else if (rates) draw([...pictureOf(nodes, rates), ...past]);
       // Rates need two looks: the first picture does not wait a whole interval for them.
       await systemClock.sleep(
         before === undefined ? Math.min(1_000, intervalMs) : intervalMs,
@@ -71,8 +75,8 @@ function draw(lines: readonly string[]): void {
   say(`${isTerminal ? CLEAR_SCREEN : ''}${lines.join('\n')}${isTerminal ? '' : '\n'}`);
 }
 
-function pictureOf(nodes: readonly NodeState[], before: Look, now: Look): readonly string[] {
-  const rates = new Map(
+function ratesOf(before: Look, now: Look): ReadonlyMap<NodeId, Rates> {
+  return new Map(
     [...now.traffic].flatMap(([id, traffic]) => {
       const earlier = before.traffic.get(id);
       return earlier === undefined
@@ -80,6 +84,37 @@ function pictureOf(nodes: readonly NodeState[], before: Look, now: Look): readon
         : [[id, ratesBetween(earlier, traffic, now.atMs - before.atMs)] as const];
     }),
   );
+}
+
+/** What is not known is absent. */
+function documentOf(nodes: readonly NodeState[], rates: ReadonlyMap<NodeId, Rates>): object {
+  return {
+    time: new Date(systemClock.nowMs()).toISOString(),
+    nodes: nodes.map(({ id, ready, condition, freeFraction, pendingRepairShards, trafficProblem }) => ({
+      node: id,
+      ready,
+      condition,
+      ...rateFieldsOf(rates.get(id)),
+      rates_problem: trafficProblem,
+      free_fraction: freeFraction,
+      pending_shards: pendingRepairShards,
+    })),
+  };
+}
+
+function rateFieldsOf(rates: Rates | undefined): object | undefined {
+  return (
+    rates && {
+      requests_per_second: rates.requestsPerSecond,
+      errors_per_second: rates.errorsPerSecond,
+      received_bytes_per_second: rates.receivedPerSecond,
+      sent_bytes_per_second: rates.sentPerSecond,
+      mean_ms: rates.meanMs,
+    }
+  );
+}
+
+function pictureOf(nodes: readonly NodeState[], rates: ReadonlyMap<NodeId, Rates>): readonly string[] {
   const perSecond = [...rates.values()].reduce((sum, { requestsPerSecond }) => sum + requestsPerSecond, 0);
   const rows = [COLUMNS, ...nodes.map((node) => rowOf(node, rates.get(node.id)))];
   const widths = COLUMNS.map((_, column) => Math.max(...rows.map((row) => (row[column] ?? '').length)));
@@ -88,7 +123,16 @@ function pictureOf(nodes: readonly NodeState[], before: Look, now: Look): readon
       .map((cell, column) => (column === COLUMNS.length - 1 ? cell : cell.padStart(widths[column] ?? 0)))
       .join('  '),
   );
-  return [describeCluster(nodes, perSecond), '', ...table];
+  return [describeCluster(nodes, perSecond), '', ...table, ...missingRatesOf(nodes)];
+}
+
+/** One line for each cause. */
+function missingRatesOf(nodes: readonly NodeState[]): readonly string[] {
+  const problems = new Set(nodes.flatMap(({ trafficProblem }) => trafficProblem ?? []));
+  return [...problems].map((problem) => {
+    const ids = nodes.filter(({ trafficProblem }) => trafficProblem === problem).map(({ id }) => id);
+    return `No rates for ${nodeList(ids)}: ${problem}.`;
+  });
 }
 
 /** A node whose metrics cannot be read from here has no rates. */

@@ -2,12 +2,14 @@
 
 import { readFile } from 'node:fs/promises';
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { isS3Error } from '../../contracts/s3-errors.ts';
 import type { Environment, Store } from '../../client/index.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { trustedAuthorities } from '../../platform/trusted-authorities.ts';
 import { bytesText } from '../store/progress.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, report } from '../command.ts';
+import { misuse, notFound, report } from '../command.ts';
+import { commandErrorOf } from './admin-errors.ts';
 import { clusterAccess } from './cluster-access.ts';
 import { allPages, withCalls } from './node-calls.ts';
 
@@ -22,6 +24,8 @@ const POWERS = ['', 'K', 'M', 'G', 'T', 'P'];
 export async function du(input: Input<'du'>): Promise<number> {
   const { flags, cluster } = input;
   const show = (buckets: readonly Row[], accounts: Page['accounts'] = []): number => {
+    if (flags.bucket !== undefined && buckets.length === 0)
+      throw notFound(`there is no bucket ${flags.bucket}${flags.account ? ' in that account' : ''}`);
     report(flags, { buckets, accounts }, [...tableOf(buckets, accounts)]);
     return 0;
   };
@@ -123,6 +127,8 @@ async function ownUsage(bucket: string | undefined, environment: Environment): P
       token = page.ContinuationToken;
       if (token === undefined) return buckets;
     }
+  } catch (error) {
+    throw isS3Error(error) ? commandErrorOf(error) : error;
   } finally {
     await close();
   }

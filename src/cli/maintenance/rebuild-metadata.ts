@@ -62,7 +62,7 @@ async function fromShards(
 }
 
 /** Writes the records embedded in the node's shards to standard output, for a rebuild on another machine. */
-export function exportRecords(settings: NodeSettings): Promise<number> {
+export function exportRecords(settings: NodeSettings, flags: S3dFlags<'export-records'>): Promise<number> {
   const { basePath, node } = settings;
   const directory = dataDirectoryOf(basePath, node.id);
   return whileClaimed(directory, async () => {
@@ -71,7 +71,8 @@ export function exportRecords(settings: NodeSettings): Promise<number> {
       const shards = shardsOf({ id: node.id, directory }, keys, (bytes) => (damagedBytes += bytes));
       return writeRecordFile(node.id, shards, process.stdout);
     });
-    process.stderr.write(`${count} shards; ${damagedBytes} bytes of sidecars are damaged\n`);
+    const text = `${count} shards; ${damagedBytes} bytes of sidecars are damaged`;
+    process.stderr.write(`${flags.json === true ? JSON.stringify({ shards: count, damagedBytes }) : text}\n`);
     return 0;
   });
 }

@@ -17,16 +17,19 @@ import { systemFiles } from '../../platform/files.ts';
 import { systemRandom } from '../../platform/random.ts';
 import { isWrappedWith, rotateMasterKeyOffline } from '../../segments/master-key-rotation.ts';
 import type { NodeSettings } from '../../config/node-settings.ts';
+import { reportEvent } from '../command.ts';
+import type { S3dFlags } from '../s3d-flags.ts';
 
 /** How long a running node may take: one small file, but its disk may be busy. */
 const ANSWER_LIMIT_MS = 30_000;
 const POLL_MS = 100;
 
-export async function rotate(settings: NodeSettings): Promise<number> {
+export async function rotate(settings: NodeSettings, flags: S3dFlags<'rotate-key'>): Promise<number> {
   const directory = dataDirectoryOf(settings.basePath, settings.node.id);
   const keys = await loadNodeKeys(settings, directory);
   try {
-    process.stdout.write(`node ${settings.node.id}: ${await rotateNode(directory, keys)}\n`);
+    const [node, outcome] = [settings.node.id, await rotateNode(directory, keys)];
+    reportEvent(flags, { node, outcome }, [`node ${node}: ${outcome}`]);
     return 0;
   } finally {
     zeroizeKeys(keys);

@@ -3,9 +3,10 @@
 import { execFileSync } from 'node:child_process';
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { COMMANDS } from '../../../src/cli/command-table.ts';
-import { optionsOf } from '../../../src/cli/command.ts';
+import { namesOf, optionsOf } from '../../../src/cli/command.ts';
 import { completionScript } from '../../../src/cli/help.ts';
 import { runCommand } from '../../../src/cli/run-command.ts';
+import { S3D_COMMANDS } from '../../../src/cli/s3d-flags.ts';
 import { processOutput } from '../../../src/cli/store/output.ts';
 
 afterEach(() => void jest.restoreAllMocks());
@@ -25,6 +26,13 @@ test.each(Object.entries(COMMANDS))('%s has a handler, and help for every option
   for (const [syntax] of documented) expect(help).toContain(`  ${syntax}`);
   expect(await printedBy('--help')).toContain(command.summary);
 });
+
+test.each([...Object.entries(COMMANDS), ...Object.entries(S3D_COMMANDS)])(
+  '%s takes --json with every subcommand',
+  (_name, { options, shared }) => {
+    expect(namesOf({ ...options, ...shared?.options })).toContain('json');
+  },
+);
 
 test.each([
   ['stauts', 'there is no command "stauts". Did you mean status?'],
@@ -67,6 +75,11 @@ test.each([
   ['key re', 'revoke'],
   ['key create --read', '--read-only --read-write'],
   ['put re', ''],
+  ['orphans start --a', '--accept'],
+  ['orphans status --a', ''],
+  ['repair --j', '--json'],
+  ['completion z', 'zsh'],
+  ['help qu', 'quota'],
 ])('bash completes "%s"', (line, words) => {
   const call = `COMP_WORDS=(predastore ${line}); COMP_CWORD=${line.split(' ').length}; _predastore`;
   const script = `${completionScript('bash', COMMANDS)}\n${call}; echo "\${COMPREPLY[*]}"`;

@@ -3,10 +3,12 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createSecureContext } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { ensureCertificates } from '../../../src/pki/certificates.ts';
 import { probeEndpoint, type ProbeOutcome } from '../../../src/cli/local/endpoint-probe.ts';
 import { openS3Authority, s3AuthorityPem } from '../../../src/pki/s3-authority.ts';
+import { s3TrustAnchorPem } from '../../../src/pki/s3-trust-anchor.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
 import { freePort } from '../../support/nats-server.ts';
@@ -40,6 +42,26 @@ test('an endpoint is proven by a name of its own where its certificate does not 
     kind: 'unproven',
     reason: expect.stringMatching(/127\.0\.0\.7/),
   });
+});
+
+test('the trust anchor verifies what the cluster CA has signed, and that of another key does not', async () => {
+  const names = ['s3.example.org'];
+  expect(await probe(s3TrustAnchorPem(CLUSTER_KEY), names)).toMatchObject({ kind: 'answer' });
+  expect(await probe(s3TrustAnchorPem(Buffer.alloc(32, 43)), names)).toMatchObject({ kind: 'unproven' });
+});
+
+test('further CAs are loaded only for a certificate that the first ones have not signed', async () => {
+  let loads = 0;
+  const plan = {
+    endpoint: `https://127.0.0.7:${gateway.port}`,
+    path: '/-/healthz',
+    names: ['s3.example.org'],
+    otherCas: async () => ((loads += 1), createSecureContext({ ca: ours })),
+  };
+  expect(await probeEndpoint({ ...plan, ca: [ours] })).toMatchObject({ kind: 'answer' });
+  expect(loads).toBe(0);
+  const other = await s3AuthorityPem(Buffer.alloc(32, 43));
+  expect(await probeEndpoint({ ...plan, ca: [other] })).toMatchObject({ kind: 'answer' });
 });
 
 test('an unknown authority is no fault of the endpoint, a closed port is', async () => {
