@@ -53,6 +53,7 @@ const MAY_IMPORT = {
     ...['config', 'auth', 'bus', 'transport', 'segments', 'shards', 'metadata', 'objects', 'service'],
     ...['maintenance', 'health', 'gateway', 'pki', 'data-directory', 'nats-server'],
   ],
+  doctor: [...GROUND, 'config', 'bus', 'metadata', 'pki', 'data-directory'],
   observability: [...GROUND, 'config', 'bus', 'segments', 'shards', 'metadata', 'maintenance', 'gateway'],
   // The console runs in browsers, and imports only types from other modules.
   console: ['contracts'],

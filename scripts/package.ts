@@ -17,10 +17,12 @@ import { parseArgs } from 'node:util';
 import { messageOf } from '../src/core/errors.ts';
 import { ensureNatsServer } from '../src/nats-server/nats-binary.ts';
 import { silentLogger } from '../src/platform/log.ts';
+import { warningsAboutNode } from '../src/platform/node-release.ts';
 import { predastoreVersion } from '../src/platform/version.ts';
 import { buildDeb, buildTarball } from './package/archives.ts';
 import { assemble } from './package/assemble.ts';
 import { portabilityProblems } from './package/portability.ts';
+import { run } from './package/tools.ts';
 
 async function buildPackages(work: string): Promise<void> {
   const { values } = parseArgs({
@@ -40,6 +42,11 @@ async function buildPackages(work: string): Promise<void> {
   const version = predastoreVersion();
   const tree = join(work, `predastore-${version}-linux-${process.arch}`);
   console.log(assemble(tree, { node: values.node, natsServer }));
+  for (const warning of warningsAboutNode(
+    run(values.node, ['-p', 'process.versions.node']).trim(),
+    Date.now(),
+  ))
+    console.error(`Warning: ${warning}. Name the Node.js to include with --node.`);
   const problems = portabilityProblems(tree);
   if (problems.length > 0) {
     const remedy = 'Build on Debian 12 or Ubuntu 22.04, and name an official build of Node.js with --node.';

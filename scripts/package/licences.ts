@@ -5,7 +5,6 @@ import { dirname, join } from 'node:path';
 import { filesIn, run, write } from './tools.ts';
 
 const LICENCE_FILE = /^(licen[cs]e|copying|notice)/i;
-const BUNDLED_LICENCES = /\.LICENSE$/;
 
 interface Component {
   readonly name: string;
@@ -14,7 +13,7 @@ interface Component {
 }
 
 export function writeLicences(tree: string, node: string): void {
-  const bundled = filesIn(join(tree, 'dist')).filter((name) => BUNDLED_LICENCES.test(name));
+  const bundled = filesIn(join(tree, 'dist')).filter((name) => name.endsWith('.LICENSE'));
   const files = {
     'node.txt': nodeLicence(node),
     'nats-server.txt': readFileSync('scripts/package/nats-server-licences.txt', 'utf8'),

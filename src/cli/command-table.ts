@@ -8,6 +8,7 @@
 /* eslint max-lines: off -- The table is data, and it grows with every command. */
 
 import { EXIT, report, type Command, type FlagsOf } from './command.ts';
+import { DOCTOR } from './declarations/doctor.ts';
 import { NODE } from './declarations/node.ts';
 import { completionScript } from './help.ts';
 import { REBUILD_OPTIONS } from './s3d-flags.ts';
@@ -169,6 +170,7 @@ metadata replica is missing, a node has not checked its shards yet, or objects o
 have no parity, because losing a disk would destroy them.`,
     load: async () => (await import('./commands/status.ts')).status,
   },
+  doctor: DOCTOR,
   top: {
     ...OPERATOR,
     summary: 'show live request rates, latency and throughput of every node',

@@ -7,7 +7,7 @@ import { natsEnvironment } from '../nats-server/nats-environment.ts';
 import { NatsSupervisor } from '../nats-server/nats-supervisor.ts';
 import { startNodes } from '../host/node-process.ts';
 import type { RunningNode } from '../host/node.ts';
-import { v8FlagsFor, warningsAboutNode } from '../host/node-release.ts';
+import { v8FlagsFor, warningsAboutNode } from '../platform/node-release.ts';
 import type { Runtime } from '../config/node-settings.ts';
 import { startTracing } from '../observability/tracing/start-tracing.ts';
 import { predastoreVersion } from '../platform/version.ts';

@@ -6,6 +6,7 @@ import * as acl from './operations/acl.ts';
 import * as admin from './operations/admin.ts';
 import * as buckets from './operations/buckets.ts';
 import * as cors from './operations/cors.ts';
+import * as doctor from './operations/doctor.ts';
 import * as encryption from './operations/encryption.ts';
 import * as lifecycle from './operations/lifecycle.ts';
 import * as listing from './operations/listing.ts';
@@ -33,6 +34,7 @@ const declared = [
   ...Object.values(admin),
   ...Object.values(buckets),
   ...Object.values(cors),
+  ...Object.values(doctor),
   ...Object.values(encryption),
   ...Object.values(lifecycle),
   ...Object.values(listing),

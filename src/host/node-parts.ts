@@ -10,6 +10,7 @@ import { natsNodes, storageNodes, type StorageNode } from '../config/config.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
 import { present } from '../core/assert.ts';
 import type { NodeId } from '../core/ids.ts';
+import { doctorHandler } from '../doctor/node-doctor.ts';
 import type { Readiness } from '../gateway/node-routes.ts';
 import type { Maintenance } from '../maintenance/maintenance.ts';
 import { startReclaimer } from '../maintenance/reclaimer.ts';
@@ -416,7 +417,8 @@ export class NodeParts {
     );
     const made = { adminKeys, keyService, sites, adminReplication: replication.answer };
     const rateLimits = await this.#startRateLimits({ bus, metadata });
-    const clusterAdmin = {};
+    const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
+    const clusterAdmin = { AdminDoctor: doctorHandler(examined, this.#runtime) };
     const plan = { ...edges, ...tickets, ...admin, ...made, rateLimits, clusterAdmin };
     const service = await this.#parts.start(
       'service',

@@ -2,7 +2,7 @@
 // (nats-download.ts).
 //
 // The tarball and the .deb include a server and never download one. A server on PATH or in the cache replaces
-// the included one only if it is newer, so that installing a package does not downgrade the server of a store.
+// the included one only if it is newer, so that installing a package does not downgrade a store's server.
 
 import { execFile } from 'node:child_process';
 import { readdir } from 'node:fs/promises';

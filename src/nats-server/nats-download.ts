@@ -26,7 +26,7 @@ import { unsuitable, versionOf } from './server-program.ts';
 const run = promisify(execFile);
 
 const PACKAGE_VERSION = `${SUPPLIED_SERVER}-1`;
-/** The checksums of the package file for each architecture. Debian's snapshot service names a file by SHA-1. */
+/** The checksums of each architecture's package. Debian's snapshot service names a file by its SHA-1. */
 const CHECKSUMS: Readonly<Record<string, { readonly sha256: string; readonly sha1: string }>> = {
   amd64: {
     sha256: '31ef4ceaa84e8248d449e508472e3770c17c3695cb5cb0ee96e03912724ea884',
@@ -199,9 +199,9 @@ async function privateApt(mirror: string, suite: string, home: string): Promise<
 /** Throws the first error line of apt, which names the cause, instead of the whole command and its output. */
 async function runApt(program: string, args: readonly string[], cwd: string): Promise<void> {
   // The messages are matched, so they must not be translated.
-  const env = { ...process.env, LC_ALL: 'C' };
+  const command = ['LC_ALL=C', program, ...args];
   try {
-    await run(program, args, { cwd, env, timeout: APT_TIMEOUT_MS, maxBuffer: OUTPUT_BYTES_MAX });
+    await run('/usr/bin/env', command, { cwd, timeout: APT_TIMEOUT_MS, maxBuffer: OUTPUT_BYTES_MAX });
   } catch (error) {
     const [, line = `${program} failed or did not end in time`] = /^E: (.*)$/m.exec(messageOf(error)) ?? [];
     const cause = line.replace(/\s+/g, ' ');

@@ -207,6 +207,7 @@ const ELSEWHERE: readonly OperationName[] = [
   'AdminStatus',
   'AdminHealth',
   'AdminTraffic',
+  'AdminDoctor',
   'AdminMaintenance',
   'AdminMembership',
   'AdminCreateKey',

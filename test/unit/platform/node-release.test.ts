@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from '@jest/globals';
-import { v8FlagsFor, warningsAboutNode } from '../../../src/host/node-release.ts';
+import { v8FlagsFor, warningsAboutNode } from '../../../src/platform/node-release.ts';
 
 const NOW_MS = Date.parse('2026-12-21');
 

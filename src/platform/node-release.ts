@@ -1,7 +1,7 @@
 // Warns about Node.js releases that encrypt slowly or have reached end of life, and selects the V8 flags that
 // a release needs.
 
-import { DAY_MS } from '../platform/clock.ts';
+import { DAY_MS } from './clock.ts';
 
 /** The last day with security fixes, as Node.js announces it. */
 const LAST_DAYS: Readonly<Record<number, string>> = {

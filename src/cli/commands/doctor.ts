@@ -1,0 +1,114 @@
+// `predastore doctor`: has every node check itself, checks local nodes that cannot, and prints the results.
+//
+// The command must work when nothing else does, so a failure to reach the cluster is one of its results.
+
+import type { Config } from '../../config/config.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { messageOf } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { attempt, failed, ok, RESULTS, worstFirst, type Check, type Result } from '../../doctor/check.ts';
+import { checkSynchronization } from '../../doctor/clocks.ts';
+import { checkCluster, notChecked, type NodeReport } from '../../doctor/cluster-checks.ts';
+import { checkPorts } from '../../doctor/ports.ts';
+import { systemClock } from '../../platform/clock.ts';
+import { systemRandom } from '../../platform/random.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, report } from '../command.ts';
+import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
+import { checkLocalNode, localNodes, type LocalNode } from './doctor-local.ts';
+import { NodeCalls } from './node-calls.ts';
+
+const CONNECT_TIMEOUT_MS = 3_000;
+
+/** Without `node`, the check concerns the cluster or the machine of this command. */
+type Row = { readonly node?: NodeId } & Check;
+
+interface Survey {
+  readonly connection: Check;
+  readonly reports: readonly NodeReport[];
+}
+
+export async function doctor(input: Input<'doctor'>): Promise<number> {
+  const access = clusterAccess(input);
+  const { nodes: local, problems } = localNodes(access, input.flags);
+  const { connection, reports } = await surveyCluster(access, local);
+  const selfChecked = reports.filter(({ isSelfChecked }) => isSelfChecked).map(({ node }) => node);
+  const unchecked = local.filter(({ settings }) => !selfChecked.includes(settings.node.id));
+  const direct = await Promise.all(
+    unchecked.map(async (one) => ({ node: one.settings.node.id, checks: await checkLocalNode(one) })),
+  );
+  const ofNodes = [...reports, ...direct]
+    .sort((a, b) => a.node - b.node)
+    .flatMap(({ node, checks }) => checks.map((check) => ({ node, ...check })));
+  const general = await checkThisMachine(access, local.length > 0, connection);
+  const rows = worstFirst<Row>([...problems, connection, ...general, ...ofNodes]);
+  const result = rows[0]?.result ?? 'unknown';
+  report(
+    input.flags,
+    { result, counts: countsOf(rows), checks: rows },
+    linesOf(rows, input.flags.all === true),
+  );
+  return result === 'failed' ? EXIT.failed : EXIT.ok;
+}
+
+async function surveyCluster(access: ClusterAccess, local: readonly LocalNode[]): Promise<Survey> {
+  const isLocal = (id: NodeId): boolean => local.some(({ settings }) => settings.node.id === id);
+  const config: Config | undefined = local[0]?.settings.config ?? access.config;
+  const uncheckedOf = (asked: readonly NodeId[]): NodeReport[] =>
+    (config?.nodes ?? [])
+      .filter(({ id }) => !asked.includes(id) && !isLocal(id))
+      .map(({ id }) => ({ node: id, isSelfChecked: false, checks: [notChecked()] }));
+  let calls: NodeCalls | undefined;
+  try {
+    const connected = (calls = await NodeCalls.connect(access, CONNECT_TIMEOUT_MS));
+    const ids = await connected.storageNodes();
+    const reports = await checkCluster(
+      ids,
+      {
+        status: (node) => connected.report(node, 'AdminStatus'),
+        doctor: (node, request) => connected.ask<ReplyOf<'AdminDoctor'>>(node, 'AdminDoctor', request),
+      },
+      { clock: systemClock, isLocal },
+    );
+    // Nodes that store no shards have no admin operations.
+    const others = uncheckedOf(ids);
+    return {
+      connection: ok('cluster', 'This command is connected to NATS.'),
+      reports: [...reports, ...others],
+    };
+  } catch (error) {
+    const remedy = 'Correct the failures of the nodes, and start those that are stopped.';
+    const connection = failed('cluster', `The cluster cannot be asked: ${messageOf(error)}`, remedy);
+    return { connection, reports: uncheckedOf([]) };
+  } finally {
+    await calls?.close();
+  }
+}
+
+async function checkThisMachine(
+  { config }: ClusterAccess,
+  isNode: boolean,
+  connection: Check,
+): Promise<readonly Check[]> {
+  if (isNode) return [await checkSynchronization()];
+  if (config === undefined || connection.result === 'ok') return [];
+  return attempt('ports', () => checkPorts(config, undefined, { clock: systemClock, random: systemRandom }));
+}
+
+function countsOf(rows: readonly Row[]): Readonly<Record<Result, number>> {
+  const entries = RESULTS.map((result) => [result, rows.filter((row) => row.result === result).length]);
+  return Object.fromEntries(entries) as Record<Result, number>;
+}
+
+function linesOf(rows: readonly Row[], showsAll: boolean): readonly string[] {
+  const counts = countsOf(rows);
+  const lines = rows
+    .filter(({ result }) => showsAll || result !== 'ok')
+    .flatMap(({ node, check, result, detail, remedy }) => [
+      `${result.padEnd(8)} ${node === undefined ? '' : `node ${node}, `}${check}: ${detail}`,
+      ...(remedy === undefined ? [] : [`${' '.repeat(8)} ${remedy}`]),
+    ]);
+  const summary = `${rows.length} checks: ${RESULTS.map((result) => `${counts[result]} ${result}`).join(', ')}.`;
+  // File names may contain control characters, which a terminal would interpret.
+  return [...lines, summary].map((line) => line.replace(/\p{Cc}/gu, '?'));
+}

@@ -1,0 +1,30 @@
+// Declares the admin operation behind `predastore doctor`.
+
+import { operation } from '../declaration.ts';
+import { flag, integer, list, object, oneOf, text } from '../shape.ts';
+
+export const adminDoctor = operation('AdminDoctor', {
+  about:
+    "Has a node check its machine and the ports of the cluster's other nodes. The request cannot name an address or a path. Every node replies.",
+  subject: 's3.admin.doctor',
+  everyNode: true,
+  readOnly: true,
+  errors: ['ServiceUnavailable'],
+  request: {
+    clock_only: flag('Reply at once, without checks, so that the caller can compare clocks.').optional(),
+  },
+  reply: {
+    node_id: text(255, 'This node.'),
+    time_ms: integer(Number.MAX_SAFE_INTEGER, 'Its clock, in milliseconds since 1970.'),
+    checks: list(
+      200,
+      object({
+        check: text(64, 'What was checked, such as `ports` or `fsync`. Later versions may add names.'),
+        result: oneOf(['ok', 'warning', 'failed', 'unknown'], '`unknown`: the check could not be made.'),
+        detail: text(1024, 'What was observed.'),
+        remedy: text(1024, 'What to do; absent if the result is `ok`.').optional(),
+      }),
+      'The results, worst first.',
+    ),
+  },
+});

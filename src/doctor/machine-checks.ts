@@ -1,0 +1,124 @@
+// Runs the checks of one node on its own machine. A running node does that for `s3.admin.doctor`, and the
+// command does it for a local node that cannot.
+//
+// Invariants:
+//   1. The checks end within a bounded time, even if a disk hangs.
+//   2. A check that hangs on a disk is not started again, so repeated runs cannot use up the thread pool.
+
+import type { NodeSettings } from '../config/node-settings.ts';
+import { dataDirectoryOf, type DataDirectory } from '../data-directory/data-directory.ts';
+import { clusterKeyFileOf } from '../data-directory/node-keys.ts';
+import { certificateFilesIn } from '../pki/certificate-files.ts';
+import { settledWithin, type Clock } from '../platform/clock.ts';
+import type { Files } from '../platform/files.ts';
+import { nativeCoreState } from '../platform/native-status.ts';
+import type { Random } from '../platform/random.ts';
+import { checkCertificate } from './certificates.ts';
+import { attempt, failed, unknown, warning, type Check, type CheckName } from './check.ts';
+import { checkDirectory, checkFile, type Account, type NeededFile } from './file-access.ts';
+import { checkFsync, hungDisk } from './fsync-latency.ts';
+import { checkDescriptors, checkUdpBuffers } from './kernel-limits.ts';
+import { checkPorts } from './ports.ts';
+
+const DISK_TIMEOUT_MS = 10_000;
+
+export interface DoctorRuntime {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly files: Files;
+}
+
+export interface CheckedDisk {
+  readonly path: string;
+  /** Why the node cannot use the disk. The checks do not touch such a disk, because it may be unmounted. */
+  readonly problem?: string | undefined;
+}
+
+export interface Subject {
+  /** With the nodes that are in force, which may differ from those of the file. */
+  readonly settings: NodeSettings;
+  readonly disks: readonly CheckedDisk[];
+  /** The user who runs the node. */
+  readonly user: Account;
+  /** Undefined while the node is stopped. */
+  readonly pid: number | undefined;
+}
+
+export class MachineChecks {
+  readonly #runtime: DoctorRuntime;
+  readonly #running = new Map<string, Promise<readonly Check[]>>();
+
+  constructor(runtime: DoctorRuntime) {
+    this.#runtime = runtime;
+  }
+
+  async run({ settings, disks, user, pid }: Subject): Promise<readonly Check[]> {
+    const { config, node, basePath } = settings;
+    const directory = dataDirectoryOf(basePath, node.id);
+    const usable = disks.filter(({ problem }) => problem === undefined).map(({ path }) => path);
+    const paths = [...new Set([directory.path, ...usable])];
+    const usesQuic = config.transport === 'quic' && node.storage !== undefined;
+    const groups = await Promise.all([
+      attempt('ports', () => checkPorts(config, node.id, this.#runtime)),
+      attempt('udp-buffers', () => (usesQuic ? checkUdpBuffers(nativeCoreState === 'loaded') : [])),
+      attempt('descriptors', () => checkDescriptors(pid)),
+      ...neededFiles(settings, directory).map((file) =>
+        this.#onDisk('files', file.path, () => checkFile(file, user)),
+      ),
+      ...paths.map((path) => this.#onDisk('files', path, () => checkDirectory(path, user))),
+      ...paths.map((path) => this.#onDisk('fsync', path, () => checkFsync(path, this.#runtime))),
+      this.#checkCertificate(settings, directory),
+    ]);
+    const notices = config.notices.map((notice) => warning('configuration', notice, `Edit ${config.file}.`));
+    return [...groups.flat(), ...disks.flatMap(diskProblem), ...notices];
+  }
+
+  async #checkCertificate(
+    { config, node, tls }: NodeSettings,
+    directory: DataDirectory,
+  ): Promise<readonly Check[]> {
+    if (!config.s3.tls || node.gateway === undefined) return [];
+    const plan = {
+      ...(tls ?? certificateFilesIn(directory.certificates)),
+      names: [node.host, ...config.s3.domains],
+    };
+    return this.#onDisk('certificates', plan.certFile, () =>
+      checkCertificate(plan, this.#runtime.clock.nowMs()),
+    );
+  }
+
+  async #onDisk(name: CheckName, path: string, make: () => Promise<Check>): Promise<readonly Check[]> {
+    const key = `${name} ${path}`;
+    const work =
+      this.#running.get(key) ??
+      attempt(name, async () => [await make()]).finally(() => this.#running.delete(key));
+    this.#running.set(key, work);
+    await settledWithin(this.#runtime.clock, DISK_TIMEOUT_MS, work);
+    if (this.#running.get(key) !== work) return work;
+    if (name === 'fsync') return [hungDisk(path)];
+    return [unknown(name, `${path} was not read within ${DISK_TIMEOUT_MS / 1000} s.`, 'Check its disk.')];
+  }
+}
+
+function neededFiles(settings: NodeSettings, directory: DataDirectory): readonly NeededFile[] {
+  const { config, encryptionKeyFile, previousEncryptionKeyFile, tls } = settings;
+  const keys = new Set([encryptionKeyFile, clusterKeyFileOf(settings, directory), previousEncryptionKeyFile]);
+  // The key of `[iam]` is shared with a group of services.
+  const keyFile = (path: string): NeededFile => ({
+    path,
+    exposingBits: path === config.iam?.masterKeyFile ? 0o007 : 0o077,
+    isKey: true,
+  });
+  const other = (path: string, exposingBits = 0): NeededFile => ({ path, exposingBits, isKey: false });
+  return [
+    other(config.file),
+    ...[...keys].flatMap((path) => (path === undefined ? [] : [keyFile(path)])),
+    ...(tls === undefined ? [] : [other(tls.certFile), other(tls.keyFile, 0o007)]),
+  ];
+}
+
+function diskProblem({ path, problem }: CheckedDisk): readonly Check[] {
+  if (problem === undefined) return [];
+  const remedy = 'Mount or repair the disk, or replace it. See `predastore disk --help`.';
+  return [failed('fsync', `The disk ${path} cannot be used: ${problem}`, remedy)];
+}

@@ -1,0 +1,103 @@
+// Finds out whether a TCP or QUIC port answers. A probe needs no credentials, so it works while the cluster
+// is down. It shows that packets travel both ways, and does not prove who answers.
+
+import { createSocket } from 'node:dgram';
+import { lookup } from 'node:dns/promises';
+import { connect } from 'node:net';
+import { messageOf, systemCodeOf } from '../core/errors.ts';
+import { lagFree, type Clock, type Timer } from '../platform/clock.ts';
+import type { Random } from '../platform/random.ts';
+
+const PROBE_TIMEOUT_MS = 3_000;
+const RESEND_MS = 500;
+/** A QUIC server ignores shorter first datagrams. */
+const QUIC_DATAGRAM_BYTES = 1200;
+const CONNECTION_ID_BYTES = 8;
+const NO_ROUTE: ReadonlySet<string | undefined> = new Set([
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+  'ETIMEDOUT',
+  'EPERM',
+]);
+const NO_NAME: ReadonlySet<string | undefined> = new Set(['ENOTFOUND', 'EAI_AGAIN']);
+
+export interface Port {
+  readonly host: string;
+  readonly port: number;
+  readonly protocol: 'tcp' | 'udp';
+}
+
+export type ProbeResult =
+  | { readonly kind: 'open' | 'refused' | 'silent' | 'unresolved' }
+  /** This machine could not send the probe. */
+  | { readonly kind: 'error'; readonly reason: string };
+
+export interface ProbeRuntime {
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+type Finish = (result: ProbeResult) => void;
+
+export function probePort(target: Port, runtime: ProbeRuntime): Promise<ProbeResult> {
+  return new Promise((resolve) => {
+    const ended = new AbortController();
+    const timer = lagFree(runtime.clock).after(PROBE_TIMEOUT_MS, () => finish({ kind: 'silent' }));
+    const finish: Finish = (result) => {
+      timer.cancel();
+      ended.abort();
+      resolve(result);
+    };
+    lookup(target.host)
+      .then(({ address, family }) => {
+        if (ended.signal.aborted) return;
+        const close =
+          target.protocol === 'tcp'
+            ? probeTcp(address, target.port, finish)
+            : probeQuic({ address, family, port: target.port }, runtime, finish);
+        ended.signal.addEventListener('abort', close);
+      })
+      .catch((error: unknown) => finish(resultOf(error)));
+  });
+}
+
+function probeTcp(host: string, port: number, finish: Finish): () => void {
+  const socket = connect({ host, port }, () => finish({ kind: 'open' }));
+  socket.on('error', (error) => finish(resultOf(error)));
+  return () => socket.destroy();
+}
+
+/** Offers a reserved QUIC version, which a server answers with a Version Negotiation packet (RFC 9000, 6). */
+function probeQuic(
+  { address, family, port }: { readonly address: string; readonly family: number; readonly port: number },
+  { clock, random }: ProbeRuntime,
+  finish: Finish,
+): () => void {
+  const id = random.bytes(CONNECTION_ID_BYTES);
+  const packet = Buffer.alloc(QUIC_DATAGRAM_BYTES);
+  packet.set([0xc0, 0x1a, 0x2a, 0x3a, 0x4a, id.length, ...id, id.length, ...id]);
+  const socket = createSocket(family === 6 ? 'udp6' : 'udp4');
+  let resend: Timer | undefined;
+  const send = (): void => {
+    socket.send(packet, (error) => {
+      if (error !== null) finish(resultOf(error));
+    });
+    resend = clock.after(RESEND_MS, send);
+  };
+  socket.on('error', (error) => finish(resultOf(error)));
+  socket.on('message', (reply) => {
+    if (reply.includes(Buffer.from(id)) && reply.readUInt32BE(1) === 0) finish({ kind: 'open' });
+  });
+  socket.once('connect', send).connect(port, address);
+  return () => {
+    resend?.cancel();
+    socket.close();
+  };
+}
+
+function resultOf(error: unknown): ProbeResult {
+  const code = systemCodeOf(error);
+  if (code === 'ECONNREFUSED' || code === 'ECONNRESET') return { kind: 'refused' };
+  if (NO_ROUTE.has(code)) return { kind: 'silent' };
+  return NO_NAME.has(code) ? { kind: 'unresolved' } : { kind: 'error', reason: messageOf(error) };
+}

@@ -1,0 +1,72 @@
+// `predastore doctor` against real nodes: all up, one stopped, and all stopped with a key that is refused.
+
+import { chmod } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { TestCluster } from '../../support/cluster.ts';
+
+const TIMEOUT_MS = 180_000;
+
+let cluster;
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1 });
+}, TIMEOUT_MS);
+afterAll(() => cluster?.close(), TIMEOUT_MS);
+
+async function doctor() {
+  const { code, text } = await cluster.predastore('doctor', '--json');
+  const { checks } = JSON.parse(text);
+  expect(code).toBe(checks.some(({ result }) => result === 'failed') ? 1 : 0);
+  return (node, name) => checks.filter((one) => one.node === node && one.check === name);
+}
+
+test(
+  'every node checks itself and reaches every port of its peers',
+  async () => {
+    const of = await doctor();
+    for (const node of [1, 2, 3]) {
+      expect(of(node, 'ports')).toMatchObject([
+        { result: 'ok', detail: 'All ports (11) answer at node 1, 2, 3.' },
+      ]);
+      for (const name of ['files', 'certificates', 'configuration'])
+        expect(new Set(of(node, name).map(({ result }) => result))).toEqual(new Set(['ok']));
+      // These results depend on the machine that runs the test.
+      for (const name of ['fsync', 'clock', 'udp-buffers', 'descriptors', 'versions'])
+        expect(of(node, name)).not.toEqual([]);
+    }
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'the peers of a stopped node name its ports, and the command checks its disk',
+  async () => {
+    await cluster.stop(3);
+    const of = await doctor();
+    expect(of(1, 'ports')[0]).toMatchObject({
+      result: 'failed',
+      detail: expect.stringMatching(/^Node 3 refuses .*4222\/tcp.*6222\/tcp.*9991\/udp.*8443\/tcp/),
+    });
+    expect(of(3, 'node')).toContainEqual(expect.objectContaining({ detail: 'The node is not running.' }));
+    expect(of(3, 'descriptors')).toMatchObject([{ result: 'unknown' }]);
+    expect(of(3, 'fsync')[0].detail).toContain('An fsync in');
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'without a cluster and with a key that cannot be loaded, it still finds the cause',
+  async () => {
+    await Promise.all([cluster.powerOff(1), cluster.powerOff(2)]);
+    const key = join(cluster.directory, 'encryption.key');
+    await chmod(key, 0o644);
+    const { code, text } = await cluster.predastore('doctor');
+    expect(code).toBe(1);
+    expect(text).toMatch(/^failed +cluster: The cluster cannot be asked/m);
+    expect(text).toMatch(
+      new RegExp(`^failed +node 1, files: ${key} has mode 0644.*\\n.*chmod 600 ${key}`, 'm'),
+    );
+    expect(text).toMatch(/^failed +node 1, ports: Node 2 refuses/m);
+  },
+  TIMEOUT_MS,
+);
