@@ -1,8 +1,9 @@
 // Replaces the compiled opentelemetry.ts with a bundle of the parts of OpenTelemetry that it names, and writes
 // the licences of the bundled packages next to it. compile.sh runs this after the compiler.
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { buildSync } from 'esbuild';
+import { bundledLicences } from './bundled-licences.ts';
 
 const MODULE = 'src/observability/tracing/opentelemetry';
 
@@ -24,11 +25,4 @@ const { metafile } = buildSync({
   logLevel: 'warning',
 });
 
-const inputs = Object.values(metafile.outputs).flatMap((output) => Object.keys(output.inputs));
-const packages = new Set(inputs.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []));
-const licences = [...packages].sort().map((directory) => {
-  const manifest = readFileSync(`${directory}/package.json`, 'utf8');
-  const { name, version } = JSON.parse(manifest) as { name: string; version: string };
-  return `${name} ${version}\n\n${readFileSync(`${directory}/LICENSE`, 'utf8')}`;
-});
-writeFileSync(`dist/${MODULE}.LICENSE`, licences.join('\n\n'));
+writeFileSync(`dist/${MODULE}.LICENSE`, bundledLicences(metafile));

@@ -27,6 +27,8 @@ export function assemble(tree: string, programs: Programs): string {
   write(join(tree, 'libexec/nats-server'), readFileSync(programs.natsServer), 0o755);
   write(join(tree, 'libexec/setup-system'), readFileSync('scripts/package/setup-system.sh'), 0o755);
   installDependencies(tree);
+  // The code cache of the command is valid only for the version of Node.js that wrote it.
+  run(join(tree, 'libexec/node'), ['-e', "require('./dist/src/bin/predastore.cjs').writeCodeCache()"], tree);
   writeLaunchers(tree);
   writeSystemFiles(tree);
   writeLicences(tree, programs.node);

@@ -131,9 +131,5 @@ function checkConflicts(
 }
 
 export function conflictWarning(conflict: string): Check {
-  return warning(
-    'configuration',
-    conflict,
-    'If you change the file, restart the node afterwards.',
-  );
+  return warning('configuration', conflict, 'If you change the file, restart the node afterwards.');
 }

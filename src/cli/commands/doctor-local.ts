@@ -87,12 +87,19 @@ export function checkLocalNode({ settings, conflicts, isService }: LocalNode): P
     const pid = (await runningNode(directory))?.pid;
     const user = await userOf(directory.path, pid, isService);
     const machine = new MachineChecks({ clock: systemClock, random: systemRandom, files: systemFiles });
-    const checks = [...(await machine.run({ settings, disks: [], user, pid })), ...conflicts.map(conflictWarning)];
+    const checks = [
+      ...(await machine.run({ settings, disks: [], user, pid })),
+      ...conflicts.map(conflictWarning),
+    ];
     if (pid !== undefined) return checks;
     const remedy = 'Start it, for example with `systemctl start predastore`. Its log says why it stopped.';
     const incomplete = [
       unknown('versions', 'A stopped node does not report its versions.', 'Start the node.'),
-      unknown('configuration', "Its file was not compared with the other nodes' settings.", 'Start the node.'),
+      unknown(
+        'configuration',
+        "Its file was not compared with the other nodes' settings.",
+        'Start the node.',
+      ),
     ];
     return [failed('node', 'The node is not running.', remedy), ...checks, ...incomplete];
   });
