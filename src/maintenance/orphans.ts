@@ -21,6 +21,9 @@ import { writeTimeMs, type WriteId } from '../core/ids.ts';
 import type { ReferencedBlob, BlobWalk } from '../metadata/blobs/blob-walk.ts';
 import type { CounterMetric, GaugeMetric } from '../platform/metrics.ts';
 import { SHARD_KEYS_PER_REQUEST_MAX, SHARDS_MAX } from '../core/limits.ts';
+import { shardBytes } from '../objects/layout.ts';
+import { shapeOf } from '../objects/read/read-plan.ts';
+import { decodeEmbeddedRecord } from '../objects/write/embedded-record.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { rowStateOf } from './shard-state.ts';
 import { ScanThrottle } from './scan-throttle.ts';
@@ -222,7 +225,7 @@ export class Orphans {
       const fate = blobs.fateOf(key.writeId);
       if (fate === 'named') named.add(key.writeId);
       if (fate !== 'unknown') continue;
-      look.unnamed.add(key.writeId);
+      look.unnamed.add(key);
       this.#suspect(key, look);
     }
     let pages = 0;
@@ -336,35 +339,56 @@ const WRITES_AT_ONCE = SHARD_KEYS_PER_REQUEST_MAX / SHARDS_MAX;
 class UnreferencedWrites {
   count = 0;
   /** Spread evenly over all of them. */
-  #sample: WriteId[] = [];
+  #sample: ShardKey[] = [];
   #stride = 1;
 
-  add(write: WriteId): void {
-    if (this.count % this.#stride === 0) this.#sample.push(write);
+  add(key: ShardKey): void {
+    if (this.count % this.#stride === 0) this.#sample.push(key);
     this.count += 1;
     if (this.#sample.length < SAMPLE_MAX) return;
-    this.#sample = this.#sample.filter((_write, at) => at % 2 === 0);
+    this.#sample = this.#sample.filter((_key, at) => at % 2 === 0);
     this.#stride *= 2;
   }
 
   /** About how many of them may be of living objects. Rejects when a node does not answer. */
-  async keptElsewhere({ self, ring, objects }: MaintenanceContext): Promise<number> {
+  async keptElsewhere(context: MaintenanceContext): Promise<number> {
+    const { self, ring, objects } = context;
     const others = [...ring.members.keys()].filter((node) => node !== self);
     if (others.length === 0) return this.count;
     let kept = 0;
     for (let at = 0; at < this.#sample.length; at += WRITES_AT_ONCE) {
       const writes = this.#sample.slice(at, at + WRITES_AT_ONCE);
-      const keys = writes.flatMap((writeId) =>
+      const keys = writes.flatMap(({ writeId }) =>
         Array.from({ length: SHARDS_MAX }, (_, index) => ({ writeId, index })),
       );
       const answers = await Promise.all(others.map((node) => objects.shards.stat(node, keys)));
-      for (let first = 0; first < keys.length; first += SHARDS_MAX) {
+      for (const [position, key] of writes.entries()) {
+        const first = position * SHARDS_MAX;
         const shards = answers.flatMap((held) => held.slice(first, first + SHARDS_MAX)).filter(Boolean);
-        // The smallest object has M shards beside ours, and fewer nodes than that were away together with
-        // this one.
-        if (shards.length >= objects.coding.m) kept += 1;
+        if (shards.length >= (await shardsOfLivingBlob(context, key))) kept += 1;
       }
     }
     return Math.ceil((this.count * kept) / this.#sample.length);
   }
+}
+
+/**
+ * How many shards on other nodes suggest that a blob still exists. Fewer nodes than its parity were away
+ * together with this one. The blob's own code counts, because the cluster's code may have changed since.
+ */
+async function shardsOfLivingBlob(context: MaintenanceContext, key: ShardKey): Promise<number> {
+  const { self, store, objects, logger } = context;
+  try {
+    const embedded = await store.record(key);
+    const blob = embedded && decodeEmbeddedRecord(embedded).record.blobs[0];
+    if (blob !== undefined) {
+      const others = blob.nodes.filter(
+        (node, index) => node !== self && shardBytes(shapeOf(blob), index) > 0,
+      );
+      return Math.min(blob.m, others.length);
+    }
+  } catch (error) {
+    logger.debug('cannot read the embedded record of a shard', { ...key, reason: messageOf(error) });
+  }
+  return Math.min(1, objects.coding.m);
 }

@@ -46,10 +46,10 @@ afterEach(async () => {
 
 const at = (key: string) => ({ bucketId: 'orphans', key });
 
-async function storeEmpty(writeId) {
+async function storeEmpty(writeId, embedded = {}) {
   const key = { writeId, index: 0 };
   const writer = await store.append({ key, objectHash: Buffer.alloc(32), lengthBytes: 0 });
-  await writer.commit(Buffer.from('{}'));
+  await writer.commit(Buffer.from(JSON.stringify(embedded)));
 }
 
 /** A second look before the grace is over, then a third one after it. */
@@ -165,7 +165,7 @@ test('a stream that the records were carried over to is adopted without the oper
 });
 
 test('more orphans than an accident explains are held, and told', async () => {
-  await Promise.all(Array.from({ length: 1001 }, oldWrite).map(storeEmpty));
+  await Promise.all(Array.from({ length: 1001 }, oldWrite).map((write) => storeEmpty(write)));
   const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
   await looks(orphans);
   expect(orphans.report.held).toMatch(/1001 of 1001 shards/);
@@ -174,7 +174,7 @@ test('more orphans than an accident explains are held, and told', async () => {
 
 test('as many go where the other nodes have let go of theirs: this one was away when they were replaced', async () => {
   const writes = Array.from({ length: 1100 }, oldWrite);
-  await Promise.all(writes.map(storeEmpty));
+  await Promise.all(writes.map((write) => storeEmpty(write)));
   const { shards } = context.objects;
   const members = new Map([1, 2, 3].map((id) => [id, {}]));
   const orphans = new Orphans(
@@ -198,6 +198,27 @@ test('as many go where the other nodes have let go of theirs: this one was away 
   shards.stored.get(3).clear();
   await looks(orphans);
   expect(orphans.report).toMatchObject({ held: '', collected: 1100 });
+});
+
+test('shards without parity are held although no other node has any, also after the parity was raised', async () => {
+  const blobs = Array.from({ length: 1001 }, () =>
+    someBlob({ write: oldWrite(), k: 1, m: 0, nodes: [nodeId(1)] }),
+  );
+  await Promise.all(
+    blobs.map((blob) =>
+      storeEmpty(blob.write, { bucket: 'b', key: 'k', record: someObject({ blobs: [blob] }) }),
+    ),
+  );
+  const members = new Map([1, 2, 3].map((id) => [id, {}]));
+  const orphans = new Orphans(
+    { ...context, ring: { ...context.ring, members } },
+    { graceMs: GRACE_MS, stopping },
+  );
+  await looks(orphans);
+  expect(orphans.report).toMatchObject({
+    held: expect.stringContaining('the right metadata?'),
+    collected: 0,
+  });
 });
 
 // The last one: the record stays unreadable.
