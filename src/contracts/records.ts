@@ -122,6 +122,8 @@ export interface ObjectProperties {
 /** The location of the shards of one write. Readers use this, never the ring. */
 export interface BlobRecord {
   readonly write: WriteId;
+  /** Of a re-encoded blob: the write that first stored its bytes (blob-origin.ts). */
+  readonly origin?: WriteId;
   readonly size: number;
   readonly k: number;
   readonly m: number;
@@ -135,7 +137,8 @@ export interface BlobRecord {
 }
 
 export interface ObjectRecord extends ObjectProperties {
-  readonly v: 1;
+  /** 2: the object is encrypted and has a re-encoded blob. */
+  readonly v: 1 | 2;
   /**
    * Time-ordered id of this version: given in every bucket that was ever versioned. Absent: version `null`,
    * older than all.
@@ -398,7 +401,8 @@ export interface UploadRecord extends ObjectProperties {
 
 /** One uploaded part. */
 export interface PartRecord {
-  readonly v: 1;
+  /** 2: its blob was re-encoded. */
+  readonly v: 1 | 2;
   readonly number: number;
   readonly size: number;
   /** Without quotes: hex MD5. */

@@ -8,6 +8,7 @@
 // Invariants:
 //   1. The client's key encrypts no data itself. Every blob has its own key, derived from the client's key,
 //      the object's salt and the blob's write id. No keystream is reused, even if a part is uploaded again.
+//      A re-encoded blob keeps its ciphertext, and uses the id of its origin (contracts/blob-origin.ts).
 //   2. A record holds a salt and a check value that do not reveal the key. A wrong key is rejected before any
 //      data is read.
 //   3. When one KMS key replaces another, the salt that the old key needs is discarded, and no blob changes.

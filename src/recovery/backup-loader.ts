@@ -160,8 +160,9 @@ export class BackupLoader {
     const { bucketId, key, version } = at;
     const name = (): string => this.nameOf(bucketId, key, version);
     if (this.#stands(record, name)) {
-      await this.#note(record, name);
-      await filler.put(subject, encodeObject(blobs.relocated(record)));
+      const relocated = blobs.relocated(record);
+      await this.#note(relocated, name);
+      await filler.put(subject, encodeObject(relocated));
     } else if (version === undefined) {
       this.#dropped.push({ bucketId, key });
     } else {

@@ -4,11 +4,16 @@
 //
 // Records are sorted into groups: the writes of one key, or the parts of one upload. Memory use is one batch
 // and one group, regardless of the number of shards.
+//
+// Re-encoding stores the bytes of a write again under another id, with the same embedded record. A group
+// lists such bytes once, under their origin, and `reencodingsOf` returns the other copies.
 
 import { createHash } from 'node:crypto';
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { BlobRecord } from '../contracts/records.ts';
 import { nodeId, writeIdBytes, type NodeId, type WriteId } from '../core/ids.ts';
+import { queuedBlob, queueRow } from '../metadata/blobs/blob-references.ts';
 import { openRows } from '../metadata/view/view-tables.ts';
 import { decodeEmbeddedRecord, type EmbeddedRecord } from '../objects/write/embedded-record.ts';
 
@@ -20,7 +25,7 @@ export interface FoundShard {
   readonly seal: Uint8Array;
 }
 
-/** A sealed record and the write it belongs to. */
+/** An embedded record, and the write that first stored its bytes. */
 export interface FoundEmbeddedRecord {
   readonly write: WriteId;
   readonly sealed: EmbeddedRecord;
@@ -38,21 +43,23 @@ const NOTHING = Buffer.alloc(0);
 interface Waiting {
   readonly seals: Map<string, readonly [Buffer, Buffer]>;
   readonly shards: Buffer[];
+  readonly reencodings: (readonly [Buffer, Buffer])[];
 }
 
 export class EmbeddedRecordTable {
   /**
    *   seals   group ‖ write → sealed record
    *   shards  write ‖ index ‖ node → nothing
+   *   reencodings  origin ‖ write → blob
    */
-  readonly #tables: ReturnType<typeof openRows<'seals' | 'shards'>>;
+  readonly #tables: ReturnType<typeof openRows<'seals' | 'shards' | 'reencodings'>>;
   readonly #path: string;
-  #waiting: Waiting = { seals: new Map(), shards: [] };
+  #waiting: Waiting = { seals: new Map(), shards: [], reencodings: [] };
 
   private constructor(path: string) {
     this.#path = path;
     // What a crash leaves behind is thrown away at the next try.
-    this.#tables = openRows(path, ['seals', 'shards'], { noSync: true });
+    this.#tables = openRows(path, ['seals', 'shards', 'reencodings'], { noSync: true });
   }
 
   /** In a directory of its own, which `close` removes. */
@@ -83,16 +90,20 @@ export class EmbeddedRecordTable {
     const rowKey = Buffer.concat([groupOf(sealed), writeIdBytes(write)]);
     if (this.#tables.seals.doesExist(rowKey)) return 'known';
     this.#waiting.seals.set(write, [rowKey, Buffer.from(seal)]);
+    const [blob] = sealed.record.blobs;
+    if (blob?.origin !== undefined)
+      this.#waiting.reencodings.push([Buffer.from(blob.origin + write, 'hex'), queueRow(blob)]);
     return 'added';
   }
 
   /** Before anything is asked. */
   flush(): void {
-    const { seals, shards } = this.#waiting;
-    this.#waiting = { seals: new Map(), shards: [] };
+    const { seals, shards, reencodings } = this.#waiting;
+    this.#waiting = { seals: new Map(), shards: [], reencodings: [] };
     this.#tables.root.transactionSync(() => {
       for (const [key, seal] of seals.values()) this.#tables.seals.putSync(key, seal);
       for (const shard of shards) this.#tables.shards.putSync(shard, NOTHING);
+      for (const [key, blob] of reencodings) this.#tables.reencodings.putSync(key, blob);
     });
   }
 
@@ -101,19 +112,29 @@ export class EmbeddedRecordTable {
    * means anything.
    */
   *groups(): Generator<readonly FoundEmbeddedRecord[]> {
-    let group: FoundEmbeddedRecord[] = [];
+    let group = new Map<WriteId, FoundEmbeddedRecord>();
     let current: Buffer | undefined;
     for (const { key, value } of this.#tables.seals.getRange()) {
       const name = key.subarray(0, GROUP_BYTES);
       if (current !== undefined && !name.equals(current)) {
-        yield group;
-        group = [];
+        yield byOrigin(group);
+        group = new Map();
       }
       current = Buffer.from(name);
-      const write = key.toString('hex', GROUP_BYTES, GROUP_BYTES + WRITE_BYTES) as WriteId;
-      group.push({ write, sealed: decodeEmbeddedRecord(value) });
+      const sealed = decodeEmbeddedRecord(value);
+      const [blob] = sealed.record.blobs;
+      const write = blob?.origin ?? (key.toString('hex', GROUP_BYTES, GROUP_BYTES + WRITE_BYTES) as WriteId);
+      // The original must win even if clocks differed, because `reencodingsOf` does not return it.
+      if (blob?.origin === undefined || !group.has(write)) group.set(write, { write, sealed });
     }
-    if (group.length > 0) yield group;
+    if (group.size > 0) yield byOrigin(group);
+  }
+
+  /** The re-encoded copies of the bytes of a write of which a shard was found, oldest first. */
+  reencodingsOf(origin: WriteId): readonly BlobRecord[] {
+    const start = writeIdBytes(origin);
+    const end = Buffer.concat([start, Buffer.alloc(WRITE_BYTES, 0xff)]);
+    return Array.from(this.#tables.reencodings.getRange({ start, end }), ({ value }) => queuedBlob(value));
   }
 
   /** Which nodes have which shard of a write. */
@@ -133,6 +154,10 @@ export class EmbeddedRecordTable {
     await this.#tables.root.close();
     await rm(join(this.#path, '..'), { recursive: true, force: true });
   }
+}
+
+function byOrigin(group: ReadonlyMap<WriteId, FoundEmbeddedRecord>): readonly FoundEmbeddedRecord[] {
+  return [...group.values()].sort((a, b) => (a.write < b.write ? -1 : 1));
 }
 
 function groupOf({ bucket, key, upload }: EmbeddedRecord): Buffer {

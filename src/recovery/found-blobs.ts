@@ -1,8 +1,14 @@
 // Checks the blobs of an old record against the shards that a recovery scan found: whether they are still
 // readable, and which nodes hold their shards now.
+//
+// If the bytes of a blob were re-encoded, every check uses the most complete copy of them. A record from
+// before the re-encoding therefore finds the new shards, and the partial result of an interrupted re-encoding
+// is not preferred to the original.
 
+import { originOf } from '../contracts/blob-origin.ts';
 import type { BlobRecord } from '../contracts/records.ts';
 import type { NodeId } from '../core/ids.ts';
+import { SHARDS_MAX } from '../core/limits.ts';
 import type { EmbeddedRecordTable } from './embedded-record-table.ts';
 import { shardBytes } from '../objects/layout.ts';
 import { shapeOf } from '../objects/read/read-plan.ts';
@@ -23,18 +29,36 @@ export class FoundBlobs {
 
   /** Whether every blob can be read, or may be: a node that was not asked is taken to have what it should. */
   isReadable({ blobs }: WithBlobs): boolean {
-    return blobs.every((blob) => this.#hasEnough(blob));
+    return blobs.every((blob) => this.#hasEnough(this.#bestCopy(blob)));
   }
 
   /** As `isReadable`; `gone`: not one shard of it is left on the nodes that were asked. */
   standing({ blobs }: WithBlobs): 'whole' | 'short' | 'gone' {
     if (this.isReadable({ blobs })) return 'whole';
-    return blobs.every((blob) => this.#present(blob).length === 0) ? 'gone' : 'short';
+    return blobs.every((blob) => this.#copies(blob).every((copy) => this.#present(copy).length === 0))
+      ? 'gone'
+      : 'short';
   }
 
   /** The record with every shard where it was found. */
   relocated<T extends WithBlobs>(record: T): T {
-    return { ...record, blobs: record.blobs.map((blob) => this.#relocate(blob)) };
+    return { ...record, blobs: record.blobs.map((blob) => this.#relocate(this.#bestCopy(blob))) };
+  }
+
+  #copies(blob: BlobRecord): readonly BlobRecord[] {
+    return [blob, ...this.#seals.reencodingsOf(originOf(blob)).filter(({ write }) => write !== blob.write)];
+  }
+
+  /** Of equally good copies, the given one is kept. */
+  #bestCopy(blob: BlobRecord): BlobRecord {
+    return this.#copies(blob).reduce((best, copy) => (this.#flaws(copy) < this.#flaws(best) ? copy : best));
+  }
+
+  /** Being unreadable is worst, then having no shard that was seen, then each missing shard. */
+  #flaws(blob: BlobRecord): number {
+    const missing = countedShards(blob).length - this.#present(blob).length;
+    const isUnseen = this.#seals.holders(blob.write).size === 0;
+    return (2 * Number(!this.#hasEnough(blob)) + Number(isUnseen)) * (SHARDS_MAX + 1) + missing;
   }
 
   #hasEnough(blob: BlobRecord): boolean {

@@ -26,6 +26,7 @@
 //   R1. The rebuild writes only to a view that was empty.
 //   R2. Everything that is not restored is counted in the report, by reason.
 
+import { originOf } from '../contracts/blob-origin.ts';
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../contracts/records.ts';
 import { createHash } from 'node:crypto';
 import { assert } from '../core/assert.ts';
@@ -233,10 +234,12 @@ class MetadataRebuild {
     await this.#filler.flush();
   }
 
-  /** Whether a copy has already said what became of this write. */
-  #isKnown(write: WriteId): boolean {
-    const { copy, view } = this.#plan;
-    return copy !== undefined && (copy.replaced.has(write) || view.blobs.fateOf(write) !== 'unknown');
+  /** Whether the backup has already said what became of this write, or of a re-encoded copy of it. */
+  #isKnown(origin: WriteId): boolean {
+    const { copy, view, seals } = this.#plan;
+    if (copy === undefined) return false;
+    const writes = [origin, ...seals.reencodingsOf(origin).map(({ write }) => write)];
+    return writes.some((write) => copy.replaced.has(write) || view.blobs.fateOf(write) !== 'unknown');
   }
 
   /** Whether it was there when the copy was made; without one nothing is said to have been. */
@@ -326,7 +329,7 @@ class MetadataRebuild {
   #noteEarly(bucketId: string, key: string, added: readonly ObjectRecord[]): void {
     if (this.#copied === undefined) return;
     for (const { blobs } of added) {
-      if (blobs.every(({ write }) => this.#precedesCopy(writeTimeMs(write), 0)))
+      if (blobs.every((blob) => this.#precedesCopy(writeTimeMs(originOf(blob)), 0)))
         this.#early.add(this.#copied.nameOf(bucketId, key));
     }
   }

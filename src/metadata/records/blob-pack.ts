@@ -4,7 +4,7 @@
 // A record must fit into one NATS message, but an object of 10,000 parts has 10,000 blobs, or 2 MB of plain
 // JSON. A pack stores them by column, and stores each distinct layout (k, m, cell, epoch, nodes, missing)
 // once, as base64(deflateRaw(JSON)). The measured worst case is 0.68 MB with a SHA-256 for every part, and
-// 0.23 MB without checksums.
+// 0.23 MB without checksums. With the origins of re-encoded blobs it is 0.75 MB.
 
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { BlobRecord, PartSummary } from '../../contracts/records.ts';
@@ -26,7 +26,14 @@ import type { Steps } from '../../platform/steps.ts';
 
 /** Random hex and base64 do not get smaller with more effort, only slower. */
 const DEFLATE_LEVEL = 1;
+/**
+ * Matches by chance in a wide window make random digits larger. The narrowest window saves 7 %, which a pack
+ * with origins needs.
+ */
+const NARROW_WINDOW = { windowBits: 9 };
 const WRITE_ID_DIGITS = 32;
+/** No write has this id, because node ids begin at 1. */
+const NO_ORIGIN = '0'.repeat(WRITE_ID_DIGITS);
 /** One pack of 10,000 parts holds about 3 MB. */
 const RECENT_PACKS_MAX = 4;
 
@@ -38,13 +45,13 @@ const placed = { k: count, m: count, cell: count, epoch: count, nodes: list(node
 const missing = list(count);
 
 /** What blobs of one object usually have in common. */
-type Layout = Omit<BlobRecord, 'write' | 'size'>;
+type Layout = Omit<BlobRecord, 'write' | 'origin' | 'size'>;
 
 const hasNodePerShard = ({ k, m, nodes, missing: indices = [] }: Layout): boolean =>
   nodes.length === k + m && nodes.length <= SHARDS_MAX && indices.every((index) => index < nodes.length);
 
 export const blob: Check<BlobRecord> = that(
-  fields({ write, size: count, ...placed }, { missing }),
+  fields({ write, size: count, ...placed }, { missing, origin: write }),
   hasNodePerShard,
 );
 export const part: Check<PartSummary> = fields({ number: count, size: count }, { checksum: text });
@@ -59,6 +66,8 @@ const columns = fields(
     writes: text,
   },
   {
+    /** The origin of each blob or NO_ORIGIN, one after the other. Absent: no blob was re-encoded. */
+    origins: text,
     parts: fields(
       { numbers: list(count) },
       {
@@ -95,11 +104,17 @@ export function* packBlobs({ blobs, parts }: PackedFields): Steps<string> {
     layout,
     sizes,
     writes: blobs.map(({ write }) => write).join(''),
+    ...(blobs.some(({ origin }) => origin !== undefined) && {
+      origins: blobs.map(({ origin }) => origin ?? NO_ORIGIN).join(''),
+    }),
     ...(parts && { parts: partColumns(parts, sizes) }),
   };
   const json = Buffer.from(JSON.stringify(packed));
   yield;
-  const deflated = deflateRawSync(json, { level: DEFLATE_LEVEL });
+  const deflated = deflateRawSync(json, {
+    level: DEFLATE_LEVEL,
+    ...(packed.origins !== undefined && NARROW_WINDOW),
+  });
   yield;
   return deflated.toString('base64');
 }
@@ -128,19 +143,27 @@ export function unpackBlobs(packed: string): PackedFields {
 
 function decodePack(packed: string): PackedFields {
   const json = inflateRawSync(Buffer.from(packed, 'base64'), { maxOutputLength: METADATA_PACK_BYTES_MAX });
-  const { layouts, layout, sizes, writes, parts } = checked(
+  const { layouts, layout, sizes, writes, origins, parts } = checked(
     columns,
     JSON.parse(json.toString('utf8')),
     'pack',
   );
   requireRows(layout.length, sizes.length, writes.length / WRITE_ID_DIGITS);
+  requireRows(writes.length, origins?.length ?? writes.length);
   const blobs = sizes.map((size, at): BlobRecord => {
     const shared = layouts[layout[at] ?? -1];
     if (shared === undefined) throw new PredastoreError('metadata-corrupt', 'a packed blob without a layout');
-    const write = parseWriteId(writes.slice(at * WRITE_ID_DIGITS, (at + 1) * WRITE_ID_DIGITS));
-    return { write, size, ...shared };
+    const write = writeIdAt(writes, at);
+    const origin = origins === undefined ? undefined : writeIdAt(origins, at);
+    return origin === undefined || origin === NO_ORIGIN
+      ? { write, size, ...shared }
+      : { write, size, ...shared, origin };
   });
   return parts === undefined ? { blobs } : { blobs, parts: unpackParts(parts, sizes) };
+}
+
+function writeIdAt(column: string, row: number): WriteId {
+  return parseWriteId(column.slice(row * WRITE_ID_DIGITS, (row + 1) * WRITE_ID_DIGITS));
 }
 
 /** Whether two blobs have the same code, and their shards on the same nodes. */

@@ -7,6 +7,7 @@
 // An object record larger than RECORD_PLAIN_BYTES_MAX stores `blobs` and `parts` in the field `packed`
 // (blob-pack.ts). The other fields stay plain, so a listing unpacks nothing.
 
+import { withFormatVersion } from '../../contracts/blob-origin.ts';
 import { quota, rateLimit, settings } from '../../contracts/bucket-settings.ts';
 import { clusterFields, machineFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
 import type {
@@ -75,7 +76,7 @@ export function encodeRecord(
     | TruncationRecord
     | UploadRecord,
 ): Buffer {
-  return bounded(Buffer.from(JSON.stringify(record)));
+  return bounded(Buffer.from(JSON.stringify('blobs' in record ? withFormatVersion(record) : record)));
 }
 
 /** As `encodeRecord`, for those that name blobs: an object may have so many that they have to be packed. */
@@ -83,7 +84,8 @@ export function encodeObject(record: ObjectRecord | PartRecord): Buffer {
   return runAtOnce(encoding(record));
 }
 
-function* encoding(record: ObjectRecord | PartRecord): Steps<Buffer> {
+function* encoding(given: ObjectRecord | PartRecord): Steps<Buffer> {
+  const record = withFormatVersion(given);
   if (record.blobs.length <= PLAIN_BLOBS_MAX) {
     const plain = Buffer.from(JSON.stringify(record));
     if (plain.length <= RECORD_PLAIN_BYTES_MAX) return plain;
@@ -222,7 +224,8 @@ const successionV1 = fields({ from: text, applied: count, done: flag }, {});
 const successionV2 = fields({ from: text, applied: count, upTo: count }, {});
 
 export function decodeObject(bytes: Uint8Array): ObjectRecord {
-  return decode('object', summary, bytes, (record) => {
+  return parse('object', bytes, (record) => {
+    requireNaming('object', summary, record);
     if (record['packed'] === undefined) return checked(plainBlobs, record, 'object');
     const { packed, ...rest } = record;
     if (rest['blobs'] !== undefined || rest['parts'] !== undefined)
@@ -232,9 +235,11 @@ export function decodeObject(bytes: Uint8Array): ObjectRecord {
 }
 
 /** As `decodeObject`, without looking at blobs and parts. */
-export const decodeSummary = (bytes: Uint8Array) => decode('object', summary, bytes) as ObjectSummary;
+export const decodeSummary = (bytes: Uint8Array) =>
+  parse('object', bytes, (record) => requireNaming('object', summary, record)) as ObjectSummary;
 export const decodeUpload = (bytes: Uint8Array) => decode('upload', upload, bytes) as UploadRecord;
-export const decodePart = (bytes: Uint8Array) => decode('part', uploadedPart, bytes) as PartRecord;
+export const decodePart = (bytes: Uint8Array) =>
+  parse('part', bytes, (record) => requireNaming('part', uploadedPart, record)) as PartRecord;
 export const decodeBucket = (bytes: Uint8Array) => decode('bucket', bucket, bytes) as BucketRecord;
 export const decodeNode = (bytes: Uint8Array) => decode('node', member, bytes) as NodeRecord;
 export const decodeKmsKey = (bytes: Uint8Array) => decode('encryption key', kmsKey, bytes) as KmsKeyRecord;
@@ -272,6 +277,12 @@ export function decode(
     checked(check, record, what);
     return read(record);
   });
+}
+
+/** Records that name blobs also exist in version 2 (contracts/blob-origin.ts). */
+function requireNaming(what: string, check: Check<unknown>, record: Fields): unknown {
+  if (record['v'] !== 2) requireFirstVersion(record);
+  return checked(check, record, what);
 }
 
 function requireFirstVersion({ v }: Fields): void {

@@ -13,6 +13,7 @@ import { versioningOf } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { findSource, letGo, openSource } from '../read/read-source.ts';
 import { versionName } from '../../metadata/subjects.ts';
+import { originOf } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm } from '../../core/body.ts';
 import type { CopyOutcome, CopyRequest, CopySource, SourceRefusal } from '../multipart/multipart-store.ts';
@@ -134,9 +135,9 @@ function belongsTo(computed: ComputedChecksums | undefined, record: ObjectRecord
   return computed?.etag === record.etag && computed.blobs === writesOf(record);
 }
 
-/** Tells bodies apart: those of two writes never have the same. */
+/** Identifies a body. It differs between two writes, and does not change when the body is re-encoded. */
 export function writesOf(record: ObjectRecord): string {
-  return record.blobs.map((blob) => blob.write).join();
+  return record.blobs.map(originOf).join();
 }
 
 /** Reads the whole source. This may take long, so the caller reads the record again afterwards. */

@@ -10,7 +10,8 @@ import { replaceRecord } from '../commit/revise-object.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { isKeyRefusal, newKeyRecord, replacedKeyRecord, unlock, unlockObject } from '../customer-key.ts';
 import { lockVerdict } from '../object-lock.ts';
-import { findRecord, type FoundRecord } from '../read/find-record.ts';
+import { addressOf, findRecord, type FoundRecord } from '../read/find-record.ts';
+import { FollowedBlobs } from '../read/followed-blobs.ts';
 import { openRange } from '../read/open-range.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from '../write/after-write.ts';
 import { withPendingWrite, type PendingWrite } from '../write/pending-write.ts';
@@ -60,7 +61,7 @@ async function reencrypt(
     if (found.record.kms !== undefined)
       return commit(context, request, found, { change: await underNextKey(context, request, found.record) });
     if (rewritten === undefined) {
-      rewritten = await rewrite(context, request, found.record, work);
+      rewritten = await rewrite(context, request, found, work);
       return { kind: 'raced' };
     }
     // Another body took the place of the one that was read.
@@ -103,15 +104,17 @@ async function underNextKey(
 async function rewrite(
   context: ObjectContext,
   request: ReencryptRequest,
-  source: ObjectRecord,
+  found: FoundRecord,
   { signal, pending }: Work,
 ): Promise<Rewritten> {
+  const source = found.record;
   const { kms, secret, requestId } = request;
   const customerKey = newKeyRecord(context.random, secret);
   const cipher = unlock(customerKey, secret);
   assert(cipher !== undefined && !isKeyRefusal(cipher), 'a key fits the record that was made of it');
   await request.admission?.reserveUpload(copyBytes(source.size), source.size);
-  const opened = await openRange(context, source.blobs, { start: 0, end: source.size });
+  const followed = new FollowedBlobs(context, addressOf(request), found);
+  const opened = await openRange(context, source.blobs, { start: 0, end: source.size }, followed);
   if (opened.kind === 'gone')
     throw new PredastoreError('shards-unavailable', 'the object was replaced while it was opened');
   const read = opened.read(undefined);

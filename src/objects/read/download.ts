@@ -22,6 +22,7 @@ import {
   SEND_WINDOW_BYTES,
   SEND_WINDOWS_BYTES,
 } from '../transfer-memory.ts';
+import type { FollowedBlobs } from './followed-blobs.ts';
 import { openRange, type FillingBody, type OpenRange } from './open-range.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { BlobContext } from '../object-context.ts';
@@ -30,6 +31,8 @@ import type { ObjectCipher } from '../customer-key.ts';
 export interface DownloadPlan {
   readonly blobs: readonly BlobRecord[];
   readonly range: ByteRange;
+  /** Finds the same bytes after the blobs were re-encoded. */
+  readonly followed?: FollowedBlobs;
   /** Absent for the node's own reads, whose number is limited where they are made. */
   readonly admission: BodyAdmission | undefined;
   /** Whether the shards may be deleted. Never throws. */
@@ -48,18 +51,20 @@ const ABANDONED_MS = 3 * STREAM_PROGRESS_TIMEOUT_MS;
 
 /** Like `openRange`, within the memory budget. Throws `overloaded` when the budget has no room. */
 export async function openDownload(context: BlobContext, plan: DownloadPlan): Promise<OpenRange> {
-  const { blobs, range, admission } = plan;
+  const { blobs, range, admission, followed } = plan;
   const lengthBytes = range.end - range.start;
   // So short a body takes no more memory than its connection.
-  if (admission === undefined || lengthBytes <= CELL_BYTES) return openRange(context, blobs, range);
+  if (admission === undefined || lengthBytes <= CELL_BYTES) return openRange(context, blobs, range, followed);
   const reservation = await admission.reserveDownload(ON_DEMAND_BYTES, lengthBytes);
   const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'download' : 'speculative';
   const readsAhead = reservation.tryGrow(readAheadBytes(lengthBytes), use);
   const end = readsAhead ? range.end : cellEndAfter(range.start);
-  const opened = await openRange(context, blobs, { start: range.start, end }).catch((error: unknown) => {
-    reservation.release();
-    throw error;
-  });
+  const opened = await openRange(context, blobs, { start: range.start, end }, followed).catch(
+    (error: unknown) => {
+      reservation.release();
+      throw error;
+    },
+  );
   if (opened.kind === 'gone') {
     reservation.release();
     return opened;
@@ -189,10 +194,12 @@ class Download implements OutgoingBody {
   #open(readsAhead: boolean): Source {
     const { context, plan, cipher } = this.#parts;
     const end = readsAhead ? this.#end : Math.min(this.#end, cellEndAfter(this.#position));
-    const body = openRange(context, plan.blobs, { start: this.#position, end }).then((opened) => {
-      if (opened.kind === 'open') return opened.read(cipher);
-      throw new PredastoreError('shards-unavailable', 'the object was deleted while it was read');
-    });
+    const body = openRange(context, plan.blobs, { start: this.#position, end }, plan.followed).then(
+      (opened) => {
+        if (opened.kind === 'open') return opened.read(cipher);
+        throw new PredastoreError('shards-unavailable', 'the object was deleted while it was read');
+      },
+    );
     settled(body, 'the next read reports the failure');
     return { body, end, readsAhead };
   }

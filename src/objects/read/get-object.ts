@@ -23,7 +23,7 @@ import { isLive } from '../commit/next-version.ts';
 import { openDownload } from './download.ts';
 import type { OpenRange } from './open-range.ts';
 import { applyRange, rangeOfPart } from './range-header.ts';
-import { mayLoseShards } from './shard-references.ts';
+import { FollowedBlobs } from './followed-blobs.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
@@ -90,8 +90,15 @@ async function readFound(
 
 function open(context: ObjectContext, request: GetRequest, found: FoundObject): Promise<OpenRange> {
   const { record, range = { start: 0, end: record.size } } = found;
-  const isReplaced = (): boolean => mayLoseShards(context, addressOf(request), found);
-  return openDownload(context, { blobs: record.blobs, range, admission: request.admission, isReplaced });
+  const followed = new FollowedBlobs(context, addressOf(request), found);
+  const isReplaced = (): boolean => followed.isReplaced();
+  return openDownload(context, {
+    blobs: record.blobs,
+    range,
+    admission: request.admission,
+    followed,
+    isReplaced,
+  });
 }
 
 /** A key of the cluster is asked for its bytes alone. */

@@ -3,7 +3,9 @@
 import type { Cipher } from 'node:crypto';
 import { PredastoreError } from '../../core/errors.ts';
 import { BorrowedBufferBody, once, releasing, type ByteRange, type OutgoingBody } from '../../core/body.ts';
-import { openBlob } from './read-blob.ts';
+import { openBlob, type OpenOutcome } from './read-blob.ts';
+import type { FollowedBlobs } from './followed-blobs.ts';
+import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
@@ -23,21 +25,25 @@ export interface OpenShards {
 /** `gone`: the first blob was reclaimed, so the object has been replaced. No byte has been delivered. */
 export type OpenRange = OpenShards | { readonly kind: 'gone' };
 
-/** Opens the shards of the first blob; those of the later ones are opened when their turn comes. */
+/**
+ * Opens the shards of the first blob; those of the later ones are opened when their turn comes. With
+ * `followed`, the read survives a re-encoding of the blobs.
+ */
 export async function openRange(
   context: BlobContext,
   blobs: readonly BlobRecord[],
   range: ByteRange,
+  followed?: FollowedBlobs,
 ): Promise<OpenRange> {
   const lengthBytes = range.end - range.start;
   const [first, ...others] = partsOf(blobs, range);
   if (first === undefined) return openEmpty();
-  const opened = await openBlob(context, first.blob, first.range);
+  const opened = await openPart(context, first, followed);
   if (opened.kind === 'gone') return opened;
   const { close, degradedShards } = opened;
   const read = (cipher: ObjectCipher | undefined): FillingBody => {
     const plain = deciphered(opened.bytes, first, cipher);
-    const all = others.length === 0 ? plain : chain(context, plain, { others, cipher });
+    const all = others.length === 0 ? plain : chain(context, plain, { others, cipher, followed });
     return new BorrowedBufferBody(lengthBytes, releasing(all, close));
   };
   return { kind: 'open', degradedShards, read, close };
@@ -50,6 +56,8 @@ function openEmpty(): OpenShards {
 
 interface BlobPart {
   readonly blob: BlobRecord;
+  /** Its position among the blobs of the object. */
+  readonly index: number;
   /** In bytes of the blob. */
   readonly range: ByteRange;
 }
@@ -58,24 +66,41 @@ interface BlobPart {
 function partsOf(blobs: readonly BlobRecord[], range: ByteRange): BlobPart[] {
   const parts: BlobPart[] = [];
   let offset = 0;
-  for (const blob of blobs) {
+  for (const [index, blob] of blobs.entries()) {
     const start = Math.max(0, range.start - offset);
     const end = Math.min(blob.size, range.end - offset);
-    if (start < end) parts.push({ blob, range: { start, end } });
+    if (start < end) parts.push({ blob, index, range: { start, end } });
     offset += blob.size;
   }
   return parts;
 }
 
+function openPart(
+  context: BlobContext,
+  { blob, index, range }: BlobPart,
+  followed: FollowedBlobs | undefined,
+): Promise<OpenOutcome> {
+  if (followed === undefined) return openBlob(context, blob, range);
+  return openBlob(context, followed.blobs[index] ?? blob, range, () => {
+    followed.refresh();
+    return followed.blobs[index];
+  });
+}
+
+interface LaterParts {
+  readonly others: readonly BlobPart[];
+  readonly cipher: ObjectCipher | undefined;
+  readonly followed: FollowedBlobs | undefined;
+}
+
 async function* chain(
   context: BlobContext,
   first: AsyncIterable<Uint8Array>,
-  { others, cipher }: { readonly others: readonly BlobPart[]; readonly cipher: ObjectCipher | undefined },
+  { others, cipher, followed }: LaterParts,
 ): AsyncGenerator<Uint8Array> {
   yield* first;
   for (const part of others) {
-    const { blob, range } = part;
-    const opened = await openBlob(context, blob, range);
+    const opened = await openPart(context, part, followed);
     if (opened.kind === 'gone')
       throw new PredastoreError('shards-unavailable', 'a part of the object is gone');
     yield* deciphered(opened.bytes, part, cipher);
@@ -87,7 +112,7 @@ function deciphered(
   { blob, range }: BlobPart,
   cipher: ObjectCipher | undefined,
 ): AsyncGenerator<Uint8Array> {
-  return cipher === undefined ? bytes : decipher(bytes, cipher.stream(blob.write, range.start));
+  return cipher === undefined ? bytes : decipher(bytes, cipher.stream(originOf(blob), range.start));
 }
 
 async function* decipher(bytes: AsyncIterable<Uint8Array>, stream: Cipher): AsyncGenerator<Uint8Array> {

@@ -5,6 +5,7 @@
 //   R1. `openBlob` resolves only when every shard of its first plan is open.
 //   R2. Each byte is delivered once and in order. After a failover, reading resumes at the next byte.
 //   R3. Every download is cancelled when the reader stops, for whatever reason.
+//   R4. When too few shards are left, the reader continues with the blob's re-encoded successor, if any.
 
 import { bodyBuffers } from '../../core/buffer-pool.ts';
 import { PredastoreError, errorCodeOf, messageOf } from '../../core/errors.ts';
@@ -44,13 +45,17 @@ export type OpenOutcome =
    */
   | { readonly kind: 'gone' };
 
+/** Returns the newest blob that holds the same bytes. */
+export type FindSuccessor = () => BlobRecord | undefined;
+
 /** Opens a non-empty range of a blob. Throws `shards-unavailable` when fewer than K shards can be reached. */
 export async function openBlob(
   context: BlobContext,
   blob: BlobRecord,
   range: ByteRange,
+  findSuccessor?: FindSuccessor,
 ): Promise<OpenOutcome> {
-  const reading = new BlobReading(context, blob);
+  const reading = new BlobReading(context, blob, findSuccessor);
   const moved = context.bodyTurns.begin(range.end - range.start);
   const session = await reading.open(range);
   if (session === 'gone') return { kind: 'gone' };
@@ -70,8 +75,9 @@ type Run = Generator<Uint8Array | ShardSource, void>;
 
 class BlobReading {
   readonly #context: BlobContext;
-  readonly #blob: BlobRecord;
-  readonly #shape: BlobShape;
+  readonly #findSuccessor: FindSuccessor | undefined;
+  #blob: BlobRecord;
+  #shape: BlobShape;
   readonly #excluded = new Set<number>();
   /** Shards that their node says it does not have. */
   readonly #absent = new Set<number>();
@@ -81,8 +87,9 @@ class BlobReading {
   #session: Session | undefined;
   #isClosed = false;
 
-  constructor(context: BlobContext, blob: BlobRecord) {
+  constructor(context: BlobContext, blob: BlobRecord, findSuccessor: FindSuccessor | undefined) {
     this.#context = context;
+    this.#findSuccessor = findSuccessor;
     this.#blob = blob;
     this.#shape = shapeOf(blob);
   }
@@ -92,6 +99,7 @@ class BlobReading {
     for (;;) {
       const plan = this.#plan(range, this.#excluded);
       if (plan === undefined) {
+        if (this.#takeSuccessor()) continue;
         if (this.#absent.size > 0) return 'gone';
         const code = errorCodeOf(this.#lastFailure) === 'overloaded' ? 'overloaded' : 'shards-unavailable';
         throw new PredastoreError(code, 'fewer than K shards can be read', this.#lastFailure);
@@ -104,6 +112,16 @@ class BlobReading {
       for (const index of this.#absent) this.#context.damage?.report(this.#blob, index);
       return session;
     }
+  }
+
+  #takeSuccessor(): boolean {
+    const successor = this.#findSuccessor?.();
+    if (successor === undefined || successor.write === this.#blob.write) return false;
+    this.#blob = successor;
+    this.#shape = shapeOf(successor);
+    this.#excluded.clear();
+    this.#absent.clear();
+    return true;
   }
 
   close(): void {
@@ -277,19 +295,22 @@ class BlobReading {
     const { clock, shards } = this.#context;
     const node = this.#nodeOf(plan.index);
     const startedMs = lagFree(clock).monotonicMs();
+    const key = { writeId: this.#blob.write, index: plan.index };
+    // The answer to an abandoned plan may arrive after the reader has turned to a successor.
+    const isCurrent = (): boolean => key.writeId === this.#blob.write;
     try {
-      const key = { writeId: this.#blob.write, index: plan.index };
       const outcome = await shards.get(node, key, plan.range);
       // Measured even if the read was abandoned, so that a slow node is known to be slow.
       pace.answered(lagFree(clock).monotonicMs() - startedMs, clock.monotonicMs());
       if (outcome.kind === 'found') return new ShardSource(plan.index, outcome.download, { clock, stallMs });
+      if (!isCurrent()) return undefined;
       this.#absent.add(plan.index);
       this.#exclude(
         plan.index,
         new PredastoreError('shards-unavailable', `node ${node} does not have the shard`),
       );
     } catch (error) {
-      this.#exclude(plan.index, error);
+      if (isCurrent()) this.#exclude(plan.index, error);
     }
     return undefined;
   }

@@ -3,7 +3,8 @@
 import { PredastoreError } from '../../core/errors.ts';
 import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlockObject } from '../customer-key.ts';
-import { findRecord, type FoundRecord } from './find-record.ts';
+import { addressOf, findRecord, type FoundRecord } from './find-record.ts';
+import { FollowedBlobs } from './followed-blobs.ts';
 import { READ_TRIES_MAX } from './get-object.ts';
 import { openRange } from './open-range.ts';
 import { copyBytes } from '../transfer-memory.ts';
@@ -59,7 +60,8 @@ export async function openSource<R extends { readonly kind: string }>(
     const cipher = await unlockObject(context.kmsSecrets, record, source);
     if (isKeyRefusal(cipher)) return { kind: 'source', refusal: cipher };
     await source.admission?.reserveUpload(copyBytes(lengthBytes), lengthBytes);
-    const opened = await openRange(context, record.blobs, range);
+    const followed = new FollowedBlobs(context, addressOf(source), found);
+    const opened = await openRange(context, record.blobs, range, followed);
     if (opened.kind !== 'open') continue;
     const body = opened.read(cipher);
     return { kind: 'open', record, body: source.pace?.(body) ?? body };

@@ -428,3 +428,62 @@ test('an upload that was open in the copy keeps its parts and takes newer ones; 
   expect(recordOf(objectSubject('b1', 'big'))).toMatchObject({ size: 200_000, upload: UPLOAD.id });
   expect(recordOf(objectSubject('b1', 'ended'))).toBeUndefined();
 });
+
+/** The record with its bytes stored again under RS 1+2, two days after they were written. */
+function reencoded(record, salt = 1) {
+  const [{ write, origin = write }] = record.blobs;
+  const later = blobAt(Number.parseInt(write.slice(0, 12), 16) + 2 * 86_400_000, salt);
+  return { ...record, blobs: [{ ...later, k: 1, m: 2, origin }] };
+}
+
+test('a re-encoded object is restored once, from its most complete copy, and does not outrank a later write', async () => {
+  const [both, reclaimed, partly, leftover, replaced] = [1, 2, 3, 4, 5].map((n) =>
+    objectOf(blobAt(n * 1_000)),
+  );
+  put('both', both);
+  put('both', reencoded(both));
+  put('reclaimed', reencoded(reclaimed));
+  put('partly', partly, [0, 1]);
+  put('partly', reencoded(partly));
+  put('leftover', leftover);
+  put('leftover', reencoded(leftover), [0, 1]);
+  const later = objectOf(blobAt(6_000));
+  put('replaced', reencoded(replaced));
+  put('replaced', later);
+  expect(await rebuild()).toMatchObject({ objects: 5, replaced: 1, unreadable: 0 });
+  const expected = {
+    both,
+    reclaimed: reencoded(reclaimed),
+    partly: reencoded(partly),
+    leftover,
+    replaced: later,
+  };
+  for (const [key, record] of Object.entries(expected))
+    expect(recordOf(objectSubject('b1', key))).toEqual(record);
+});
+
+test('a backup from before re-encoding finds the new shards, and keeps its tags, copies and completed uploads', async () => {
+  const [first, second] = [1, 2].map((salt) => objectOf(blobAt(COPIED_MS - 600_000, salt)));
+  const once = reencoded(second, 3);
+  const [newFirst, newSecond] = [reencoded(first, 4), reencoded(once, 5)];
+  put('tagged', newFirst);
+  const { size, etag, modified, blobs, request } = newSecond;
+  const part = { v: 2, number: 1, size, etag, modified, blobs, request };
+  found(blobs[0].write, {
+    bucket: 'b1',
+    key: 'parts',
+    in: embeddedBucketOf(BUCKET),
+    upload: 'a'.repeat(32),
+    record: part,
+  });
+  const tagged = { ...first, tags: { a: 'b' } };
+  const backup = { tagged, copy: first, parts: once };
+  const copy = await copyOf(
+    Object.entries(backup).map(([key, record]) => [objectSubject('b1', key), encodeObject(record)]),
+  );
+  const report = await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: true, copy });
+  expect(report).toMatchObject({ objects: 0, uploads: 0, replaced: 0 });
+  const expected = { tagged: { ...tagged, blobs: newFirst.blobs }, copy: newFirst, parts: newSecond };
+  for (const [key, record] of Object.entries(expected))
+    expect(recordOf(objectSubject('b1', key))).toEqual(record);
+});

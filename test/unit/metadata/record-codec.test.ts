@@ -68,7 +68,7 @@ describe('records', () => {
   });
 
   const broken: [string, unknown][] = [
-    ['another version', { ...someObject(), v: 2 }],
+    ['another version', { ...someObject(), v: 3 }],
     ['no size', { ...someObject(), size: undefined }],
     ['a negative size', { ...someObject(), size: -1 }],
     ['a size that is no whole number', { ...someObject(), size: 1.5 }],

@@ -1,0 +1,49 @@
+// Lets a running read continue after its object was re-encoded and the old shards were deleted.
+//
+// Invariant: `blobs` always holds the bytes that the read began with. It is replaced only by blobs with the
+// same origins, so a read never continues with another object that took the name.
+
+import { haveSameOrigins } from '../../contracts/blob-origin.ts';
+import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
+import type { ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
+import { versionName } from '../../metadata/subjects.ts';
+import type { ObjectContext } from '../object-context.ts';
+import { mayLoseShards } from './shard-references.ts';
+
+export class FollowedBlobs {
+  readonly #context: ObjectContext;
+  readonly #address: ObjectAddress;
+  #found: Versioned<ObjectRecord>;
+  /** The object was replaced by other bytes or deleted, so `isReplaced` need not decode its record again. */
+  #isLost = false;
+
+  constructor(context: ObjectContext, address: ObjectAddress, found: Versioned<ObjectRecord>) {
+    this.#context = context;
+    this.#address = address;
+    this.#found = found;
+  }
+
+  /** The newest blobs that are known to hold the bytes. */
+  get blobs(): readonly BlobRecord[] {
+    return this.#found.record.blobs;
+  }
+
+  /** Looks for newer blobs in the local view. Returns false if no record of the key has the bytes. */
+  refresh(): boolean {
+    const { objects } = this.#context.metadata;
+    for (const version of [undefined, versionName(this.#found.record)]) {
+      const found = objects.peek(this.#address, version);
+      if (found === undefined || !haveSameOrigins(found.record.blobs, this.blobs)) continue;
+      this.#found = found;
+      return true;
+    }
+    return false;
+  }
+
+  /** Whether the shards may be deleted without a successor. Never throws. */
+  isReplaced(): boolean {
+    if (!mayLoseShards(this.#context, this.#address, this.#found)) return false;
+    this.#isLost ||= !this.refresh();
+    return this.#isLost;
+  }
+}
