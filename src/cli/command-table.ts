@@ -10,6 +10,7 @@
 import { EXIT, report, type Command, type FlagsOf } from './command.ts';
 import { DOCTOR } from './declarations/doctor.ts';
 import { NODE } from './declarations/node.ts';
+import { RS } from './declarations/rs.ts';
 import { completionScript } from './help.ts';
 import { REBUILD_OPTIONS } from './s3d-flags.ts';
 import { ACCESS, JSON_OPTION, OPERATOR, STORE } from './shared-options.ts';
@@ -254,6 +255,7 @@ Without --requests, --bytes and --lift the command lists the limits.`,
     load: async () => (await import('./commands/maintenance.ts')).task('copies'),
   },
   node: NODE,
+  rs: RS,
   key: {
     ...OPERATOR,
     summary: 'create, list, restrict or revoke S3 access keys',

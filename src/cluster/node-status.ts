@@ -33,6 +33,8 @@ export interface StatusSources {
   readonly store?: ShardStore;
   /** Absent: the node is fenced and runs no sweeps. */
   readonly sweeps?: { readonly report: () => SweepReport; readonly coverage: Pick<SweepCoverage, 'gap'> };
+  /** Absent on a fenced node. */
+  readonly reencoding?: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding'>;
   /** Absent without `[vault]`, and on a fenced node. */
   readonly vault?: { readonly problem: string | undefined } | undefined;
   /** Of the S3 endpoint; absent: it has none. */
@@ -70,6 +72,8 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     data_shards: config.erasure.dataShards,
     parity_shards: config.erasure.parityShards,
     ...redundancyOf(status, pending, sources),
+    supports_reencoding: true,
+    ...sources.reencoding?.(),
     ...vaultOf(sources),
     ...conflictsOf(sources),
     ...(viewProblem !== undefined && { view_problem: viewProblem }),

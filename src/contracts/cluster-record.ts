@@ -66,6 +66,8 @@ export const clusterFields = that(
     {
       /** The cluster was created without a file, so its weights follow capacity from the beginning. */
       capacityWeights: flag,
+      /** Present since the first `rs set`: objects that have another code than `erasure` are re-encoded. */
+      reencoding: fields({ started: text }, { paused: flag, bytesPerSecond: count }),
     },
   ),
   ({ machines, removed }) =>

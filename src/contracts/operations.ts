@@ -8,6 +8,7 @@ import * as buckets from './operations/buckets.ts';
 import * as cors from './operations/cors.ts';
 import * as doctor from './operations/doctor.ts';
 import * as encryption from './operations/encryption.ts';
+import * as erasure from './operations/erasure.ts';
 import * as lifecycle from './operations/lifecycle.ts';
 import * as listing from './operations/listing.ts';
 import * as logging from './operations/logging.ts';
@@ -36,6 +37,7 @@ const declared = [
   ...Object.values(cors),
   ...Object.values(doctor),
   ...Object.values(encryption),
+  ...Object.values(erasure),
   ...Object.values(lifecycle),
   ...Object.values(listing),
   ...Object.values(logging),

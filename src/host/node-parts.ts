@@ -50,6 +50,7 @@ import { natsServers } from '../nats-server/stream-replicas.ts';
 import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
 import { RingChanges } from '../cluster/ring-changes.ts';
 import { createObjectContext, createStores, declareBuckets } from './start/start-objects.ts';
+import { startReencoding, type Reencoding, type ReencodingPlan } from './start/start-reencoding.ts';
 import { startRateLimits, withGatewayLimit } from './start/start-rate-limits.ts';
 import { startStorageConfig } from './start/start-storage-config.ts';
 import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
@@ -391,7 +392,8 @@ export class NodeParts {
       sweeps,
       certificate: this.#certificate,
     };
-    const reports = await this.#startReports(bus, ring, { ...sources, vault });
+    const reencoding = await this.#startReencoding({ bus, maintenance, ...upkeep });
+    const reports = await this.#startReports(bus, ring, { ...sources, vault, reencoding: reencoding.status });
     const adminMaintenance = maintenanceHandler(self, maintenance);
     const changes = new RingChanges({
       metadata,
@@ -418,7 +420,10 @@ export class NodeParts {
     const made = { adminKeys, keyService, sites, adminReplication: replication.answer };
     const rateLimits = await this.#startRateLimits({ bus, metadata });
     const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
-    const clusterAdmin = { AdminDoctor: doctorHandler(examined, this.#runtime) };
+    const clusterAdmin = {
+      AdminErasure: reencoding.answer,
+      AdminDoctor: doctorHandler(examined, this.#runtime),
+    };
     const plan = { ...edges, ...tickets, ...admin, ...made, rateLimits, clusterAdmin };
     const service = await this.#parts.start(
       'service',
@@ -506,6 +511,14 @@ export class NodeParts {
       (started) => started.stop(),
     );
     return { maintenance, sweeps: { coverage, report: () => maintenance.report.repair } };
+  }
+
+  #startReencoding(plan: Omit<ReencodingPlan, 'layout'>): Promise<Reencoding> {
+    return this.#parts.start(
+      're-encoding',
+      () => startReencoding({ layout: this.#layout, ...plan }, this.#runtime),
+      (started) => started.stop(),
+    );
   }
 
   #startAccessLog(planes?: Pick<Planes, 'bus' | 'metadata'>): Promise<AccessLog> {

@@ -74,11 +74,17 @@ export const RS = table(
       section.refuse('parity', problem, 'Use parity of at least 1, or data = 1 with parity = 0.');
     }
     const min = degradedWrites ? data : all;
-    const fallback = degradedWrites && parity >= 2 ? data + 1 : min;
+    const fallback = defaultWriteFloor(data, parity, degradedWrites);
     const writeFloor = integer('', { min, max: all }).parse(given ?? fallback, section, 'write_floor');
     return { ...rest, dataShards: data, parityShards: parity, writeFloor, degradedWrites };
   },
 );
+
+/** With two or more parity shards, a degraded write still survives the loss of one more shard. */
+export function defaultWriteFloor(data: number, parity: number, degradedWrites: boolean): number {
+  if (!degradedWrites) return data + parity;
+  return parity >= 2 ? data + 1 : data;
+}
 
 export const DB = table(
   'Embedded NATS servers with JetStream, one entry each. `[nats] replicas` of them replicate the metadata.',

@@ -10,6 +10,7 @@ import {
   TRAFFIC_SAMPLES_MAX,
 } from '../../core/limits.ts';
 import { diskStatus } from '../disk-status.ts';
+import { reencodingStatus } from '../reencoding-status.ts';
 import { text, oneOf, integer, number, flag, list, object } from '../shape.ts';
 
 const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
@@ -113,6 +114,8 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     data_shards: integer(SHARDS_MAX, 'K: shards that are needed to read an object written now.').optional(),
     parity_shards: integer(SHARDS_MAX, 'M: its parity shards.').optional(),
+    supports_reencoding: flag('It can read re-encoded objects; absent in earlier releases.').optional(),
+    reencoding: reencodingStatus.optional(),
     metadata_replicas: integer(65_535, 'Configured replicas of the metadata stream.').optional(),
     metadata_replicas_following: integer(65_535, 'Replicas that are up to date.').optional(),
     repairs_owed: counter(

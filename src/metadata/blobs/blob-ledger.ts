@@ -18,6 +18,8 @@ import { REVISED } from '../log/event-note.ts';
 import type { StreamTrust } from '../log/stream-trust.ts';
 import { orphanMarkSubject } from '../subjects.ts';
 import type { TableParts } from '../tables/table-parts.ts';
+import { BlobReplacement, type Replacement, type ReplacementOutcome } from './blob-replacement.ts';
+import { scanRecords, type ScannedRecord } from './record-scan.ts';
 import { ViewBlobs } from './view-blobs.ts';
 import { withBlobs } from '../records/record-codec.ts';
 
@@ -74,6 +76,17 @@ export class BlobLedger extends ViewBlobs {
       if (ending === 'contended') contended += 1;
     }
     return { revised, contended };
+  }
+
+  /** Makes the records that name these blobs name their replacements (blob-replacement.ts). */
+  async replace(replacements: readonly Replacement[], stopping: AbortSignal): Promise<ReplacementOutcome> {
+    const holdings = await runInSlices(this.holdings(replacements.map(({ replaces }) => replaces)));
+    return new BlobReplacement(this.#parts, replacements).run([...holdings.keys()], stopping);
+  }
+
+  /** Every record that names blobs, in pages (record-scan.ts). */
+  records(): Generator<readonly ScannedRecord[], void> {
+    return scanRecords(this.#parts.view);
   }
 
   /**

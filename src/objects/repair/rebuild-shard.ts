@@ -109,10 +109,10 @@ export async function copyShard(
 const NO_WITNESS = { update: (): void => undefined };
 
 /** The object hash and embedded record, from any node that has a shard of the blob. */
-async function describeBlob(
+export async function describeBlob(
   context: BlobContext,
   blob: BlobRecord,
-  except: number,
+  except?: number,
 ): Promise<ShardDescription> {
   let failure: unknown;
   for (const [index, node] of blob.nodes.entries()) {

@@ -37,6 +37,8 @@ export interface BlobWrite {
   readonly checksum?: DigestAlgorithm;
   /** Enciphers what is stored; digests are of the plain body. */
   readonly cipher?: ObjectCipher;
+  /** An id that was never used. Absent: a random one. */
+  readonly writeId?: WriteId;
 }
 
 export interface WrittenBlob {
@@ -117,7 +119,8 @@ class BlobWriting {
     const { k, m, floor } = context.coding;
     const shape: BlobShape = { sizeBytes: write.body.lengthBytes, k, m, cellBytes: CELL_BYTES };
     const objectHash = objectHashOf(write.bucket, write.key);
-    const writeId = composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
+    const writeId =
+      write.writeId ?? composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
     const ring = context.ring();
     const order = withRepeats(ring.order(objectHash), k + m, ring.members);
     const spared = sparedNodes(context, order);

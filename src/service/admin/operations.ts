@@ -11,7 +11,11 @@ export interface ClusterSource {
 }
 
 /** The operations that change or inspect the shape of a cluster. Their features live above the service. */
-const CLUSTER_OPERATIONS = ['AdminHealth', 'AdminDoctor'] as const satisfies readonly OperationName[];
+const CLUSTER_OPERATIONS = [
+  'AdminHealth',
+  'AdminErasure',
+  'AdminDoctor',
+] as const satisfies readonly OperationName[];
 
 type ClusterOperation = (typeof CLUSTER_OPERATIONS)[number];
 

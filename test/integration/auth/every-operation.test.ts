@@ -210,6 +210,7 @@ const ELSEWHERE: readonly OperationName[] = [
   'AdminDoctor',
   'AdminMaintenance',
   'AdminMembership',
+  'AdminErasure',
   'AdminCreateKey',
   'AdminListKeys',
   'AdminLimitKey',

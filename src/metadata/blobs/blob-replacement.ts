@@ -1,0 +1,120 @@
+// Makes every record that names certain blobs name other blobs with the same bytes. The view then queues the
+// old blobs for reclaim, as it does after an overwrite.
+//
+// Invariants:
+//   1. A record is changed by compare-and-set, and only in its blobs. The commit causes no bucket event.
+//   2. No commit names a new blob whose shards may have been deleted. Every commit has the condition that the
+//      orphan collector has not marked the blob. Once a record names it, later commits also have the
+//      condition that this record is unchanged, so the blob cannot have been reclaimed. The stream enforces
+//      both through a guard (log/guards.ts).
+//   3. Parts change in one atomic batch, so that a CompleteMultipartUpload loses at most one race.
+
+import type { BlobRecord } from '../../contracts/records.ts';
+import type { WriteId } from '../../core/ids.ts';
+import { runInSlices } from '../../platform/steps.ts';
+import type { Commit, ViewCondition } from '../log/commits.ts';
+import { REVISED } from '../log/event-note.ts';
+import { withBlobs } from '../records/record-codec.ts';
+import { uploadIdOfPart } from '../subjects.ts';
+import type { TableParts } from '../tables/table-parts.ts';
+
+/** How often a record that others keep changing is tried. */
+const TRIES_MAX = 8;
+
+export interface Replacement {
+  /** The write that is replaced. */
+  readonly replaces: WriteId;
+  readonly blob: BlobRecord;
+  /** False once the orphan collector may have deleted the shards of `blob`. */
+  readonly isIntact: ViewCondition;
+}
+
+export interface ReplacementOutcome {
+  /** Those that a record was changed to name. */
+  readonly committed: ReadonlySet<Replacement>;
+  /** Those that no record has named or ever will. Their shards can be deleted. */
+  readonly unused: readonly Replacement[];
+}
+
+/** A record that names a new blob, at the revision that made it do so. */
+interface Holder {
+  readonly subject: string;
+  readonly revision: number;
+}
+
+export class BlobReplacement {
+  readonly #parts: Pick<TableParts, 'log' | 'read' | 'peek'>;
+  readonly #byOldWrite: ReadonlyMap<WriteId, Replacement>;
+  readonly #holders = new Map<Replacement, Holder>();
+  readonly #committed = new Set<Replacement>();
+  readonly #mayBeNamed = new Set<Replacement>();
+
+  constructor(parts: Pick<TableParts, 'log' | 'read' | 'peek'>, replacements: readonly Replacement[]) {
+    this.#parts = parts;
+    this.#byOldWrite = new Map(replacements.map((one) => [one.replaces, one]));
+  }
+
+  /** If this rejects, any of the new blobs may be named. Contended records stay as they are. */
+  async run(subjects: readonly string[], stopping: AbortSignal): Promise<ReplacementOutcome> {
+    const isPart = (subject: string): boolean => uploadIdOfPart(subject) !== undefined;
+    // A part loses its blob when its upload ends, without a new revision. It cannot serve as a holder.
+    const batches = [...subjects.filter((one) => !isPart(one)).map((one) => [one]), subjects.filter(isPart)];
+    for (const batch of batches) {
+      let isSettled = false;
+      for (let tries = 0; tries < TRIES_MAX && !isSettled && !stopping.aborted; tries += 1)
+        isSettled = await this.#tryCommit(batch);
+    }
+    const unused = [...this.#byOldWrite.values()].filter((one) => !this.#mayBeNamed.has(one));
+    return { committed: this.#committed, unused };
+  }
+
+  /** Returns false after a conflict. */
+  async #tryCommit(subjects: readonly string[]): Promise<boolean> {
+    const used = new Set<Replacement>();
+    const [first, ...others] = await this.#commitsFor(subjects, used);
+    if (first === undefined) return true;
+    const condition = (): boolean => this.#usable([...used]).length === used.size;
+    const outcome = await this.#parts.log.commitAll([{ ...first, condition }, ...others]);
+    // A single NATS server that loses power can keep a part of a batch, which is reported as a conflict.
+    if (outcome.kind === 'committed' || others.length > 0) for (const one of used) this.#mayBeNamed.add(one);
+    if (outcome.kind === 'conflict') return false;
+    const holder = { subject: first.subject, revision: outcome.revision };
+    for (const one of used) {
+      this.#committed.add(one);
+      this.#holders.set(one, holder);
+    }
+    return true;
+  }
+
+  /** Adds the replacements that the commits name to `used`. */
+  async #commitsFor(subjects: readonly string[], used: Set<Replacement>): Promise<readonly Commit[]> {
+    const records = await Promise.all(subjects.map((subject) => this.#parts.read(subject)));
+    const usable = new Set(this.#usable([...this.#byOldWrite.values()]));
+    const replace = (blob: BlobRecord): BlobRecord => {
+      const replacement = this.#byOldWrite.get(blob.write);
+      if (replacement === undefined || !usable.has(replacement)) return blob;
+      used.add(replacement);
+      return replacement.blob;
+    };
+    const commits: Commit[] = [];
+    for (const [at, subject] of subjects.entries()) {
+      const kept = records[at];
+      if (kept === undefined) continue;
+      const record = await runInSlices(withBlobs(subject, kept.record, replace));
+      if (record !== undefined)
+        commits.push({ subject, record, expected: { revision: kept.revision }, note: REVISED });
+    }
+    return commits;
+  }
+
+  /** Those whose shards the local view shows to be safe from deletion. Each holder is looked up once. */
+  #usable(replacements: readonly Replacement[]): readonly Replacement[] {
+    const holders = [...new Set(replacements.flatMap((one) => this.#holders.get(one) ?? []))];
+    const changed = holders.filter(
+      ({ subject, revision }) => this.#parts.peek(subject)?.revision !== revision,
+    );
+    return replacements.filter(
+      (one) => one.isIntact() && !changed.some((holder) => holder === this.#holders.get(one)),
+    );
+  }
+}

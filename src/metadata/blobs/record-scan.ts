@@ -1,0 +1,70 @@
+// Iterates over every record of the view that names blobs, in pages, and decodes each record once.
+//
+// The scan is not a snapshot. It reports every record that stays unchanged throughout, so a caller that must
+// not miss a blob also watches the changes (record-changes.ts). Unreadable records are skipped; the view
+// counts them (`hasUnreadable`).
+
+import type { BlobRecord } from '../../contracts/records.ts';
+import { errorCodeOf } from '../../core/errors.ts';
+import { TimeSlice } from '../../platform/steps.ts';
+import { decodeObject, decodePart } from '../records/record-codec.ts';
+import { storedRecord, UPLOAD_ID_BYTES } from '../view/view-rows.ts';
+import type { ViewTables } from '../view/view-tables.ts';
+import type { ReadView } from './blob-records.ts';
+
+/** Parts come first and archived versions last, which is the direction in which blobs usually move. */
+const TABLES = ['parts', 'objects', 'versions'] as const;
+const PAGE_ROWS = 200;
+const PART_NUMBER_BYTES = 2;
+const ZERO = Buffer.from([0]);
+
+type Table = (typeof TABLES)[number];
+
+export interface ScannedRecord {
+  readonly blobs: readonly BlobRecord[];
+  /** Of a part: the id of its upload. The parts of one upload are reported one after the other. */
+  readonly upload?: string;
+}
+
+interface Page {
+  readonly records: readonly ScannedRecord[];
+  /** The row key at which the next page begins; undefined at the end of the table. */
+  readonly next: Buffer | undefined;
+}
+
+/** Pages may be empty. Each takes one time slice, or the time of one large record. */
+export function* scanRecords(view: ReadView): Generator<readonly ScannedRecord[], void> {
+  for (const table of TABLES) {
+    let start: Buffer | undefined;
+    do {
+      const page = view.read((tables) => readPage(tables, table, start));
+      start = page.next;
+      yield page.records;
+    } while (start !== undefined);
+  }
+}
+
+function readPage(tables: ViewTables, table: Table, start: Buffer | undefined): Page {
+  const slice = new TimeSlice();
+  const records: ScannedRecord[] = [];
+  let rows = 0;
+  for (const { key, value } of tables[table].getRange({ ...(start && { start }), limit: PAGE_ROWS })) {
+    const record = recordIn(table, key, value);
+    if (record !== undefined) records.push(record);
+    rows += 1;
+    if (rows === PAGE_ROWS || slice.isOver) return { records, next: Buffer.concat([key, ZERO]) };
+  }
+  return { records, next: undefined };
+}
+
+function recordIn(table: Table, rowKey: Buffer, row: Buffer): ScannedRecord | undefined {
+  try {
+    if (table !== 'parts') return { blobs: decodeObject(storedRecord(row)).blobs };
+    const end = rowKey.length - PART_NUMBER_BYTES;
+    const upload = rowKey.toString('latin1', end - UPLOAD_ID_BYTES, end);
+    return { blobs: decodePart(storedRecord(row)).blobs, upload };
+  } catch (error) {
+    if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
+    throw error;
+  }
+}

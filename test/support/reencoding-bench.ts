@@ -1,0 +1,223 @@
+// Nodes in one process for tests of re-encoding: real metadata planes on a real NATS server, the real object
+// and multipart stores, and shards in memory.
+
+import type { BucketRecord } from '../../src/contracts/records.ts';
+import { bodyOf, collect } from '../../src/core/body.ts';
+import { nodeId } from '../../src/core/ids.ts';
+import { shardKeyText } from '../../src/core/shard-key.ts';
+import { BodyScheduler } from '../../src/objects/body-scheduler.ts';
+import { CommitQueue } from '../../src/objects/commit/commit-queue.ts';
+import { createMultipartStore } from '../../src/objects/multipart/stored-uploads.ts';
+import { createObjectStore } from '../../src/objects/stored-objects.ts';
+import { systemClock } from '../../src/platform/clock.ts';
+import { silentLogger } from '../../src/platform/log.ts';
+import { noMetrics } from '../../src/platform/metrics.ts';
+import { systemRandom } from '../../src/platform/random.ts';
+import { Reencoder } from '../../src/reencoding/reencoder.ts';
+import { ReencodingPass } from '../../src/reencoding/reencoding-pass.ts';
+import { createErasureCode } from '../../src/shards/erasure/reed-solomon.ts';
+import { createRing } from '../../src/shards/ring.ts';
+import { MemoryShards } from './memory-shards.ts';
+import { MetadataPlanes, someBucket } from './metadata-planes.ts';
+import { startNats } from './nats-server.ts';
+
+export const NARROW = { k: 2, m: 1 };
+export const WIDE = { k: 4, m: 2 };
+export const NEVER = new AbortController().signal;
+const SHARD_NODES = [1, 2, 3, 4, 5, 6, 7].map(nodeId);
+const UNLIMITED = 1e12;
+
+export class ReencodingBench {
+  readonly shards = new MemoryShards(SHARD_NODES.length);
+  readonly ring = createRing({ epoch: 1, nodes: SHARD_NODES.map((id) => ({ id, weight: 1 })) });
+  readonly #planes = new MetadataPlanes();
+  readonly #reencoders = [];
+  /** The nodes that have a view, and so can re-encode. */
+  readonly nodes = [];
+  /** Those of them that do not answer. */
+  readonly silent = new Set<number>();
+  nats;
+  code = NARROW;
+  job;
+  sweepRequests = 0;
+  kmsSecrets = { secretOf: () => ({ bytes: Buffer.alloc(32, 9) }) };
+  plain: BucketRecord = someBucket('plain');
+  versioned: BucketRecord = someBucket('versioned', { versioning: 'Enabled' });
+  #requests = 0;
+
+  static async start(nodes = 1): Promise<ReencodingBench> {
+    const bench = new ReencodingBench();
+    bench.nats = await startNats();
+    for (let id = 1; id <= nodes; id += 1) await bench.#addNode(id);
+    for (const bucket of [bench.plain, bench.versioned]) await bench.plane.buckets.put(bucket, 'absent');
+    await Promise.all(bench.nodes.map(({ plane }) => plane.blobs.catchUp()));
+    return bench;
+  }
+
+  async #addNode(id: number): Promise<void> {
+    const { plane, bus } = await this.#planes.open(this.nats.urls, id);
+    const coding = () => ({ ...this.code, floor: this.code.k });
+    const context = {
+      self: nodeId(id),
+      get coding() {
+        return coding();
+      },
+      ring: () => this.ring,
+      turns: new CommitQueue(),
+      kmsSecrets: { secretOf: (use) => this.kmsSecrets.secretOf(use) },
+      bodyTurns: new BodyScheduler(systemClock),
+      erasureCode: createErasureCode,
+      shards: this.shards,
+      metadata: plane,
+      clock: systemClock,
+      random: systemRandom,
+      logger: silentLogger,
+    };
+    const stores = { objects: createObjectStore(context), multipart: createMultipartStore(context) };
+    this.nodes.push({ plane, bus, context, ...stores });
+  }
+
+  get plane() {
+    return this.nodes[0].plane;
+  }
+
+  get objects() {
+    return this.nodes[0].objects;
+  }
+
+  get multipart() {
+    return this.nodes[0].multipart;
+  }
+
+  /** What every request has. */
+  request(key: string, more = {}) {
+    this.#requests += 1;
+    const requestId = `request-${this.#requests}`;
+    return { bucket: this.plain, key, conditions: {}, headers: {}, meta: {}, requestId, ...more };
+  }
+
+  put(key: string, body: Uint8Array, more = {}) {
+    return this.objects.put(this.request(key, more), bodyOf(body), NEVER);
+  }
+
+  copy(from: string, to: string, more = {}) {
+    return this.multipart.copy(this.request(to, { source: this.request(from), ...more }), NEVER);
+  }
+
+  /** Opens an upload with these parts, and returns the fields that name it in a request. */
+  async upload(key: string, parts: readonly Uint8Array[], more = {}) {
+    const { uploadId } = await this.multipart.create(this.request(key, { account: '111122223333', ...more }));
+    for (const [at, part] of parts.entries()) {
+      const request = this.request(key, { uploadId, number: at + 1, ...more });
+      await this.multipart.uploadPart(request, bodyOf(part), NEVER);
+    }
+    return { uploadId, parts: [], ...more };
+  }
+
+  async read(key: string, more = {}): Promise<Buffer> {
+    const outcome = await this.objects.get(this.request(key, more));
+    if (outcome.kind !== 'found') throw new Error(outcome.kind);
+    return collect(outcome.body.bytes, UNLIMITED);
+  }
+
+  async record(key: string, more = {}) {
+    return (await this.objects.head(this.request(key, { recordOnly: true, ...more }))).record;
+  }
+
+  /** Every blob of every record. */
+  async blobs() {
+    await this.plane.blobs.catchUp();
+    return [...this.plane.blobs.records()].flat().flatMap(({ blobs }) => blobs);
+  }
+
+  async codes(): Promise<string[]> {
+    return [...new Set((await this.blobs()).map(({ k, m }) => `${k}+${m}`))].sort();
+  }
+
+  /** One pass of one node that has all the work. Returns the errors of the blobs that failed. */
+  async pass(code = WIDE, { node = this.nodes[0], shards = this.shards, ...plan } = {}): Promise<unknown[]> {
+    const failures: unknown[] = [];
+    await node.plane.blobs.catchUp();
+    await new ReencodingPass(
+      { objects: { ...node.context, shards }, metadata: node.plane },
+      {
+        code,
+        workers: [node.context.self],
+        bytesPerSecond: UNLIMITED,
+        mustWait: () => false,
+        signal: NEVER,
+        stopping: NEVER,
+        onReencoded: () => undefined,
+        onFailure: (_write, error) => failures.push(error),
+        ...plan,
+      },
+    ).run();
+    return failures;
+  }
+
+  /** A shard client that awaits `before` ahead of every call of one method. */
+  intercept(method: string, before: (...args) => Promise<unknown>) {
+    return new Proxy(this.shards, {
+      get: (shards, name) =>
+        name === method
+          ? (...args) => before(...args).then(() => shards[name](...args))
+          : shards[name].bind(shards),
+    });
+  }
+
+  /** Deletes the shards of the blobs in the reclaim queue, as every node does after the grace period. */
+  async reclaim(): Promise<void> {
+    await this.plane.blobs.catchUp();
+    const entries = await this.plane.reclaimable(0, 100_000);
+    for (const { blob } of entries) this.deleteShards(blob.write);
+    await this.plane.reclaimed(entries.map(({ id }) => id));
+  }
+
+  deleteShards(writeId): void {
+    for (const stored of this.shards.stored.values())
+      for (let index = 0; index < SHARD_NODES.length; index += 1)
+        stored.delete(shardKeyText({ writeId, index }));
+  }
+
+  /** The writes that have a shard. */
+  storedWrites(): string[] {
+    const keys = [...this.shards.stored.values()].flatMap((stored) => [...stored.keys()]);
+    return [...new Set(keys.map((key) => key.slice(0, 32)))].sort();
+  }
+
+  setCode(code, more = {}): void {
+    this.code = code;
+    this.job = { code, isPaused: false, bytesPerSecond: UNLIMITED, ...more };
+  }
+
+  /** Each node claims enough disks for any code, because the other shard nodes have no status. */
+  observe = () => {
+    const nodes = this.nodes.map(({ context: { self: id } }) => ({
+      id,
+      member: { id, weight: 1, state: 'active', since: 1, disks: SHARD_NODES.length },
+      status: this.silent.has(id) ? undefined : { ready: true, supports_reencoding: true },
+    }));
+    return Promise.resolve({ nodes, watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } });
+  };
+
+  startReencoder({ context, plane } = this.nodes[0]): Reencoder {
+    const reencoder = new Reencoder({
+      objects: context,
+      metadata: plane,
+      job: () => this.job,
+      observe: this.observe,
+      sweptParity: () => undefined,
+      requestSweep: () => void (this.sweepRequests += 1),
+      clock: systemClock,
+      metrics: noMetrics,
+    });
+    this.#reencoders.push(reencoder);
+    return reencoder;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#reencoders.map((reencoder) => reencoder.stop()));
+    await this.#planes.closeAll();
+    await this.nats.stop();
+  }
+}
