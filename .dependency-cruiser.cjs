@@ -54,6 +54,10 @@ const MAY_IMPORT = {
     ...['maintenance', 'health', 'gateway', 'pki', 'data-directory', 'nats-server'],
   ],
   doctor: [...GROUND, 'config', 'bus', 'metadata', 'pki', 'data-directory'],
+  enrollment: [
+    ...GROUND,
+    ...['config', 'transport', 'metadata', 'service', 'outbound', 'pki', 'data-directory', 'cluster'],
+  ],
   observability: [...GROUND, 'config', 'bus', 'segments', 'shards', 'metadata', 'maintenance', 'gateway'],
   // The console runs in browsers, and imports only types from other modules.
   console: ['contracts'],

@@ -14,6 +14,8 @@ Object.assign(process.env, {
   ...Object.fromEntries(PROXIES.flatMap((name) => [name, name.toUpperCase()]).map((name) => [name, NOWHERE])),
   no_proxy: 'localhost,127.0.0.0/8',
   NO_PROXY: 'localhost,127.0.0.0/8',
+  // Commands must not find a node that is installed on this machine.
+  PREDASTORE_CONFIG_DIR: '/dev/null/predastore',
   AWS_ENDPOINT_URL: NOWHERE,
   AWS_EC2_METADATA_DISABLED: 'true',
   AWS_CONFIG_FILE: '/dev/null',

@@ -9,6 +9,7 @@
 
 import { EXIT, report, type Command, type FlagsOf } from './command.ts';
 import { DOCTOR } from './declarations/doctor.ts';
+import { INIT, JOIN, TOKEN } from './declarations/enrollment.ts';
 import { NODE } from './declarations/node.ts';
 import { RS } from './declarations/rs.ts';
 import { completionScript } from './help.ts';
@@ -254,6 +255,9 @@ Without --requests, --bytes and --lift the command lists the limits.`,
     summary: 'show or start metadata backups',
     load: async () => (await import('./commands/maintenance.ts')).task('copies'),
   },
+  init: INIT,
+  token: TOKEN,
+  join: JOIN,
   node: NODE,
   rs: RS,
   key: {

@@ -10,6 +10,8 @@ import { columns, commandList } from './help.ts';
 
 export const S3D_OPTIONS = {
   '--config FILE': 'cluster configuration (TOML)',
+  '--config-dir DIR':
+    'without --config: run the node that `predastore init` or `join`\nhas set up in DIR; default /etc/predastore',
   '--node N': 'ID of the node to run; default: the node\nwhose address belongs to this machine',
   '--base-path DIR': 'store data in DIR/node-N (alias: --data-dir)',
   '--data-dir DIR': '',
@@ -134,9 +136,14 @@ export function sourcesOf(flags: Flags, environment: Environment): readonly Sour
 const OTHER_VARIABLE =
   /^PREDASTORE_(NATIVE|ACCOUNT|CA|NATS|NKEY|QUIC|SIGN|(\w+_)?(SERVICE_HOST|SERVICE_PORT\w*|PORT|PORT_\d\w*))$/;
 
+/** The names of all variables that stand for a flag. */
+export function settingVariables(): readonly string[] {
+  return (namesOf(S3D_OPTIONS) as Flag[]).flatMap(variablesOf);
+}
+
 /** One sentence for each variable that looks like a setting of `s3d` and is none. */
 export function unknownVariables(environment: Environment): readonly string[] {
-  const known = (namesOf(S3D_OPTIONS) as Flag[]).flatMap(variablesOf);
+  const known = settingVariables();
   return Object.keys(environment)
     .filter((name) => name.startsWith('PREDASTORE_') && !known.includes(name) && !OTHER_VARIABLE.test(name))
     .map((name) => {

@@ -5,6 +5,7 @@ import { isLoopback } from '../config/address.ts';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../config/config.ts';
 import { loadConfig } from '../config/load-config.ts';
 import type { NodeSettings } from '../config/node-settings.ts';
+import { findInstalledNode } from '../enrollment/installed-node.ts';
 import type { LogLevel } from '../platform/log.ts';
 import { misuse, type Flags } from './command.ts';
 import {
@@ -37,12 +38,13 @@ export function resolveSettings(
   environment: Environment,
   machineNames: readonly string[] = namesOfThisMachine(),
 ): ResolvedSettings {
-  const sources = sourcesOf(flags, environment);
+  const ofNode = installedVariables(flags, environment);
+  const sources = [...sourcesOf(flags, environment), ...sourcesOf({}, ofNode)];
   const textOf = (flag: Flag): string | undefined => firstOf(sources, (source) => source(flag))?.text;
   const s3Host = firstOf(sources, addressOfS3)?.text;
   const s3Port = integerOf(firstOf(sources, (source) => source('port')));
   const bindHost = textOf('bind-addr');
-  const config = loadConfig(required('--config', textOf('config')), {
+  const config = loadConfig(configFile(textOf('config')), {
     ...(s3Host === undefined ? {} : { s3Host }),
     ...(s3Port === undefined ? {} : { s3Port }),
     ...(bindHost === undefined ? {} : { bindHost }),
@@ -50,12 +52,28 @@ export function resolveSettings(
   });
   const node = chooseNode(config, integerOf(firstOf(sources, numberOfNode)), machineNames);
   const settings = settingsOf({ config, node, environment }, textOf);
-  const binary = environment['NATS_SERVER_BIN'];
+  const binary = environment['NATS_SERVER_BIN'] ?? ofNode['NATS_SERVER_BIN'];
   return {
     settings: binary === undefined ? settings : { ...settings, natsServerBinary: binary },
     logLevel: logLevelOf(firstOf(sources, levelOf)),
-    notices: [...unknownVariables(environment), ...unusedCertificate(settings)],
+    notices: [...unknownVariables({ ...ofNode, ...environment }), ...unusedCertificate(settings)],
   };
+}
+
+/** The variables of the node installed on this machine. They apply only if no configuration is named. */
+function installedVariables(flags: Flags, environment: Environment): Environment {
+  const configDir = flags['config-dir']?.toString();
+  const named = firstOf(sourcesOf(flags, environment), (source) => source('config'));
+  if (named === undefined) return findInstalledNode(configDir, environment)?.variables ?? {};
+  if (configDir === undefined) return {};
+  throw misuse(`--config-dir and ${named.from} both name a configuration. Keep one of them.`);
+}
+
+function configFile(named: string | undefined): string {
+  if (named !== undefined && named !== '') return named;
+  throw misuse(
+    '--config is missing, and `predastore init` or `join` has set up no node here. See s3d --help.',
+  );
 }
 
 function unusedCertificate({ tls, config }: NodeSettings): readonly string[] {
@@ -142,6 +160,11 @@ function chooseNode(config: Config, id: number | undefined, machineNames: readon
   const [own, ambiguous] = nodes.filter(({ host }) => machineNames.includes(host));
   if (own !== undefined && ambiguous === undefined) return own;
   const ids = nodes.map((node) => node.id).join(', ');
+  if (own === undefined && !nodes.some(({ host }) => isLoopback(host))) {
+    const problem = `no node in ${config.file} has an address of this machine (${machineNames.join(', ')})`;
+    const cure = `If the address has changed, correct it in the file; otherwise use --node with one of: ${ids}`;
+    throw misuse(`${problem}. ${cure}.`);
+  }
   const remedy = `Use --node with one of: ${ids}; or run them all with \`predastore dev\``;
   throw misuse(`${config.file} has several nodes. ${remedy}.`);
 }

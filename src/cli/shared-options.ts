@@ -3,9 +3,14 @@
 /** Every command accepts this option. */
 export const JSON_OPTION = { '--json': 'print JSON' } as const;
 
+const CONFIG_DIR_OPTION = {
+  '--config-dir DIR': 'node on this machine; default /etc/predastore (PREDASTORE_CONFIG_DIR)',
+} as const;
+
 /** The options of the object commands. */
 export const STORE = {
   options: {
+    ...CONFIG_DIR_OPTION,
     '--nats URL[,URL]': 'NATS servers (NATS_URL)',
     '--nkey FILE': 'NKEY seed file, mode 0600 (NATS_NKEY)',
     '--creds FILE': 'credentials file, mode 0600 (NATS_CREDS; or NATS_TOKEN, NATS_USER, NATS_PASSWORD)',
@@ -25,6 +30,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 access denied, 5
 /** The options that say how to reach a cluster as an operator. */
 export const ACCESS = {
   options: {
+    ...CONFIG_DIR_OPTION,
     '--encryption-key-file FILE': 'encryption key of the nodes (PREDASTORE_ENCRYPTION_KEY_FILE)',
     '--cluster-key-file FILE': 'cluster key, if the nodes use a separate one (PREDASTORE_CLUSTER_KEY_FILE)',
     '--nkey FILE': 'operator key, instead of the two keys above (PREDASTORE_NKEY)',

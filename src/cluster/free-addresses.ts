@@ -45,7 +45,13 @@ export async function findListenProblem(
 ): Promise<ListenProblem | undefined> {
   // A server that a killed node left behind is ended by the next one.
   const isNatsLeft = (await runningProcess(natsRecordFile(directory.nats))) !== undefined;
-  const places = placesOf(listening, isNatsLeft);
+  return findAddressProblem(listenAddressesOf(listening, isNatsLeft));
+}
+
+/** The first of these addresses on which this machine cannot listen. */
+export async function findAddressProblem(
+  places: readonly ListenerAddress[],
+): Promise<ListenProblem | undefined> {
   for (const [index, place] of places.entries()) {
     const twin = places.slice(0, index).find((other) => isSame(other, place));
     if (twin !== undefined) {
@@ -58,7 +64,10 @@ export async function findListenProblem(
   return undefined;
 }
 
-function placesOf({ config, node }: ListeningNode, isNatsLeft: boolean): readonly ListenerAddress[] {
+export function listenAddressesOf(
+  { config, node }: ListeningNode,
+  isNatsLeft = false,
+): readonly ListenerAddress[] {
   const { gateway, storage } = node;
   const plain = gateway === undefined ? undefined : plainListenerOf(config, node);
   const places: ListenerAddress[] = [];

@@ -40,7 +40,7 @@ export function loadConfig(file: string, overrides: ConfigOverrides = {}): Confi
   return notices.length === 0 ? config : deepFreeze({ ...config, notices: [...notices, ...config.notices] });
 }
 
-function readConfigText(file: string, warn: (notice: string) => void): string {
+export function readConfigText(file: string, warn: (notice: string) => void): string {
   const { bytes, decoded } = openTextFile(file, { what: 'configuration', limitBytes: CONFIG_BYTES_MAX });
   if (decoded.kind === 'text' || !isForeignInCommentsOnly(bytes)) return textIn(file, decoded);
   warn(`${file}: a comment in this file is ${decoded.encoding}. Save it as UTF-8`);

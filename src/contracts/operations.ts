@@ -9,6 +9,7 @@ import * as cors from './operations/cors.ts';
 import * as doctor from './operations/doctor.ts';
 import * as encryption from './operations/encryption.ts';
 import * as erasure from './operations/erasure.ts';
+import * as joinTokens from './operations/join-tokens.ts';
 import * as lifecycle from './operations/lifecycle.ts';
 import * as listing from './operations/listing.ts';
 import * as logging from './operations/logging.ts';
@@ -38,6 +39,7 @@ const declared = [
   ...Object.values(doctor),
   ...Object.values(encryption),
   ...Object.values(erasure),
+  ...Object.values(joinTokens),
   ...Object.values(lifecycle),
   ...Object.values(listing),
   ...Object.values(logging),

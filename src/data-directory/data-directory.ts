@@ -9,6 +9,7 @@ import { lstat, mkdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { PredastoreError, messageOf } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
+import { runAsOwnerText } from './file-owner.ts';
 import { runningProcess, writeRecord, type ProcessRecord } from './process-record.ts';
 
 const DIRECTORY_MODE = 0o700;
@@ -97,13 +98,10 @@ export async function ensurePrivateDirectory(path: string): Promise<void> {
     throw new PredastoreError('invalid-config', `${path} cannot be created: ${messageOf(error)}`, error);
   }
   const stat = await lstat(path);
-  const ownerIsWrong = process.getuid !== undefined && stat.uid !== process.getuid();
-  if (!stat.isDirectory() || ownerIsWrong) {
-    throw new PredastoreError(
-      'invalid-config',
-      `${path} is not a directory of this user. Choose another one.`,
-    );
-  }
+  if (!stat.isDirectory())
+    throw new PredastoreError('invalid-config', `${path} is not a directory. Choose another one.`);
+  if (process.getuid !== undefined && stat.uid !== process.getuid())
+    throw new PredastoreError('invalid-config', await runAsOwnerText(path, stat.uid));
 }
 
 /** Runs `work` while no node can start in the directory. Refuses a directory that is in use. */

@@ -35,12 +35,15 @@ export interface NodeRouteOptions {
   readonly readiness?: () => Readiness | Promise<Readiness>;
   /** What `/-/console` is answered with; absent: 404. */
   readonly console?: ConsolePages;
+  /** Answers `/-/join/…`, or resolves with false for a 404. It authenticates its requests itself. */
+  readonly join?: ((request: IncomingMessage, response: ServerResponse) => Promise<boolean>) | undefined;
 }
 
 const BEARER = /^Bearer(?: +|$)(.*)$/i;
 const PROBE_URL = /^\/-\/(healthz|readyz|metrics)$/;
 /** Not a pattern with a parameter, which Express would percent-decode. */
 const CONSOLE_PATHS = /^\/-\/console(?:\/|$)/;
+const JOIN_PATHS = /^\/-\/join\//;
 const FRAGMENT_IN_PATH = /^[^?]*#/;
 
 export class NodeRoutes {
@@ -100,6 +103,9 @@ function routerFor(options: NodeRouteOptions): Router {
   });
   if (options.exposeMetrics)
     router.all('/-/metrics', (request, response) => sendMetrics(request, response, options));
+  router.all(JOIN_PATHS, async (request, response, next) => {
+    if ((await options.join?.(request, response)) !== true) next();
+  });
   if (pages === undefined) return router;
   router.all(CONSOLE_PATHS, (request, response) => pages.answer(request, response));
   router.get('/', (_, response) => {

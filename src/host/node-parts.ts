@@ -11,6 +11,8 @@ import type { ReplyOf } from '../contracts/operations.ts';
 import { present } from '../core/assert.ts';
 import type { NodeId } from '../core/ids.ts';
 import { doctorHandler } from '../doctor/node-doctor.ts';
+import { requireUnreservedId } from '../enrollment/activation.ts';
+import { startEnrollment, type Enrollment } from '../enrollment/server/start-enrollment.ts';
 import type { Readiness } from '../gateway/node-routes.ts';
 import type { Maintenance } from '../maintenance/maintenance.ts';
 import { startReclaimer } from '../maintenance/reclaimer.ts';
@@ -107,6 +109,7 @@ export class NodeParts {
   readonly #lines: ShardViewTransport;
   readonly #refusals: Refusals;
   #traffic: TrafficExchange | undefined;
+  #enrollment: Enrollment | undefined;
 
   constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime, ground: Ground) {
     this.#parts = parts;
@@ -167,6 +170,17 @@ export class NodeParts {
       (started) => started.stop(),
     );
     const sites = startSites(this.#settings.config, metadata.sites, keys.clusterKey, this.#runtime);
+    const joins = {
+      ...keysPlan,
+      settings: this.#settings,
+      layout: this.#layout,
+      certificate: this.#certificate,
+    };
+    this.#enrollment = await this.#parts.start(
+      'enrollment',
+      () => startEnrollment({ ...joins, metadata }, this.#runtime),
+      (started) => started.stop(),
+    );
     await this.#startEdges(planes, identities, made, sites);
     return planes.store;
   }
@@ -258,6 +272,9 @@ export class NodeParts {
     const membership = new ClusterMembership(config, metadata.members);
     const nodeKey = await loadOrCreateNodeKey(this.#directory.nodeKeyFile);
     requirePinnedKey(own, nodeKey.peerId, this.#directory.nodeKeyFile);
+    await withStartupRetry(this.#runtime, 'checking the id', () =>
+      requireUnreservedId(metadata, self, nodeKey.peerId),
+    );
     const mayConnect: Membership = (peer) => this.#lines.admits(peer, membership.isMember(peer));
     const transport = await this.#parts.start(
       'transport',
@@ -420,7 +437,9 @@ export class NodeParts {
     const made = { adminKeys, keyService, sites, adminReplication: replication.answer };
     const rateLimits = await this.#startRateLimits({ bus, metadata });
     const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
+    const enrollment = present(this.#enrollment, 'the enrollment');
     const clusterAdmin = {
+      ...enrollment.admin,
       AdminErasure: reencoding.answer,
       AdminDoctor: doctorHandler(examined, this.#runtime),
     };
@@ -448,6 +467,7 @@ export class NodeParts {
       (events) => events.stop(),
     );
     await this.#startReclaimer({ metadata, shards });
+    enrollment.enterRing(adminMembership);
   }
 
   async #startRateLimits({
@@ -558,7 +578,7 @@ export class NodeParts {
     const client = withGatewayLimit(logging, { config, refusals: this.#refusals }, this.#runtime);
     const certificate = this.#certificate;
     const access = accessLog ?? (await this.#startAccessLog());
-    const hooks = { onAccess: access.add, traffic: this.#traffic?.meter };
+    const hooks = { onAccess: access.add, traffic: this.#traffic?.meter, join: this.#enrollment?.endpoint };
     const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...hooks };
     await this.#parts.start(
       'gateway',

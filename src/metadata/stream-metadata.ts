@@ -36,6 +36,7 @@ import type { ServerDisks } from './space/server-disks.ts';
 import type { StreamTruncation } from './space/stream-truncation.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import { bucketTable, type BucketTable } from './tables/bucket-table.ts';
+import { joinTokenTable, type JoinTokenTable } from './tables/join-token-table.ts';
 import { accessKeyTable, kmsKeyTable, type AccessKeyTable, type KmsKeyTable } from './tables/key-tables.ts';
 import { memberTable, type MemberTable } from './tables/member-table.ts';
 import {
@@ -127,6 +128,7 @@ export class StreamMetadata {
   readonly buckets: BucketTable;
   readonly uploads: UploadTable;
   readonly members: MemberTable;
+  readonly joinTokens: JoinTokenTable;
   readonly accessKeys: AccessKeyTable;
   readonly kmsKeys: KmsKeyTable;
   readonly keyErasure: KeyErasureSteps;
@@ -179,6 +181,7 @@ export class StreamMetadata {
     this.buckets = bucketTable({ log, view, catchUp: () => this.#catchUp() });
     this.uploads = uploadTable(tables);
     this.members = memberTable(tables);
+    this.joinTokens = joinTokenTable(tables);
     this.accessKeys = accessKeyTable(tables);
     this.kmsKeys = kmsKeyTable(tables, admin);
     this.keyErasure = new KeyErasureSteps(parts);

@@ -36,6 +36,8 @@ export const LIFECYCLE_SUBJECT = '$KV.s3._m.lifecycle';
 export const TRUNCATION_SUBJECT = '$KV.s3._m.truncation';
 /** Random bytes that fill a block of the stream (space/key-erasure.ts). Views ignore them like a barrier. */
 export const PADDING_SUBJECT = '$KV.s3._b.padding';
+/** The tokens with which machines may join (tables/join-token-table.ts). */
+export const JOIN_TOKENS_SUBJECT = '$KV.s3._m.join';
 /** Which nodes take new shards. */
 export const RING_SUBJECT = '$KV.s3.c.ring';
 /** The cluster record. It is a note because views of earlier releases keep notes and drop unknown subjects. */

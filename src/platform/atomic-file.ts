@@ -2,7 +2,7 @@
 // file, syncs it and renames it.
 
 import { randomUUID } from 'node:crypto';
-import { open, rename, rm } from 'node:fs/promises';
+import { lchown, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 /** Only the owner reads it. */
@@ -12,10 +12,16 @@ export const PUBLIC_MODE = 0o644;
 /**
  * Replaces `path` in one step that survives a crash: the file is the old one or the new one, never a part.
  */
-export async function replaceFile(path: string, data: string | Uint8Array, mode: number): Promise<void> {
+export async function replaceFile(
+  path: string,
+  data: string | Uint8Array,
+  mode: number,
+  owner?: { readonly uid: number; readonly gid: number },
+): Promise<void> {
   const temporary = `${path}.${randomUUID()}.new`;
   try {
     await writeNewFile(temporary, data, mode);
+    if (owner !== undefined) await lchown(temporary, owner.uid, owner.gid);
     await rename(temporary, path);
   } catch (error) {
     await rm(temporary, { force: true });

@@ -8,7 +8,7 @@ import { PredastoreError, messageOf, systemCodeOf } from '../core/errors.ts';
 import type { Random } from './random.ts';
 import { PRIVATE_MODE, createFile } from './atomic-file.ts';
 
-const MASTER_KEY_BYTES = 32;
+export const MASTER_KEY_BYTES = 32;
 /** Permission bits of group and others: none may be set. */
 const OTHERS_MASK = 0o077;
 /** A key that services of several users share is given to their group. */

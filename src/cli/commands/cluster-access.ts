@@ -1,21 +1,25 @@
 // Finds the addresses, credentials and CA certificates that a command needs to connect to a running cluster,
 // from one of its nodes or from any other machine.
 //
-// There are three sources: the directory of `predastore up` or `dev`, which contains everything; the
-// configuration and key that `s3d` was started with; or, on machines that should hold neither, the NATS
-// addresses and an operator key (`predastore client-key --role operator`).
+// There are four sources: the directory of `predastore up` or `dev`, which contains everything; the
+// configuration and key that `s3d` was started with; on machines that should hold neither, the NATS addresses
+// and an operator key (`predastore client-key --role operator`); or the node installed on this machine.
 
 import { constants, existsSync } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { isLoopback } from '../../config/address.ts';
 import { natsEncrypted, natsUrls, type Config } from '../../config/config.ts';
+import { withoutUndefined } from '../../config/schema.ts';
 import { PredastoreError, messageOf, systemCodeOf } from '../../core/errors.ts';
 import { dataDirectoryOf, isUsed } from '../../data-directory/data-directory.ts';
 import { clusterKeyFileOf, loadClusterKey } from '../../data-directory/node-keys.ts';
+import { NODE_FILES, type InstalledNode, type Variables } from '../../enrollment/installed-node.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { Input } from '../command-table.ts';
 import { misuse } from '../command.ts';
 import { clusterNamed } from './clusters.ts';
+import { clusterOfNode, defaultNode } from './default-node.ts';
 
 const ACCESS_OPTIONS = ['encryption-key-file', 'cluster-key-file', 'nkey', 'nats', 'ca'] as const;
 
@@ -25,10 +29,13 @@ export type AccessInput = Pick<Input<'ca'>, 'flags' | 'cluster'>;
 export class ClusterAccess {
   /** Absent: only addresses of servers are known, and the cluster has to say who its nodes are. */
   readonly local: LocalCluster | undefined;
+  /** The node on this machine through which the cluster was found. */
+  readonly node: InstalledNode | undefined;
   readonly #given: AccessValues;
 
-  constructor(local: LocalCluster | undefined, given: AccessValues = {}) {
+  constructor(local: LocalCluster | undefined, given: AccessValues = {}, node?: InstalledNode) {
     this.local = local;
+    this.node = node;
     this.#given = given;
   }
 
@@ -131,7 +138,7 @@ async function requireKeyFile(file: string): Promise<void> {
     if (systemCodeOf(error) !== 'ENOENT')
       throw refusal(`${file}: ${messageOf(error)}`, 'Run this as the user of the nodes.', error);
     const remedy =
-      'Name the one that the nodes were started with (--encryption-key-file FILE), or set PREDA_DIR to the folder of `predastore up` or `dev`.';
+      'Name the one that the nodes were started with (--encryption-key-file FILE), or set PREDA_DIR to the folder of `predastore up` or `dev`. `predastore init` sets up a new node.';
     throw refusal(`there is no key at ${file}`, remedy, error);
   }
 }
@@ -142,22 +149,43 @@ export function refusal(problem: string, remedy: string, cause?: unknown): Preda
 }
 
 /** Reads the connection options from the command line, or else from the environment. */
-export function clusterAccess({ flags, cluster = variable('config') }: AccessInput): ClusterAccess {
+export function clusterAccess({ flags, cluster: named }: AccessInput): ClusterAccess {
+  const { 'config-dir': configDir } = flags;
+  if (configDir !== undefined && named !== undefined)
+    throw misuse(`--config-dir and ${named} both name a cluster. Keep one of them.`);
+  const cluster = named ?? variable('config');
   const given = ACCESS_OPTIONS.map((option) => [option, flags[option] ?? variable(option)] as const);
   const known = Object.fromEntries(given.filter(([, value]) => value !== undefined)) as AccessValues;
-  const isByAddress = cluster === undefined && known.nats !== undefined;
-  return new ClusterAccess(isByAddress ? undefined : clusterNamed(cluster), known);
+  if ((cluster ?? configDir) === undefined && known.nats !== undefined)
+    return new ClusterAccess(undefined, known);
+  const node = defaultNode({ configDir, cluster, environment: process.env });
+  if (node === undefined) return new ClusterAccess(clusterNamed(cluster), known);
+  return accessOfNode({ ...node, basePath: variable('base-path') ?? node.basePath }, known);
+}
+
+/** The keys and the CA of an installed node are the defaults for the options that are not given. */
+export function accessOfNode(node: InstalledNode, given: AccessValues = {}): ClusterAccess {
+  const keyFile = variable('encryption-key-file', node.variables);
+  const caFile = join(node.directory, NODE_FILES.ca);
+  // Another encryption key stands for the cluster key too, as it does without an installed node.
+  const hasOwnKey = (given['encryption-key-file'] ?? keyFile) === keyFile;
+  const defaults = withoutUndefined({
+    'encryption-key-file': keyFile,
+    'cluster-key-file': hasOwnKey ? variable('cluster-key-file', node.variables) : undefined,
+    ca: existsSync(caFile) ? caFile : undefined,
+  });
+  return new ClusterAccess(clusterOfNode(node), { ...defaults, ...given }, node);
 }
 
 /**
  * `PREDASTORE_ENCRYPTION_KEY_FILE` for `encryption-key-file`, as `s3d` has them; an empty one counts as not
  * set.
  */
-export function variable(option: string): string | undefined {
+export function variable(option: string, environment: Variables = process.env): string | undefined {
   const name = option.toUpperCase().replaceAll('-', '_');
   // `s3d` reads the short names of keys as well.
   const names = [`PREDASTORE_${name}`, ...(name.endsWith('_KEY_FILE') ? [name] : [])];
-  return names.map((known) => process.env[known]).find((value) => value !== undefined && value !== '');
+  return names.map((known) => environment[known]).find((value) => value !== undefined && value !== '');
 }
 
 function hostOf(url: string): string {

@@ -1,9 +1,12 @@
 // Resolves a cluster name or a configuration path to a local cluster. For example, `3node` uses
 // config/3node.toml and keeps its files in $PREDA_DIR, by default /tmp/predastore/3node.
 
+import { readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { Config } from '../../config/config.ts';
 import { loadConfig } from '../../config/load-config.ts';
+import { systemCodeOf } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { systemRandom } from '../../platform/random.ts';
@@ -28,9 +31,24 @@ export function clusterNamed(name = USUAL_CLUSTER): LocalCluster {
     throw misuse(
       `there is no cluster "${name}": neither ${SAMPLES_DIRECTORY}/${name}.toml nor a file of that name.`,
     );
+  return localCluster(loadConfig(file), clusterDirectory(name));
+}
+
+/** Whether this user has started the default cluster of `up` or `dev`, and has not stopped it. */
+export function isUsualClusterRunning(): boolean {
+  const records = join(clusterDirectory(USUAL_CLUSTER), 'run');
+  try {
+    return statSync(records).uid === process.getuid?.() && readdirSync(records).length > 0;
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR', 'EACCES'].includes(systemCodeOf(error) ?? '')) return false;
+    throw error;
+  }
+}
+
+export function localCluster(config: Config, directory: string): LocalCluster {
   return new LocalCluster({
-    config: loadConfig(file),
-    directory: clusterDirectory(name),
+    config,
+    directory,
     entry: fileURLToPath(new URL('../../bin/s3d.js', import.meta.url)),
     environment: process.env,
     clock: systemClock,

@@ -64,7 +64,7 @@ To add the CA certificate to the system trust store:
 
 /** For `eval "$(predastore env)"`. */
 export function env(input: Input<'env'>): number {
-  const { local, caFile } = clusterAccess(input);
+  const { local, caFile, node } = clusterAccess(input);
   if (local === undefined)
     throw misuse('name the configuration file, which lists the endpoints; see --help.');
   if (input.flags.endpoints === true) {
@@ -72,8 +72,8 @@ export function env(input: Input<'env'>): number {
     report(input.flags, { endpoints }, [endpoints.join(',')]);
     return 0;
   }
-  const environment = awsVariables(local, caFile);
-  report(input.flags, { environment }, awsLines(local, caFile));
+  const environment = awsVariables(local, caFile, node?.id);
+  report(input.flags, { environment }, awsLines(local, caFile, node?.id));
   if (local.config.s3.tls && environment['AWS_CA_BUNDLE'] === undefined)
     process.stderr.write(`${untrusted(caFile ?? local.certificates.caFile)}\n`);
   return 0;

@@ -4,13 +4,18 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { LocalCluster } from '../local/local-cluster.ts';
-import { endpointsOf } from './clusters.ts';
+import { servingNodes } from './clusters.ts';
 
 const PLAIN = /^[\w./:,@%+=-]+$/;
 
 /** Sets a variable for the programs that the shell starts. */
 export function exportLine(name: string, value: string): string {
-  return `export ${name}=${PLAIN.test(value) ? value : `'${value.replaceAll("'", "'\\''")}'`}`;
+  return `export ${name}=${shellWord(value)}`;
+}
+
+/** Quotes a value if the shell needs that. */
+export function shellWord(value: string): string {
+  return PLAIN.test(value) ? value : `'${value.replaceAll("'", "'\\''")}'`;
 }
 
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -30,16 +35,21 @@ export function exportLines(variables: Variables): readonly string[] {
 const AWS_FUNCTION = `export AWS_EC2_METADATA_DISABLED=true; unset AWS_SESSION_TOKEN; unalias aws 2>/dev/null || :; eval 'aws() { command aws --endpoint-url "\${AWS_ENDPOINT_URL:?}" "$@"; }'`;
 
 /** Makes AWS tools use the cluster. */
-export function awsLines(cluster: LocalCluster, caFile?: string): readonly string[] {
-  return [...exportLines(awsVariables(cluster, caFile)), AWS_FUNCTION];
+export function awsLines(cluster: LocalCluster, caFile?: string, self?: number): readonly string[] {
+  return [...exportLines(awsVariables(cluster, caFile, self)), AWS_FUNCTION];
 }
 
 /** AWS_CA_BUNDLE has a value only if the file exists, because the AWS CLI fails otherwise. */
-export function awsVariables(cluster: LocalCluster, caFile = cluster.certificates.caFile): Variables {
-  const [endpoint] = endpointsOf(cluster);
+export function awsVariables(
+  cluster: LocalCluster,
+  caFile = cluster.certificates.caFile,
+  self?: number,
+): Variables {
+  const serving = servingNodes(cluster);
+  const node = serving.find((id) => id === self) ?? serving[0];
   const [credential] = cluster.config.credentials;
   return {
-    AWS_ENDPOINT_URL: endpoint,
+    AWS_ENDPOINT_URL: node && cluster.endpoint(node),
     AWS_ACCESS_KEY_ID: credential?.accessKeyId,
     AWS_SECRET_ACCESS_KEY: credential?.secretAccessKey,
     AWS_DEFAULT_REGION: cluster.config.region,

@@ -353,7 +353,7 @@ export class LocalCluster {
  * What a node said last: a line for people when it ended, else an entry of its log without the fields around
  * it.
  */
-function lastMessageOf(log: string): string {
+export function lastMessageOf(log: string): string {
   const line = log.trimEnd().split('\n').at(-1) ?? '';
   if (line === '') return 'its log is empty';
   return /"msg":"((?:[^"\\]|\\.)*)"\}$/.exec(line)?.[1] ?? line.replace(/^s3d: /, '');

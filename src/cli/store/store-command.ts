@@ -84,7 +84,9 @@ const CONNECT_TIMEOUT_MS = 5_000;
 
 type ConnectionOptions = Omit<Input<'mb'>['flags'], 'json' | 'quiet'>;
 
-const VARIABLES: Readonly<Record<keyof ConnectionOptions, string>> = {
+type VariableOption = Exclude<keyof ConnectionOptions, 'config-dir'>;
+
+const VARIABLES: Readonly<Record<VariableOption, string>> = {
   nats: 'NATS_URL',
   nkey: 'NATS_NKEY',
   creds: 'NATS_CREDS',
@@ -95,8 +97,15 @@ const VARIABLES: Readonly<Record<keyof ConnectionOptions, string>> = {
   quic: 'PREDASTORE_QUIC',
 };
 
-export function openStore(options: ConnectionOptions, environment: Environment): Promise<Store> {
-  return connectStore(storeOptionsOf(options, environment));
+/** Without a NATS address, the node on this machine supplies the defaults. */
+export async function openStore(options: ConnectionOptions, environment: Environment): Promise<Store> {
+  const { 'config-dir': configDir, nats } = options;
+  const hasAddress = (nats ?? environment['NATS_URL'] ?? '') !== '' && configDir === undefined;
+  const ofNode = hasAddress
+    ? undefined
+    : await (await import('./node-store-options.ts')).nodeStoreOptions(configDir, environment);
+  const servers = ofNode && { NATS_URL: ofNode.servers.join(',') };
+  return connectStore({ ...ofNode, ...storeOptionsOf(options, { ...environment, ...servers }) });
 }
 
 /**
@@ -107,7 +116,7 @@ export function storeOptionsOf(options: ConnectionOptions, environment: Environm
   const said: Record<string, string | undefined> = { ...environment };
   // Of two logins the one on the command line is meant.
   if (options.creds !== undefined) delete said['NATS_NKEY'];
-  for (const name of Object.keys(VARIABLES) as (keyof ConnectionOptions)[]) {
+  for (const name of Object.keys(VARIABLES) as VariableOption[]) {
     const value = options[name];
     if (value !== undefined) said[VARIABLES[name]] = value === true ? '1' : String(value);
   }

@@ -53,6 +53,7 @@ export interface GatewayPlan {
   readonly identities: IdentitySource;
   readonly onAccess?: GatewayOptions['onAccess'];
   readonly traffic: GatewayOptions['traffic'];
+  readonly join?: GatewayOptions['join'];
   readonly accounts: AccountDirectory;
   /** Absent: this process has no view of the metadata. */
   readonly buckets?: BucketStore | undefined;
@@ -87,6 +88,7 @@ export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise
       buckets && ((name, bucket) => admitAnonymousDocument({ accounts, buckets }, name, bucket)),
     onAccess: plan.onAccess,
     traffic: plan.traffic,
+    join: plan.join,
     tracer: runtime.tracer,
   });
   const { minTlsVersion: minVersion } = config.s3;

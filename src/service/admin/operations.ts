@@ -15,6 +15,9 @@ const CLUSTER_OPERATIONS = [
   'AdminHealth',
   'AdminErasure',
   'AdminDoctor',
+  'AdminCreateJoinToken',
+  'AdminJoinTokens',
+  'AdminRevokeJoinToken',
 ] as const satisfies readonly OperationName[];
 
 type ClusterOperation = (typeof CLUSTER_OPERATIONS)[number];

@@ -1,0 +1,87 @@
+// `predastore token` creates, lists and revokes join tokens. The secret of a token is generated here and
+// never sent to a node until a machine joins with it.
+
+import { isLoopback } from '../../config/address.ts';
+import { JOIN_TOKEN_TTL_MS_MAX } from '../../contracts/join-tokens.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import {
+  decodeToken,
+  digestOf,
+  encodeToken,
+  newTokenSecret,
+  tokenKeyOf,
+} from '../../enrollment/tokens/join-token.ts';
+import { timeText } from '../../enrollment/tokens/token-rules.ts';
+import { DAY_MS, systemClock } from '../../platform/clock.ts';
+import { systemRandom } from '../../platform/random.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse, notFound, report } from '../command.ts';
+import { withCalls } from './node-calls.ts';
+
+const UNIT_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS };
+
+type TokenReport = ReplyOf<'AdminJoinTokens'>['tokens'][number];
+
+export function token(input: Input<'token'>): Promise<number> {
+  if (input.subcommand === 'create') return create(input);
+  if (input.subcommand === 'revoke') return revoke(input);
+  return withCalls(input, async (calls) => {
+    const { tokens } = await calls.askAny('AdminJoinTokens', {});
+    report(input.flags, { tokens }, tokens.length === 0 ? ['no tokens'] : tokens.map(lineOf));
+    return EXIT.ok;
+  });
+}
+
+function create(input: Input<'token'>): Promise<number> {
+  const ttlMs = ttlOf(input.flags.ttl ?? '1h');
+  return withCalls(input, async (calls, access) => {
+    if (access.nkeyFile !== undefined && access.config === undefined)
+      throw misuse(
+        'a token gives access to the keys, so an operator key cannot create one. Run this on a node.',
+      );
+    const secret = newTokenSecret(systemRandom, systemClock.nowMs() + ttlMs);
+    const { id, expiresMs } = secret;
+    const digest = await access.withClusterKey((key) => digestOf(secret, tokenKeyOf(key)));
+    const reply = await calls.askAny('AdminCreateJoinToken', { id, digest, expires_ms: expiresMs });
+    const text = encodeToken({ ...secret, caSha256: reply.ca_sha256, endpoints: reply.endpoints });
+    // `echo` is built into the shell, so the token does not appear in the list of processes.
+    const command = `echo ${text} | predastore join -`;
+    const expires = timeText(expiresMs);
+    report(input.flags, { id, token: text, command, expires }, [command]);
+    if (input.flags.json === true) return EXIT.ok;
+    const where = reply.endpoints.every(({ host }) => isLoopback(host))
+      ? 'The cluster has loopback addresses, so only a node on this machine can use this line.'
+      : 'Run this line as root on the new machine.';
+    process.stderr.write(`${where} Token ${id} works once, until ${expires}. Keep it secret.\n`);
+    return EXIT.ok;
+  });
+}
+
+function revoke(input: Input<'token'>): Promise<number> {
+  const [named = ''] = input.args;
+  const id = named.startsWith('pdjoin') ? decodeToken(named).id : named;
+  if (!/^[0-9a-f]{16}$/.test(id))
+    throw misuse('a token ID has 16 hex digits. `predastore token list` shows them.');
+  return withCalls(input, async (calls) => {
+    const { token: revoked } = await calls.askAny('AdminRevokeJoinToken', { id });
+    if (revoked === undefined)
+      throw notFound(`there is no token ${id}. \`predastore token list\` shows them.`);
+    const { node } = revoked;
+    const kept =
+      node === undefined ? [] : [`Node ${node} has already received the keys, and is not removed.`];
+    report(input.flags, revoked, [lineOf(revoked), ...kept]);
+    return EXIT.ok;
+  });
+}
+
+function ttlOf(text: string): number {
+  const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(text) ?? [];
+  const ttlMs = Number(count) * (UNIT_MS[unit] ?? NaN);
+  if (ttlMs > 0 && ttlMs <= JOIN_TOKEN_TTL_MS_MAX) return ttlMs;
+  throw misuse(`--ttl must be from 1s to 7d, such as 30m or 12h, got "${text}".`);
+}
+
+function lineOf({ id, state, created, expires, node, address }: TokenReport): string {
+  const user = node === undefined ? [] : [`node ${node} at ${address ?? ''}`];
+  return [id, state.padEnd('expired'.length), `created ${created}`, `expires ${expires}`, ...user].join('  ');
+}

@@ -1,0 +1,62 @@
+// Declares `predastore init`, `token` and `join`.
+
+import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
+
+const SETUP_OPTIONS = {
+  '--config-dir DIR': 'directory for configuration and keys (PREDASTORE_CONFIG_DIR)',
+  '--data-dir DIR': 'directory for the data',
+  '--no-start': 'only write the files',
+  ...JSON_OPTION,
+} as const;
+
+const SETUP_DETAILS = `For root, the directories default to /etc/predastore and /var/lib/predastore, and for other users to
+~/.config/predastore and ~/.local/share/predastore. Both must be empty. The node in /etc/predastore runs as
+the systemd unit if that is installed; otherwise it runs in the background and logs to its data directory.
+If the command is interrupted, repeat it.`;
+
+export const INIT = {
+  summary: 'create a cluster with this machine as its first node',
+  options: {
+    '--address ADDR': 'address that clients and other nodes connect to; default: that of the default route',
+    '--port PORT': 'S3 port; default 8443',
+    '--shard-port PORT': 'UDP port for shards; default 9991',
+    '--nats-port PORT': 'NATS client port; default 4222',
+    '--cluster-port PORT': 'port for routes between NATS servers; default: the NATS port + 2000',
+    '--region NAME': 'S3 region; default us-east-1',
+    ...SETUP_OPTIONS,
+  },
+  details: SETUP_DETAILS,
+  load: async () => (await import('../commands/init.ts')).init,
+} as const;
+
+export const TOKEN = {
+  ...OPERATOR,
+  summary: 'create, list or revoke the tokens with which machines join',
+  subcommands: {
+    list: { summary: 'list the tokens' },
+    create: {
+      summary: 'print the command that joins one machine',
+      options: { '--ttl TIME': 'how long the token is valid, such as 30m; default 1h, at most 7d' },
+    },
+    revoke: { args: 'ID', summary: 'revoke a token' },
+  },
+  options: JSON_OPTION,
+  details: "Whoever has a token can fetch the cluster's keys once. Creating one requires the cluster key.",
+  load: async () => (await import('../commands/token.ts')).token,
+} as const;
+
+export const JOIN = {
+  args: '[TOKEN]',
+  summary: 'add this machine to a cluster; TOKEN - reads standard input',
+  options: {
+    '--token-file FILE': 'read the token from a file; other users can see an argument',
+    '--address ADDR': 'address that other nodes connect to; default: the one that reaches the cluster',
+    '--port PORT': 'S3 port; default: that of the node that answers',
+    '--shard-port PORT': 'port for shards; default: that of the node that answers',
+    '--domain NAME': 'failure domain, such as a rack; default: this machine',
+    '--weight N': 'share of the data, 0.01 to 64; default: by capacity',
+    ...SETUP_OPTIONS,
+  },
+  details: SETUP_DETAILS,
+  load: async () => (await import('../commands/join.ts')).join,
+} as const;

@@ -1,0 +1,47 @@
+// Connects the object commands on a node without variables: to the NATS servers of the node's cluster, with
+// the client role, as the account of the first access key in the configuration.
+
+import { deriveNkey } from '../../bus/nkey.ts';
+import { CLIENT_INBOX_PREFIX, type Environment, type FoundOptions } from '../../client/environment.ts';
+import type { Config } from '../../config/config.ts';
+import { withoutUndefined } from '../../config/schema.ts';
+import { loginOf } from '../../nats-server/start-bus.ts';
+import { silentLogger } from '../../platform/log.ts';
+import { accessOfNode, type ClusterAccess } from '../commands/cluster-access.ts';
+import { defaultNode } from '../commands/default-node.ts';
+
+/** Undefined if no node is installed. The caller's flags and variables override each option. */
+export async function nodeStoreOptions(
+  configDir: string | undefined,
+  environment: Environment,
+): Promise<FoundOptions | undefined> {
+  const node = defaultNode({ configDir, cluster: undefined, environment });
+  const access = node && accessOfNode(node);
+  if (access?.config === undefined) return undefined;
+  const { credentials, nats, region } = access.config;
+  const [credential] = credentials;
+  const signing = credential && { region, credentials: credential };
+  return {
+    servers: access.natsUrls,
+    ...(await loginFor(access, access.config)),
+    ...withoutUndefined({
+      accountId: credential?.accountId,
+      signing: nats.trust === 'signed' ? signing : undefined,
+    }),
+  };
+}
+
+async function loginFor(
+  access: ClusterAccess,
+  { nats }: Config,
+): Promise<Pick<FoundOptions, 'auth' | 'tls' | 'inboxPrefix'>> {
+  if (nats.urls.length > 0)
+    return withoutUndefined({
+      auth: loginOf(nats.login, silentLogger),
+      tls: nats.tls,
+      inboxPrefix: nats.inboxPrefix,
+    });
+  const seed = await access.withClusterKey((key) => deriveNkey(key, 'client').seed);
+  const tls = access.natsEncrypted ? { tls: { ca: (await access.authorities('nats')).join('') } } : {};
+  return { auth: { kind: 'nkey', seed }, inboxPrefix: CLIENT_INBOX_PREFIX, ...tls };
+}

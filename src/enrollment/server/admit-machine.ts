@@ -1,0 +1,134 @@
+// Answers the request of a machine that wants to join: verifies its token, validates its address, allocates
+// its node id, and returns its files.
+//
+// Invariants:
+//   1. Using up the token is the last step that can fail, so a refused request leaves the token usable.
+//   2. Only the record of the tokens changes. The new node enters the cluster record and the ring when it
+//      starts, so a machine that never starts does not count as a node that is down.
+
+import { timingSafeEqual } from 'node:crypto';
+import { listenAddressesOf } from '../../cluster/free-addresses.ts';
+import { isLoopback } from '../../config/address.ts';
+import { natsNodes, nodeOf, type Config } from '../../config/config.ts';
+import {
+  nodeConfigText,
+  parseNodeConfig,
+  type OwnNode,
+  type SharedSettings,
+} from '../../config/node-config-file.ts';
+import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import type { JoinTokensRecord } from '../../contracts/join-tokens.ts';
+import { present } from '../../core/assert.ts';
+import { isPredastoreError } from '../../core/errors.ts';
+import { nodeId } from '../../core/ids.ts';
+import { NODE_FILES } from '../installed-node.ts';
+import { sha256Of, type CheckReply, type JoinReply, type JoinRequest } from '../join-protocol.ts';
+import { digestOf, endpointText } from '../tokens/join-token.ts';
+import { CREATE_ANOTHER, refusal, withClaim, type ClusterFacts } from '../tokens/token-rules.ts';
+import type { EnrollmentParts } from './enrollment-parts.ts';
+import { collectNodeFiles, encodedFile } from './node-files.ts';
+
+export async function admitMachine(
+  parts: EnrollmentParts,
+  tokenId: string,
+  request: JoinRequest,
+): Promise<CheckReply | JoinReply> {
+  const { layout, tokens, log } = parts;
+  requireSecret(parts, tokenId, request.secret);
+  const cluster = await layout.change((record) => record);
+  const { host, peerId } = request;
+  const applicant = { tokenId, host, peerId, retryDigest: sha256Of(request.retrySecret) };
+  const claim = (record: JoinTokensRecord): JoinTokensRecord =>
+    withClaim(record, applicant, factsOf(parts, cluster));
+  const idIn = (record: JoinTokensRecord): number =>
+    present(record.tokens.find(({ id }) => id === tokenId)?.claim, 'the claim of the token').node;
+  const draft = ownNodeOf(parts, request, { clusterId: cluster.id, id: idIn(claim(await tokens.read())) });
+  requireUsableAddress(layout.config, draft);
+  const { shared, files } = await collectNodeFiles(parts);
+  const config = validated(shared, draft);
+  if (request.step === 'check') {
+    const natsServers = natsNodes(layout.config).map(({ natsServer }) => ({
+      host: natsServer.host,
+      port: natsServer.port,
+    }));
+    return { listeners: listenAddressesOf({ config, node: nodeOf(config, draft.id) }), natsServers };
+  }
+  const node = nodeId(idIn(await tokens.change(claim)));
+  log.warn('a machine has used a join token and receives the keys', { tokenId, member: node, host });
+  // Weight and domain go into the ring. In the file they would become outdated by `predastore node set`.
+  const own = { ...draft, id: node, weight: undefined, domain: undefined };
+  const configFile = encodedFile(NODE_FILES.config, nodeConfigText(shared.settings, own));
+  return { node, files: [...files, configFile], cluster, notices: noticesOf(parts) };
+}
+
+/** Uses only the local view, so that a request without the secret costs the cluster nothing. */
+function requireSecret({ tokens, tokenKey }: EnrollmentParts, tokenId: string, secret: string): void {
+  const stored = tokens.peek().tokens.find(({ id }) => id === tokenId);
+  const digestBytes = (digest: string): Buffer => Buffer.from(sha256Of(digest));
+  const isValid =
+    stored !== undefined &&
+    timingSafeEqual(digestBytes(digestOf({ ...stored, secret }, tokenKey)), digestBytes(stored.digest));
+  if (!isValid) throw refusal(`the secret of the token is wrong. ${CREATE_ANOTHER}`);
+}
+
+function factsOf(
+  { layout, members, clock }: EnrollmentParts,
+  { machines, removed }: ClusterRecord,
+): ClusterFacts {
+  const registered = members.list();
+  const nodes = [...machines, ...registered, ...layout.file.nodes, ...(members.ring?.record.nodes ?? [])];
+  return {
+    nowMs: clock.nowMs(),
+    knownIds: [...nodes.map(({ id }) => id), ...removed],
+    hasStarted: ({ node, peerId }) =>
+      removed.some((id) => id === node) || registered.some((member) => member.peerId === peerId),
+  };
+}
+
+/** The ports default to those of this node. */
+function ownNodeOf(
+  { layout }: EnrollmentParts,
+  { host, s3Port, shardPort, domain, weight }: JoinRequest,
+  identity: Pick<OwnNode, 'clusterId' | 'id'>,
+): OwnNode {
+  const { storage, gateway } = layout.node;
+  return {
+    ...identity,
+    ...{ host, domain, weight },
+    s3Port: s3Port ?? present(gateway, 'the endpoint that received the request').port,
+    shardPort: shardPort ?? present(storage, 'the shard address of this node').port,
+  };
+}
+
+function requireUsableAddress({ nodes }: Config, { host, shardPort, s3Port }: OwnNode): void {
+  const stranger = nodes.find((node) => isLoopback(node.host) !== isLoopback(host));
+  if (stranger !== undefined) {
+    throw refusal(
+      isLoopback(host)
+        ? `node ${stranger.id} at ${stranger.host} cannot reach the loopback address ${host}. Pass a network address with --address.`
+        : `node ${stranger.id} has the loopback address ${stranger.host}, which other machines cannot reach. Give the nodes network addresses first.`,
+    );
+  }
+  for (const { id, storage, gateway } of nodes) {
+    const isShardAddress = storage?.host === host && storage.port === shardPort;
+    if (!isShardAddress && !(gateway?.host === host && gateway.port === s3Port)) continue;
+    const address = endpointText({ host, port: isShardAddress ? shardPort : s3Port });
+    const remedy = `Choose another --address or other ports, or remove node ${id} first if this machine replaces it`;
+    throw refusal(`${address} belongs to node ${id}. ${remedy}.`);
+  }
+}
+
+function validated({ settings, files }: SharedSettings, node: OwnNode): Config {
+  try {
+    return parseNodeConfig(nodeConfigText(settings, node), 'the configuration of the new node', files);
+  } catch (error) {
+    throw isPredastoreError(error) ? refusal(error.message) : error;
+  }
+}
+
+function noticesOf({ settings, layout }: EnrollmentParts): readonly string[] {
+  if (settings.tls === undefined) return [];
+  return [
+    `node ${layout.self} serves a certificate of its own, which is not copied. This node serves one from the cluster CA until you set PREDASTORE_TLS_CERT and PREDASTORE_TLS_KEY in its environment file.`,
+  ];
+}

@@ -1,0 +1,92 @@
+// Sets up a node that joins an existing cluster with a token.
+//
+// Invariants:
+//   1. Everything that can be checked is checked before the token is used.
+//   2. The node's key is on disk before the token is used. It identifies the machine when the reply is lost
+//      and the command is repeated.
+
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { withoutUndefined } from '../../config/schema.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { generateNodeKey, loadNodeKey } from '../../transport/node-key.ts';
+import { NODE_FILES } from '../installed-node.ts';
+import { fingerprintOf, sha256Of } from '../join-protocol.ts';
+import { endpointText, type Endpoint, type JoinToken } from '../tokens/join-token.ts';
+import { requireFreeListeners } from './first-node.ts';
+import { JoinClient } from './join-client.ts';
+import type { NodeSetup } from './node-setup.ts';
+
+const CONNECT_TIMEOUT_MS = 10_000;
+
+/** The cluster chooses what is undefined. */
+export interface JoiningNode {
+  readonly host?: string | undefined;
+  readonly s3Port?: number | undefined;
+  readonly shardPort?: number | undefined;
+  readonly domain?: string | undefined;
+  readonly weight?: number | undefined;
+}
+
+/** Resolves with notices for the operator. */
+export async function setUpJoiningNode(
+  setup: NodeSetup,
+  token: JoinToken,
+  wanted: JoiningNode,
+  clock: Clock,
+): Promise<readonly string[]> {
+  const client = new JoinClient(token, clock);
+  const keyFile = setup.path(NODE_FILES.nodeKey);
+  const { privateKey, peerId } = existsSync(keyFile) ? await loadNodeKey(keyFile) : generateNodeKey();
+  const nodeKeyPem = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
+  const retrySecret = sha256Of(`predastore join retry v1\n${nodeKeyPem}`);
+  const host = wanted.host ?? (await client.localAddress());
+  const machine = { ...withoutUndefined(wanted), host, peerId, retrySecret };
+  const { listeners, natsServers } = await client.check(machine);
+  await requireFreeListeners(listeners);
+  await requireNats(natsServers);
+  await setup.begin();
+  await replaceFile(keyFile, nodeKeyPem, PRIVATE_MODE);
+  const reply = await client.join(machine);
+  await setup.write({
+    id: reply.node,
+    files: new Map(reply.files.map(({ name, content }) => [name, Buffer.from(content, 'base64')])),
+    cluster: { v: 1, ...reply.cluster },
+    joining: { nodeKeyPem, placement: withoutUndefined({ weight: wanted.weight, domain: wanted.domain }) },
+  });
+  return reply.notices;
+}
+
+/** Throws `invalid-config` if an interrupted run has written a node of another cluster than the token's. */
+export async function requireSameCluster(setup: NodeSetup, { caSha256 }: JoinToken): Promise<void> {
+  if (fingerprintOf(await readFile(setup.path(NODE_FILES.ca))) === caSha256) return;
+  throw new PredastoreError(
+    'invalid-config',
+    `${setup.plan.configDirectory} holds a node of another cluster than the token's. Use other directories, with --config-dir and --data-dir.`,
+  );
+}
+
+/** Without this check, a firewall would leave the new node waiting with a used token. */
+async function requireNats(servers: readonly Endpoint[]): Promise<void> {
+  if (servers.length === 0 || (await Promise.all(servers.map(isReachable))).includes(true)) return;
+  throw new PredastoreError(
+    'peer-unreachable',
+    `this machine reaches no NATS server of the cluster (${servers.map(endpointText).join(', ')}). Allow that TCP port in the firewall, then repeat the command.`,
+  );
+}
+
+function isReachable({ host, port }: Endpoint): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS });
+    const end = (isOpen: boolean): void => {
+      socket.destroy();
+      resolve(isOpen);
+    };
+    socket.once('connect', () => end(true));
+    socket.once('timeout', () => end(false));
+    socket.once('error', () => end(false));
+  });
+}

@@ -1,0 +1,104 @@
+// `predastore init`, `token` and `join` with real processes: one command on each machine, and nothing copied
+// but the token.
+
+import { existsSync } from 'node:fs';
+import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { decodeToken } from '../../../src/enrollment/tokens/join-token.ts';
+import { Machines, type Machine } from '../../support/machines.ts';
+
+jest.setTimeout(300_000);
+
+const Bucket = 'photos';
+
+async function textOf(machine: Machine, Key: string) {
+  const { Body } = await machine.s3(5).send(new GetObjectCommand({ Bucket, Key }));
+  return Body!.transformToString();
+}
+
+describe('a cluster that begins with init', () => {
+  let machines: Machines;
+  let first: Machine;
+  let second: Machine;
+  let token: string;
+
+  beforeAll(async () => {
+    machines = await Machines.create();
+    [first, second] = [machines.add(), machines.add()];
+  });
+  afterAll(() => machines.close());
+
+  test('init needs no file, serves S3, and prints credentials that work', async () => {
+    const printed = await first.init();
+    const { accessKeyId, secretAccessKey } = first.access;
+    expect(printed).toMatchObject({
+      node: 1,
+      endpoint: `https://${first.address}:8443`,
+      ca_file: join(first.configDir, 'ca.pem'),
+      access_key_id: accessKeyId,
+      secret_access_key: secretAccessKey,
+      pid: await first.pid(),
+    });
+    await first.s3().send(new CreateBucketCommand({ Bucket }));
+    await first.s3().send(new PutObjectCommand({ Bucket, Key: 'old', Body: 'from the first day' }));
+    expect((await readdir(first.configDir)).sort()).toEqual([
+      'admin.secret',
+      'ca.pem',
+      'cluster.toml',
+      'encryption.key',
+      'environment',
+    ]);
+    for (const name of ['admin.secret', 'cluster.toml', 'encryption.key'])
+      expect((await stat(join(first.configDir, name))).mode & 0o777).toBe(0o600);
+  });
+
+  test('the line of token create joins a machine, which serves the old objects and is active', async () => {
+    const { stdout } = await first.predastore('token', 'create');
+    expect(stdout).toMatch(/^echo pdjoin1_[\w-]+ \| predastore join -\n$/);
+    token = stdout.split(' ')[1]!;
+    const line = `${stdout.trim()} ${second.setupFlags.join(' ')} --domain rack-b --weight 2`;
+    expect(await second.run(['sh', '-c', line])).toMatchObject({ code: 0 });
+    expect(await textOf(second, 'old')).toBe('from the first day');
+    const { nodes } = await first.json<{ nodes: unknown[] }>('node');
+    expect(nodes).toMatchObject([
+      { node: 1, state: 'active' },
+      { node: 2, state: 'active', domain: 'rack-b', weight: 2 },
+    ]);
+  });
+
+  test('a used token is refused in one line, and nothing is written', async () => {
+    const third = machines.add();
+    const { code, stderr } = await third.tryJoin(token);
+    expect(code).toBe(2);
+    expect(stderr).toMatch(/^predastore: the token was already used by node 2 .*token create.*\n$/);
+    expect(existsSync(third.directory)).toBe(false);
+  });
+
+  test('commands on a node that has joined need no variables', async () => {
+    const file = join(second.directory, 'note.txt');
+    await writeFile(file, 'from the second machine');
+    expect(await second.predastore('put', file, `${Bucket}/new`)).toMatchObject({ code: 0 });
+    expect((await second.predastore('ls', Bucket)).stdout).toMatch(/new\n.*old\n/);
+    expect(await textOf(first, 'new')).toBe('from the second machine');
+    expect((await second.predastore('ca')).stdout).toBe(first.access.ca.toString());
+    const { stdout } = await second.predastore('env');
+    expect(stdout).toContain(`AWS_CA_BUNDLE=${join(second.configDir, 'ca.pem')}`);
+    const status = await second.json<{ nodes: unknown[] }>('status');
+    expect(status.nodes).toMatchObject([{ ready: true }, { ready: true }]);
+  });
+
+  test('no log holds a secret', async () => {
+    const key = await readFile(join(first.configDir, 'encryption.key'));
+    const logs = (await first.log()) + (await second.log());
+    expect(logs).toContain('has used a join token');
+    for (const secret of [
+      token,
+      decodeToken(token).secret,
+      first.access.secretAccessKey,
+      key.toString('base64'),
+    ])
+      expect(logs).not.toContain(secret);
+  });
+});
