@@ -186,7 +186,7 @@ test('a cluster is operated from elsewhere: by its configuration and key, or by 
     text: expect.stringMatching(/^node 3 {2}last sweep/m),
   });
   expect(elsewhere(['node', 'drain', '9'], variables)).toEqual({
-    code: 2,
+    code: 3,
     text: expect.stringContaining('node 9 is not in the ring'),
   });
 }, 60_000);

@@ -61,6 +61,27 @@ async function shardsOf(asked: number): Promise<ReadonlyMap<number, number>> {
   return new Map(reply.nodes.map(({ node, shards = 0 }) => [node, shards]));
 }
 
+test('another K and M in the file is for new objects; the old ones are read at theirs', async () => {
+  for (const name of ['cluster.toml', 'later.toml']) {
+    const file = join(cluster.directory, name);
+    await writeFile(
+      file,
+      (await readFile(file, 'utf8')).replace('data = 2\nparity = 1', 'data = 1\nparity = 2'),
+    );
+  }
+  await Promise.all([1, 2, 3].map((node) => cluster.stop(node)));
+  await Promise.all([1, 2, 3].map((node) => cluster.restart(node)));
+  await put(cluster.s3(1, 6), 'mirrored', 300_000);
+  // 1 + 2 shards of 300 kB, where 2 + 1 would be of 150 kB.
+  await readAll(3);
+  await cluster.s3(2, 6).send(new DeleteObjectCommand({ Bucket, Key: 'mirrored' }));
+  objects.delete('mirrored');
+  await until(async () => {
+    const { reasons } = await cluster.ask<ReplyOf<'AdminHealth'>>(1, 'AdminHealth');
+    return reasons.some((reason) => reason.includes('have 1 parity shard, although new ones get 2'));
+  });
+}, 120_000);
+
 test('a node that starts takes nothing until it is added; then it gets its part of what was there before', async () => {
   await cluster.restart(4);
   await put(cluster.s3(1, 6), 'between', 100_000);
@@ -106,48 +127,44 @@ test('new objects go to the nodes of the new epoch at once, through every gatewa
   expect(rings[0]).toMatchObject({ source: 'metadata' });
 }, 120_000);
 
+test('`node set` changes weight and domain, and the file that now disagrees is reported', async () => {
+  const set = await cluster.predastore('node', 'set', '4', '--weight', '1.5', '--domain', 'auto', '--json');
+  expect(JSON.parse(set.text).nodes[3]).toMatchObject({ node: 4, weight: 1.5, domain: '' });
+  expect((await cluster.predastore('node', 'set', '9', '--weight', '2')).code).toBe(3);
+  expect((await cluster.predastore('node', 'set', '4', '--weight', '0')).code).toBe(2);
+  const { config_conflicts: conflicts } = await cluster.ask<ReplyOf<'AdminStatus'>>(1, 'AdminStatus');
+  expect(conflicts).toEqual([expect.stringContaining('does not list node 4')]);
+  expect(await cluster.log(1)).toContain('does not list node 4');
+}, 60_000);
+
 test('a node cannot go while shards are on it, nor when too few would be left', async () => {
-  const early = await cluster.predastore('node', 'remove', '2');
+  const early = await cluster.predastore('node', 'remove', '4');
   expect(early).toMatchObject({ code: 2, text: expect.stringMatching(/drain it first/) as unknown });
-  await cluster.predastore('node', 'drain', '2');
+  await cluster.predastore('node', 'drain', '4');
   const last = await cluster.predastore('node', 'drain', '3');
   expect(last).toMatchObject({ code: 2, text: expect.stringMatching(/data \+ parity need 3/) as unknown });
 }, 60_000);
 
 test('a drained node is left by every shard, its disk holds none, and without it everything is read', async () => {
-  await put(cluster.s3(2, 6), 'while-draining', 200_000);
-  await until(async () => (await shardsOf(1)).get(2) === 0, MOVE_LIMIT_MS);
+  await put(cluster.s3(4, 6), 'while-draining', 200_000);
+  await until(async () => (await shardsOf(1)).get(4) === 0, MOVE_LIMIT_MS);
   // What moved away goes as an orphan: two looks, a grace apart.
   await until(async () => {
-    const { orphans } = await cluster.ask<ReplyOf<'AdminMaintenance'>>(2, 'AdminMaintenance');
+    const { orphans } = await cluster.ask<ReplyOf<'AdminMaintenance'>>(4, 'AdminMaintenance');
     return !orphans.running && orphans.collected > 0 && orphans.shards === 0;
   }, MOVE_LIMIT_MS);
-  const { code, text } = await cluster.predastore('node', 'remove', '2');
+  const { code, text } = await cluster.predastore('node', 'remove', '4');
   expect({ code, text }).toMatchObject({ code: 0 });
-  await cluster.stop(2);
-  for (const node of [1, 3, 4]) await readAll(node);
+  await cluster.stop(4);
+  for (const node of [1, 2, 3]) await readAll(node);
   await cluster.s3(1, 6).send(new DeleteObjectCommand({ Bucket, Key: 'between' }));
   objects.delete('between');
   await put(cluster.s3(3, 6), 'without', 300_000);
-  await readAll(4);
+  await readAll(2);
 }, 180_000);
 
-test('another K and M is for new objects; the old ones are read at theirs', async () => {
-  for (const name of ['cluster.toml', 'later.toml']) {
-    const file = join(cluster.directory, name);
-    await writeFile(
-      file,
-      (await readFile(file, 'utf8')).replace('data = 2\nparity = 1', 'data = 1\nparity = 2'),
-    );
-  }
-  await Promise.all([1, 3, 4].map((node) => cluster.stop(node)));
-  await Promise.all([1, 3, 4].map((node) => cluster.restart(node)));
-  await put(cluster.s3(1, 6), 'mirrored', 300_000);
-  // 1 + 2 shards of 300 kB, where 2 + 1 would be of 150 kB.
-  await readAll(3);
-  await cluster.s3(4, 6).send(new DeleteObjectCommand({ Bucket, Key: 'mirrored' }));
-  await until(async () => {
-    const { reasons } = await cluster.ask<ReplyOf<'AdminHealth'>>(1, 'AdminHealth');
-    return reasons.some((reason) => reason.includes('have 1 parity shard, although new ones get 2'));
-  });
+test('the removed node does not start again, and a file that still lists it does not hold up `status`', async () => {
+  const { code, text } = await cluster.shell(4, 's3d');
+  expect({ code, text }).toEqual({ code: 2, text: expect.stringContaining('node 4 was removed') });
+  await until(async () => (await cluster.predastore('status')).code === 0);
 }, 120_000);

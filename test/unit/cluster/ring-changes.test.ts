@@ -4,6 +4,7 @@ import { beforeEach, expect, test } from '@jest/globals';
 import { RingChanges } from '../../../src/cluster/ring-changes.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
+import { someBlob } from '../../support/metadata-planes.ts';
 
 const PAGES = 20;
 let clock;
@@ -21,28 +22,33 @@ beforeEach(() => {
   pagesRead = 0;
   named = [1];
   namedAfterRevocation = [1];
-  const nodes = [1, 2, 3].map((id) => ({ id, state: id === 3 ? 'draining' : 'active' }));
-  ring = { record: { epoch: 1, nodes }, members: new Map(nodes.map((node) => [node.id, node])) };
+  const nodes = [1, 2, 3].map((id) => ({ id, weight: 1, state: id === 3 ? 'draining' : 'active' }));
+  ring = { epoch: 1, record: { epoch: 1, nodes }, members: new Map(nodes.map((node) => [node.id, node])) };
   const blobs = {
     catchUp: async () => undefined,
     *pages() {
-      for (let page = 0; page < PAGES; page += 1, pagesRead += 1) yield [{ blobs: [{ nodes: named }] }];
+      for (let page = 0; page < PAGES; page += 1, pagesRead += 1)
+        yield [{ blobs: [someBlob({ nodes: named })] }];
     },
   };
   const changeRing = async (record) => {
     ring.record = record;
+    ring.epoch = record.epoch;
     ring.members = new Map(record.nodes.map((node) => [node.id, node]));
     return { kind: 'committed' };
   };
   const enforceRing = async () => void (named = namedAfterRevocation);
-  const members = { list: () => [], forget: async () => true, changeRing, enforceRing };
-  changes = new RingChanges({ metadata: { blobs, members }, ring, width: 1, clock, logger: silentLogger });
+  const readRing = async () => ({ record: ring.record, revision: 1 });
+  const members = { list: () => [], forget: async () => true, readRing, changeRing, enforceRing };
+  const config = { nodes, nats: { urls: [] }, erasure: { dataShards: 1, parityShards: 0 } };
+  const layout = { config, change: async () => undefined };
+  changes = new RingChanges({ metadata: { blobs, members }, ring, layout, clock, logger: silentLogger });
 });
 
 test('a removal does not undo what was changed while it counted', async () => {
   const removal = ask({ action: 'remove', node: 3 });
   await clock.advance(5);
-  await ask({ action: 'drain', node: 2 });
+  await ask({ action: 'drain', node: 2, force: true });
   await clock.advance(PAGES);
   expect((await removal).message).toContain('changed by a concurrent request');
   expect(ring.record.nodes.map(({ state }) => state)).toEqual(['active', 'draining', 'draining']);

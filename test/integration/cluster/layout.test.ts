@@ -1,0 +1,130 @@
+// The cluster record is the one source of truth for machines and erasure code, once a command has seeded it.
+
+import { copyFile, rm } from 'node:fs/promises';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { layoutCopyFile, writeLayoutCopy } from '../../../src/cluster/layout/layout-copy.ts';
+import { newClusterRecord, withMachine } from '../../../src/cluster/layout/machines.ts';
+import { CLUSTER_SUBJECT } from '../../../src/metadata/subjects.ts';
+import { fileOf, LayoutNodes, RUNTIME } from '../../support/layout-nodes.ts';
+
+const MIRRORED = { dataShards: 1, parityShards: 2, writeFloor: 2, degradedWrites: true };
+const THREE = fileOf([1, 2, 3]);
+const idsOf = ({ layout }) => layout.config.nodes.map(({ id }) => id);
+let nodes;
+
+beforeEach(async () => {
+  nodes = await new LayoutNodes().open();
+}, 60_000);
+afterEach(() => nodes.close(), 60_000);
+
+test('the file rules until the first change, and starting nodes writes neither record nor ring', async () => {
+  const [one] = await nodes.startAll(THREE);
+  await one.weights.publishCapacity({ capacityBytes: 1e12, disks: 1 });
+  await nodes.stop(1);
+  const again = await nodes.start(1, fileOf([1, 2, 3], { rs: [1, 2] }));
+  expect(again.layout.config.erasure).toEqual(MIRRORED);
+  expect([again.metadata.members.cluster, again.metadata.members.ring]).toEqual([undefined, undefined]);
+  expect(again.conflicts()).toEqual([expect.stringMatching(/differs in \[rs\].* node 2, 3 /)]);
+}, 60_000);
+
+test('a change reaches every node, outranks its file after a restart, and leaves the placement alone', async () => {
+  const [one, two] = await nodes.startAll(THREE);
+  const ring = one.ring.record;
+  await one.layout.change((record) =>
+    withMachine({ ...record, erasure: MIRRORED }, { id: 7, host: 'h', shardPort: 1 }),
+  );
+  await two.catchUp();
+  expect([two.layout.config.erasure, idsOf(two)]).toEqual([MIRRORED, [1, 2, 3, 7]]);
+  await nodes.stop(2);
+  const again = await nodes.start(2, THREE);
+  expect([again.layout.config.erasure, again.layout.record.epoch]).toEqual([MIRRORED, 1]);
+  expect(again.ring.record).toEqual(ring);
+  expect(again.conflicts()).toEqual([
+    expect.stringContaining('sets [rs] to 2+1 with write floor 2, but the cluster uses 1+2'),
+    expect.stringContaining('does not list node 7'),
+  ]);
+}, 60_000);
+
+test('concurrent first changes agree on one cluster id and lose no edit; a refused edit writes nothing', async () => {
+  const all = await nodes.startAll(THREE);
+  const [one] = all;
+  const refuse = () => {
+    throw new Error('refused');
+  };
+  await expect(one.layout.change(refuse)).rejects.toThrow('refused');
+  expect([await one.catchUp(), one.layout.record]).toEqual([undefined, undefined]);
+  const results = await Promise.all(
+    all.map(({ layout }, at) => layout.change((record) => withMachine(record, { id: 10 + at, host: 'h' }))),
+  );
+  await one.catchUp();
+  expect(new Set(results.map(({ id }) => id)).size).toBe(1);
+  expect(idsOf(one)).toEqual([1, 2, 3, 10, 11, 12]);
+}, 60_000);
+
+test('the record is in metadata backups, and a node writes its copy again if the metadata lost it', async () => {
+  const [one] = await nodes.startAll(THREE);
+  const { id } = await one.layout.change((record) => ({ ...record, erasure: MIRRORED }));
+  const snapshot = await one.metadata.snapshot();
+  const subjects = [...snapshot.records()].map(({ subject }) => subject);
+  snapshot.close();
+  expect(subjects).toContain(CLUSTER_SUBJECT);
+  await nodes.loseMetadata();
+  const again = await nodes.start(1, THREE);
+  expect(again.metadata.members.cluster.record).toMatchObject({ id, erasure: MIRRORED });
+}, 60_000);
+
+test('a node refuses to start with the data directory of another cluster', async () => {
+  const [one] = await nodes.startAll(THREE);
+  const record = await one.layout.change((seed) => seed);
+  await nodes.stop(2);
+  await writeLayoutCopy(nodes.directoryOf(2), newClusterRecord(record, RUNTIME));
+  await expect(nodes.start(2, THREE)).rejects.toThrow(`hold the metadata of cluster ${record.id}`);
+}, 60_000);
+
+test('a file that names its cluster never conflicts, and does not start without a copy', async () => {
+  const [one] = await nodes.startAll(THREE);
+  const { id } = await one.layout.change((record) => ({ ...record, erasure: MIRRORED }));
+  await one.layout.saved();
+  await nodes.stop(3);
+  await rm(layoutCopyFile(nodes.directoryOf(3)), { force: true });
+  const own = fileOf([3], { rs: [], head: `cluster_id = "${id}"` });
+  await expect(nodes.start(3, own)).rejects.toThrow(/cluster.json is missing/);
+  await copyFile(layoutCopyFile(nodes.directoryOf(1)), layoutCopyFile(nodes.directoryOf(3)));
+  const three = await nodes.start(3, own);
+  expect([idsOf(three), three.layout.config.erasure, three.conflicts()]).toEqual([[1, 2, 3], MIRRORED, []]);
+}, 60_000);
+
+test.each([false, true])(
+  'a node is found at its new address (cluster record: %s)',
+  async (hasRecord) => {
+    const [one] = await nodes.startAll(THREE);
+    if (hasRecord) await one.layout.change((record) => record);
+    await nodes.stop(3);
+    await nodes.start(3, fileOf([1, 2, 3], { hosts: { 3: '192.0.2.33' } }));
+    await one.catchUp();
+    expect(one.locate(3).address).toEqual({ host: '192.0.2.33', port: 9003 });
+    if (hasRecord) expect(one.conflicts()).toEqual([expect.stringContaining('listens at 192.0.2.33:9003')]);
+  },
+  60_000,
+);
+
+test('a file may keep its own route to a peer that has not moved', async () => {
+  const one = await nodes.start(1, fileOf([1, 2, 3], { hosts: { 2: '198.51.100.2' } }));
+  const two = await nodes.start(2, THREE);
+  await one.layout.change((record) => record);
+  await two.catchUp();
+  expect(one.locate(2).address.host).toBe('198.51.100.2');
+  expect(two.layout.record.machines[1].host).toBe('192.0.2.2');
+}, 60_000);
+
+test('another secret is reported without being published', async () => {
+  const auth = (secret) => ({
+    tail: `[[auth]]\naccess_key_id = "AKIAEXAMPLE"\nsecret_access_key = "${secret}"\naccount_id = "111111111111"\n`,
+  });
+  const one = await nodes.start(1, fileOf([1, 2, 3], auth('the-first-secret-key')));
+  await nodes.start(2, fileOf([1, 2, 3], auth('the-first-secret-key')));
+  await nodes.start(3, fileOf([1, 2, 3], auth('the-other-secret-key')));
+  await one.catchUp();
+  expect(one.conflicts()).toEqual([expect.stringMatching(/differs in \[\[auth\]\].* node 3 last/)]);
+  expect(JSON.stringify(one.metadata.members.list())).not.toContain('secret-key');
+}, 60_000);
