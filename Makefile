@@ -4,11 +4,11 @@ NODE_MODULES := node_modules/.package-lock.json
 CLUSTER ?= 3node
 SECONDS ?= 300
 # The long scenarios. `make test` leaves them to `make test-long`, and CI runs both.
-LONG_TESTS := 'test/cluster/(console/|tenants/feature-matrix|host/rolling-restart|s3/(kms|membership|metadata-loss|repair|replication))' \
+LONG_TESTS := 'test/cluster/(console/|growth/|tenants/feature-matrix|host/rolling-restart|s3/(kms|membership|metadata-loss|repair|replication))' \
 	'test/faults/cluster/' 'test/simulation/([a-z]+/canaries|segments/faults)'
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test-tools test test-long test-without-core test-faults test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
+.PHONY: help build dev test-tools test test-long test-without-core test-faults test-growth test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
 	package test-package docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -44,6 +44,10 @@ test-without-core: build ## the tests that depend on the native core, with its T
 test-faults: build ## real clusters under faults for SECONDS (300) each; SEED=... repeats a schedule
 	@node dist/scripts/fetch-nats-server.js
 	FAULTS_SECONDS=$(SECONDS) FAULTS_SEED=$(SEED) npm test -- test/faults/cluster -w 1
+
+test-growth: build ## grow one machine to seven in network namespaces, under a writing client; needs root; ARGS=--kills
+	@node dist/scripts/fetch-nats-server.js
+	./scripts/growth.sh $(ARGS)
 
 test-kills: build ## kill -9 a storage engine under load, KILLS (250) times
 	KILLS=$(or $(KILLS),250) npm test -- test/faults/segments/kill -w 1

@@ -11,6 +11,8 @@ const NETWORK = '10.33.0';
 const BRIDGE = 'br0';
 const DISK_SIZE = '6G';
 
+const mounted: string[] = [];
+
 function run(line: string, ...more: string[]): void {
   const [program, ...args] = line.split(' ');
   execFileSync(program, [...args, ...more], { stdio: ['ignore', 'ignore', 'inherit'] });
@@ -49,7 +51,12 @@ export function mountDisk(root: string, name: string): string {
   run(`truncate -s ${DISK_SIZE}`, `${path}.img`);
   run('mkfs.ext4 -q -m 0', `${path}.img`);
   run('mount -o loop', `${path}.img`, path);
+  mounted.push(path);
   return path;
+}
+
+export function unmountDisks(): void {
+  for (const path of mounted.splice(0)) run('umount --lazy', path);
 }
 
 /** Makes every further access to the file system fail with EIO, as after the disk was pulled. */
