@@ -1,8 +1,8 @@
 // The state and navigation that all views of the console share.
 
-import type { ClusterWatch } from './cluster-watch.ts';
+import type { ClusterWatch } from './cluster/cluster-watch.ts';
 import type { Session } from './session.ts';
-import type { UploadTray } from './upload-tray.ts';
+import type { UploadTray } from './objects/upload-tray.ts';
 
 export interface App {
   readonly session: Session;

@@ -2,15 +2,15 @@
 
 import { partsOf, type App } from './app.ts';
 import { bucketsView } from './buckets-view.ts';
-import { clusterView } from './cluster-view.ts';
-import { ClusterWatch } from './cluster-watch.ts';
+import { clusterView } from './cluster/cluster-view.ts';
+import { ClusterWatch } from './cluster/cluster-watch.ts';
 import { fill, button, h } from './dom.ts';
 import { keysView } from './keys-view.ts';
-import { ObjectsView } from './objects-view.ts';
+import { ObjectsView } from './objects/objects-view.ts';
 import { listBuckets } from './s3.ts';
 import { isRefusal, Session, describeFailure } from './session.ts';
-import { settingsView } from './settings-view.ts';
-import { UploadTray } from './upload-tray.ts';
+import { settingsView } from './settings/settings-view.ts';
+import { UploadTray } from './objects/upload-tray.ts';
 
 const REGION_FILE = '/-/console/endpoint.json';
 

@@ -105,7 +105,8 @@ function policyWith(nonce: string): string {
 }
 
 async function readPages(directory: string): Promise<ReadonlyMap<string, Page>> {
-  const names = (await readdir(directory)).filter((name) => TYPES[extname(name)] !== undefined);
+  const files = await readdir(directory, { recursive: true });
+  const names = files.filter((name) => TYPES[extname(name)] !== undefined);
   const pages = names.map(async (name): Promise<[string, Page]> => {
     const bytes = await readFile(join(directory, name));
     const tag = `"${createHash('sha256').update(bytes).digest('base64url')}"`;

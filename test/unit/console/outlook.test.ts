@@ -1,7 +1,7 @@
 // The console shows the verdict of the nodes, and is green only while a failure is tolerated.
 
 import { expect, test } from '@jest/globals';
-import { clusterOverviewOf } from '../../../src/console/cluster-overview.ts';
+import { clusterOverviewOf } from '../../../src/console/cluster/cluster-overview.ts';
 
 test.each([
   ['healthy', 1, 'good'],

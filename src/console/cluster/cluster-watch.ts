@@ -3,7 +3,7 @@
 
 import type { Hour } from './last-hour.ts';
 import type { Health, ObservedNode } from './cluster-overview.ts';
-import type { Session } from './session.ts';
+import type { Session } from '../session.ts';
 
 const LOOK_EVERY_MS = 5_000;
 /** A node that is frozen must not hold up what the others say. */

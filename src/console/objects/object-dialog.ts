@@ -3,12 +3,12 @@
 // Invariant: the content of an object is never executed. Text is shown as text, and an image is shown in an
 // <img> element with a media type that the console chooses.
 
-import type { App } from './app.ts';
-import { ask, attempt, copyable, later, note, openDialog, type Dialog } from './dialog.ts';
-import { button, fill, h, type Child } from './dom.ts';
-import { bytesText, nameText, timeText } from './format.ts';
-import { deleteObjects, listVersions, type Entry } from './s3.ts';
-import { Refusal } from './session.ts';
+import type { App } from '../app.ts';
+import { ask, attempt, copyable, later, note, openDialog, type Dialog } from '../dialog.ts';
+import { button, fill, h, type Child } from '../dom.ts';
+import { bytesText, nameText, timeText } from '../format.ts';
+import { deleteObjects, listVersions, type Entry } from '../s3.ts';
+import { Refusal } from '../session.ts';
 
 const PICTURES: ReadonlySet<string> = new Set([
   'image/avif',

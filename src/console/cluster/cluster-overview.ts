@@ -1,7 +1,7 @@
 // The data model of the Cluster tab: the state of each node, and the presentation of the health verdict from
 // `s3.admin.health`.
 
-import type { ReplyOf } from '../contracts/operations.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
 
 export type Health = ReplyOf<'AdminHealth'>;
 

@@ -1,11 +1,11 @@
 // The object browser of a bucket. It lists folders and objects, searches by prefix, and accepts dropped files
 // for upload.
 
-import { addressOf, type App } from './app.ts';
-import { ask, attempt, note } from './dialog.ts';
-import { button, fill, h, type Child } from './dom.ts';
+import { addressOf, type App } from '../app.ts';
+import { ask, attempt, note } from '../dialog.ts';
+import { button, fill, h, type Child } from '../dom.ts';
 import { chosenFiles, droppedFiles, type NamedFile } from './dropped.ts';
-import { bytesText, countText, nameText, timeText } from './format.ts';
+import { bytesText, countText, nameText, timeText } from '../format.ts';
 import { openObject } from './object-dialog.ts';
 import {
   deleteObjects,
@@ -14,8 +14,8 @@ import {
   type ObjectToDelete,
   type Entry,
   type Page,
-} from './s3.ts';
-import { describeFailure } from './session.ts';
+} from '../s3.ts';
+import { describeFailure } from '../session.ts';
 
 /** Files that arrive one after another are shown together. */
 const ARRIVALS_EVERY_MS = 500;

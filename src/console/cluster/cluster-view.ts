@@ -1,11 +1,11 @@
 // The Cluster tab, which shows the health verdict, warnings, the nodes, and the progress of repair and
 // rebalancing.
 
-import type { App } from './app.ts';
+import type { App } from '../app.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
-import { attempt, note } from './dialog.ts';
-import { button, fill, h, type Child } from './dom.ts';
-import { clockText, countText, dayText, spanText } from './format.ts';
+import { attempt, note } from '../dialog.ts';
+import { button, fill, h, type Child } from '../dom.ts';
+import { clockText, countText, dayText, spanText } from '../format.ts';
 import { hourText, repairCharts, trafficCharts } from './last-hour.ts';
 import {
   isUp,

@@ -1,8 +1,8 @@
 // Charts the throughput, latency, errors and repairs that the nodes recorded in the last hour.
 
-import type { ReplyOf } from '../contracts/operations.ts';
-import { h, svg } from './dom.ts';
-import { bytesText, clockText, countText, rateText } from './format.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { h, svg } from '../dom.ts';
+import { bytesText, clockText, countText, rateText } from '../format.ts';
 
 export type Hour = ReplyOf<'AdminTraffic'>;
 type Sample = Hour['samples'][number];

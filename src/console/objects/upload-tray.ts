@@ -1,10 +1,10 @@
 // The tray at the bottom of the page, which shows the progress of uploads and stops or resumes them.
 
-import { attempt } from './dialog.ts';
-import { button, fill, h, type Child } from './dom.ts';
+import { attempt } from '../dialog.ts';
+import { button, fill, h, type Child } from '../dom.ts';
 import type { NamedFile } from './dropped.ts';
-import { bytesText, nameText } from './format.ts';
-import type { Session } from './session.ts';
+import { bytesText, nameText } from '../format.ts';
+import type { Session } from '../session.ts';
 import { Upload } from './uploads.ts';
 
 const AT_ONCE = 2;

@@ -3,10 +3,10 @@
 // The browser stores nothing about an upload. To resume one, even after the page was closed, the console
 // lists the stored parts and skips those whose SHA-256 matches the file.
 
-import { abortUpload, beginUpload, completeUpload, listParts, listUploads } from './s3.ts';
-import type { Place, StoredPart } from './s3.ts';
-import { describeFailure, fileBodyOf, isRefusal, Refusal, type FileBody, type Session } from './session.ts';
-import { base64 } from './sign.ts';
+import { abortUpload, beginUpload, completeUpload, listParts, listUploads } from '../s3.ts';
+import type { Place, StoredPart } from '../s3.ts';
+import { describeFailure, fileBodyOf, isRefusal, Refusal, type FileBody, type Session } from '../session.ts';
+import { base64 } from '../sign.ts';
 
 const MIB = 1024 * 1024;
 const PART_BYTES_MIN = 8 * MIB;

@@ -1,12 +1,12 @@
 // Shows and edits the settings of a bucket. Complex settings are edited as their S3 document.
 
-import { addressOf, type App } from './app.ts';
-import { ask, attempt, later, note } from './dialog.ts';
-import { button, h, type Child } from './dom.ts';
-import { nameText, timeText } from './format.ts';
-import { abortUpload, deleteBucket, listUploads } from './s3.ts';
-import { Refusal } from './session.ts';
-import { elements, parseXml, prettyXml, textIn, xml } from './xml.ts';
+import { addressOf, type App } from '../app.ts';
+import { ask, attempt, later, note } from '../dialog.ts';
+import { button, h, type Child } from '../dom.ts';
+import { nameText, timeText } from '../format.ts';
+import { abortUpload, deleteBucket, listUploads } from '../s3.ts';
+import { Refusal } from '../session.ts';
+import { elements, parseXml, prettyXml, textIn, xml } from '../xml.ts';
 
 const GIB = 1024 ** 3;
 
