@@ -4,6 +4,7 @@ import { addressOf, type App } from './app.ts';
 import { attempt, later, openDialog } from './dialog.ts';
 import { button, h, type Child } from './dom.ts';
 import { bytesText, countText, dayText } from './format.ts';
+import { publicBadge } from './public-access.ts';
 import { createBucket, listAllUsage, listBuckets, listUsage, type Bucket, type Usage } from './s3.ts';
 import { isRefusal } from './session.ts';
 
@@ -25,11 +26,11 @@ async function listOf(app: App, account: string | undefined): Promise<Child> {
   const choice = accountChoice(accounts, shown);
   if (found?.buckets.length === 0 && choice !== undefined)
     return [choice, h('p', { class: 'empty' }, 'This account has no buckets. Choose another one above.')];
-  if (found !== undefined) return [choice, bucketTable(found.buckets, usage)];
+  if (found !== undefined) return [choice, bucketTable(app, found.buckets, usage)];
   // Operators, and callers that may list a bucket, can see its usage.
   const owned = usage.filter((bucket) => bucket.account === shown);
   const buckets = owned.map(({ bucket }) => ({ name: bucket, created: '' }));
-  return [choice, buckets.length === 0 ? undefined : bucketTable(buckets, usage), nameForm()];
+  return [choice, buckets.length === 0 ? undefined : bucketTable(app, buckets, usage), nameForm()];
 }
 
 /** A node of an earlier version does not count. */
@@ -38,7 +39,7 @@ function usageOf({ session, cluster }: App, account: string): Promise<readonly U
   return usage.catch(() => []);
 }
 
-function bucketTable(buckets: readonly Bucket[], usage: readonly Usage[]): HTMLElement {
+function bucketTable({ session }: App, buckets: readonly Bucket[], usage: readonly Usage[]): HTMLElement {
   if (buckets.length === 0) return h('p', { class: 'empty' }, 'There are no buckets yet.');
   const known = new Map(usage.map((bucket) => [bucket.bucket, bucket]));
   const numbers = known.size === 0 ? [] : ['Objects', 'Size'];
@@ -47,14 +48,14 @@ function bucketTable(buckets: readonly Bucket[], usage: readonly Usage[]): HTMLE
     return h(
       'tr',
       {},
-      h('td', {}, h('a', { href: addressOf('bucket', name, '') }, name)),
+      h('td', {}, h('a', { href: addressOf('bucket', name, '') }, name), publicBadge(session, name)),
       ...cells.map((cell) => h('td', { class: 'number' }, cell)),
       h('td', { class: 'muted made' }, created === '' ? '–' : dayText(created)),
       h('td', { class: 'end' }, h('a', { href: addressOf('settings', name) }, 'Settings')),
     );
   });
   const names = ['Name', ...numbers].map((name) => h('th', { scope: 'col' }, name));
-  const head = h('tr', {}, ...names, h('th', { scope: 'col', class: 'made' }, 'Made'), h('th'));
+  const head = h('tr', {}, ...names, h('th', { scope: 'col', class: 'made' }, 'Created'), h('th'));
   const table = h('table', { class: 'buckets' }, h('thead', {}, head), h('tbody', {}, ...rows));
   return h('div', { class: 'card' }, table);
 }

@@ -48,3 +48,7 @@ export function spanText(seconds: number): string {
   if (seconds < 90) return `${Math.ceil(seconds)} s`;
   return seconds < 5400 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`;
 }
+
+export function indentedJson(text: string): string {
+  return text === '' ? '' : JSON.stringify(JSON.parse(text), undefined, 2);
+}

@@ -4,7 +4,7 @@ import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { App } from './app.ts';
 import { ask, attempt, copyable, later, note, openDialog } from './dialog.ts';
 import { button, fill, h, type Child } from './dom.ts';
-import { dayText } from './format.ts';
+import { dayText, indentedJson } from './format.ts';
 import type { Session } from './session.ts';
 
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
@@ -141,7 +141,7 @@ class LimitFields {
     const names = { autocomplete: 'off', autofocus: true, spellcheck: 'false', placeholder: 'all' };
     const buckets = h('input', { ...names, value: known?.buckets.join(' ') });
     const readOnly = h('input', { type: 'checkbox', checked: known?.read_only });
-    const text = h('textarea', { rows: '12', spellcheck: 'false' }, prettyJson(policy));
+    const text = h('textarea', { rows: '12', spellcheck: 'false' }, indentedJson(policy));
     this.#endBefore = expires;
     this.#end = h('input', { type: 'date', value: expires.slice(0, 10) });
     this.#rights = () =>
@@ -173,10 +173,6 @@ function rightsOf(names: string, readOnly: boolean, policyBefore: string): Right
   const buckets = names.split(/[\s,]+/).filter(Boolean);
   const staysUnlimited = policyBefore === '' && buckets.length === 0 && !readOnly;
   return staysUnlimited ? { policy: '' } : { buckets, read_only: readOnly };
-}
-
-function prettyJson(text: string): string {
-  return text === '' ? '' : JSON.stringify(JSON.parse(text), undefined, 2);
 }
 
 function secretOf(made: ReplyOf<'AdminCreateKey'>, close: () => void): Child {

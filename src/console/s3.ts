@@ -2,7 +2,7 @@
 
 import type { ReplyOf } from '../contracts/operations.ts';
 import type { Session } from './session.ts';
-import { elements, parseXml, textIn, xml, type Xml } from './xml.ts';
+import { elements, parseXml, textIn, xml, xmlText, type Xml } from './xml.ts';
 
 export interface Bucket {
   readonly name: string;
@@ -40,10 +40,10 @@ export async function listBuckets(session: Session, account?: string): Promise<B
   let query: Readonly<Record<string, string>> = {};
   for (;;) {
     const root = parseXml((await session.s3({ method: 'GET', headers, query })).text);
-    for (const bucket of elements(elements(root, 'Buckets')[0] ?? root, 'Bucket'))
+    for (const bucket of elements(root, 'Buckets/Bucket'))
       buckets.push({ name: textIn(bucket, 'Name'), created: textIn(bucket, 'CreationDate') });
     const token = textIn(root, 'ContinuationToken');
-    if (token === '') return { buckets, account: textIn(elements(root, 'Owner')[0] ?? root, 'ID') };
+    if (token === '') return { buckets, account: textIn(root, 'Owner/ID') };
     query = { 'continuation-token': token };
   }
 }
@@ -67,7 +67,7 @@ export async function listUsage(session: Session, account: string): Promise<read
   let query: Readonly<Record<string, string>> = { usage: '' };
   for (;;) {
     const root = parseXml((await session.s3({ method: 'GET', query })).text);
-    for (const item of elements(elements(root, 'Buckets')[0] ?? root, 'Bucket')) {
+    for (const item of elements(root, 'Buckets/Bucket')) {
       const number = (name: string): number => Number(textIn(item, name));
       usage.push({
         bucket: textIn(item, 'Name'),
@@ -140,8 +140,8 @@ export async function listVersions(session: Session, listing: Listing): Promise<
   const { bucket, prefix, next = {} } = listing;
   const query = { versions: '', prefix, ...delimiterOf(listing), ...ENCODED, ...next };
   const root = parseXml((await session.s3({ method: 'GET', bucket, query })).text);
-  const entries = [...root.children]
-    .filter(({ localName }) => localName === 'Version' || localName === 'DeleteMarker')
+  const entries = root.children
+    .filter(({ name }) => name === 'Version' || name === 'DeleteMarker')
     .map((item) => entryOf(item, textIn(item, 'IsLatest') === 'true'));
   const marker = decoded(textIn(root, 'NextKeyMarker'));
   const version = textIn(root, 'NextVersionIdMarker');
@@ -158,11 +158,11 @@ function delimiterOf({ delimiter }: Listing): Readonly<Record<string, string>> {
   return delimiter === undefined ? {} : { delimiter };
 }
 
-function foldersIn(root: Element): readonly string[] {
+function foldersIn(root: Xml): readonly string[] {
   return elements(root, 'CommonPrefixes').map((item) => decoded(textIn(item, 'Prefix')));
 }
 
-function entryOf(item: Element, isLatest: boolean): Entry {
+function entryOf(item: Xml, isLatest: boolean): Entry {
   return {
     key: decoded(textIn(item, 'Key')),
     bytes: Number(textIn(item, 'Size')),
@@ -170,7 +170,7 @@ function entryOf(item: Element, isLatest: boolean): Entry {
     tag: textIn(item, 'ETag').replaceAll('"', ''),
     version: textIn(item, 'VersionId'),
     isLatest,
-    isDeletion: item.localName === 'DeleteMarker',
+    isDeletion: item.name === 'DeleteMarker',
   };
 }
 
@@ -199,7 +199,7 @@ export async function deleteObjects(
     const objects = toDelete.slice(at, at + DELETED_AT_ONCE_MAX).map(({ key, version = '' }) => {
       return xml('Object', [xml('Key', key), ...(version === '' ? [] : [xml('VersionId', version)])]);
     });
-    const body = xml('Delete', [xml('Quiet', 'true'), ...objects]).text;
+    const body = xmlText(xml('Delete', [xml('Quiet', 'true'), ...objects]));
     const root = parseXml((await session.s3({ method: 'POST', bucket, query: { delete: '' }, body })).text);
     for (const error of elements(root, 'Error'))
       problems.push(`${textIn(error, 'Key')}: ${textIn(error, 'Message')}`);
@@ -275,7 +275,7 @@ export async function completeUpload(
     const members = [xml('PartNumber', String(number)), xml('ETag', tag), xml('ChecksumSHA256', digest)];
     return xml('Part', members);
   });
-  const body = xml('CompleteMultipartUpload', list).text;
+  const body = xmlText(xml('CompleteMultipartUpload', list));
   await session.s3({ method: 'POST', ...place, query: { uploadId: id }, body, sumsObject: true });
 }
 

@@ -64,6 +64,8 @@ export class Refusal extends Error {
   }
 }
 
+export type S3Caller = Pick<Session, 's3'>;
+
 export class Session {
   readonly keys: Keys;
   readonly region: string;
@@ -146,6 +148,8 @@ function exchange(
     request.open(method, target);
     request.responseType = 'blob';
     for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
+    // The browser would otherwise answer from its cache, with an object that has since been replaced.
+    if (method === 'GET' || method === 'HEAD') request.setRequestHeader('cache-control', 'no-cache');
     if (onSent !== undefined) request.upload.onprogress = ({ loaded }) => onSent(loaded);
     request.onload = end(() => {
       answerOf(request, as).then(resolve, reject);

@@ -1,4 +1,18 @@
-// Parses S3 XML documents, and builds them with their text escaped.
+// Parses, edits and writes S3 XML documents.
+//
+// A document is an immutable tree of plain objects. Only `parseXml` needs a browser, so unit tests can run
+// the code that reads and edits documents. A path such as `Rule/Status` names elements below a parent.
+
+/** An element has either text or children. The documents that the console writes need no attributes. */
+export interface Xml {
+  readonly name: string;
+  readonly text: string;
+  readonly children: readonly Xml[];
+}
+
+export function xml(name: string, content: string | readonly Xml[] = ''): Xml {
+  return typeof content === 'string' ? { name, text: content, children: [] } : { name, text: '', children: content };
+}
 
 interface TextPolicy {
   createHTML(text: string): string;
@@ -14,44 +28,73 @@ const policy =
   (globalThis as { readonly trustedTypes?: PolicyFactory }).trustedTypes?.createPolicy('replies', RULES) ??
   RULES;
 
-export function parseXml(text: string): Element {
-  return new DOMParser().parseFromString(policy.createHTML(text), 'application/xml').documentElement;
+/** Returns as much as the browser could parse. */
+export function parseXml(text: string): Xml {
+  return treeOf(new DOMParser().parseFromString(policy.createHTML(text), 'application/xml').documentElement);
 }
 
-/** Elements of this name directly below. */
-export function elements(parent: Element, name: string): readonly Element[] {
-  return [...parent.children].filter((child) => child.localName === name);
+/** Throws unless the whole text is well-formed. Use it for documents that will be written back. */
+export function parseStrictXml(text: string): Xml {
+  const root = parseXml(text);
+  if (hasParserError(root)) throw new Error('The document is not well-formed XML.');
+  return root;
 }
 
-/** The text of an element directly below; empty when there is none. */
-export function textIn(parent: Element, name: string): string {
-  return elements(parent, name)[0]?.textContent ?? '';
+function treeOf(element: Element): Xml {
+  const children = [...element.children].map(treeOf);
+  return xml(element.localName, children.length === 0 ? element.textContent : children);
 }
 
-/** `<name>content</name>`, where content is text or elements made by this function. */
-export function xml(name: string, content: string | readonly Xml[]): Xml {
-  const inner = typeof content === 'string' ? escaped(content) : content.map(({ text }) => text).join('');
-  return { text: `<${name}>${inner}</${name}>` };
+function hasParserError({ name, children }: Xml): boolean {
+  return name === 'parsererror' || children.some(hasParserError);
 }
 
-export interface Xml {
-  readonly text: string;
+export function elements(parent: Xml, path: string): readonly Xml[] {
+  return path
+    .split('/')
+    .reduce<readonly Xml[]>(
+      (found, name) => found.flatMap(({ children }) => children.filter((child) => child.name === name)),
+      [parent],
+    );
+}
+
+/** The text of the first element at the path; empty if there is none. */
+export function textIn(parent: Xml, path: string): string {
+  return elements(parent, path)[0]?.text ?? '';
+}
+
+/** Replaces the elements at the path. Missing ancestors are created, and emptied ones are removed. */
+export function withElements(parent: Xml, path: string, replacements: readonly Xml[]): Xml {
+  const [name = '', ...rest] = path.split('/');
+  const { children } = parent;
+  const index = children.findIndex((child) => child.name === name);
+  if (index < 0 && replacements.length === 0) return parent;
+  const at = index < 0 ? children.length : index;
+  if (rest.length === 0)
+    return xml(parent.name, children.filter((child) => child.name !== name).toSpliced(at, 0, ...replacements));
+  const edited = withElements(children[at] ?? xml(name), rest.join('/'), replacements);
+  return xml(parent.name, children.toSpliced(at, 1, ...(edited.children.length === 0 ? [] : [edited])));
+}
+
+/** Replaces the elements at the path by one for each text that is not empty. */
+export function withTexts(parent: Xml, path: string, ...texts: readonly string[]): Xml {
+  const name = path.slice(path.lastIndexOf('/') + 1);
+  const replacements = texts.filter((text) => text !== '').map((text) => xml(name, text));
+  return withElements(parent, path, replacements);
+}
+
+export function xmlText({ name, text, children }: Xml): string {
+  return `<${name}>${escaped(text)}${children.map(xmlText).join('')}</${name}>`;
+}
+
+/** The same with one element on each line. */
+export function indentedXml({ name, text, children }: Xml, indent = ''): string {
+  if (children.length === 0)
+    return text === '' ? `${indent}<${name}/>` : `${indent}<${name}>${escaped(text)}</${name}>`;
+  const lines = children.map((child) => indentedXml(child, `${indent}  `));
+  return [`${indent}<${name}>`, ...lines, `${indent}</${name}>`].join('\n');
 }
 
 function escaped(text: string): string {
-  return text.replace(/[&<>"'\r]/g, (character) => `&#${character.charCodeAt(0)};`);
-}
-
-/** Indented, for people. */
-export function prettyXml(text: string): string {
-  const root = parseXml(text);
-  return root.localName === 'parsererror' ? text : lines(root, '').join('\n');
-}
-
-function lines(element: Element, indent: string): readonly string[] {
-  const name = element.localName;
-  const content = [...element.children].flatMap((child) => lines(child, `${indent}  `));
-  if (content.length > 0) return [`${indent}<${name}>`, ...content, `${indent}</${name}>`];
-  const text = element.textContent;
-  return [text === '' ? `${indent}<${name}/>` : `${indent}<${name}>${escaped(text)}</${name}>`];
+  return text.replace(/[&<>\r]/g, (character) => `&#${character.charCodeAt(0)};`);
 }

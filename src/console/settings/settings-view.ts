@@ -1,101 +1,50 @@
-// Shows and edits the settings of a bucket. Complex settings are edited as their S3 document.
+// The settings page of a bucket.
 
 import { addressOf, type App } from '../app.ts';
 import { ask, attempt, later, note } from '../dialog.ts';
-import { button, h, type Child } from '../dom.ts';
+import { button, fill, h, type Child } from '../dom.ts';
 import { nameText, timeText } from '../format.ts';
+import { publicBadge } from '../public-access.ts';
 import { abortUpload, deleteBucket, listUploads } from '../s3.ts';
-import { Refusal } from '../session.ts';
-import { elements, parseXml, prettyXml, textIn, xml } from '../xml.ts';
+import { parseXml, textIn, xml, xmlText } from '../xml.ts';
+import { CORS_FORM } from './cors-form.ts';
+import { ENCRYPTION_FORM } from './encryption-form.ts';
+import type { SettingForm } from './form-model.ts';
+import { LIFECYCLE_FORM } from './lifecycle-form.ts';
+import { OBJECT_LOCK_FORM } from './object-lock-form.ts';
+import { policyEditor } from './policy-editor.ts';
+import { PUBLIC_ACCESS_FORM } from './public-access-form.ts';
+import { REPLICATION_FORM } from './replication-form.ts';
+import { settingEditor } from './setting-editor.ts';
+import { TAGS_FORM } from './tags-form.ts';
 
 const GIB = 1024 ** 3;
 
-interface Setting {
-  readonly title: string;
-  readonly about: string;
-  /** Name of the sub-resource. */
-  readonly name: string;
-  /** What to begin with where nothing is set. */
-  readonly example: string;
-  readonly isJson?: true;
-  readonly isLasting?: true;
-}
-
-const SETTINGS: readonly Setting[] = [
-  {
-    title: 'Policy',
-    about: 'The bucket policy, as JSON.',
-    name: 'policy',
-    isJson: true,
-    example: `{
-  "Version": "2012-10-17",
-  "Statement": [{
-    "Effect": "Allow",
-    "Principal": "*",
-    "Action": "s3:GetObject",
-    "Resource": "arn:aws:s3:::{bucket}/public/*"
-  }]
-}`,
-  },
-  {
-    title: 'Lifecycle',
-    about: 'Rules that delete objects automatically.',
-    name: 'lifecycle',
-    example: `<LifecycleConfiguration>
-  <Rule>
-    <ID>old logs</ID>
-    <Filter><Prefix>logs/</Prefix></Filter>
-    <Status>Enabled</Status>
-    <Expiration><Days>30</Days></Expiration>
-  </Rule>
-</LifecycleConfiguration>`,
-  },
-  {
-    title: 'CORS',
-    about: 'The origins that may access this bucket from a browser.',
-    name: 'cors',
-    example: `<CORSConfiguration>
-  <CORSRule>
-    <AllowedOrigin>https://www.example.com</AllowedOrigin>
-    <AllowedMethod>GET</AllowedMethod>
-  </CORSRule>
-</CORSConfiguration>`,
-  },
-  {
-    title: 'Lock',
-    about:
-      'How long new objects can be neither changed nor deleted. The bucket must have Object Lock enabled.',
-    name: 'object-lock',
-    isLasting: true,
-    example: `<ObjectLockConfiguration>
-  <ObjectLockEnabled>Enabled</ObjectLockEnabled>
-  <Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>30</Days></DefaultRetention></Rule>
-</ObjectLockConfiguration>`,
-  },
-];
-
 export function settingsView(app: App, bucket: string): HTMLElement {
+  const { session } = app;
   const back = h('a', { href: addressOf('bucket', bucket, '') }, bucket);
-  const title = h(
-    'h1',
-    { class: 'crumbs' },
-    h('a', { href: '#buckets' }, 'Buckets'),
-    ' / ',
-    back,
-    ' / Settings',
-  );
+  const badge = h('span', {}, publicBadge(session, bucket));
+  const crumbs = [h('a', { href: '#buckets' }, 'Buckets'), ' / ', back, ' / Settings', badge];
+  const editing = { session, owner: { bucket } };
+  const editingAccess = { ...editing, onSaved: () => fill(badge, publicBadge(session, bucket)) };
+  const formCard = (form: SettingForm, about: string, options = editing): HTMLElement =>
+    card(form.title, about, settingEditor(form, options));
   return h(
     'section',
     { class: 'settings' },
-    title,
+    h('h1', { class: 'crumbs' }, crumbs),
     card('Versions', 'Versioning keeps overwritten and deleted objects.', later(versioning(app, bucket))),
     app.cluster === undefined
       ? undefined
       : card('Quota', 'Limits on the size and the number of objects.', later(quota(app, bucket))),
-    card('Tags', 'One on each line: name = value.', later(tags(app, bucket))),
-    ...SETTINGS.map((setting) =>
-      card(setting.title, setting.about, later(documentForm(app, bucket, setting))),
-    ),
+    formCard(PUBLIC_ACCESS_FORM, 'Only a policy or an ACL makes a bucket public. These settings prevent that.', editingAccess),
+    card('Policy', 'The bucket policy, as JSON.', policyEditor(editingAccess)),
+    formCard(LIFECYCLE_FORM, 'Rules that delete objects automatically.'),
+    formCard(OBJECT_LOCK_FORM, 'Protects new versions from deletion for a period. Requires versioning.'),
+    formCard(ENCRYPTION_FORM, 'Every object is encrypted. A change applies to new objects only.'),
+    formCard(REPLICATION_FORM, 'Copies objects to a site that an operator has added. Requires versioning.'),
+    formCard(CORS_FORM, 'The origins that may access this bucket from a browser.'),
+    formCard(TAGS_FORM, 'Names and values that describe the bucket.'),
     card(
       'Incomplete multipart uploads',
       'They take space until they are completed or removed.',
@@ -121,7 +70,7 @@ async function versioning({ session }: App, bucket: string): Promise<Child> {
   box.addEventListener('change', () =>
     attempt(async () => {
       const status = box.checked ? 'Enabled' : 'Suspended';
-      const body = xml('VersioningConfiguration', [xml('Status', status)]).text;
+      const body = xmlText(xml('VersioningConfiguration', [xml('Status', status)]));
       try {
         await session.s3({ method: 'PUT', bucket, query, body });
       } catch (error) {
@@ -132,26 +81,6 @@ async function versioning({ session }: App, bucket: string): Promise<Child> {
     }),
   );
   return h('label', { class: 'check' }, box, 'Enable versioning');
-}
-
-async function tags({ session }: App, bucket: string): Promise<Child> {
-  const query = { tagging: '' };
-  const { text } = await existing(session.s3({ method: 'GET', bucket, query }));
-  const set = text === '' ? undefined : elements(parseXml(text), 'TagSet')[0];
-  const lines =
-    set === undefined
-      ? []
-      : elements(set, 'Tag').map((tag) => `${textIn(tag, 'Key')} = ${textIn(tag, 'Value')}`);
-  const save = async (typed: string): Promise<void> => {
-    const pairs = typed
-      .split('\n')
-      .filter((line) => line.trim() !== '')
-      .map(pairIn);
-    const list = pairs.map(([key, value]) => xml('Tag', [xml('Key', key), xml('Value', value)]));
-    if (pairs.length === 0) await session.s3({ method: 'DELETE', bucket, query });
-    else await session.s3({ method: 'PUT', bucket, query, body: xml('Tagging', [xml('TagSet', list)]).text });
-  };
-  return editor({ value: lines.join('\n'), label: 'Tags', rows: 3, save });
 }
 
 async function quota({ session }: App, bucket: string): Promise<Child> {
@@ -178,87 +107,6 @@ async function quota({ session }: App, bucket: string): Promise<Child> {
   };
   const fields = [h('label', {}, 'GiB', size), h('label', {}, 'Objects and versions', count)];
   return h('form', { class: 'inline', submit: save }, ...fields, h('button', { class: 'primary' }, 'Save'));
-}
-
-function pairIn(line: string): readonly [string, string] {
-  const at = line.indexOf('=');
-  return at < 0 ? [line.trim(), ''] : [line.slice(0, at).trim(), line.slice(at + 1).trim()];
-}
-
-async function documentForm({ session }: App, bucket: string, setting: Setting): Promise<Child> {
-  const { name, example, title, isJson = false, isLasting = false } = setting;
-  const query = { [name]: '' };
-  const { text } = await existing(session.s3({ method: 'GET', bucket, query }));
-  const value = isJson || text === '' ? prettyJson(text) : prettyXml(text);
-  const put = async (body: string): Promise<void> => {
-    await session.s3({ method: 'PUT', bucket, query, body });
-  };
-  const clear = isLasting
-    ? undefined
-    : async (): Promise<void> => {
-        await session.s3({ method: 'DELETE', bucket, query });
-      };
-  return editor({
-    value,
-    label: title,
-    rows: 10,
-    example: example.replace('{bucket}', bucket),
-    save: put,
-    clear,
-  });
-}
-
-interface Editing {
-  readonly value: string;
-  readonly label: string;
-  readonly rows: number;
-  readonly example?: string;
-  readonly save: (text: string) => Promise<void>;
-  readonly clear?: (() => Promise<void>) | undefined;
-}
-
-function editor({ value, label, rows, example, save, clear }: Editing): Child {
-  const field = h('textarea', { 'aria-label': label, rows: String(rows), spellcheck: 'false' }, value);
-  const saved = (): void => attempt(() => save(field.value).then(() => note('Saved.')));
-  const cleared = (): void =>
-    attempt(async () => {
-      await clear?.();
-      field.value = '';
-      note('Removed.');
-    });
-  const form = [
-    field,
-    h(
-      'div',
-      { class: 'row' },
-      button('Save', saved, { class: 'primary' }),
-      clear === undefined ? undefined : button('Remove', cleared, { class: 'quiet' }),
-    ),
-  ];
-  if (value !== '' || example === undefined) return form;
-  const place = h('div', {}, h('p', { class: 'muted' }, 'Not configured.'));
-  const begin = (): void => {
-    field.value = example;
-    place.replaceChildren(...form);
-    field.focus();
-  };
-  place.append(button('Insert an example', begin));
-  return place;
-}
-
-/** What is not set is an error in S3. */
-async function existing(answer: Promise<{ readonly text: string }>): Promise<{ readonly text: string }> {
-  try {
-    return await answer;
-  } catch (error) {
-    if (error instanceof Refusal && error.status === 404 && error.code !== 'NoSuchBucket')
-      return { text: '' };
-    throw error;
-  }
-}
-
-function prettyJson(text: string): string {
-  return text === '' ? '' : JSON.stringify(JSON.parse(text), undefined, 2);
 }
 
 async function unfinished({ session }: App, bucket: string): Promise<Child> {
