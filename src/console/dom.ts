@@ -29,6 +29,13 @@ export function fill(element: Element, ...children: readonly Child[]): void {
   element.replaceChildren(...flat(children));
 }
 
+/** The same, unless the children are equal already. That keeps the focus and selected text. */
+export function update(element: Element, ...children: readonly Child[]): void {
+  const next = element.cloneNode() as Element;
+  fill(next, children);
+  if (!next.isEqualNode(element)) element.replaceChildren(...next.childNodes);
+}
+
 export function button(label: string, onClick: () => void, props: Props = {}): HTMLButtonElement {
   return h('button', { type: 'button', click: onClick, ...props }, label);
 }

@@ -12,6 +12,10 @@ export function rateText(perSecond: number): string {
   return `${perSecond.toFixed(perSecond > 0 && perSecond < 100 ? 1 : 0)}/s`;
 }
 
+export function percentText(done: number, all: number): string {
+  return all === 0 ? '0 %' : `${Math.min(100, Math.floor((100 * done) / all))} %`;
+}
+
 export function countText(count: number, one: string, many = `${one}s`): string {
   return `${count.toLocaleString()} ${count === 1 ? one : many}`;
 }

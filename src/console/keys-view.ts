@@ -1,16 +1,16 @@
 // The Keys tab, which manages the access keys that are created at run time.
 
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
+import { accountField, OPERATOR_ACCOUNT } from './account-field.ts';
 import type { App } from './app.ts';
 import { ask, attempt, copyable, later, note, openDialog } from './dialog.ts';
 import { button, fill, h, type Child } from './dom.ts';
 import { dayText, indentedJson } from './format.ts';
+import { listKeys } from './s3.ts';
 import type { Session } from './session.ts';
 
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
 type Rights = Pick<RequestOf<'AdminLimitKey'>, 'policy' | 'buckets' | 'read_only'>;
-
-const OPERATOR_ACCOUNT = '000000000000';
 
 export function keysView({ session }: App): HTMLElement {
   const place = h('div');
@@ -30,15 +30,7 @@ export function keysView({ session }: App): HTMLElement {
 }
 
 async function keyTable(session: Session, reload: () => void): Promise<Child> {
-  const keys: Key[] = [];
-  for (let after: string | undefined; after !== '';) {
-    const page: ReplyOf<'AdminListKeys'> = await session.admin(
-      'AdminListKeys',
-      after === undefined ? {} : { after },
-    );
-    keys.push(...page.keys);
-    after = page.next;
-  }
+  const keys = await listKeys(session);
   if (keys.length === 0) return h('p', { class: 'empty' }, 'No access keys have been created yet.');
   const names = ['Name', 'Key', 'Account', 'Permissions', 'Expires', ''];
   const head = h('tr', {}, ...names.map((name) => h('th', { scope: 'col' }, name)));
@@ -83,20 +75,14 @@ function revoke(session: Session, { access_key_id: id, name }: Key, reload: () =
 async function openForm(session: Session, key: Key | undefined, reload: () => void): Promise<void> {
   const limits = new LimitFields(key === undefined ? undefined : await currentOf(session, key));
   const name = h('input', { maxlength: '128', autocomplete: 'off', autofocus: true });
-  const account = h('input', {
-    required: true,
-    pattern: '[0-9]{12}',
-    title: 'twelve digits',
-    inputmode: 'numeric',
-    autocomplete: 'off',
-  });
+  const account = key === undefined ? await accountField(session) : undefined;
   const warning = h(
     'p',
     { class: 'problem', hidden: true },
     'An unrestricted key of this account can administer the whole cluster.',
   );
   const warn = (): void => {
-    warning.hidden = (key?.account ?? account.value) !== OPERATOR_ACCOUNT || limits.rights.policy !== '';
+    warning.hidden = (key?.account ?? account?.value()) !== OPERATOR_ACCOUNT || limits.rights.policy !== '';
   };
   const submit = (event: Event): void => {
     event.preventDefault();
@@ -107,7 +93,7 @@ async function openForm(session: Session, key: Key | undefined, reload: () => vo
         dialog.close();
         note('The key was updated on every node.');
       } else {
-        const request = { account: account.value, name: name.value, ...rights, expires };
+        const request = { account: account?.value() ?? '', name: name.value, ...rights, expires };
         fill(form, secretOf(await session.admin('AdminCreateKey', request), dialog.close));
       }
       reload();
@@ -115,11 +101,12 @@ async function openForm(session: Session, key: Key | undefined, reload: () => vo
   };
   const whose = [
     h('label', {}, 'Description', name),
-    h('label', {}, 'Account', account, h('small', {}, 'twelve digits')),
+    account?.content,
   ];
   const action = h('button', { class: 'primary' }, key === undefined ? 'Create key' : 'Save changes');
   const fields = [key === undefined ? whose : undefined, limits.content, warning, h('footer', {}, action)];
   const form = h('form', { submit, input: warn }, ...fields);
+  warn();
   const title =
     key === undefined ? 'New access key' : `Change ${key.name === '' ? key.access_key_id : key.name}`;
   const dialog = openDialog(title, [form], 'small');

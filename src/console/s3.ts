@@ -1,4 +1,4 @@
-// The S3 operations that the console uses.
+// The S3 operations and paged admin operations that the console uses.
 
 import type { ReplyOf } from '../contracts/operations.ts';
 import type { Session } from './session.ts';
@@ -100,6 +100,17 @@ export async function listAllUsage(session: Session): Promise<readonly Usage[]> 
     after = page.next;
   } while (after !== '');
   return usage;
+}
+
+/** The access keys that were created at run time. Only operators may list them. */
+export async function listKeys(session: Session): Promise<ReplyOf<'AdminListKeys'>['keys']> {
+  let page = await session.admin('AdminListKeys', {});
+  const keys = [...page.keys];
+  while (page.next !== '') {
+    page = await session.admin('AdminListKeys', { after: page.next });
+    keys.push(...page.keys);
+  }
+  return keys;
 }
 
 /** `locks`: its objects can be kept from being changed or deleted; it keeps versions for that. */

@@ -45,6 +45,16 @@ export function openBrowser(executablePath: string): Promise<Browser> {
   });
 }
 
+export async function signInAt(page: Page, address: string, { accessKeyId, secretAccessKey }): Promise<void> {
+  // An address that differs only in its fragment would not load the page again.
+  await page.goto('about:blank');
+  await page.goto(address);
+  await page.getByLabel('Access key').fill(accessKeyId);
+  await page.getByLabel('Secret').fill(secretAccessKey);
+  await page.getByRole('button', { name: 'Sign in' }).click();
+  await page.getByRole('button', { name: 'Sign out' }).waitFor();
+}
+
 /**
  * Keeps the page's requests to matching addresses from being sent; they end only when the page aborts them.
  * `page.route` would copy the body of every request through the DevTools protocol, which takes seconds of CPU

@@ -9,6 +9,9 @@ export type Health = ReplyOf<'AdminHealth'>;
 export interface ObservedNode {
   readonly id: number;
   readonly state: 'active' | 'draining' | 'outside';
+  /** Of its shard server. This and the domain are empty if they are not known. */
+  readonly address: string;
+  readonly domain: string;
   readonly status?: ReplyOf<'AdminStatus'> | undefined;
   readonly maintenance?: ReplyOf<'AdminMaintenance'> | undefined;
 }
@@ -44,4 +47,36 @@ export function pendingRepairShards({ status, maintenance }: ObservedNode): numb
 
 export function isUp({ status }: ObservedNode): boolean {
   return status?.ready ?? false;
+}
+
+/** Undefined if no node reports the members, or if the NATS servers do not belong to nodes. */
+export function metadataRoleOf({ id, status }: ObservedNode, health: Health | undefined): string | undefined {
+  const members = health?.metadata_nodes ?? status?.metadata_nodes ?? [];
+  if (members.length === 0) return undefined;
+  if (!members.includes(id)) return 'none';
+  return status?.is_leader === true ? 'leader' : 'member';
+}
+
+/** A disk that is fuller than this gets a warning. */
+export const FULL_FRACTION = 0.85;
+
+export interface Space {
+  /** Undefined for a node of an earlier version, which reports only a fraction. */
+  readonly capacityBytes: number | undefined;
+  /** The fraction that is not free. */
+  readonly filled: number;
+  /** The fraction that shards occupy. It is part of `filled`. */
+  readonly shards: number;
+}
+
+type SpaceReport = Pick<ReplyOf<'AdminStatus'>, 'capacity_bytes' | 'used_bytes' | 'free_bytes' | 'free_fraction'>;
+
+/** Undefined if the size is not known, as for a failed disk. */
+export function spaceOf(report: SpaceReport): Space | undefined {
+  const { capacity_bytes: all, used_bytes: used = 0, free_bytes: free = 0, free_fraction: fraction } = report;
+  if (all === undefined)
+    return fraction === undefined ? undefined : { capacityBytes: undefined, filled: 1 - fraction, shards: 0 };
+  if (all === 0) return undefined;
+  const filled = Math.max(0, 1 - free / all);
+  return { capacityBytes: all, filled, shards: Math.min(filled, used / all) };
 }

@@ -1,25 +1,21 @@
-// The Cluster tab, which shows the health verdict, warnings, the nodes, and the progress of repair and
-// rebalancing.
+// The Cluster tab, which shows the health verdict, warnings, capacity, nodes, traffic, and the progress of
+// repair and rebalancing.
 
 import type { App } from '../app.ts';
-import type { ClusterWatch } from './cluster-watch.ts';
 import { attempt, note } from '../dialog.ts';
-import { button, fill, h, type Child } from '../dom.ts';
-import { clockText, countText, dayText, spanText } from '../format.ts';
+import { button, h, update, type Child } from '../dom.ts';
+import { clockText, countText, dayText, nameText, spanText } from '../format.ts';
+import { capacitySummary } from './capacity-view.ts';
+import { clusterOverviewOf, FULL_FRACTION, isUp, spaceOf } from './cluster-overview.ts';
+import type { ClusterOverview, ObservedNode } from './cluster-overview.ts';
+import type { ClusterWatch } from './cluster-watch.ts';
 import { hourText, repairCharts, trafficCharts } from './last-hour.ts';
-import {
-  isUp,
-  clusterOverviewOf,
-  pendingRepairShards,
-  type ClusterOverview,
-  type ObservedNode,
-} from './cluster-overview.ts';
+import { diskTable, nodeTable } from './node-tables.ts';
 
 const DAY_MS = 86_400_000;
 /** Some looks in a row that failed. */
 const STALE_MS = 20_000;
 const CERTIFICATE_SOON_MS = 21 * DAY_MS;
-const FREE_LOW = 0.15;
 const METADATA_LOW_PERCENT = 85;
 
 /** Redraws only what changed, so that keyboard focus and screen readers are not disturbed. */
@@ -36,21 +32,26 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
   const reason = h('p');
   const outlook = h('section', { class: 'outlook' }, sentence, reason);
   const attention = h('ul', { class: 'attention', hidden: true });
-  const [table, traffic, progress, counted] = [h('div'), h('div'), h('div'), h('small')];
+  const [capacity, table, traffic, progress] = [h('div'), h('div'), h('div'), h('div')];
+  const [certificates, counted] = [h('small'), h('small')];
+  const disks = diskDetails();
   watch.onChange = () => {
-    const { nodes, lookedMs, hour } = watch;
+    const { nodes, health, lookedMs, hour } = watch;
     if (lookedMs === 0) return;
     const now = outlookNow(watch);
-    if (sentence.textContent !== now.sentence) sentence.textContent = now.sentence;
+    update(sentence, now.sentence);
     outlook.className = `outlook ${now.tone}`;
-    reason.textContent = [...now.reasons, stockText(nodes), `Updated at ${clockText(lookedMs)}.`].join(' ');
+    update(reason, [...now.reasons, stockText(nodes), `Updated at ${clockText(lookedMs)}.`].join(' '));
     const lines = nodes.flatMap(attentionOf);
     attention.hidden = lines.length === 0;
-    fill(attention, ...lines.map((line) => h('li', {}, line)));
-    fill(table, nodeTable(nodes));
-    fill(counted, hour && hourText(hour));
-    fill(traffic, hour && chartsOf(trafficCharts(hour)));
-    fill(progress, progressOf(nodes), hour && chartsOf(repairCharts(hour)));
+    update(attention, ...lines.map((line) => h('li', {}, line)));
+    update(capacity, capacitySummary(health, nodes));
+    update(certificates, certificateText(nodes));
+    update(table, nodeTable(nodes, health));
+    disks.show(nodes);
+    update(counted, hour && hourText(hour));
+    update(traffic, hour && chartsOf(trafficCharts(hour)));
+    update(progress, progressOf(nodes), hour && chartsOf(repairCharts(hour)));
   };
   watch.onChange();
   attempt(() => watch.look());
@@ -62,10 +63,33 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
     {},
     outlook,
     attention,
-    h('section', { class: 'card' }, h('h2', {}, 'Nodes'), table),
+    h('section', { class: 'card' }, h('h2', {}, 'Capacity'), capacity),
+    h('section', { class: 'card' }, h('div', { class: 'row' }, h('h2', {}, 'Nodes'), certificates), table, disks.element),
     h('section', { class: 'card' }, lastHour, traffic),
     h('section', { class: 'card' }, repairs, progress),
   );
+}
+
+/** The list opens by itself when a disk stops being active, and otherwise stays as the user left it. */
+function diskDetails(): { element: HTMLElement; show: (nodes: readonly ObservedNode[]) => void } {
+  const [summary, table] = [h('summary'), h('div')];
+  const element = h('details', { class: 'disks', hidden: true }, summary, table);
+  let inactiveBefore = 0;
+  const show = (nodes: readonly ObservedNode[]): void => {
+    const disks = nodes.flatMap(({ status }) => status?.disks ?? []);
+    const inactive = disks.filter(({ state }) => state !== 'active').length;
+    if (inactive > inactiveBefore) element.open = true;
+    inactiveBefore = inactive;
+    element.hidden = disks.length === 0;
+    update(summary, countText(disks.length, 'disk'));
+    update(table, diskTable(nodes));
+  };
+  return { element, show };
+}
+
+function certificateText(nodes: readonly ObservedNode[]): string | undefined {
+  const [first] = nodes.flatMap(({ status }) => status?.certificate_expires ?? []).sort();
+  return first && `Certificates are valid until ${dayText(first)}`;
 }
 
 function outlookNow({ health, lookedMs }: ClusterWatch): ClusterOverview {
@@ -80,68 +104,6 @@ function outlookNow({ health, lookedMs }: ClusterWatch): ClusterOverview {
 
 function chartsOf(charts: readonly HTMLElement[]): HTMLElement {
   return h('div', { class: 'charts' }, ...charts);
-}
-
-const COLUMNS = [
-  'Node',
-  'State',
-  'Free space',
-  'Pending repairs',
-  'Last scrub',
-  'Certificate expires',
-  'Version',
-];
-
-function nodeTable(nodes: readonly ObservedNode[]): HTMLElement {
-  const rows = nodes.map((node) => {
-    const cells = cellsOf(node).map((cell, index) => h('td', { 'data-label': COLUMNS[index] }, cell));
-    return h('tr', {}, ...cells);
-  });
-  const head = h('thead', {}, h('tr', {}, ...COLUMNS.map((name) => h('th', { scope: 'col' }, name))));
-  return h('table', { class: 'stacked' }, head, h('tbody', {}, ...rows));
-}
-
-function cellsOf(node: ObservedNode): readonly Child[] {
-  const { status, maintenance } = node;
-  const [word, tone] = stateOf(node);
-  const free = status?.free_fraction;
-  return [
-    h('strong', {}, `Node ${node.id}`),
-    h('span', { class: `state ${tone}` }, word),
-    free === undefined ? '–' : freeSpace(free),
-    maintenance === undefined ? '–' : pendingRepairShards(node).toLocaleString(),
-    maintenance === undefined ? '–' : scrubText(maintenance.scrub),
-    status?.certificate_expires === undefined ? '–' : dayText(status.certificate_expires),
-    status?.version ?? '–',
-  ];
-}
-
-function stateOf(node: ObservedNode): readonly [word: string, tone: string] {
-  const { status, state } = node;
-  if (status === undefined) return ['unreachable', 'bad'];
-  if (!isUp(node)) return [status.not_ready ?? 'not ready', 'bad'];
-  if (state === 'draining') return ['draining', 'careful'];
-  return state === 'outside' ? ['up, accepts no new shards', 'careful'] : ['up', 'good'];
-}
-
-function freeSpace(fraction: number): HTMLElement {
-  const percent = Math.round(fraction * 100);
-  const bar = h('meter', { min: '0', max: '1', low: String(FREE_LOW), value: String(fraction) });
-  return h('span', { class: 'free' }, bar, `${percent} %`);
-}
-
-function scrubText({
-  running,
-  shards,
-  shards_in_store: all,
-  completed,
-}: NonNullable<ObservedNode['maintenance']>['scrub']): string {
-  if (running) return `reading, ${percentText(shards, all)}`;
-  return completed === '' ? 'never' : dayText(completed);
-}
-
-function percentText(done: number, all: number): string {
-  return all === 0 ? '0 %' : `${Math.min(100, Math.floor((100 * done) / all))} %`;
 }
 
 /** Of the nodes that have something to do, or had since they were started. */
@@ -201,11 +163,23 @@ function attentionOf({ id, status, maintenance }: ObservedNode): readonly string
       endsMs < CERTIFICATE_SOON_MS,
       `Its certificate expires in ${Math.max(0, Math.floor(endsMs / DAY_MS))} days.`,
     ],
-    [(status?.free_fraction ?? 1) < FREE_LOW, 'Its disk is nearly full.'],
+    ...diskWarningsOf(status),
     [damaged > 0, `Its last scrub found ${countText(damaged, 'damaged shard')}.`],
     ...heldOf(maintenance),
   ];
   return warnings.filter(([applies]) => applies).map(([, text]) => `Node ${id}: ${text}`);
+}
+
+function diskWarningsOf(status: ObservedNode['status']): readonly (readonly [boolean, string])[] {
+  const isFull = (report: Parameters<typeof spaceOf>[0]): boolean => (spaceOf(report)?.filled ?? 0) > FULL_FRACTION;
+  if (status?.disks === undefined) return [[isFull(status ?? {}), 'Its disk is nearly full.']];
+  return status.disks.flatMap((disk): readonly (readonly [boolean, string])[] => {
+    const name = `Disk ${disk.disk} (${nameText(disk.path)})`;
+    return [
+      [disk.problem !== undefined, `${name}: ${disk.problem ?? ''}`],
+      [isFull(disk), `${name} is nearly full.`],
+    ];
+  });
 }
 
 function heldOf(maintenance: ObservedNode['maintenance']): readonly (readonly [boolean, string])[] {

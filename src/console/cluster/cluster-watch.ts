@@ -41,7 +41,7 @@ export class ClusterWatch {
 
   async look(): Promise<void> {
     const members = await this.#members();
-    const nodes = Promise.all(members.map(({ id, state }) => this.#lookAt(id, state)));
+    const nodes = Promise.all(members.map((member) => this.#lookAt(member)));
     const signal = AbortSignal.timeout(HEALTH_LIMIT_MS);
     const health = this.#session.admin('AdminHealth', {}, { signal }).catch(() => undefined);
     this.hour = await this.#lookBack();
@@ -65,26 +65,26 @@ export class ClusterWatch {
     await this.look().catch(() => this.onChange());
   }
 
-  async #members(): Promise<readonly Pick<ObservedNode, 'id' | 'state'>[]> {
+  async #members(): Promise<readonly ObservedNode[]> {
     const signal = AbortSignal.timeout(ANSWER_LIMIT_MS);
     try {
       const { nodes } = await this.#session.admin('AdminMembership', {}, { signal });
-      return nodes.map(({ node: id, state }) => ({ id, state }));
+      return nodes.map(({ node: id, state, address, domain }) => ({ id, state, address, domain }));
     } catch {
       // A fenced node says how it is, and nothing else.
       const { node_id: id } = await this.#session.admin('AdminStatus', {}, { signal });
-      return this.nodes.length > 0 ? this.nodes : [{ id: Number(id), state: 'active' }];
+      return this.nodes.length > 0 ? this.nodes : [{ id: Number(id), state: 'active', address: '', domain: '' }];
     }
   }
 
-  async #lookAt(id: number, state: ObservedNode['state']): Promise<ObservedNode> {
+  async #lookAt({ id, state, address, domain }: ObservedNode): Promise<ObservedNode> {
     const at = { node: id, signal: AbortSignal.timeout(ANSWER_LIMIT_MS) };
     const silent = (): undefined => undefined;
     const [status, maintenance] = await Promise.all([
       this.#session.admin('AdminStatus', {}, at).catch(silent),
       this.#session.admin('AdminMaintenance', {}, at).catch(silent),
     ]);
-    return { id, state, status, maintenance };
+    return { id, state, address, domain, status, maintenance };
   }
 
   /** There is something new after every sample, and not before. */

@@ -1,4 +1,4 @@
-// The dialog for one object: preview, download, presigned link and versions.
+// The dialog for one object: preview, download, copy, rename, presigned link, tags and versions.
 //
 // Invariant: the content of an object is never executed. Text is shown as text, and an image is shown in an
 // <img> element with a media type that the console chooses.
@@ -8,7 +8,11 @@ import { ask, attempt, copyable, later, note, openDialog, type Dialog } from '..
 import { button, fill, h, type Child } from '../dom.ts';
 import { bytesText, nameText, timeText } from '../format.ts';
 import { deleteObjects, listVersions, type Entry } from '../s3.ts';
-import { Refusal } from '../session.ts';
+import { settingEditor } from '../settings/setting-editor.ts';
+import { TAGS_FORM } from '../settings/tags-form.ts';
+import { headObject } from './copy-object.ts';
+import { downloadLink } from './downloads.ts';
+import { openCopy } from './name-dialogs.ts';
 
 const PICTURES: ReadonlySet<string> = new Set([
   'image/avif',
@@ -52,7 +56,9 @@ export function openObject(app: App, bucket: string, entry: Entry, onChange: () 
 }
 
 function present(opened: Opened): Child {
-  const { entry, app, bucket } = opened;
+  const { entry, app, bucket, changed } = opened;
+  const { session } = app;
+  const place = { bucket, key: entry.key };
   const remove = (): void =>
     attempt(async () => {
       const text = `${nameText(entry.key)} will be permanently deleted, unless versioning is enabled.`;
@@ -64,21 +70,14 @@ function present(opened: Opened): Child {
     h(
       'div',
       { class: 'row' },
-      h('a', { class: 'button primary', href: downloadOf(opened), download: true }, 'Download'),
+      h('a', { class: 'button primary', href: downloadLink(session, place), download: true }, 'Download'),
+      button('Copy to …', () => openCopy(session, place, 'Copy', changed)),
+      button('Rename', () => openCopy(session, place, 'Rename', changed)),
       button('Delete', remove, { class: 'harmful' }),
     ),
-    shareForm((lifeS) => app.session.linkTo(bucket, entry.key, lifeS)),
+    shareForm((lifeS) => session.linkTo(bucket, entry.key, lifeS)),
+    h('details', {}, h('summary', {}, 'Tags'), settingEditor(TAGS_FORM, { session, owner: place })),
   ];
-}
-
-/** The browser itself fetches it: of any size, and as a file, whatever it is. */
-function downloadOf({ app, bucket, entry }: Opened, version = ''): string {
-  const name = entry.key.split('/').at(-1) ?? '';
-  return app.session.linkTo(bucket, entry.key, HOUR_S, {
-    'response-content-disposition': `attachment; filename*=UTF-8''${encodeURIComponent(name).replace(/['()*]/g, '_')}`,
-    'response-content-type': 'application/octet-stream',
-    ...(version !== '' && { versionId: version }),
-  });
 }
 
 function shareForm(linkFor: (lifeS: number) => string): HTMLElement {
@@ -105,7 +104,7 @@ function shareForm(linkFor: (lifeS: number) => string): HTMLElement {
 
 async function contentOf(opened: Opened): Promise<Child> {
   const { app, bucket, entry } = opened;
-  const head = await app.session.s3({ method: 'HEAD', bucket, key: entry.key }).catch(explainCustomerKey);
+  const head = await headObject(app.session, { bucket, key: entry.key });
   const type = head.header('content-type');
   const rows = [['Type', type], ['ETag', entry.tag], ...head.metadata].map(([name = '', value = '']) => [
     h('dt', {}, name),
@@ -115,17 +114,6 @@ async function contentOf(opened: Opened): Promise<Child> {
     later(preview(opened, type.split(';')[0]?.trim().toLowerCase() ?? ''), ''),
     h('details', {}, h('summary', {}, 'Details'), h('dl', {}, ...rows)),
   ];
-}
-
-/**
- * The reply to a HEAD has no message. For a listed object, status 400 means that it needs the client's key.
- */
-function explainCustomerKey(error: unknown): never {
-  if (!(error instanceof Refusal) || error.status !== 400) throw error;
-  throw new Error(
-    'This object is encrypted with a customer key (SSE-C). The console cannot show or download it.',
-    { cause: error },
-  );
 }
 
 async function preview({ app: { session }, bucket, entry }: Opened, type: string): Promise<Child> {
@@ -179,9 +167,10 @@ function versionRow(opened: Opened, { version, isLatest, isDeletion, bytes, modi
         await drop(opened, version);
     });
   const word = isDeletion ? 'deleted' : bytesText(bytes);
+  const { app, bucket, entry } = opened;
   const get = isDeletion
     ? undefined
-    : h('a', { href: downloadOf(opened, version), download: true }, 'Download');
+    : h('a', { href: downloadLink(app.session, { bucket, key: entry.key }, version), download: true }, 'Download');
   return h(
     'tr',
     {},

@@ -1,5 +1,5 @@
-// The object browser of a bucket. It lists folders and objects, searches by prefix, and accepts dropped files
-// for upload.
+// The object browser of a bucket. It lists, filters and sorts folders and objects, deletes or downloads the
+// selected ones, and accepts dropped files for upload.
 
 import { addressOf, type App } from '../app.ts';
 import { ask, attempt, note } from '../dialog.ts';
@@ -11,14 +11,18 @@ import {
   deleteObjects,
   listObjects,
   listVersions,
-  type ObjectToDelete,
   type Entry,
   type Page,
 } from '../s3.ts';
+import { publicBadge } from '../public-access.ts';
 import { describeFailure } from '../session.ts';
+import { DOWNLOADS_MAX, startDownloads } from './downloads.ts';
+import { openNewFolder } from './name-dialogs.ts';
+import { LISTING_ORDER, nextOrder, sortedEntries, sortedFolders, type Column } from './sorting.ts';
 
 /** Files that arrive one after another are shown together. */
 const ARRIVALS_EVERY_MS = 500;
+const COLUMNS: readonly Column[] = ['Name', 'Size', 'Changed'];
 
 export class ObjectsView {
   readonly element: HTMLElement;
@@ -32,6 +36,10 @@ export class ObjectsView {
     class: 'harmful',
     hidden: true,
   });
+  readonly #downloadChosen = button('Download', () => attempt(() => this.#download()), { hidden: true });
+  readonly #headings = COLUMNS.map((column) =>
+    h('th', { scope: 'col' }, button(column, () => this.#sortBy(column), { class: 'link' })),
+  );
   readonly #deleted = h('input', { type: 'checkbox', change: () => this.reload() });
   readonly #all = h('input', {
     type: 'checkbox',
@@ -44,7 +52,10 @@ export class ObjectsView {
   readonly #boxes = new Map<string, HTMLInputElement>();
   #next: Page['next'];
   #pages = 0;
-  #count = 0;
+  /** The loaded pages, in the order of the listing. */
+  #folders: readonly string[] = [];
+  #entries: readonly Entry[] = [];
+  #order = LISTING_ORDER;
   #isArriving = false;
   /** Answers to earlier questions come too late. */
   #turn = 0;
@@ -72,7 +83,6 @@ export class ObjectsView {
   reload(): void {
     this.#next = undefined;
     this.#pages = 0;
-    this.#count = 0;
     this.#turn += 1;
     this.#load();
   }
@@ -93,6 +103,7 @@ export class ObjectsView {
       this.#upload(chosenFiles(pick));
       pick.value = '';
     });
+    const folder = { bucket: this.#bucket, key: this.#prefix };
     const settings = h('a', { href: addressOf('settings', this.#bucket), class: 'button' }, 'Settings');
     return [
       h('div', { class: 'row' }, this.#crumbs(), settings),
@@ -101,7 +112,9 @@ export class ObjectsView {
         { class: 'row tools' },
         this.#search,
         h('label', { class: 'check' }, this.#deleted, 'Show deleted'),
+        this.#downloadChosen,
         this.#deleteChosen,
+        button('New folder', () => openNewFolder(this.#app.session, folder, () => this.reload())),
         button('Upload', () => pick.click(), { class: 'primary' }),
         pick,
       ),
@@ -122,12 +135,12 @@ export class ObjectsView {
       ];
     });
     const root = h('a', { href: addressOf('bucket', this.#bucket, '') }, this.#bucket);
-    return h('h1', { class: 'crumbs' }, h('a', { href: '#buckets' }, 'Buckets'), ' / ', root, ...links);
+    const badge = publicBadge(this.#app.session, this.#bucket);
+    return h('h1', { class: 'crumbs' }, h('a', { href: '#buckets' }, 'Buckets'), ' / ', root, links, badge);
   }
 
   #table(): HTMLElement {
-    const names = ['Name', 'Size', 'Changed'].map((name) => h('th', { scope: 'col' }, name));
-    const head = h('tr', {}, h('th', { class: 'choose' }, this.#all), ...names);
+    const head = h('tr', {}, h('th', { class: 'choose' }, this.#all), this.#headings);
     return h('table', { class: 'files' }, h('thead', {}, head), this.#rows);
   }
 
@@ -146,16 +159,13 @@ export class ObjectsView {
     list(this.#app.session, listing).then(
       (page) => {
         if (turn !== this.#turn || !this.element.isConnected) return;
-        const chosen = new Set(this.#chosen);
         if (isFirst) this.#clear();
-        this.#show(page);
-        for (const [key, box] of this.#boxes) box.checked = chosen.has(key);
-        this.#mark();
+        this.#add(page);
       },
       (error: unknown) => {
         if (turn !== this.#turn) return;
         if (isFirst) this.#clear();
-        this.#mark();
+        this.#drawRows();
         this.#card.classList.toggle('vacant', isFirst);
         this.#state.textContent = describeFailure(error);
       },
@@ -163,31 +173,58 @@ export class ObjectsView {
   }
 
   #clear(): void {
-    fill(this.#rows);
-    this.#boxes.clear();
+    this.#folders = [];
+    this.#entries = [];
   }
 
-  #show({ folders, entries, next }: Page): void {
-    // An object with the name of the folder is what other programs mark empty folders with.
+  #add({ folders, entries, next }: Page): void {
+    // An object with the name of the folder marks an empty folder.
     const objects = entries.filter(({ isLatest, key }) => isLatest && key !== this.#prefix);
-    this.#rows.append(...folders.map((folder) => this.#folderRow(folder)));
-    this.#rows.append(...objects.map((entry) => this.#objectRow(entry)));
-    this.#count += folders.length + objects.length;
+    this.#folders = [...this.#folders, ...folders];
+    this.#entries = [...this.#entries, ...objects];
     this.#pages += 1;
     this.#next = next;
-    if (this.#count === 0 && next !== undefined) {
-      // A page may hold nothing but older versions.
-      this.#load();
-      return;
+    this.#drawRows();
+    // A page may hold nothing but older versions.
+    if (this.#count === 0 && next !== undefined) this.#load();
+    else this.#drawSummary();
+  }
+
+  get #count(): number {
+    return this.#folders.length + this.#entries.length;
+  }
+
+  #sortBy(column: Column): void {
+    this.#order = nextOrder(this.#order, column);
+    this.#drawRows();
+    this.#drawSummary();
+  }
+
+  #drawRows(): void {
+    const chosen = new Set(this.#chosen);
+    const { column, isDescending } = this.#order;
+    for (const [index, heading] of this.#headings.entries()) {
+      const direction = isDescending ? 'descending' : 'ascending';
+      heading.setAttribute('aria-sort', COLUMNS[index] === column ? direction : 'none');
     }
-    this.#more.hidden = next === undefined;
-    const nothing =
-      this.#search.value === ''
-        ? 'Nothing here yet. Drop files to upload them.'
-        : 'No object has this prefix.';
+    this.#boxes.clear();
+    fill(
+      this.#rows,
+      sortedFolders(this.#folders, this.#order).map((folder) => this.#folderRow(folder)),
+      sortedEntries(this.#entries, this.#order).map((entry) => this.#objectRow(entry)),
+    );
+    for (const [key, box] of this.#boxes) box.checked = chosen.has(key);
+    this.#mark();
+  }
+
+  #drawSummary(): void {
+    const isComplete = this.#next === undefined;
+    this.#more.hidden = isComplete;
     this.#card.classList.toggle('vacant', this.#count === 0);
+    const nothing =
+      this.#search.value === '' ? 'Nothing here yet. Drop files to upload them.' : 'No object has this prefix.';
     const count = countText(this.#count, 'entry', 'entries');
-    const summary = next === undefined ? count : `The first ${count}`;
+    const summary = isComplete ? count : `The first ${count} by name. Sorting applies only to these.`;
     this.#state.textContent = this.#count === 0 ? nothing : summary;
   }
 
@@ -234,6 +271,8 @@ export class ObjectsView {
     const { length } = this.#chosen;
     this.#all.checked = length > 0 && length === this.#boxes.size;
     this.#all.indeterminate = length > 0 && length < this.#boxes.size;
+    this.#downloadChosen.hidden = length === 0;
+    this.#downloadChosen.textContent = `Download ${length.toLocaleString()}`;
     this.#deleteChosen.disabled = false;
     this.#deleteChosen.hidden = length === 0;
     this.#deleteChosen.textContent = `Delete ${length.toLocaleString()}`;
@@ -245,7 +284,7 @@ export class ObjectsView {
       this.#deleteChosen.textContent = progress;
     };
     showProgress('Counting …');
-    const toDelete = await this.#toDelete().finally(() => this.#mark());
+    const toDelete = (await this.#chosenKeys().finally(() => this.#mark())).map((key) => ({ key }));
     const count = countText(toDelete.length, 'object');
     const text = `${count} will be permanently deleted, unless versioning is enabled.`;
     if (!(await ask({ title: 'Delete?', text, action: 'Delete', isHarmful: true }))) return;
@@ -260,21 +299,28 @@ export class ObjectsView {
     }
   }
 
-  async #toDelete(): Promise<readonly ObjectToDelete[]> {
-    const toDelete: ObjectToDelete[] = [];
-    for (const key of this.#chosen)
-      toDelete.push(...(key.endsWith('/') ? await this.#below(key) : [{ key }]));
-    return toDelete;
+  async #download(): Promise<void> {
+    const isFile = (key: string): boolean => !key.endsWith('/');
+    const keys = (await this.#chosenKeys((found) => found.filter(isFile).length > DOWNLOADS_MAX)).filter(isFile);
+    if (keys.length === 0) throw new Error('The selected folders are empty.');
+    if (keys.length > DOWNLOADS_MAX)
+      throw new Error(`The console downloads at most ${DOWNLOADS_MAX} objects at once. Use an S3 client for more.`);
+    note(`Downloading ${countText(keys.length, 'object')}. The browser may ask you to allow several files.`);
+    await startDownloads(this.#app.session, this.#bucket, keys);
   }
 
-  async #below(prefix: string): Promise<readonly ObjectToDelete[]> {
-    const found: ObjectToDelete[] = [];
-    let next: Page['next'];
-    do {
-      const page = await listObjects(this.#app.session, { bucket: this.#bucket, prefix, next });
-      found.push(...page.entries.map(({ key }) => ({ key })));
-      next = page.next;
-    } while (next !== undefined);
+  /** The selected objects and everything in the selected folders. Listing ends early once it `isEnough`. */
+  async #chosenKeys(isEnough = (_found: readonly string[]): boolean => false): Promise<readonly string[]> {
+    const chosen = this.#chosen;
+    const found = chosen.filter((key) => !key.endsWith('/'));
+    for (const prefix of chosen.filter((key) => key.endsWith('/'))) {
+      let next: Page['next'] = {};
+      while (next !== undefined && !isEnough(found)) {
+        const page: Page = await listObjects(this.#app.session, { bucket: this.#bucket, prefix, next });
+        found.push(...page.entries.map(({ key }) => key));
+        next = page.next;
+      }
+    }
     return found;
   }
 

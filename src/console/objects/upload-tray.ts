@@ -1,27 +1,45 @@
-// The tray at the bottom of the page, which shows the progress of uploads and stops or resumes them.
+// The bar at the bottom of the page, which shows the progress of uploads and stops or resumes them.
+//
+// The bar is part of the page's layout, so every element of the page can be scrolled clear of it. Its list
+// closes when the last upload is complete. Rows are updated in place, because a click on a button is lost if
+// the button is replaced between press and release.
 
 import { attempt } from '../dialog.ts';
-import { button, fill, h, type Child } from '../dom.ts';
-import type { NamedFile } from './dropped.ts';
-import { bytesText, nameText } from '../format.ts';
+import { button, h } from '../dom.ts';
+import { bytesText, countText, nameText } from '../format.ts';
 import type { Session } from '../session.ts';
+import type { NamedFile } from './dropped.ts';
 import { Upload } from './uploads.ts';
 
 const AT_ONCE = 2;
 const DRAW_EVERY_MS = 200;
-/** Of thousands the first that have not arrived are enough to see. */
 const ROWS_MAX = 50;
 
+interface Row {
+  readonly element: HTMLElement;
+  readonly update: () => void;
+}
+
+const isDone = ({ state }: Upload): boolean => state.kind === 'done';
+const isActive = ({ state }: Upload): boolean => state.kind === 'running' || state.kind === 'waiting';
+
 export class UploadTray {
-  readonly element = h('aside', { class: 'tray', hidden: true, 'aria-label': 'Uploads' });
+  readonly element: HTMLElement;
   /** Called when a file has arrived in a bucket. */
   onArrival: (bucket: string) => void = () => undefined;
   readonly #session: Session;
+  readonly #title = h('h2', { 'aria-live': 'polite' });
+  readonly #list = h('ul');
+  readonly #toggle = button('Hide', () => this.#showList(this.#list.hidden !== false), { class: 'quiet' });
+  #rows: ReadonlyMap<Upload, Row> = new Map();
   #uploads: readonly Upload[] = [];
   #isDue = false;
 
   constructor(session: Session) {
     this.#session = session;
+    const clear = button('Clear', () => this.#remove(isDone), { class: 'quiet' });
+    const head = h('header', {}, this.#title, this.#toggle, clear);
+    this.element = h('aside', { class: 'tray', hidden: true, 'aria-label': 'Uploads' }, head, this.#list);
     addEventListener('beforeunload', this.#warn);
   }
 
@@ -31,32 +49,47 @@ export class UploadTray {
       return new Upload(this.#session, { bucket, key: prefix + path }, file, changed);
     });
     this.#uploads = [...this.#uploads, ...added];
+    this.#showList(true);
     this.#next();
+    this.#draw();
   }
 
   close(): void {
     removeEventListener('beforeunload', this.#warn);
-    for (const upload of this.#uploads) upload.stop();
+    const uploads = this.#uploads;
+    // Waiting uploads would start when the running ones have stopped.
+    this.#uploads = [];
+    for (const upload of uploads) upload.stop();
     this.element.remove();
   }
 
   readonly #warn = (event: BeforeUnloadEvent): void => {
-    if (this.#uploads.some(({ state }) => state.kind === 'running' || state.kind === 'waiting'))
-      event.preventDefault();
+    if (this.#uploads.some(isActive)) event.preventDefault();
   };
+
+  #showList(isShown: boolean): void {
+    this.#list.hidden = !isShown;
+    this.#toggle.textContent = isShown ? 'Hide' : 'Show';
+    this.#toggle.setAttribute('aria-expanded', String(isShown));
+  }
 
   #next(): void {
     const running = this.#uploads.filter(({ state }) => state.kind === 'running').length;
     const waiting = this.#uploads.filter(({ state }) => state.kind === 'waiting');
     for (const upload of waiting.slice(0, Math.max(0, AT_ONCE - running))) this.#run(upload);
-    this.#drawSoon();
   }
 
   #run(upload: Upload): void {
     void upload.run().then(() => {
-      if (upload.state.kind === 'done') this.onArrival(upload.place.bucket);
+      if (isDone(upload)) this.onArrival(upload.place.bucket);
+      if (this.#uploads.every(isDone)) this.#showList(false);
       this.#next();
     });
+  }
+
+  #remove(isRemoved: (upload: Upload) => boolean): void {
+    this.#uploads = this.#uploads.filter((upload) => !isRemoved(upload));
+    this.#draw();
   }
 
   #drawSoon(): void {
@@ -69,58 +102,67 @@ export class UploadTray {
   }
 
   #draw(): void {
-    this.element.hidden = this.#uploads.length === 0;
-    const left = this.#uploads.filter(({ state }) => state.kind !== 'done').length;
-    const clear = (): void => {
-      this.#uploads = this.#uploads.filter(({ state }) => state.kind !== 'done');
-      this.#draw();
-    };
-    const title = left === 0 ? 'All uploads are complete' : `${left} of ${this.#uploads.length} in progress`;
-    const head = h('header', {}, h('h2', {}, title), button('Clear', clear, { class: 'quiet' }));
-    fill(this.element, head, h('ul', {}, ...this.#shown.map((upload) => this.#row(upload))));
+    const uploads = this.#uploads;
+    this.element.hidden = uploads.length === 0;
+    const title = titleOf(uploads);
+    if (this.#title.textContent !== title) this.#title.textContent = title;
+    const shown = [...uploads.filter((upload) => !isDone(upload)), ...uploads.filter(isDone).reverse()];
+    const rows = new Map(shown.slice(0, ROWS_MAX).map((one) => [one, this.#rows.get(one) ?? this.#row(one)]));
+    // A finished row moves to the end, so taking it out first leaves the other rows where they are.
+    for (const [upload, { element }] of this.#rows)
+      if (!rows.has(upload) || (isDone(upload) && element.className !== 'done')) element.remove();
+    for (const [index, { element, update }] of [...rows.values()].entries()) {
+      update();
+      const here = this.#list.children.item(index);
+      if (here !== element) this.#list.insertBefore(element, here);
+    }
+    this.#rows = rows;
   }
 
-  get #shown(): readonly Upload[] {
-    const isDone = ({ state }: Upload): boolean => state.kind === 'done';
-    const left = this.#uploads.filter((upload) => !isDone(upload));
-    return [...left, ...this.#uploads.filter(isDone).reverse()].slice(0, ROWS_MAX);
-  }
-
-  #row(upload: Upload): HTMLElement {
-    const { file, place, state, sentBytes } = upload;
-    const bar = h('progress', {
-      max: String(Math.max(1, file.size)),
-      value: String(sentBytes),
-      'aria-label': place.key,
-    });
-    const done = state.kind === 'done';
-    return h(
-      'li',
-      { class: state.kind },
-      h('span', { class: 'name', title: `${place.bucket}/${place.key}` }, nameText(place.key)),
-      done ? undefined : bar,
-      h('span', { class: 'muted' }, wordsFor(upload)),
-      ...this.#buttons(upload),
-    );
-  }
-
-  #buttons(upload: Upload): readonly Child[] {
-    const { kind } = upload.state;
+  #row(upload: Upload): Row {
+    const { file, place } = upload;
+    const bar = h('progress', { max: String(Math.max(1, file.size)), 'aria-label': place.key });
+    const progress = h('span', { class: 'muted' });
+    const stop = button('Stop', () => upload.stop(), { class: 'link' });
+    const resume = button('Resume', () => this.#resume(upload), { class: 'link' });
     const discard = (): void => {
-      this.#uploads = this.#uploads.filter((other) => other !== upload);
-      this.#draw();
+      this.#remove((other) => other === upload);
       attempt(() => upload.discard());
     };
-    if (kind === 'done') return [];
-    if (kind === 'running') return [button('Stop', () => upload.stop())];
-    const goOn = kind === 'waiting' ? undefined : button('Resume', () => this.#run(upload));
-    return [goOn, button('Remove', discard, { class: 'quiet' })];
+    const remove = button('Remove', discard, { class: 'link' });
+    const name = h('span', { class: 'name', title: `${place.bucket}/${place.key}` }, nameText(place.key));
+    const element = h('li', {}, name, bar, progress, stop, resume, remove);
+    const update = (): void => {
+      const { kind } = upload.state;
+      element.className = kind;
+      bar.value = upload.sentBytes;
+      bar.hidden = kind === 'done';
+      progress.textContent = progressText(upload);
+      stop.hidden = kind !== 'running';
+      resume.hidden = kind !== 'stopped' && kind !== 'failed';
+      remove.hidden = kind === 'running' || kind === 'done';
+    };
+    return { element, update };
+  }
+
+  /** Draws at once, so that a double click cannot start the upload twice. */
+  #resume(upload: Upload): void {
+    this.#run(upload);
+    this.#draw();
   }
 }
 
-function wordsFor({ state, file, sentBytes }: Upload): string {
-  if (state.kind === 'done') return `${bytesText(file.size)}, arrived`;
-  if (state.kind === 'waiting') return 'waits';
+function titleOf(uploads: readonly Upload[]): string {
+  const done = uploads.filter(isDone).length;
+  if (done === uploads.length) return 'All uploads are complete';
+  const failed = uploads.filter(({ state }) => state.kind === 'failed').length;
+  const complete = `${done.toLocaleString()} of ${countText(uploads.length, 'upload')} complete`;
+  return failed === 0 ? complete : `${complete}, ${failed.toLocaleString()} failed`;
+}
+
+function progressText({ state, file, sentBytes }: Upload): string {
+  if (state.kind === 'done') return `${bytesText(file.size)}, complete`;
+  if (state.kind === 'waiting') return 'waiting';
   const far = `${bytesText(sentBytes)} of ${bytesText(file.size)}`;
   if (state.kind === 'failed') return `failed: ${state.reason}`;
   return state.kind === 'stopped' ? `stopped at ${far}` : far;

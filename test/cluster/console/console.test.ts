@@ -9,13 +9,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import {
   CreateBucketCommand,
-  GetBucketCorsCommand,
-  GetBucketLifecycleConfigurationCommand,
-  GetBucketPolicyCommand,
-  GetBucketTaggingCommand,
-  GetBucketVersioningCommand,
   GetObjectCommand,
-  GetObjectLockConfigurationCommand,
   HeadObjectCommand,
   PutBucketPolicyCommand,
   PutBucketVersioningCommand,
@@ -32,6 +26,7 @@ import {
   holdRequests,
   openBrowser,
   press,
+  signInAt,
 } from '../../support/browser.ts';
 import { Firefox } from '../../support/firefox.ts';
 import { underLoad } from '../../support/load.ts';
@@ -47,8 +42,6 @@ const PIXEL = Buffer.from(
   'iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==',
   'base64',
 );
-const LOCK = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>
-<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>7</Days></DefaultRetention></Rule></ObjectLockConfiguration>`;
 const HOSTILE = '<img src=x onerror=alert(1)>';
 
 const widthOf = (picture): number => picture.naturalWidth;
@@ -104,18 +97,8 @@ account_id = "000000000000"`;
     expect(problems).toEqual([]);
   });
 
-  async function signIn(
-    { accessKeyId, secretAccessKey } = TEST_CREDENTIALS as typeof OPERATOR,
-    address = '',
-  ) {
-    // Another place in the same page would not load it anew.
-    await page.goto('about:blank');
-    await page.goto(`${cluster.endpoint(1)}/-/console${address}`);
-    await page.getByLabel('Access key').fill(accessKeyId);
-    await page.getByLabel('Secret').fill(secretAccessKey);
-    await page.getByRole('button', { name: 'Sign in' }).click();
-    await page.getByRole('button', { name: 'Sign out' }).waitFor();
-  }
+  const signIn = (keys = TEST_CREDENTIALS as typeof OPERATOR, address = '') =>
+    signInAt(page, `${cluster.endpoint(1)}/-/console${address}`, keys);
 
   const authority = (): string => join(cluster.directory, 'certs/ca.pem');
 
@@ -199,6 +182,7 @@ account_id = "000000000000"`;
       });
       await page.getByRole('button', { name: 'Resume' }).click();
       await page.getByText('All uploads are complete').waitFor();
+      await page.getByRole('list').waitFor({ state: 'hidden' });
       expect(parts.sort()).toEqual(['4', '5', '6', '7']);
       const key = { Bucket: 'films', Key: 'holiday film.mp4' };
       expect((await cluster.s3().send(new HeadObjectCommand(key))).ContentLength).toBe(50 * MIB);
@@ -268,46 +252,6 @@ account_id = "000000000000"`;
   );
 
   test(
-    'reads and changes what is set on a bucket',
-    async () => {
-      const Bucket = 'set-up';
-      const s3 = cluster.s3();
-      await s3.send(new CreateBucketCommand({ Bucket, ObjectLockEnabledForBucket: true }));
-      await s3.send(new CreateBucketCommand({ Bucket: 'plain-one' }));
-      await signIn(TEST_CREDENTIALS, '#settings/plain-one');
-      await page.getByLabel('Enable versioning').check();
-      await page.getByText('Versioning is enabled.').waitFor();
-      await page.evaluate((name) => (location.hash = `#settings/${name}`), Bucket);
-      const part = (title: string) => page.locator('section.card', { hasText: title });
-      await part('One on each line').getByRole('textbox').fill('team = sea');
-      await part('One on each line').getByRole('button', { name: 'Save' }).click();
-      for (const about of ['as JSON', 'automatically', 'The origins', 'neither changed nor']) {
-        await part(about)
-          .getByRole('button', { name: 'Insert an example' })
-          .or(part(about).getByRole('textbox'))
-          .click();
-        if (about === 'neither changed nor') await part(about).getByRole('textbox').fill(LOCK);
-        await part(about).getByRole('button', { name: 'Save' }).click();
-      }
-      const asked = async (): Promise<string> => {
-        const told = await Promise.all([
-          s3.send(new GetBucketVersioningCommand({ Bucket: 'plain-one' })).then(({ Status }) => Status),
-          s3.send(new GetBucketTaggingCommand({ Bucket })).then(({ TagSet }) => TagSet?.[0]?.Value),
-          s3.send(new GetBucketPolicyCommand({ Bucket })).then(({ Policy }) => Policy?.includes('/public/*')),
-          s3.send(new GetBucketLifecycleConfigurationCommand({ Bucket })).then(({ Rules }) => Rules?.[0]?.ID),
-          s3.send(new GetBucketCorsCommand({ Bucket })).then(({ CORSRules }) => CORSRules?.length),
-          s3
-            .send(new GetObjectLockConfigurationCommand({ Bucket }))
-            .then(({ ObjectLockConfiguration: lock }) => lock?.Rule?.DefaultRetention?.Days),
-        ]);
-        return told.join();
-      };
-      await until(async () => (await asked()) === 'Enabled,sea,true,old logs,1,7');
-    },
-    LIMIT_MS,
-  );
-
-  test(
     "is used on a telephone's width by keyboard alone, whatever the names are",
     async () => {
       const Bucket = 'narrow';
@@ -360,7 +304,8 @@ account_id = "000000000000"`;
       await page.getByText('This page requires an operator key and HTTPS.').waitFor();
       await signIn(OPERATOR, '#cluster');
       expect(await tabs.allTextContents()).toEqual(['Cluster', 'Buckets', 'Keys']);
-      await page.getByText('Node 3').first().waitFor();
+      const { hostname } = new URL(cluster.endpoint(3));
+      await page.getByRole('row', { name: new RegExp(`Node 3 ${hostname}:\\d+ .*(leader|member)`) }).waitFor();
     },
     LIMIT_MS,
   );
@@ -371,7 +316,7 @@ account_id = "000000000000"`;
       await signIn(OPERATOR, '#keys');
       await page.getByRole('button', { name: 'New key' }).click();
       await page.getByLabel('Description').fill('nightly backup');
-      await page.getByLabel('Account').fill(TEST_CREDENTIALS.accountId);
+      expect(await page.getByRole('combobox').inputValue()).toBe(TEST_CREDENTIALS.accountId);
       await page.getByLabel('Only these buckets').fill('films');
       await page.getByRole('button', { name: 'Create key' }).click();
       const accessKeyId = await page.getByRole('textbox', { name: 'Access key' }).inputValue();

@@ -1,0 +1,67 @@
+// The choice of an account in the form for a new access key.
+//
+// The cluster has no list of accounts. An account is offered if it owns a bucket or a key, or is the user's.
+
+import { h, type Child } from './dom.ts';
+import { countText } from './format.ts';
+import { listAllUsage, listBuckets, listKeys } from './s3.ts';
+import { isRefusal, type Session } from './session.ts';
+
+export const OPERATOR_ACCOUNT = '000000000000';
+const ACCOUNT = /^[0-9]{12}$/;
+const ANOTHER = 'another';
+
+export interface AccountChoice {
+  readonly options: readonly { readonly account: string; readonly label: string }[];
+  readonly preselected: string;
+}
+
+/**
+ * `bucketOwners` has one entry for each bucket. The default is the account that owns all buckets. If there
+ * are several owners or none, it is the user's own account, so that no tenant gets a key by accident.
+ */
+export function accountChoiceOf(own: string, bucketOwners: readonly string[], keyOwners: readonly string[]): AccountChoice {
+  const buckets = new Map<string, number>();
+  for (const owner of bucketOwners) buckets.set(owner, (buckets.get(owner) ?? 0) + 1);
+  const accounts = [...new Set([own, ...buckets.keys(), ...keyOwners])].filter((one) => ACCOUNT.test(one)).sort();
+  const options = accounts.map((account) => {
+    const role = account === OPERATOR_ACCOUNT ? 'operators, ' : '';
+    return { account, label: `${account} (${role}${countText(buckets.get(account) ?? 0, 'bucket')})` };
+  });
+  const preselected = buckets.size === 1 ? (bucketOwners[0] ?? own) : own;
+  return { options, preselected: accounts.includes(preselected) ? preselected : ANOTHER };
+}
+
+export async function accountField(session: Session): Promise<{ content: Child; value: () => string }> {
+  const [own, usage, keys] = await Promise.all([ownAccount(session), listAllUsage(session), listKeys(session)]);
+  const ownersOf = (owned: readonly { readonly account: string }[]): string[] => owned.map(({ account }) => account);
+  const { options, preselected } = accountChoiceOf(own, ownersOf(usage), ownersOf(keys));
+  const select = h(
+    'select',
+    {},
+    options.map(({ account, label }) => h('option', { value: account }, label)),
+    h('option', { value: ANOTHER }, 'Another account …'),
+  );
+  select.value = preselected;
+  const digits = { pattern: '[0-9]{12}', title: 'twelve digits', inputmode: 'numeric', autocomplete: 'off' };
+  const input = h('input', { required: true, ...digits });
+  const typed = h('label', {}, 'Twelve digits', input, h('small', {}, 'Any unused number creates a new account.'));
+  const showInput = (): void => {
+    input.disabled = select.value !== ANOTHER;
+    typed.hidden = input.disabled;
+  };
+  select.addEventListener('input', showInput);
+  showInput();
+  const value = (): string => (select.value === ANOTHER ? input.value : select.value);
+  return { content: [h('label', {}, 'Account', select), typed], value };
+}
+
+/** Empty if the key may not list buckets. */
+async function ownAccount(session: Session): Promise<string> {
+  try {
+    return (await listBuckets(session)).account;
+  } catch (error) {
+    if (isRefusal(error, 'AccessDenied')) return '';
+    throw error;
+  }
+}

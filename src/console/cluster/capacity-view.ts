@@ -1,0 +1,59 @@
+// Shows disk space: the totals of the cluster, and the bars of nodes and disks.
+
+import { h, svg, type Child } from '../dom.ts';
+import { bytesText, countText } from '../format.ts';
+import type { Health, ObservedNode, Space } from './cluster-overview.ts';
+import { FULL_FRACTION, spaceOf } from './cluster-overview.ts';
+
+export function capacitySummary(health: Health | undefined, nodes: readonly ObservedNode[]): Child {
+  const capacity = health?.capacity;
+  const space = capacity && spaceOf({ ...capacity, capacity_bytes: capacity.raw_bytes });
+  if (capacity === undefined || space === undefined)
+    return h('p', { class: 'muted' }, 'No node reports its capacity.');
+  const { data_shards: data, parity_shards: parity } = nodes.find(({ status }) => status)?.status ?? {};
+  const code = data === undefined ? '' : ` at RS(${data},${parity ?? 0})`;
+  const figures = [
+    ['Raw', capacity.raw_bytes, 'size of all disks'],
+    ['Usable', capacity.usable_bytes, `for objects${code}`],
+    ['Used', capacity.used_bytes, 'objects and parity'],
+    ['Free', capacity.free_bytes, 'left on the disks'],
+  ] as const;
+  const missing = nodes.length - capacity.nodes_reporting;
+  const other = Math.max(0, capacity.raw_bytes - capacity.used_bytes - capacity.free_bytes);
+  return [
+    h(
+      'dl',
+      { class: 'figures' },
+      figures.map(([name, bytes, about]) =>
+        h('div', {}, h('dt', {}, name), h('dd', {}, h('strong', {}, bytesText(bytes)), h('small', {}, about))),
+      ),
+    ),
+    spaceBar(space),
+    h(
+      'small',
+      {},
+      `The disks are ${percentOf(space)} full, including ${bytesText(other)} of other files and reserved space.`,
+      missing > 0 ? ` The sums leave out ${countText(missing, 'node')}.` : undefined,
+    ),
+  ];
+}
+
+export function spaceCell(space: Space | undefined): Child {
+  if (space === undefined) return '–';
+  const { capacityBytes: all, filled } = space;
+  const text = all === undefined ? `${percentOf(space)} full` : `${bytesText(all * filled)} of ${bytesText(all)}`;
+  return h('span', { class: 'space' }, spaceBar(space), h('small', {}, text));
+}
+
+/** Shards are drawn solid, and whatever else occupies the file system pale. */
+function spaceBar(space: Space): SVGElement {
+  const segment = (kind: string, fraction: number): SVGElement =>
+    svg('rect', { class: kind, width: `${(100 * fraction).toFixed(2)}%`, height: '100%' });
+  const props = { role: 'img', 'aria-label': `${percentOf(space)} full` };
+  const tone = space.filled > FULL_FRACTION ? 'bar full' : 'bar';
+  return svg('svg', { class: tone, ...props }, segment('other', space.filled), segment('shards', space.shards));
+}
+
+function percentOf({ filled }: Space): string {
+  return `${Math.round(100 * filled)} %`;
+}

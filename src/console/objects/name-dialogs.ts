@@ -1,0 +1,86 @@
+// The dialogs that ask for a name: new folder, copy and rename.
+
+import { ask, note, openDialog } from '../dialog.ts';
+import { h, type Child } from '../dom.ts';
+import { nameText } from '../format.ts';
+import type { Place } from '../s3.ts';
+import { describeFailure, isRefusal, type Session } from '../session.ts';
+import { copyObject } from './copy-object.ts';
+import { fileNameOf, keyProblem } from './object-names.ts';
+
+/** A folder is an empty object whose key ends in a slash. */
+export function openNewFolder(session: Session, parent: Place, onChange: () => void): void {
+  const name = nameInput('');
+  openForm('New folder', 'Create folder', [h('label', {}, 'Name', name)], async () => {
+    const folder = `${name.value.trim().replace(/\/$/, '')}/`;
+    const problem = keyProblem(folder);
+    if (problem !== undefined) throw new Error(problem);
+    const place = { bucket: parent.bucket, key: parent.key + folder };
+    await session.s3({ method: 'PUT', ...place, headers: { 'if-none-match': '*' }, body: '' }).catch((error: unknown) => {
+      throw isRefusal(error, 'PreconditionFailed') ? new Error('This folder already exists.', { cause: error }) : error;
+    });
+    return onChange;
+  });
+  name.focus();
+}
+
+const ABOUT = {
+  Copy: 'The copy keeps metadata, tags and the KMS key. It does not keep older versions, locks or the ACL.',
+  Rename: 'The object is copied and then deleted. Older versions stay under the old name, and the ACL is reset.',
+};
+
+export function openCopy(session: Session, source: Place, action: keyof typeof ABOUT, onChange: () => void): void {
+  const [bucket, name] = [nameInput(source.bucket), nameInput(source.key)];
+  const deletesSource = action === 'Rename';
+  const fields = [
+    deletesSource ? undefined : h('label', {}, 'Bucket', bucket),
+    h('label', {}, 'New name', name, h('small', {}, 'Slashes separate folders.')),
+    h('small', {}, ABOUT[action]),
+  ];
+  openForm(`${action} object`, action, fields, async () => {
+    const key = name.value.endsWith('/') ? name.value + fileNameOf(source.key) : name.value;
+    const target = { bucket: bucket.value.trim(), key };
+    const text = `${nameText(key)} already exists. Without versioning, replacing it is permanent.`;
+    const mayReplace = (): Promise<boolean> => ask({ title: 'Replace?', text, action: 'Replace', isHarmful: true });
+    const outcome = await copyObject(session, { source, target, deletesSource, mayReplace, nowMs: session.nowMs });
+    if (outcome.kind === 'cancelled') return undefined;
+    return () => {
+      onChange();
+      if (outcome.kind === 'source-kept')
+        note(`The object was copied, but the original was not deleted. ${outcome.reason}`, 'bad');
+      else note(`${deletesSource ? 'Renamed' : 'Copied'} to ${nameText(key)}.`);
+    };
+  });
+  name.focus();
+  name.setSelectionRange(name.value.lastIndexOf('/') + 1, name.value.length);
+}
+
+function nameInput(value: string): HTMLInputElement {
+  return h('input', { value, required: true, autocomplete: 'off', spellcheck: 'false' });
+}
+
+/** `work` returns what to do once the dialog is closed, or undefined to keep it open. */
+function openForm(title: string, action: string, fields: Child, work: () => Promise<(() => void) | undefined>): void {
+  const problem = h('p', { class: 'problem', role: 'alert', hidden: true });
+  const confirm = h('button', { class: 'primary' }, action);
+  const finish = (afterwards: (() => void) | undefined): void => {
+    if (afterwards === undefined) return;
+    dialog.close();
+    afterwards();
+  };
+  const fail = (error: unknown): void => {
+    // The user may have closed the dialog during a long copy.
+    if (!dialog.element.open) note(describeFailure(error), 'bad');
+    problem.textContent = describeFailure(error);
+    problem.hidden = false;
+  };
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    problem.hidden = true;
+    confirm.disabled = true;
+    work()
+      .then(finish, fail)
+      .finally(() => (confirm.disabled = false));
+  };
+  const dialog = openDialog(title, [h('form', { submit }, fields, problem, h('footer', {}, confirm))], 'small');
+}
