@@ -20,10 +20,16 @@ export interface AccountChoice {
  * `bucketOwners` has one entry for each bucket. The default is the account that owns all buckets. If there
  * are several owners or none, it is the user's own account, so that no tenant gets a key by accident.
  */
-export function accountChoiceOf(own: string, bucketOwners: readonly string[], keyOwners: readonly string[]): AccountChoice {
+export function accountChoiceOf(
+  own: string,
+  bucketOwners: readonly string[],
+  keyOwners: readonly string[],
+): AccountChoice {
   const buckets = new Map<string, number>();
   for (const owner of bucketOwners) buckets.set(owner, (buckets.get(owner) ?? 0) + 1);
-  const accounts = [...new Set([own, ...buckets.keys(), ...keyOwners])].filter((one) => ACCOUNT.test(one)).sort();
+  const accounts = [...new Set([own, ...buckets.keys(), ...keyOwners])]
+    .filter((one) => ACCOUNT.test(one))
+    .sort();
   const options = accounts.map((account) => {
     const role = account === OPERATOR_ACCOUNT ? 'operators, ' : '';
     return { account, label: `${account} (${role}${countText(buckets.get(account) ?? 0, 'bucket')})` };
@@ -33,8 +39,13 @@ export function accountChoiceOf(own: string, bucketOwners: readonly string[], ke
 }
 
 export async function accountField(session: Session): Promise<{ content: Child; value: () => string }> {
-  const [own, usage, keys] = await Promise.all([ownAccount(session), listAllUsage(session), listKeys(session)]);
-  const ownersOf = (owned: readonly { readonly account: string }[]): string[] => owned.map(({ account }) => account);
+  const [own, usage, keys] = await Promise.all([
+    ownAccount(session),
+    listAllUsage(session),
+    listKeys(session),
+  ]);
+  const ownersOf = (owned: readonly { readonly account: string }[]): string[] =>
+    owned.map(({ account }) => account);
   const { options, preselected } = accountChoiceOf(own, ownersOf(usage), ownersOf(keys));
   const select = h(
     'select',
@@ -45,7 +56,13 @@ export async function accountField(session: Session): Promise<{ content: Child; 
   select.value = preselected;
   const digits = { pattern: '[0-9]{12}', title: 'twelve digits', inputmode: 'numeric', autocomplete: 'off' };
   const input = h('input', { required: true, ...digits });
-  const typed = h('label', {}, 'Twelve digits', input, h('small', {}, 'Any unused number creates a new account.'));
+  const typed = h(
+    'label',
+    {},
+    'Twelve digits',
+    input,
+    h('small', {}, 'Any unused number creates a new account.'),
+  );
   const showInput = (): void => {
     input.disabled = select.value !== ANOTHER;
     typed.hidden = input.disabled;

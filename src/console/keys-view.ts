@@ -99,10 +99,7 @@ async function openForm(session: Session, key: Key | undefined, reload: () => vo
       reload();
     });
   };
-  const whose = [
-    h('label', {}, 'Description', name),
-    account?.content,
-  ];
+  const whose = [h('label', {}, 'Description', name), account?.content];
   const action = h('button', { class: 'primary' }, key === undefined ? 'Create key' : 'Save changes');
   const fields = [key === undefined ? whose : undefined, limits.content, warning, h('footer', {}, action)];
   const form = h('form', { submit, input: warn }, ...fields);

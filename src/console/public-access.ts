@@ -20,7 +20,8 @@ const PUBLIC_GROUP = /\/(AllUsers|AuthenticatedUsers)$/;
 
 export function exposureOf({ policyStatus, acl, block = xml('Unread') }: AccessDocuments): Exposure {
   const byPolicy = policyStatus && textIn(policyStatus, 'IsPublic') === 'true';
-  const byAcl = acl && elements(acl, 'AccessControlList/Grant/Grantee/URI').some(({ text }) => PUBLIC_GROUP.test(text));
+  const byAcl =
+    acl && elements(acl, 'AccessControlList/Grant/Grantee/URI').some(({ text }) => PUBLIC_GROUP.test(text));
   const ways = [
     textIn(block, 'RestrictPublicBuckets') === 'true' ? false : byPolicy,
     textIn(block, 'IgnorePublicAcls') === 'true' ? false : byAcl,
@@ -48,7 +49,10 @@ export function publicBadge(session: S3Caller, bucket: string): HTMLElement {
   const place = h('span', { class: 'exposure' });
   const show = (exposure: Exposure): void => {
     if (exposure === 'public')
-      fill(place, h('span', { class: 'state careful', title: 'Its policy or ACL admits everyone.' }, 'Public'));
+      fill(
+        place,
+        h('span', { class: 'state careful', title: 'Its policy or ACL admits everyone.' }, 'Public'),
+      );
     if (exposure === 'unknown')
       fill(place, h('small', { title: 'Its policy or ACL could not be read.' }, 'access unknown'));
   };
@@ -67,9 +71,11 @@ interface Statement {
   readonly NotPrincipal?: unknown;
 }
 
-/** Whether a statement allows something to every principal, whatever its conditions. Throws for invalid JSON. */
+/** Whether a statement allows something to everyone, whatever its conditions. Throws for invalid JSON. */
 export function allowsEveryone(policy: string): boolean {
-  const parsed = JSON.parse(policy) as { readonly Statement?: Statement | readonly (Statement | null)[] } | null;
+  const parsed = JSON.parse(policy) as {
+    readonly Statement?: Statement | readonly (Statement | null)[];
+  } | null;
   return [parsed?.Statement ?? []].flat().some((statement) => {
     if (statement?.Effect !== 'Allow') return false;
     return statement.NotPrincipal !== undefined || JSON.stringify(statement.Principal ?? '').includes('"*"');

@@ -11,7 +11,9 @@ export interface Xml {
 }
 
 export function xml(name: string, content: string | readonly Xml[] = ''): Xml {
-  return typeof content === 'string' ? { name, text: content, children: [] } : { name, text: '', children: content };
+  return typeof content === 'string'
+    ? { name, text: content, children: [] }
+    : { name, text: '', children: content };
 }
 
 interface TextPolicy {
@@ -71,7 +73,10 @@ export function withElements(parent: Xml, path: string, replacements: readonly X
   if (index < 0 && replacements.length === 0) return parent;
   const at = index < 0 ? children.length : index;
   if (rest.length === 0)
-    return xml(parent.name, children.filter((child) => child.name !== name).toSpliced(at, 0, ...replacements));
+    return xml(
+      parent.name,
+      children.filter((child) => child.name !== name).toSpliced(at, 0, ...replacements),
+    );
   const edited = withElements(children[at] ?? xml(name), rest.join('/'), replacements);
   return xml(parent.name, children.toSpliced(at, 1, ...(edited.children.length === 0 ? [] : [edited])));
 }

@@ -35,9 +35,17 @@ export function callerOf({ endpoint }: TestGateway): S3Caller {
   return {
     async s3({ method, bucket, key, query = {}, headers = {}, body }) {
       const path = pathOf(bucket, key);
-      const digest = createHash('sha256').update(body ?? '').digest();
+      const digest = createHash('sha256')
+        .update(body ?? '')
+        .digest();
       const checksum = body === undefined ? {} : { 'x-amz-checksum-sha256': digest.toString('base64') };
-      const request = { method, path, query, headers: { ...headers, ...checksum }, payload: digest.toString('hex') };
+      const request = {
+        method,
+        path,
+        query,
+        headers: { ...headers, ...checksum },
+        payload: digest.toString('hex'),
+      };
       const signer = { keys, region: REGION, host: new URL(endpoint).host, nowMs: Date.now() };
       const options = { method, headers: signedHeaders(request, signer), body };
       const reply = await fetch(`${endpoint}${path}?${queryText(query)}`, options);

@@ -25,7 +25,12 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
       'dl',
       { class: 'figures' },
       figures.map(([name, bytes, about]) =>
-        h('div', {}, h('dt', {}, name), h('dd', {}, h('strong', {}, bytesText(bytes)), h('small', {}, about))),
+        h(
+          'div',
+          {},
+          h('dt', {}, name),
+          h('dd', {}, h('strong', {}, bytesText(bytes)), h('small', {}, about)),
+        ),
       ),
     ),
     spaceBar(space),
@@ -41,7 +46,8 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
 export function spaceCell(space: Space | undefined): Child {
   if (space === undefined) return '–';
   const { capacityBytes: all, filled } = space;
-  const text = all === undefined ? `${percentOf(space)} full` : `${bytesText(all * filled)} of ${bytesText(all)}`;
+  const text =
+    all === undefined ? `${percentOf(space)} full` : `${bytesText(all * filled)} of ${bytesText(all)}`;
   return h('span', { class: 'space' }, spaceBar(space), h('small', {}, text));
 }
 
@@ -51,7 +57,12 @@ function spaceBar(space: Space): SVGElement {
     svg('rect', { class: kind, width: `${(100 * fraction).toFixed(2)}%`, height: '100%' });
   const props = { role: 'img', 'aria-label': `${percentOf(space)} full` };
   const tone = space.filled > FULL_FRACTION ? 'bar full' : 'bar';
-  return svg('svg', { class: tone, ...props }, segment('other', space.filled), segment('shards', space.shards));
+  return svg(
+    'svg',
+    { class: tone, ...props },
+    segment('other', space.filled),
+    segment('shards', space.shards),
+  );
 }
 
 function percentOf({ filled }: Space): string {

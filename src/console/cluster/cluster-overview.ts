@@ -69,7 +69,10 @@ export interface Space {
   readonly shards: number;
 }
 
-type SpaceReport = Pick<ReplyOf<'AdminStatus'>, 'capacity_bytes' | 'used_bytes' | 'free_bytes' | 'free_fraction'>;
+type SpaceReport = Pick<
+  ReplyOf<'AdminStatus'>,
+  'capacity_bytes' | 'used_bytes' | 'free_bytes' | 'free_fraction'
+>;
 
 /** Undefined if the size is not known, as for a failed disk. */
 export function spaceOf(report: SpaceReport): Space | undefined {

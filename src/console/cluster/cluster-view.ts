@@ -64,7 +64,13 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
     outlook,
     attention,
     h('section', { class: 'card' }, h('h2', {}, 'Capacity'), capacity),
-    h('section', { class: 'card' }, h('div', { class: 'row' }, h('h2', {}, 'Nodes'), certificates), table, disks.element),
+    h(
+      'section',
+      { class: 'card' },
+      h('div', { class: 'row' }, h('h2', {}, 'Nodes'), certificates),
+      table,
+      disks.element,
+    ),
     h('section', { class: 'card' }, lastHour, traffic),
     h('section', { class: 'card' }, repairs, progress),
   );
@@ -171,7 +177,8 @@ function attentionOf({ id, status, maintenance }: ObservedNode): readonly string
 }
 
 function diskWarningsOf(status: ObservedNode['status']): readonly (readonly [boolean, string])[] {
-  const isFull = (report: Parameters<typeof spaceOf>[0]): boolean => (spaceOf(report)?.filled ?? 0) > FULL_FRACTION;
+  const isFull = (report: Parameters<typeof spaceOf>[0]): boolean =>
+    (spaceOf(report)?.filled ?? 0) > FULL_FRACTION;
   if (status?.disks === undefined) return [[isFull(status ?? {}), 'Its disk is nearly full.']];
   return status.disks.flatMap((disk): readonly (readonly [boolean, string])[] => {
     const name = `Disk ${disk.disk} (${nameText(disk.path)})`;

@@ -73,7 +73,9 @@ export class ClusterWatch {
     } catch {
       // A fenced node says how it is, and nothing else.
       const { node_id: id } = await this.#session.admin('AdminStatus', {}, { signal });
-      return this.nodes.length > 0 ? this.nodes : [{ id: Number(id), state: 'active', address: '', domain: '' }];
+      return this.nodes.length > 0
+        ? this.nodes
+        : [{ id: Number(id), state: 'active', address: '', domain: '' }];
     }
   }
 

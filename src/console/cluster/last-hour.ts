@@ -124,7 +124,9 @@ function chart(hour: Hour, { title, values, scale, now, summary }: Series): HTML
   const line = svg('path', { d: pathOf(values, spanOf(hour) / hour.seconds + 1, top) });
   const valueLabels = ticks.map((tick) => (tick === 0 ? '0' : scale.format(top * tick).replace('.0', '')));
   const untilMs = Date.parse(hour.until);
-  const timeLabels = Number.isNaN(untilMs) ? [] : ticks.map((tick) => clockText(untilMs - tick * spanOf(hour) * 1000));
+  const timeLabels = Number.isNaN(untilMs)
+    ? []
+    : ticks.map((tick) => clockText(untilMs - tick * spanOf(hour) * 1000));
   const axis = (kind: string, labels: readonly string[]): HTMLElement =>
     h('div', { class: kind }, ...labels.map((label) => h('span', {}, label)));
   const plot = svg('svg', { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: 'none' }, grid, line);
@@ -132,7 +134,13 @@ function chart(hour: Hour, { title, values, scale, now, summary }: Series): HTML
     'figure',
     { class: 'chart' },
     h('figcaption', {}, h('span', {}, title), h('strong', {}, now)),
-    h('div', { class: 'plot', 'aria-hidden': 'true' }, axis('values', valueLabels), plot, axis('times', timeLabels)),
+    h(
+      'div',
+      { class: 'plot', 'aria-hidden': 'true' },
+      axis('values', valueLabels),
+      plot,
+      axis('times', timeLabels),
+    ),
     h('small', {}, summary),
   );
 }

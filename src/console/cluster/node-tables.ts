@@ -6,7 +6,17 @@ import { spaceCell } from './capacity-view.ts';
 import { isUp, metadataRoleOf, pendingRepairShards, spaceOf } from './cluster-overview.ts';
 import type { Health, ObservedNode } from './cluster-overview.ts';
 
-const NODE_COLUMNS = ['Node', 'State', 'Domain', 'Metadata', 'Disks', 'Space', 'Repairs', 'Last scrub', 'Version'];
+const NODE_COLUMNS = [
+  'Node',
+  'State',
+  'Domain',
+  'Metadata',
+  'Disks',
+  'Space',
+  'Repairs',
+  'Last scrub',
+  'Version',
+];
 const DISK_COLUMNS = ['Disk', 'Path', 'State', 'Space', 'Shards'];
 const DISK_TONES: Readonly<Record<string, string>> = { active: 'good', failed: 'bad', 'read-only': 'bad' };
 
@@ -42,9 +52,17 @@ export function diskTable(nodes: readonly ObservedNode[]): HTMLElement {
 }
 
 function table(columns: readonly string[], rows: readonly (readonly Child[])[]): HTMLElement {
-  const head = h('tr', {}, columns.map((name) => h('th', { scope: 'col' }, name)));
+  const head = h(
+    'tr',
+    {},
+    columns.map((name) => h('th', { scope: 'col' }, name)),
+  );
   const body = rows.map((cells) =>
-    h('tr', {}, cells.map((cell, index) => h('td', { 'data-label': columns[index] }, cell))),
+    h(
+      'tr',
+      {},
+      cells.map((cell, index) => h('td', { 'data-label': columns[index] }, cell)),
+    ),
   );
   return h('table', { class: 'stacked nodes' }, h('thead', {}, head), h('tbody', {}, body));
 }

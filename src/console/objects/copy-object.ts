@@ -23,8 +23,7 @@ export interface CopyRequest {
 }
 
 export type CopyOutcome =
-  | { readonly kind: 'done' | 'cancelled' }
-  | { readonly kind: 'source-kept'; readonly reason: string };
+  { readonly kind: 'done' | 'cancelled' } | { readonly kind: 'source-kept'; readonly reason: string };
 
 /** Properties that a copy has only if the request repeats them. */
 const KEPT_HEADERS = ['x-amz-storage-class', 'x-amz-website-redirect-location'];
@@ -54,7 +53,8 @@ export async function headObject(session: S3Caller, place: Place): Promise<Answe
     return await session.s3({ method: 'HEAD', ...place });
   } catch (error) {
     if (!(error instanceof Refusal) || error.status !== 400) throw error;
-    const message = 'This object is encrypted with a customer key (SSE-C). The console cannot read or copy it.';
+    const message =
+      'This object is encrypted with a customer key (SSE-C). The console cannot read or copy it.';
     throw new Error(message, { cause: error });
   }
 }
@@ -92,7 +92,10 @@ async function tryCopy(
 }
 
 async function deleteSource(session: S3Caller, source: Place, { header }: Answer): Promise<CopyOutcome> {
-  const headers = { 'if-match': header('etag'), 'x-amz-if-match-last-modified-time': header('last-modified') };
+  const headers = {
+    'if-match': header('etag'),
+    'x-amz-if-match-last-modified-time': header('last-modified'),
+  };
   try {
     await session.s3({ method: 'DELETE', ...source, headers });
     return { kind: 'done' };

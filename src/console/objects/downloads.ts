@@ -20,7 +20,11 @@ export function downloadLink(session: Session, { bucket, key }: Place, version =
   });
 }
 
-export async function startDownloads(session: Session, bucket: string, keys: readonly string[]): Promise<void> {
+export async function startDownloads(
+  session: Session,
+  bucket: string,
+  keys: readonly string[],
+): Promise<void> {
   for (const key of keys) {
     h('a', { href: downloadLink(session, { bucket, key }), download: true }).click();
     await new Promise((resolve) => setTimeout(resolve, START_INTERVAL_MS));

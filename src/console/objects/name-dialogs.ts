@@ -16,9 +16,13 @@ export function openNewFolder(session: Session, parent: Place, onChange: () => v
     const problem = keyProblem(folder);
     if (problem !== undefined) throw new Error(problem);
     const place = { bucket: parent.bucket, key: parent.key + folder };
-    await session.s3({ method: 'PUT', ...place, headers: { 'if-none-match': '*' }, body: '' }).catch((error: unknown) => {
-      throw isRefusal(error, 'PreconditionFailed') ? new Error('This folder already exists.', { cause: error }) : error;
-    });
+    await session
+      .s3({ method: 'PUT', ...place, headers: { 'if-none-match': '*' }, body: '' })
+      .catch((error: unknown) => {
+        throw isRefusal(error, 'PreconditionFailed')
+          ? new Error('This folder already exists.', { cause: error })
+          : error;
+      });
     return onChange;
   });
   name.focus();
@@ -26,10 +30,16 @@ export function openNewFolder(session: Session, parent: Place, onChange: () => v
 
 const ABOUT = {
   Copy: 'The copy keeps metadata, tags and the KMS key. It does not keep older versions, locks or the ACL.',
-  Rename: 'The object is copied and then deleted. Older versions stay under the old name, and the ACL is reset.',
+  Rename:
+    'The object is copied and then deleted. Older versions stay under the old name, and the ACL is reset.',
 };
 
-export function openCopy(session: Session, source: Place, action: keyof typeof ABOUT, onChange: () => void): void {
+export function openCopy(
+  session: Session,
+  source: Place,
+  action: keyof typeof ABOUT,
+  onChange: () => void,
+): void {
   const [bucket, name] = [nameInput(source.bucket), nameInput(source.key)];
   const deletesSource = action === 'Rename';
   const fields = [
@@ -41,8 +51,15 @@ export function openCopy(session: Session, source: Place, action: keyof typeof A
     const key = name.value.endsWith('/') ? name.value + fileNameOf(source.key) : name.value;
     const target = { bucket: bucket.value.trim(), key };
     const text = `${nameText(key)} already exists. Without versioning, replacing it is permanent.`;
-    const mayReplace = (): Promise<boolean> => ask({ title: 'Replace?', text, action: 'Replace', isHarmful: true });
-    const outcome = await copyObject(session, { source, target, deletesSource, mayReplace, nowMs: session.nowMs });
+    const mayReplace = (): Promise<boolean> =>
+      ask({ title: 'Replace?', text, action: 'Replace', isHarmful: true });
+    const outcome = await copyObject(session, {
+      source,
+      target,
+      deletesSource,
+      mayReplace,
+      nowMs: session.nowMs,
+    });
     if (outcome.kind === 'cancelled') return undefined;
     return () => {
       onChange();
@@ -60,7 +77,12 @@ function nameInput(value: string): HTMLInputElement {
 }
 
 /** `work` returns what to do once the dialog is closed, or undefined to keep it open. */
-function openForm(title: string, action: string, fields: Child, work: () => Promise<(() => void) | undefined>): void {
+function openForm(
+  title: string,
+  action: string,
+  fields: Child,
+  work: () => Promise<(() => void) | undefined>,
+): void {
   const problem = h('p', { class: 'problem', role: 'alert', hidden: true });
   const confirm = h('button', { class: 'primary' }, action);
   const finish = (afterwards: (() => void) | undefined): void => {
@@ -82,5 +104,9 @@ function openForm(title: string, action: string, fields: Child, work: () => Prom
       .then(finish, fail)
       .finally(() => (confirm.disabled = false));
   };
-  const dialog = openDialog(title, [h('form', { submit }, fields, problem, h('footer', {}, confirm))], 'small');
+  const dialog = openDialog(
+    title,
+    [h('form', { submit }, fields, problem, h('footer', {}, confirm))],
+    'small',
+  );
 }

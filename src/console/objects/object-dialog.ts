@@ -170,7 +170,11 @@ function versionRow(opened: Opened, { version, isLatest, isDeletion, bytes, modi
   const { app, bucket, entry } = opened;
   const get = isDeletion
     ? undefined
-    : h('a', { href: downloadLink(app.session, { bucket, key: entry.key }, version), download: true }, 'Download');
+    : h(
+        'a',
+        { href: downloadLink(app.session, { bucket, key: entry.key }, version), download: true },
+        'Download',
+      );
   return h(
     'tr',
     {},

@@ -7,13 +7,7 @@ import { button, fill, h, type Child } from '../dom.ts';
 import { chosenFiles, droppedFiles, type NamedFile } from './dropped.ts';
 import { bytesText, countText, nameText, timeText } from '../format.ts';
 import { openObject } from './object-dialog.ts';
-import {
-  deleteObjects,
-  listObjects,
-  listVersions,
-  type Entry,
-  type Page,
-} from '../s3.ts';
+import { deleteObjects, listObjects, listVersions, type Entry, type Page } from '../s3.ts';
 import { publicBadge } from '../public-access.ts';
 import { describeFailure } from '../session.ts';
 import { DOWNLOADS_MAX, startDownloads } from './downloads.ts';
@@ -38,7 +32,11 @@ export class ObjectsView {
   });
   readonly #downloadChosen = button('Download', () => attempt(() => this.#download()), { hidden: true });
   readonly #headings = COLUMNS.map((column) =>
-    h('th', { scope: 'col' }, button(column, () => this.#sortBy(column), { class: 'link' })),
+    h(
+      'th',
+      { scope: 'col' },
+      button(column, () => this.#sortBy(column), { class: 'link' }),
+    ),
   );
   readonly #deleted = h('input', { type: 'checkbox', change: () => this.reload() });
   readonly #all = h('input', {
@@ -222,7 +220,9 @@ export class ObjectsView {
     this.#more.hidden = isComplete;
     this.#card.classList.toggle('vacant', this.#count === 0);
     const nothing =
-      this.#search.value === '' ? 'Nothing here yet. Drop files to upload them.' : 'No object has this prefix.';
+      this.#search.value === ''
+        ? 'Nothing here yet. Drop files to upload them.'
+        : 'No object has this prefix.';
     const count = countText(this.#count, 'entry', 'entries');
     const summary = isComplete ? count : `The first ${count} by name. Sorting applies only to these.`;
     this.#state.textContent = this.#count === 0 ? nothing : summary;
@@ -301,10 +301,14 @@ export class ObjectsView {
 
   async #download(): Promise<void> {
     const isFile = (key: string): boolean => !key.endsWith('/');
-    const keys = (await this.#chosenKeys((found) => found.filter(isFile).length > DOWNLOADS_MAX)).filter(isFile);
+    const keys = (await this.#chosenKeys((found) => found.filter(isFile).length > DOWNLOADS_MAX)).filter(
+      isFile,
+    );
     if (keys.length === 0) throw new Error('The selected folders are empty.');
     if (keys.length > DOWNLOADS_MAX)
-      throw new Error(`The console downloads at most ${DOWNLOADS_MAX} objects at once. Use an S3 client for more.`);
+      throw new Error(
+        `The console downloads at most ${DOWNLOADS_MAX} objects at once. Use an S3 client for more.`,
+      );
     note(`Downloading ${countText(keys.length, 'object')}. The browser may ask you to allow several files.`);
     await startDownloads(this.#app.session, this.#bucket, keys);
   }

@@ -23,6 +23,9 @@ export function sortedEntries(entries: readonly Entry[], { column, isDescending 
   return entries.toSorted((one, other) => (valueOf(one) - valueOf(other)) * (isDescending ? -1 : 1));
 }
 
-export function sortedFolders(folders: readonly string[], { column, isDescending }: Order): readonly string[] {
+export function sortedFolders(
+  folders: readonly string[],
+  { column, isDescending }: Order,
+): readonly string[] {
   return column === 'Name' && isDescending ? folders.toReversed() : folders;
 }

@@ -8,6 +8,7 @@ const METHOD = 'AllowedMethod';
 function methodField(method: string): Field {
   return {
     label: method,
+    width: 'narrow',
     control: { kind: 'checkbox' },
     paths: [METHOD],
     read: (rule) => (textsIn(rule, METHOD).includes(method) ? CHECKED : ''),

@@ -25,7 +25,10 @@ export function formDraft(form: SettingForm, document: Xml): Draft {
   return { content: [own.content, items.content], current };
 }
 
-function listDraft(list: ItemList, stored: readonly Xml[]): { content: Child; current: () => readonly Xml[] } {
+function listDraft(
+  list: ItemList,
+  stored: readonly Xml[],
+): { content: Child; current: () => readonly Xml[] } {
   const drafts = new Map<HTMLElement, Draft>();
   const place = h('div', { class: 'items' });
   const current = (): readonly Xml[] => [...drafts.values()].map((draft) => draft.current());
@@ -73,7 +76,8 @@ function sectionDraft(section: Section, element: Xml): Draft {
   };
   showApplicable();
   const labels = inputs.map(({ label }) => label);
-  const fields = labels.length === 0 ? undefined : h('div', { class: 'fields', input: showApplicable }, labels);
+  const fields =
+    labels.length === 0 ? undefined : h('div', { class: 'fields', input: showApplicable }, labels);
   return { content: [fields, unknownNote(unknownParts(section, element))], current };
 }
 
@@ -99,12 +103,18 @@ function inputOf(field: Field, element: Xml): Input {
   const stored = field.read(element);
   if (field.control.kind === 'checkbox') {
     const control = h('input', { type: 'checkbox', checked: stored === CHECKED });
-    const label = h('label', { class: field.label.length > 6 ? 'check wide' : 'check' }, control, field.label);
+    const label = h('label', { class: `check ${field.width ?? 'wide'}` }, control, field.label);
     return { field, label, control, value: () => (control.checked ? CHECKED : ''), initial: stored };
   }
   const control = controlOf(field, stored);
   control.value = stored;
-  const label = h('label', {}, field.label, control, field.hint && h('small', {}, field.hint));
+  const label = h(
+    'label',
+    { class: field.width },
+    field.label,
+    control,
+    field.hint && h('small', {}, field.hint),
+  );
   return { field, label, control, value: () => control.value, initial: control.value };
 }
 
@@ -113,7 +123,11 @@ function controlOf({ control }: Field, stored: string): ControlElement {
     case 'select': {
       const options = Object.entries(control.options);
       if (!options.some(([value]) => value === stored)) options.push([stored, stored]);
-      return h('select', {}, options.map(([value, text]) => h('option', { value }, text)));
+      return h(
+        'select',
+        {},
+        options.map(([value, text]) => h('option', { value }, text)),
+      );
     }
     case 'number':
       return h('input', { type: 'number', min: String(control.min) });

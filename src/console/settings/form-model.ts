@@ -17,6 +17,8 @@ export interface Field {
   readonly label: string;
   readonly control: Control;
   readonly hint?: string;
+  /** Absent: a checkbox takes a whole line, and another control half of one. */
+  readonly width?: 'wide' | 'narrow';
   /** The elements that the field shows. */
   readonly paths: readonly string[];
   readonly read: (element: Xml) => string;

@@ -52,7 +52,8 @@ function deletionsOf(rule: Xml): readonly string[] {
   const name = `The rule "${nameText(textIn(rule, 'ID'))}"`;
   const days = textIn(rule, 'Expiration/Days');
   const date = textIn(rule, 'Expiration/Date');
-  const when = days === '' ? `from ${date.slice(0, 10)} on` : `${countText(Number(days), 'day')} after it was written`;
+  const when =
+    days === '' ? `from ${date.slice(0, 10)} on` : `${countText(Number(days), 'day')} after it was written`;
   const expiry = `${name} deletes ${scopeOf(rule)} ${when}, including existing objects. Without versioning, this is permanent.`;
   const versions = `${name} permanently deletes old versions of ${scopeOf(rule)}.`;
   return [
@@ -64,6 +65,7 @@ function deletionsOf(rule: Xml): readonly string[] {
 function scopeOf(rule: Xml): string {
   const prefix = PREFIX_FIELD.read(rule);
   const hasOthers = conditionsOf(rule).some(({ name }) => name !== 'Prefix');
-  if (prefix === '') return hasOthers ? 'every object that matches its filter' : 'every object in the whole bucket';
+  if (prefix === '')
+    return hasOthers ? 'every object that matches its filter' : 'every object in the whole bucket';
   return `every ${hasOthers ? 'matching ' : ''}object whose key begins with "${nameText(prefix)}"`;
 }

@@ -17,10 +17,11 @@ const MODE_FIELD: Field = {
     kind: 'select',
     options: {
       '': 'None',
-      GOVERNANCE: 'Governance: some keys may bypass it',
-      COMPLIANCE: 'Compliance: no key can bypass it',
+      GOVERNANCE: 'Governance (can be bypassed)',
+      COMPLIANCE: 'Compliance (irreversible)',
     },
   }),
+  width: 'wide',
   applies: isEnabled,
   write: (lock, mode) => (mode === '' ? withElements(lock, RETENTION, []) : withTexts(lock, MODE, mode)),
 };
@@ -64,6 +65,7 @@ function warningsOf(before: Xml, after: Xml): readonly string[] {
   const compliance =
     `In COMPLIANCE mode, no one can delete a new version for ${period}, not even an operator. ` +
     'Changing this setting later does not release those versions or their disk space.';
-  const isCompliance = textIn(after, MODE).trim() === 'COMPLIANCE' && changedItems(before, after, 'Rule').length > 0;
+  const isCompliance =
+    textIn(after, MODE).trim() === 'COMPLIANCE' && changedItems(before, after, 'Rule').length > 0;
   return [...(isEnabled(before) ? [] : [enabling]), ...(isCompliance ? [compliance] : [])];
 }

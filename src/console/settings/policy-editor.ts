@@ -14,7 +14,11 @@ export function policyEditor(options: EditorOptions): HTMLElement {
 }
 
 function policyForm(bucket: string, stored: StoredSetting, reload: () => void): HTMLElement {
-  const field = h('textarea', { 'aria-label': 'Policy', rows: '12', spellcheck: 'false' }, indentedJson(stored.text));
+  const field = h(
+    'textarea',
+    { 'aria-label': 'Policy', rows: '12', spellcheck: 'false' },
+    indentedJson(stored.text),
+  );
   const save = (text: string): void =>
     attempt(async () => {
       if (await confirmSave('Policy', warningsOf(text))) await stored.save(text);
@@ -32,13 +36,20 @@ function policyForm(bucket: string, stored: StoredSetting, reload: () => void): 
     fill(place, field, actions);
     field.focus();
   };
-  const place = h('div', {}, h('p', { class: 'muted' }, 'Not configured.'), button('Insert an example', begin));
+  const place = h(
+    'div',
+    {},
+    h('p', { class: 'muted' }, 'Not configured.'),
+    button('Insert an example', begin),
+  );
   return place;
 }
 
 function warningsOf(policy: string): readonly string[] {
   if (policy === '') return ['The policy will be removed, including the statements that deny access.'];
-  return allowsEveryone(policy) ? ['This policy allows requests from anyone, also without an access key.'] : [];
+  return allowsEveryone(policy)
+    ? ['This policy allows requests from anyone, also without an access key.']
+    : [];
 }
 
 function exampleFor(bucket: string): string {

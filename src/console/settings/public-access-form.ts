@@ -17,7 +17,9 @@ export const PUBLIC_ACCESS_FORM: SettingForm = {
   empty: xml('PublicAccessBlockConfiguration'),
   fields: BLOCKS.map(([name, label]) => switchField(label, name, 'true', 'false')),
   warningsOf: (before, after) => {
-    const lifted = BLOCKS.filter(([name]) => textIn(before, name) === 'true' && textIn(after, name) !== 'true');
+    const lifted = BLOCKS.filter(
+      ([name]) => textIn(before, name) === 'true' && textIn(after, name) !== 'true',
+    );
     const labels = lifted.map(([, label]) => `"${label}"`).join(' and ');
     return lifted.length === 0 ? [] : [`Without ${labels}, objects may become accessible without a key.`];
   },

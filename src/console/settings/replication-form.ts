@@ -2,7 +2,14 @@
 
 import { nameText } from '../format.ts';
 import { elements, textIn, withTexts, xml, type Xml } from '../xml.ts';
-import { newRule, PREFIX_FIELD, switchField, valueField, type Field, type SettingForm } from './form-model.ts';
+import {
+  newRule,
+  PREFIX_FIELD,
+  switchField,
+  valueField,
+  type Field,
+  type SettingForm,
+} from './form-model.ts';
 
 const DESTINATION = 'Destination/Bucket';
 const REPLICA_KEY = 'Destination/EncryptionConfiguration/ReplicaKmsKeyID';
@@ -30,7 +37,8 @@ const REPLICA_KEY_FIELD: Field = {
   ...valueField('KMS key at the destination', REPLICA_KEY),
   hint: 'Empty: SSE-KMS objects are not replicated.',
   paths: [REPLICA_KEY, KMS_OBJECTS],
-  write: (rule, key) => withTexts(withTexts(rule, REPLICA_KEY, key), KMS_OBJECTS, key === '' ? '' : 'Enabled'),
+  write: (rule, key) =>
+    withTexts(withTexts(rule, REPLICA_KEY, key), KMS_OBJECTS, key === '' ? '' : 'Enabled'),
 };
 
 export const REPLICATION_FORM: SettingForm = {

@@ -46,7 +46,12 @@ export function reloading(
 /** Resolves to true if there is nothing to confirm. */
 export async function confirmSave(title: string, warnings: readonly string[]): Promise<boolean> {
   if (warnings.length === 0) return true;
-  return ask({ title: `${title}: save this change?`, text: warnings.join('\n\n'), action: 'Save', isHarmful: true });
+  return ask({
+    title: `${title}: save this change?`,
+    text: warnings.join('\n\n'),
+    action: 'Save',
+    isHarmful: true,
+  });
 }
 
 class SettingEditor {

@@ -37,7 +37,11 @@ export function settingsView(app: App, bucket: string): HTMLElement {
     app.cluster === undefined
       ? undefined
       : card('Quota', 'Limits on the size and the number of objects.', later(quota(app, bucket))),
-    formCard(PUBLIC_ACCESS_FORM, 'Only a policy or an ACL makes a bucket public. These settings prevent that.', editingAccess),
+    formCard(
+      PUBLIC_ACCESS_FORM,
+      'Only a policy or an ACL makes a bucket public. These settings prevent that.',
+      editingAccess,
+    ),
     card('Policy', 'The bucket policy, as JSON.', policyEditor(editingAccess)),
     formCard(LIFECYCLE_FORM, 'Rules that delete objects automatically.'),
     formCard(OBJECT_LOCK_FORM, 'Protects new versions from deletion for a period. Requires versioning.'),

@@ -16,7 +16,10 @@ export const TAGS_FORM: SettingForm = {
     fields: [
       valueField('Name', 'Key'),
       // S3 requires the element even if the value is empty.
-      { ...valueField('Value', 'Value'), write: (tag, value) => withElements(tag, 'Value', [xml('Value', value)]) },
+      {
+        ...valueField('Value', 'Value'),
+        write: (tag, value) => withElements(tag, 'Value', [xml('Value', value)]),
+      },
     ],
     problemOf: (tag) => (textIn(tag, 'Key') === '' ? 'Enter a name.' : undefined),
   },

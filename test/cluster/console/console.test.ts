@@ -305,7 +305,9 @@ account_id = "000000000000"`;
       await signIn(OPERATOR, '#cluster');
       expect(await tabs.allTextContents()).toEqual(['Cluster', 'Buckets', 'Keys']);
       const { hostname } = new URL(cluster.endpoint(3));
-      await page.getByRole('row', { name: new RegExp(`Node 3 ${hostname}:\\d+ .*(leader|member)`) }).waitFor();
+      await page
+        .getByRole('row', { name: new RegExp(`Node 3 ${hostname}:\\d+ .*(leader|member)`) })
+        .waitFor();
     },
     LIMIT_MS,
   );

@@ -74,7 +74,11 @@ const program = findBrowser();
         Transitions: [{ Days: 40, StorageClass: 'GLACIER' }],
       };
       const minimum = { TransitionDefaultMinimumObjectSize: 'varies_by_storage_class' };
-      await s3.putBucketLifecycleConfiguration({ Bucket, LifecycleConfiguration: { Rules: [stored] }, ...minimum });
+      await s3.putBucketLifecycleConfiguration({
+        Bucket,
+        LifecycleConfiguration: { Rules: [stored] },
+        ...minimum,
+      });
       await open(`#settings/${Bucket}`);
       await page.getByLabel('Enable versioning').check();
       await page.getByText('Versioning is enabled.').waitFor();
@@ -137,7 +141,11 @@ const program = findBrowser();
       await s3.createBucket({ Bucket });
       await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
       const source = { Bucket, Key: 'ä +?%.txt' };
-      const { SSEKMSKeyId } = await s3.putObject({ ...source, Body: 'secret', ServerSideEncryption: 'aws:kms' });
+      const { SSEKMSKeyId } = await s3.putObject({
+        ...source,
+        Body: 'secret',
+        ServerSideEncryption: 'aws:kms',
+      });
       await s3.putObject({ Bucket, Key: 'a.txt', Body: 'a' });
       await s3.putObject({ Bucket, Key: 'b.txt', Body: 'b' });
       await open(`#bucket/${Bucket}/`);
@@ -158,16 +166,24 @@ const program = findBrowser();
       await answer('b.txt already exists', 'Replace');
       await page.getByRole('button', { name: source.Key }).waitFor({ state: 'detached' });
       expect(await s3.headObject({ Bucket, Key: 'b.txt' })).toMatchObject({ SSEKMSKeyId, ContentLength: 6 });
-      expect((await s3.getObjectTagging({ Bucket, Key: 'b.txt' })).TagSet).toEqual([{ Key: 'a=b', Value: '' }]);
+      expect((await s3.getObjectTagging({ Bucket, Key: 'b.txt' })).TagSet).toEqual([
+        { Key: 'a=b', Value: '' },
+      ]);
 
       await click(page, 'Size');
-      expect(await page.locator('tbody td:nth-child(2)').allTextContents()).toEqual(['empty/', 'b.txt', 'a.txt']);
+      expect(await page.locator('tbody td:nth-child(2)').allTextContents()).toEqual([
+        'empty/',
+        'b.txt',
+        'a.txt',
+      ]);
       const downloads: Download[] = [];
       page.on('download', (download) => downloads.push(download));
       await page.getByLabel('Select all shown').check();
       await click(page, 'Download 3');
       await until(async () => downloads.length === 2);
-      const files = downloads.map(async (one) => `${one.suggestedFilename()} ${await readFile(await one.path(), 'utf8')}`);
+      const files = downloads.map(
+        async (one) => `${one.suggestedFilename()} ${await readFile(await one.path(), 'utf8')}`,
+      );
       expect((await Promise.all(files)).sort()).toEqual(['a.txt a', 'b.txt secret']);
     },
     LIMIT_MS,

@@ -53,21 +53,34 @@ describe('a setting', () => {
 
   test.each([
     [LIFECYCLE_FORM, { 'Key prefix': 'a/', Expire: '3', Abort: '4', 'Delete old': '5', 'Old versions': '6' }],
-    [CORS_FORM, { 'Allowed origins': 'https://a.example\n*', Exposed: 'ETag', Cache: '0', GET: '', PUT: CHECKED }],
+    [
+      CORS_FORM,
+      { 'Allowed origins': 'https://a.example\n*', Exposed: 'ETag', Cache: '0', GET: '', PUT: CHECKED },
+    ],
     [OBJECT_LOCK_FORM, { Enable: CHECKED, Default: 'GOVERNANCE', Period: '2', Unit: 'Years' }],
     [ENCRYPTION_FORM, { Encrypt: 'aws:kms', 'KMS key': 'alias/a', Refuse: CHECKED }],
     [PUBLIC_ACCESS_FORM, { 'Refuse new public ACLs': CHECKED, 'Ignore existing': '' }],
     [REPLICATION_FORM, { 'Destination site': 'west', 'Destination bucket': 'copy', 'KMS key': 'alias/b' }],
-    [REPLICATION_FORM, { 'Destination bucket': 'copy', 'Replicate existing': CHECKED, 'Replicate changes': CHECKED }],
+    [
+      REPLICATION_FORM,
+      { 'Destination bucket': 'copy', 'Replicate existing': CHECKED, 'Replicate changes': CHECKED },
+    ],
     [TAGS_FORM, { Name: 'a=b', Value: '' }],
   ])('case %#: what is typed into a form is stored and shown again', async (form, values) => {
-    await bench.ask('PutBucketVersioning', { Bucket: bucket, VersioningConfiguration: { Status: 'Enabled' } });
+    await bench.ask('PutBucketVersioning', {
+      Bucket: bucket,
+      VersioningConfiguration: { Status: 'Enabled' },
+    });
     const { list, empty } = form;
-    const typed = list ? withElements(empty, list.path, [edited(list, list.create([]), values)]) : edited(form, empty, values);
+    const typed = list
+      ? withElements(empty, list.path, [edited(list, list.create([]), values)])
+      : edited(form, empty, values);
     await (await load(form)).save(xmlText(typed));
     const document = tree((await load(form)).text);
     const [section, element] = list ? [list, elements(document, list.path)[0]] : [form, document];
-    const shown = Object.keys(values).map((start) => section.fields.find(({ label }) => label.startsWith(start)).read(element));
+    const shown = Object.keys(values).map((start) =>
+      section.fields.find(({ label }) => label.startsWith(start)).read(element),
+    );
     expect(shown).toEqual(Object.values(values));
     expect([...unknownParts(form, document), ...unknownParts(section, element)]).toEqual([]);
   });
@@ -89,7 +102,11 @@ describe('a setting', () => {
 describe('a rename', () => {
   const SOURCE = 'ä +?versionId=%.txt';
   const put = (key, body, headers = {}) => caller.s3({ method: 'PUT', bucket, key, body, headers });
-  const read = (key) => caller.s3({ method: 'GET', bucket, key }).then(({ text }) => text, ({ code }) => code);
+  const read = (key) =>
+    caller.s3({ method: 'GET', bucket, key }).then(
+      ({ text }) => text,
+      ({ code }) => code,
+    );
   const both = () => Promise.all([read(SOURCE), read('new')]);
   const rename = ({ through = caller, key = 'new', mayReplace = fail } = {}) =>
     copyObject(through, {
@@ -123,7 +140,9 @@ describe('a rename', () => {
   });
 
   test('keeps a source that is overwritten before the copy', async () => {
-    await expect(rename({ through: interrupted('PUT', () => put(SOURCE, 'newer')) })).rejects.toThrow('changed');
+    await expect(rename({ through: interrupted('PUT', () => put(SOURCE, 'newer')) })).rejects.toThrow(
+      'changed',
+    );
     expect(await both()).toEqual(['newer', 'NoSuchKey']);
   });
 
@@ -133,16 +152,21 @@ describe('a rename', () => {
     expect(await both()).toEqual(['newer', 'data']);
   });
 
-  test.each([SOURCE, '', '.', '..', '/a', 'a//b', 'ä'.repeat(513)])('refuses the name of case %#', async (key) => {
-    await expect(rename({ key, mayReplace: async () => true })).rejects.toThrow(/name/);
-    expect(await read(SOURCE)).toBe('data');
-  });
+  test.each([SOURCE, '', '.', '..', '/a', 'a//b', 'ä'.repeat(513)])(
+    'refuses the name of case %#',
+    async (key) => {
+      await expect(rename({ key, mayReplace: async () => true })).rejects.toThrow(/name/);
+      expect(await read(SOURCE)).toBe('data');
+    },
+  );
 
   test.each([
     [{ 'x-amz-object-lock-legal-hold': 'ON' }],
     [{ 'x-amz-object-lock-retain-until-date': '2999-01-01T00:00:00.000Z' }],
   ])('refuses an object with %j', async (headers) => {
-    const through = { s3: async (call) => (call.method === 'HEAD' ? { header: (name) => headers[name] ?? '' } : fail()) };
+    const through = {
+      s3: async (call) => (call.method === 'HEAD' ? { header: (name) => headers[name] ?? '' } : fail()),
+    };
     await expect(rename({ through })).rejects.toThrow('Object Lock');
   });
 });

@@ -38,7 +38,9 @@ test('sizes and times sort the largest first, and a second click reverses that',
     { key: 'c', bytes: 9, modified: '2026-02-01T00:00:00Z' },
   ];
   const keysAfter = (...clicks) =>
-    sortedEntries(entries, clicks.reduce(nextOrder, LISTING_ORDER)).map(({ key }) => key).join('');
+    sortedEntries(entries, clicks.reduce(nextOrder, LISTING_ORDER))
+      .map(({ key }) => key)
+      .join('');
   const orders = [[], ['Name'], ['Size'], ['Size', 'Size'], ['Size', 'Changed']];
   expect(orders.map((clicks) => keysAfter(...clicks))).toEqual(['abc', 'cba', 'bac', 'acb', 'acb']);
 });

@@ -13,7 +13,8 @@ import { edited, tree } from '../../support/console.ts';
 
 const TAG = '<Tag><Key>k</Key><Value> v </Value></Tag>';
 const EXPIRY = '<Expiration><Days>30</Days></Expiration>';
-const rule = (content, status = 'Enabled') => tree(`<Rule><ID>r</ID><Status>${status}</Status>${content}</Rule>`);
+const rule = (content, status = 'Enabled') =>
+  tree(`<Rule><ID>r</ID><Status>${status}</Status>${content}</Rule>`);
 const rules = (...items) => xml('Configuration', items);
 
 test('text is escaped, and white space in it is kept', () => {
@@ -27,9 +28,15 @@ describe('lifecycle', () => {
 
   test('an edit keeps the elements that the form does not know, and lists them', () => {
     const withDays = (days) =>
-      rule(`<Filter>${TAG}</Filter><Future><A>1</A></Future><Expiration><Days>${days}</Days><B/></Expiration>`);
+      rule(
+        `<Filter>${TAG}</Filter><Future><A>1</A></Future><Expiration><Days>${days}</Days><B/></Expiration>`,
+      );
     expect(edited(list, withDays(30), { 'Expire objects': '7' })).toEqual(withDays(7));
-    expect(unknownParts(list, withDays(30)).map(({ name }) => name)).toEqual(['Filter', 'Future', 'Expiration']);
+    expect(unknownParts(list, withDays(30)).map(({ name }) => name)).toEqual([
+      'Filter',
+      'Future',
+      'Expiration',
+    ]);
     expect(unknownParts(list, rule(`<Filter/>${EXPIRY}`))).toEqual([]);
   });
 
@@ -39,7 +46,11 @@ describe('lifecycle', () => {
     ['<Prefix>a/</Prefix>', '', '<Prefix/>'],
     [`<Filter>${TAG}</Filter>`, ' a', `<Filter><And><Prefix> a</Prefix>${TAG}</And></Filter>`],
     [`<Filter><And><Prefix>a</Prefix>${TAG}</And></Filter>`, '', `<Filter>${TAG}</Filter>`],
-    [`<Filter><And><Prefix>a</Prefix>${TAG}<C/></And></Filter>`, '', `<Filter><And>${TAG}<C/></And></Filter>`],
+    [
+      `<Filter><And><Prefix>a</Prefix>${TAG}<C/></And></Filter>`,
+      '',
+      `<Filter><And>${TAG}<C/></And></Filter>`,
+    ],
   ])('%s with the prefix "%s" keeps its other conditions', (before, prefix, after) => {
     expect(edited(list, rule(before), { 'Key prefix': prefix })).toEqual(rule(after));
   });
@@ -48,8 +59,14 @@ describe('lifecycle', () => {
     [`<Filter/>${EXPIRY}`, /every object in the whole bucket 30 days after/],
     [`<Prefix/>${EXPIRY}`, /whole bucket/],
     [`<Filter><Prefix>a/</Prefix></Filter>${EXPIRY}`, /key begins with "a\/"/],
-    [`<Filter>${TAG}</Filter><Expiration><Date>2030-01-01T00:00:00Z</Date></Expiration>`, /filter from 2030-01-01/],
-    ['<Filter/><NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>', /old versions/],
+    [
+      `<Filter>${TAG}</Filter><Expiration><Date>2030-01-01T00:00:00Z</Date></Expiration>`,
+      /filter from 2030-01-01/,
+    ],
+    [
+      '<Filter/><NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>',
+      /old versions/,
+    ],
   ])('%s must be confirmed when it is new or enabled, and not otherwise', (content, warning) => {
     const [enabled, disabled] = [rules(rule(content)), rules(rule(content, 'Disabled'))];
     expect(warningsOf(rules(), enabled)).toEqual([expect.stringMatching(warning)]);
@@ -75,7 +92,9 @@ describe('Object Lock', () => {
     expect(warningsOf(empty, enabled)).toEqual([expect.stringMatching(/never be disabled/)]);
     expect(warningsOf(enabled, governance)).toEqual([]);
     expect(warningsOf(governance, compliance)).toEqual([expect.stringMatching(/COMPLIANCE.* 2 years/)]);
-    expect(warningsOf(compliance, lock(compliance, { Unit: 'Days' }))).toEqual([expect.stringMatching(/2 days/)]);
+    expect(warningsOf(compliance, lock(compliance, { Unit: 'Days' }))).toEqual([
+      expect.stringMatching(/2 days/),
+    ]);
   });
 
   test('a period that was typed before the retention was switched off is not saved', () => {
@@ -91,15 +110,20 @@ test('going back to the cluster key drops the KMS key and keeps the SSE-C block'
 });
 
 test('a change of the destination bucket keeps the site and the account, and must be confirmed', () => {
-  const to = (bucket) => rule(`<Destination><Bucket>arn:aws:s3:west::${bucket}</Bucket><Account>1</Account></Destination>`);
+  const to = (bucket) =>
+    rule(`<Destination><Bucket>arn:aws:s3:west::${bucket}</Bucket><Account>1</Account></Destination>`);
   expect(edited(REPLICATION_FORM.list, to('a'), { 'Destination bucket': 'b' })).toEqual(to('b'));
-  expect(REPLICATION_FORM.warningsOf(rules(to('a')), rules(to('b')))).toEqual([expect.stringMatching(/west::a stops/)]);
+  expect(REPLICATION_FORM.warningsOf(rules(to('a')), rules(to('b')))).toEqual([
+    expect.stringMatching(/west::a stops/),
+  ]);
 });
 
 describe('public access', () => {
   const policy = (isPublic) => tree(`<PolicyStatus><IsPublic>${isPublic}</IsPublic></PolicyStatus>`);
   const acl = (group) =>
-    tree(`<A><AccessControlList><Grant><Grantee><URI>groups/${group}</URI></Grantee></Grant></AccessControlList></A>`);
+    tree(
+      `<A><AccessControlList><Grant><Grantee><URI>groups/${group}</URI></Grantee></Grant></AccessControlList></A>`,
+    );
   const block = (label) => edited(PUBLIC_ACCESS_FORM, PUBLIC_ACCESS_FORM.empty, { [label]: CHECKED });
 
   test.each([
