@@ -51,6 +51,7 @@ export interface BusTls {
 }
 
 export interface BusOptions {
+  /** May be a getter: it is read at every attempt to connect, and by `Bus.refreshServers`. */
   readonly servers: readonly string[];
   /** Tries them as they stand; otherwise by chance. */
   readonly inOrder?: boolean;
@@ -134,6 +135,13 @@ export class BusConnection {
     } finally {
       this.#reconnectWaiters.delete(waiter);
     }
+  }
+
+  /** Connects anew, to the first server of the list that answers. Messages in flight are lost. */
+  async reconnect(limitMs: number): Promise<void> {
+    await this.nats.reconnect();
+    this.#connected = false;
+    await this.whenConnected(limitMs);
   }
 
   /** What the server takes in one message, headers included. */
@@ -285,6 +293,19 @@ export class Bus {
     this.#bulk.add(connection);
     void connection.closed.then(() => this.#bulk.delete(connection));
     return connection;
+  }
+
+  /** Makes the current `servers` of the options the ones to reconnect to. No connection is interrupted. */
+  refreshServers(): void {
+    for (const { nats } of [this.control, ...this.#bulk])
+      if (!nats.isClosed()) nats.setServers([...this.#options.servers]);
+  }
+
+  /** The connections to a server whose name `isWanted` rejects. */
+  connectionsOutside(isWanted: (serverName: string) => boolean): readonly BusConnection[] {
+    return [this.control, ...this.#bulk].filter(
+      ({ connected, nats: { info } }) => connected && info !== undefined && !isWanted(info.server_name),
+    );
   }
 
   /** Closes every connection. Servers and clients on the bus are stopped before. */

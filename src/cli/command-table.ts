@@ -10,6 +10,7 @@
 import { EXIT, report, type Command, type FlagsOf } from './command.ts';
 import { DOCTOR } from './declarations/doctor.ts';
 import { INIT, JOIN, TOKEN } from './declarations/enrollment.ts';
+import { METADATA } from './declarations/metadata.ts';
 import { NODE } from './declarations/node.ts';
 import { RS } from './declarations/rs.ts';
 import { completionScript } from './help.ts';
@@ -259,6 +260,7 @@ Without --requests, --bytes and --lift the command lists the limits.`,
   token: TOKEN,
   join: JOIN,
   node: NODE,
+  metadata: METADATA,
   rs: RS,
   key: {
     ...OPERATOR,

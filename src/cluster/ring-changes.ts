@@ -10,7 +10,6 @@
 //   4. A node enters the cluster record before the ring, and leaves it after the ring. An interrupted request
 //      can be repeated.
 
-import { natsNodes } from '../config/config.ts';
 import { messageOf } from '../core/errors.ts';
 import { nodeId, type NodeId } from '../core/ids.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
@@ -37,6 +36,7 @@ import {
   type Placement,
 } from './layout/ring-edits.ts';
 import { updateRing } from './layout/update-ring.ts';
+import type { MetadataMembers } from './members/metadata-members.ts';
 
 const PAUSE_MS = 1;
 const CHANGED_MEANWHILE = 'the ring was changed by a concurrent request; check the nodes and try again';
@@ -45,6 +45,7 @@ export interface RingChangeParts {
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
   readonly layout: ClusterLayout;
+  readonly members: Pick<MetadataMembers, 'release'>;
   readonly ask: AskNode;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -124,16 +125,21 @@ export class RingChanges {
   }
 
   async #remove(id: NodeId, force: boolean): Promise<void> {
-    const { ring, layout, metadata } = this.#parts;
+    const { ring, layout, metadata, members } = this.#parts;
     const isKnown = [...layout.config.nodes, ...metadata.members.list()].some((node) => node.id === id);
     if (!isKnown) memberOf(ring.record, id);
-    this.#requireNoOtherRole(id);
+    this.#requireNoHostedNodes(id);
     if (ring.members.has(id)) {
       const epoch = force ? ring.epoch : await this.#prepareRemoval(id);
+      // A refusal must come before the metadata role moves.
+      without(ring.record, this.#departure(id, force));
+      await members.release(id, { force });
       await this.#updateFrom(epoch, (record) => without(record, this.#departure(id, force)));
-    }
+    } else await members.release(id, { force });
     await layout.change((record) => {
-      this.#requireNoOtherRole(id);
+      this.#requireNoHostedNodes(id);
+      if (record.machines.some((machine) => machine.id === id && machine.nats !== undefined))
+        throw refusal(`node ${id} has just become a metadata member. Try again`);
       const machines = record.machines.filter((machine) => machine.id !== id);
       return { ...record, machines, removed: [...new Set([...record.removed, id])] };
     });
@@ -141,10 +147,8 @@ export class RingChanges {
     await metadata.members.forget(id);
   }
 
-  #requireNoOtherRole(id: NodeId): void {
+  #requireNoHostedNodes(id: NodeId): void {
     const { config } = this.#parts.layout;
-    if (natsNodes(config).some((node) => node.id === id))
-      throw refusal(`node ${id} is a metadata member. Run "predastore metadata remove ${id}" first`);
     const hosted = config.nodes.filter(({ runBy }) => runBy === id).map((node) => node.id);
     if (hosted.length > 0)
       throw refusal(`the process of node ${id} also runs node ${hosted.join(', ')}. Remove that first`);

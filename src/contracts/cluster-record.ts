@@ -5,6 +5,7 @@
 
 import { NODE_ID_MAX, type NodeId } from '../core/ids.ts';
 import { SHARDS_MAX } from '../core/limits.ts';
+import { memberStateFields } from './metadata-members.ts';
 import { count, fields, flag, is, list, text, that, type Check, type TypeOf } from './stored-fields.ts';
 
 export const CLUSTER_ID_PATTERN = /^[0-9a-f]{32}$/;
@@ -27,7 +28,7 @@ export const machineFields = fields(
     /** Absent: the machine serves no S3. */
     s3Port: port,
     /** Present on a metadata member. `host` is set only if it differs from that of the machine. */
-    nats: fields({ port, clusterPort: port }, { host }),
+    nats: fields({ port, clusterPort: port }, { host, incarnation: count }),
     /** The node whose process runs this one as well. */
     runBy: id,
     /**
@@ -68,6 +69,8 @@ export const clusterFields = that(
       capacityWeights: flag,
       /** Present since the first `rs set`: objects that have another code than `erasure` are re-encoded. */
       reencoding: fields({ started: text }, { paused: flag, bytesPerSecond: count }),
+      /** Absent until the metadata members change for the first time. */
+      metadata: memberStateFields,
     },
   ),
   ({ machines, removed }) =>

@@ -4,6 +4,7 @@ import { assert } from '../core/assert.ts';
 import type { NodeId } from '../core/ids.ts';
 import * as acl from './operations/acl.ts';
 import * as admin from './operations/admin.ts';
+import { adminMetadata } from './operations/metadata-members.ts';
 import * as buckets from './operations/buckets.ts';
 import * as cors from './operations/cors.ts';
 import * as doctor from './operations/doctor.ts';
@@ -34,6 +35,7 @@ import type { DescribedOperation } from './declaration.ts';
 const declared = [
   ...Object.values(acl),
   ...Object.values(admin),
+  adminMetadata,
   ...Object.values(buckets),
   ...Object.values(cors),
   ...Object.values(doctor),

@@ -42,6 +42,7 @@ import {
 } from './operation.ts';
 import { isAdminCall, adminCall, type OperatorCheck } from './admin-calls.ts';
 import { withoutDraining } from './request-document.ts';
+import { RequestGate } from './request-gate.ts';
 import { readableHeaders, requireHeaderSize, signedHeaders } from './request-headers.ts';
 import { parseTarget, type RequestTarget } from './request-target.ts';
 import { routeOf, UNSUPPORTED } from './routes.ts';
@@ -82,6 +83,8 @@ export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
 export interface Gateway {
   /** With `site`, the listener serves that in place of the S3 API. */
   listen(options: ListenOptions, site?: Site): Promise<Listener>;
+  /** Serves the next requests of the open listeners with these options. */
+  replace(options: GatewayOptions): void;
 }
 
 /** ListBuckets belongs to no region; SDKs sign it for this one. */
@@ -95,13 +98,18 @@ const REGION_HEADER = 'x-amz-bucket-region';
 const REPLIES_WITH_REGION: ReadonlySet<string> = new Set(['HeadBucket', 'ListObjects', 'ListObjectsV2']);
 const UNSIGNED: Authentication = { kind: 'anonymous', payload: UNSIGNED_PAYLOAD };
 
-export function createGateway(options: GatewayOptions): Gateway {
-  const handler = new RequestHandler(options);
+export function createGateway(options: GatewayOptions, gate = new RequestGate(options.clock)): Gateway {
+  let handler = new RequestHandler(options);
   const handshakeFailures = new HandshakeFailures(options.metrics, options.logger);
   return {
+    replace: (next) => {
+      handler = new RequestHandler(next);
+    },
     listen: (listenOptions, site) => {
-      const serve = (request: IncomingMessage, response: ServerResponse): void =>
-        supervise(handler.handle(request, response, site), options.logger, 'a request');
+      const serve = (request: IncomingMessage, response: ServerResponse): void => {
+        const served = gate.pass(request, response, () => handler.handle(request, response, site));
+        supervise(served, options.logger, 'a request');
+      };
       const app = express().disable('x-powered-by').disable('etag').set('query parser', false).use(serve);
       // Express gives up on targets that it cannot parse; those get an S3 answer too.
       return Listener.open(

@@ -6,7 +6,7 @@ import { loggedByNodes } from '../access-log/service-calls.ts';
 import type { Bus } from '../bus/connection.ts';
 import { directObjects } from '../bus/rpc/direct-call.ts';
 import { createClient, type Client } from '../client/client.ts';
-import { natsNodes, storageNodes, type StorageNode } from '../config/config.ts';
+import { storageNodes, type StorageNode } from '../config/config.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
 import { present } from '../core/assert.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -41,9 +41,10 @@ import { adminStatusOf, gatewayReadiness, readinessOf, type StatusSources } from
 import type { NodeKeys } from '../data-directory/node-keys.ts';
 import type { NodeSettings, Runtime } from '../config/node-settings.ts';
 import type { ServedCertificate } from '../pki/served-certificate.ts';
-import { startBus } from '../nats-server/start-bus.ts';
+import type { LocalRole } from '../cluster/members/local-role.ts';
+import { MetadataMembers } from '../cluster/members/metadata-members.ts';
 import { startEvents } from './start/start-events.ts';
-import { startGateway, type GatewayPlan } from './start/start-gateway.ts';
+import type { GatewayPlan, S3Endpoint } from './start/start-gateway.ts';
 import { startHealthMonitor, startSweepCoverage } from './start/start-health.ts';
 import { startIdentities, type Identities, type IdentityPlan } from './start/start-identities.ts';
 import { startKeys, type ClusterKeys } from './start/start-keys.ts';
@@ -90,11 +91,13 @@ interface GatewayParts {
 }
 
 /** What is there before the parts. */
-interface Ground {
+export interface Ground {
   readonly directory: DataDirectory;
   readonly load: RunningAdmission;
   readonly certificate: ServedCertificate | undefined;
   readonly layout: ClusterLayout;
+  readonly role: LocalRole;
+  readonly endpoint: S3Endpoint;
 }
 
 export class NodeParts {
@@ -105,11 +108,14 @@ export class NodeParts {
   readonly #load: RunningAdmission;
   readonly #certificate: ServedCertificate | undefined;
   readonly #layout: ClusterLayout;
+  readonly #role: LocalRole;
+  readonly #endpoint: S3Endpoint;
   readonly #weights: CapacityPublisher;
   readonly #lines: ShardViewTransport;
   readonly #refusals: Refusals;
   #traffic: TrafficExchange | undefined;
   #enrollment: Enrollment | undefined;
+  #members: MetadataMembers | undefined;
 
   constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime, ground: Ground) {
     this.#parts = parts;
@@ -119,6 +125,8 @@ export class NodeParts {
     this.#load = ground.load;
     this.#certificate = ground.certificate;
     this.#layout = ground.layout;
+    this.#role = ground.role;
+    this.#endpoint = ground.endpoint;
     this.#weights = new CapacityPublisher(ground.layout, runtime);
     this.#lines = new ShardViewTransport(settings.config, runtime);
     this.#refusals = new Refusals(runtime);
@@ -227,13 +235,20 @@ export class NodeParts {
     const isReplicated = natsServers(config) > 1;
     const system = hasSystem && isReplicated ? await this.#connectBus(clusterKey, 'system') : undefined;
     const { view, segments, nats, restoreMarker } = this.#directory;
-    const natsServer = natsNodes(config).some(({ id }) => id === node.id) ? nats : undefined;
-    const plan = { config, self: node.id, bus, system, directory: view, segments, natsServer, restoreMarker };
-    return this.#parts.start(
+    const [layout, runtime] = [this.#layout, this.#runtime];
+    const plan = { config, layout, self: node.id, bus, system, directory: view, segments, restoreMarker };
+    const metadata = await this.#parts.start(
       'metadata',
-      () => startMetadata({ ...plan, lines: this.#lines }, this.#runtime),
+      () => startMetadata({ ...plan, natsServer: nats, lines: this.#lines }, runtime),
       (plane) => plane.close(),
     );
+    const links = { connection: bus.control, system: system?.control, participant: this.#role.participant };
+    this.#members = await this.#parts.start(
+      'metadata members',
+      () => MetadataMembers.start({ ...links, layout, metadata, runtime }),
+      (members) => members.stop(),
+    );
+    return metadata;
   }
 
   #startIdentities(parts: Pick<IdentityPlan, 'bus' | 'clusterKey' | 'accessKeys'>): Promise<Identities> {
@@ -247,14 +262,12 @@ export class NodeParts {
 
   #connectBus(masterKey: Uint8Array, role: 'node' | 'system' = 'node'): Promise<Bus> {
     const { config, node } = this.#settings;
-    const own = natsNodes(config).find(({ id }) => id === node.id)?.natsServer;
-    const nearest = own === undefined ? {} : { nearest: `nats://${own.host}:${own.port}` };
-    const plan = { config, masterKey, role, name: `predastore-${node.id}`, ...nearest };
+    const plan = { config, masterKey, role, name: `predastore-${node.id}` };
     // The servers of other nodes may be reading their streams for a long time.
     const connectTimeoutMs = Infinity;
     return this.#parts.start(
       role === 'node' ? 'bus' : 'system bus',
-      () => startBus({ ...plan, connectTimeoutMs }, this.#runtime),
+      () => this.#role.connect({ ...plan, connectTimeoutMs }),
       (bus) => bus.close(),
     );
   }
@@ -412,7 +425,9 @@ export class NodeParts {
     const reencoding = await this.#startReencoding({ bus, maintenance, ...upkeep });
     const reports = await this.#startReports(bus, ring, { ...sources, vault, reencoding: reencoding.status });
     const adminMaintenance = maintenanceHandler(self, maintenance);
+    const members = present(this.#members, 'the metadata members');
     const changes = new RingChanges({
+      members,
       metadata,
       ring,
       layout,
@@ -440,6 +455,7 @@ export class NodeParts {
     const enrollment = present(this.#enrollment, 'the enrollment');
     const clusterAdmin = {
       ...enrollment.admin,
+      AdminMetadata: members.answer,
       AdminErasure: reencoding.answer,
       AdminDoctor: doctorHandler(examined, this.#runtime),
     };
@@ -582,7 +598,7 @@ export class NodeParts {
     const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...hooks };
     await this.#parts.start(
       'gateway',
-      () => startGateway({ ...plan, buckets }, this.#runtime),
+      () => this.#endpoint.serve({ ...plan, buckets }, this.#runtime),
       (gateway) => gateway.stop(),
     );
   }

@@ -3,11 +3,9 @@
 //
 // This module contains only wiring. Flags, environment variables and signals are handled in src/bin.
 
-import { natsNodes } from '../config/config.ts';
 import { loadMasterKey } from '../platform/master-key.ts';
 import { systemFiles } from '../platform/files.ts';
 import { requireMatchingMasterKey } from '../segments/master-key-rotation.ts';
-import type { ShardStore } from '../segments/shard-store.ts';
 import { reportNativeCore } from '../platform/native-status.ts';
 import {
   claimDataDirectory,
@@ -24,7 +22,9 @@ import { startServedCertificate, type ServedCertificate } from '../pki/served-ce
 import { SpaceReserve } from '../data-directory/space-reserve.ts';
 import { startAdmission } from './start/start-admission.ts';
 import { requireStartupSpace } from '../data-directory/startup-space.ts';
-import { startNatsServer } from '../nats-server/start-nats-server.ts';
+import { LocalRole } from '../cluster/members/local-role.ts';
+import { RequestGate } from '../gateway/request-gate.ts';
+import type { NodeComponents } from './node-components.ts';
 
 export interface RunningNode {
   /**
@@ -67,7 +67,7 @@ class NodeBuilder {
   readonly #runtime: Runtime;
   readonly #directory: DataDirectory;
   readonly #layout: ClusterLayout;
-  #store: ShardStore | undefined;
+  #components: NodeComponents | undefined;
   #certificate: ServedCertificate | undefined;
 
   constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime) {
@@ -92,7 +92,7 @@ class NodeBuilder {
   async rotateMasterKey(): Promise<void> {
     const masterKey = await loadMasterKey(this.#settings.encryptionKeyFile);
     try {
-      const outcome = await this.#store?.rotateMasterKey(masterKey);
+      const outcome = await this.#components?.store?.rotateMasterKey(masterKey);
       this.#runtime.log.info('the encryption key was read again', { outcome: outcome ?? 'no store' });
     } finally {
       masterKey.fill(0);
@@ -115,12 +115,26 @@ class NodeBuilder {
       () => startAdmission(this.#settings.config, this.#runtime),
       (started) => started.stop(),
     );
-    await this.#startNatsServer(keys.clusterKey);
+    const [settings, runtime] = [this.#settings, this.#runtime];
+    const base = { directory: this.#directory, layout: this.#layout, gate: new RequestGate(runtime.clock) };
+    const role = await this.#parts.start(
+      'nats-server',
+      () => LocalRole.start({ ...base, settings, runtime }, keys),
+      (started) => started.stop(),
+      { hasWatchdog: true },
+    );
     // Loading the rest of the program takes a second, and the NATS servers need longer to elect their
     // leaders.
-    const { NodeParts } = await import('./node-parts.ts');
-    const ground = { directory: this.#directory, load, certificate: this.#certificate, layout: this.#layout };
-    this.#store = await new NodeParts(this.#parts, this.#settings, this.#runtime, ground).start(keys);
+    const { NodeComponents } = await import('./node-components.ts');
+    const ground = { ...base, load, certificate: this.#certificate, role };
+    this.#components = await this.#parts.start(
+      'components',
+      () => new NodeComponents(settings, runtime, ground, keys),
+      (components) => components.stop(),
+      // They have a deadline of their own.
+      { hasWatchdog: true },
+    );
+    await role.run(this.#components);
   }
 
   async #reportNativeCore(): Promise<void> {
@@ -156,19 +170,6 @@ class NodeBuilder {
       'certificate',
       () => startServedCertificate(plan, this.#runtime),
       async (certificate) => certificate?.stop(),
-    );
-  }
-
-  async #startNatsServer(masterKey: Uint8Array): Promise<void> {
-    const { config, node } = this.#settings;
-    const own = natsNodes(config).find(({ id }) => id === node.id);
-    if (own === undefined) return;
-    const plan = { node: own, directory: this.#directory.nats, masterKey };
-    await this.#parts.start(
-      'nats-server',
-      () => startNatsServer(this.#settings, plan, this.#runtime),
-      (server) => server.stop(),
-      { hasWatchdog: true },
     );
   }
 }

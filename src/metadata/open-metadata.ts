@@ -21,7 +21,7 @@ import { ViewComparison } from './quorum/view-comparison.ts';
 import type { ViewTransport } from './recovery/view-transfer.ts';
 import { MetadataCapacity } from './space/metadata-capacity.ts';
 import { readCapacity, type ServerStorage } from './space/capacity-readings.ts';
-import { ServerDisks } from './space/server-disks.ts';
+import { ServerDisks, type ServerDisksOptions } from './space/server-disks.ts';
 import { StreamTruncation, type TruncationOptions } from './space/stream-truncation.ts';
 import { StreamMetadata, type Durability } from './stream-metadata.ts';
 import { METADATA_STREAM, REPAIR_STREAM, repairSubject } from './subjects.ts';
@@ -32,6 +32,7 @@ export interface MetadataOptions
   extends
     StreamsOptions,
     Pick<TruncationOptions, 'keepForStragglers' | 'publishedSequence'>,
+    Pick<ServerDisksOptions, 'members'>,
     Pick<ViewMaintenanceParts, 'viewReserveBytes'> {
   /** A connection to the system account of the same servers; absent if none is configured. */
   readonly system?: BusConnection;
@@ -119,10 +120,10 @@ function openRoom(
   options: MetadataOptions,
   admin: StreamAdmin,
 ): { readonly room: MetadataCapacity; readonly disks: ServerDisks } {
-  const { connection, self, servers, clock, logger, metrics, serverStorage } = options;
+  const { clock, logger, metrics, serverStorage } = options;
   const { fileStoreBytes = Infinity, serverDisk: ownDisk } = options;
   const replicas = replicasOf(options);
-  const disks = new ServerDisks({ connection, self, servers, ownDisk, limitBytes: fileStoreBytes, clock });
+  const disks = new ServerDisks({ ...options, ownDisk, limitBytes: fileStoreBytes });
   const read = (): ReturnType<typeof readCapacity> =>
     readCapacity({ admin, replicas, fileStoreBytes, disks, serverStorage });
   return { room: new MetadataCapacity({ read, clock, logger, metrics }), disks };

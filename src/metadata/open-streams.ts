@@ -59,6 +59,8 @@ const EMPTY_STREAM_MS = 3_000;
 /** A running node without a NATS server needs a moment to connect to one that has just started. */
 const RECONNECT_WAIT_MS = 3_000;
 const RECONNECT_LOOK_MS = 100;
+/** A restore waits this long for a third server. The stream then starts with two replicas. */
+const THIRD_SERVER_MS = 8_000;
 const JOURNAL_OPEN_WAIT_MS = 100;
 const UNLIMITED = -1;
 
@@ -76,6 +78,8 @@ export interface StreamsOptions {
    * Restores the lost stream from this node's view. An operator requests this for one start. Default false.
    */
   readonly restores?: boolean;
+  /** The restore carries over the metadata of a single server, and one new server may have died. */
+  readonly isForming?: boolean;
   /** Called during a restore, before any node follows the new stream, which begins after `upTo`. */
   readonly onRestore?: (upTo: number) => Promise<void>;
   /** The other nodes. They are asked what they have stored before a stream is created. Default: none. */
@@ -164,7 +168,8 @@ async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View):
   const log = new MetadataLog({ ...options, ...trusted, client, metrics: noMetrics });
   const parts = { log, view, logger };
   try {
-    const emptyUntilMs = clock.monotonicMs() + EMPTY_STREAM_MS;
+    const sinceMs = clock.monotonicMs();
+    const emptyUntilMs = sinceMs + EMPTY_STREAM_MS;
     for (;;) {
       const standing = await withRetries<Standing>(options, async () => {
         const state = await admin.verify(settings);
@@ -172,7 +177,10 @@ async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View):
         if (seen !== 'lost') return seen;
         if (options.restores === true) {
           await requireBestView(options, view);
-          await restore({ ...parts, admin, settings, onRestore: options.onRestore }, state);
+          const mayStartWithTwo =
+            options.isForming === true && clock.monotonicMs() > sinceMs + THIRD_SERVER_MS;
+          const { onRestore } = options;
+          await restore({ ...parts, admin, settings: { ...settings, mayStartWithTwo }, onRestore }, state);
           return 'followed';
         }
         return state?.messages === 0 && clock.monotonicMs() < emptyUntilMs ? 'underway' : 'unrelated';

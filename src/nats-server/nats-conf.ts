@@ -12,7 +12,7 @@
 
 import { isIPv6 } from 'node:net';
 import { deriveNkey, type NatsRole } from '../bus/nkey.ts';
-import { natsNodes, type Config, type NatsNode } from '../config/config.ts';
+import { natsNodes, type Config, type NatsNode, type NodeConfig } from '../config/config.ts';
 import { STREAM_CHUNK_BYTES_MAX } from '../core/limits.ts';
 import { assert } from '../core/assert.ts';
 import { reserveOf } from '../metadata/space/metadata-capacity.ts';
@@ -54,8 +54,10 @@ export interface NatsTlsFiles {
   readonly keyFile: string;
 }
 
-export function natsServerName(node: Pick<NatsNode, 'id'>): string {
-  return `predastore-${node.id}`;
+/** JetStream identifies a server by its name, and for some minutes ignores one that it has removed. */
+export function natsServerName({ id, natsServer }: Pick<NodeConfig, 'id' | 'natsServer'>): string {
+  const incarnation = natsServer?.incarnation;
+  return incarnation === undefined ? `predastore-${id}` : `predastore-${id}-${incarnation}`;
 }
 
 /** Where the server in `directory` keeps its streams. */

@@ -11,7 +11,6 @@
 
 import { spawn, type ChildProcess } from 'node:child_process';
 import { mkdir, open, rm } from 'node:fs/promises';
-import { connect } from 'node:net';
 import { join } from 'node:path';
 import { PredastoreError, messageOf } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -20,6 +19,7 @@ import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
 import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
+import { greetingAt } from './port-probes.ts';
 import { currentActivityIn, tailOf } from './log-tail.ts';
 import {
   endProcess,
@@ -30,13 +30,11 @@ import {
 } from '../data-directory/process-record.ts';
 
 const READY_POLL_MS = 50;
-const READY_PROBE_TIMEOUT_MS = 1_000;
 /** A server that dies this often before it was ever ready cannot be started by trying again. */
 const EARLY_EXITS_MAX = 3;
 const RESTART_DELAY_MS = { least: 200, base: 400, max: 15_000 };
 /** A server that ran this long was healthy: the delays start over. */
 const HEALTHY_UPTIME_MS = 60_000;
-const INFO_BYTES_MAX = 64 * 1024;
 const DIRECTORY_MODE = 0o700;
 
 export interface NatsSupervisorOptions {
@@ -69,6 +67,25 @@ export function natsStopOptions(clock: Clock, onWait: (waitedMs: number) => void
   return { clock, mayGoOn: async (_waitedMs, pid) => !(await watch.isSilent(pid)) };
 }
 
+export function natsConfFile(directory: string): string {
+  return join(directory, 'nats.conf');
+}
+
+type Reporting = Pick<NatsSupervisorOptions, 'clock' | 'log'>;
+
+/** Stops the server that a killed process has left running in `directory`, if there is one. */
+export async function stopLeftoverServer(directory: string, reporting: Reporting): Promise<void> {
+  const options = loggedStop('the nats-server of an earlier run', reporting);
+  if (await stopRecorded(natsRecordFile(directory), options))
+    reporting.log.warn('ended the nats-server of an earlier run', { directory });
+}
+
+function loggedStop(name: string, { clock, log }: Reporting): StopOptions {
+  return natsStopOptions(clock, (waitedMs) =>
+    log.info(`${name} is writing its state: waiting for it to exit`, { waitedS: inSeconds(waitedMs) }),
+  );
+}
+
 /** Servers of this process that were not stopped yet. */
 const living = new Set<NatsSupervisor>();
 
@@ -76,6 +93,7 @@ export class NatsSupervisor {
   readonly #options: NatsSupervisorOptions;
   readonly #stopping = new AbortController();
   #child: ChildProcess | undefined;
+  #conf: string;
   #exits = 0;
   #lastEnding = '';
   #guarding: Promise<void> = Promise.resolve();
@@ -83,6 +101,7 @@ export class NatsSupervisor {
 
   private constructor(options: NatsSupervisorOptions) {
     this.#options = options;
+    this.#conf = options.conf;
   }
 
   /** Resolves when the server answers, however long it has to read before. */
@@ -90,15 +109,8 @@ export class NatsSupervisor {
     const { directory } = options;
     await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
     const supervisor = new NatsSupervisor(options);
-    if (
-      await stopRecorded(
-        natsRecordFile(directory),
-        supervisor.#stopOptions('the nats-server of an earlier run'),
-      )
-    ) {
-      options.log.warn('ended the nats-server of an earlier run', { directory });
-    }
-    await replaceFile(join(directory, 'nats.conf'), options.conf, PRIVATE_MODE);
+    await stopLeftoverServer(directory, options);
+    await replaceFile(natsConfFile(directory), options.conf, PRIVATE_MODE);
     living.add(supervisor);
     process.once('exit', supervisor.#endWithUs);
     supervisor.#guarding = supervisor.#guard();
@@ -133,18 +145,19 @@ export class NatsSupervisor {
   async stop(): Promise<void> {
     this.#stopping.abort();
     const child = this.#child?.pid === undefined ? undefined : await recordOf(this.#child.pid);
-    if (child !== undefined) await endProcess(child, this.#stopOptions('nats-server'));
+    if (child !== undefined) await endProcess(child, loggedStop('nats-server', this.#options));
     await this.#guarding;
     await rm(natsRecordFile(this.#options.directory), { force: true });
     process.off('exit', this.#endWithUs);
     living.delete(this);
   }
 
-  #stopOptions(name: string): StopOptions {
-    const { clock, log } = this.#options;
-    return natsStopOptions(clock, (waitedMs) =>
-      log.info(`${name} is writing its state: waiting for it to exit`, { waitedS: inSeconds(waitedMs) }),
-    );
+  /** Replaces nats.conf and makes the server read it again. Its connections stay open. */
+  async reconfigure(conf: string): Promise<void> {
+    if (conf === this.#conf) return;
+    await replaceFile(natsConfFile(this.#options.directory), conf, PRIVATE_MODE);
+    this.#conf = conf;
+    this.#child?.kill('SIGHUP');
   }
 
   async #guard(): Promise<void> {
@@ -170,7 +183,7 @@ export class NatsSupervisor {
     const output = await open(join(directory, 'nats.out'), 'w', PRIVATE_MODE);
     try {
       // A session of its own: Ctrl-C at a terminal reaches s3d only, which then stops the server in order.
-      const child = spawn(binary, ['-c', join(directory, 'nats.conf')], {
+      const child = spawn(binary, ['-c', natsConfFile(directory)], {
         stdio: ['ignore', output.fd, output.fd],
         detached: true,
         ...(environment === undefined ? {} : { env: environment }),
@@ -209,7 +222,7 @@ export class NatsSupervisor {
       supervise(waiting(), log, 'looking at the log of nats-server');
     });
     while (this.#exits < EARLY_EXITS_MAX) {
-      if ((await serverNameAt(host, port)) === serverName) return;
+      if ((await greetingAt(host, port))?.serverName === serverName) return;
       if (this.#isStopping())
         throw new PredastoreError('cancelled', 'shutdown was requested while nats-server was starting');
       if (this.pid !== undefined && (await watch.isSilent(this.pid))) {
@@ -248,26 +261,5 @@ function endingOf(child: ChildProcess): Promise<string> {
   return new Promise((resolve) => {
     child.once('error', (error) => resolve(messageOf(error)));
     child.once('exit', (code, signal) => resolve(signal ?? `exit code ${String(code)}`));
-  });
-}
-
-/** The name a NATS server at this address greets with; undefined when no NATS server answers. */
-function serverNameAt(host: string, port: number): Promise<string | undefined> {
-  return new Promise((resolve) => {
-    const socket = connect({ host, port });
-    let greeting = '';
-    const finish = (name?: string): void => {
-      socket.destroy();
-      resolve(name);
-    };
-    socket.setTimeout(READY_PROBE_TIMEOUT_MS, () => finish());
-    socket.once('error', () => finish());
-    socket.once('close', () => finish());
-    socket.on('data', (chunk) => {
-      greeting += chunk.toString('latin1');
-      const end = greeting.indexOf('\r\n');
-      if (end >= 0) finish(/"server_name":"([^"]*)"/.exec(greeting.slice(0, end))?.[1]);
-      else if (greeting.length > INFO_BYTES_MAX) finish();
-    });
   });
 }

@@ -30,13 +30,20 @@ export interface CarryOverPlan {
   readonly startServer: (config: Config, node: NatsNode) => Promise<NatsSupervisor>;
 }
 
+export function isClusteredStore(store: string): boolean {
+  return existsSync(join(store, 'jetstream', '$SYS', '_js_', '_meta_'));
+}
+
+/** Whether it holds the metadata of a server that ran alone. */
+export function isSingleServerStore(store: string): boolean {
+  return existsSync(join(store, 'jetstream', '$G', 'streams', METADATA_STREAM)) && !isClusteredStore(store);
+}
+
 /** Does nothing unless the configuration has several servers and the store was written by a single one. */
 export async function carryOverSingleServer(plan: CarryOverPlan, runtime: Runtime): Promise<void> {
   const { settings, node } = plan;
   const store = natsStoreOf(plan.directory);
-  const hasMetadata = existsSync(join(store, 'jetstream', '$G', 'streams', METADATA_STREAM));
-  const wasClustered = existsSync(join(store, 'jetstream', '$SYS', '_js_', '_meta_'));
-  if (natsNodes(settings.config).length === 1 || !hasMetadata || wasClustered) return;
+  if (natsNodes(settings.config).length === 1 || !isSingleServerStore(store)) return;
   if (node.storage === undefined) throw refusal('this node has no [[storage]] entry, and so no view');
   runtime.log.warn('the cluster grows from one NATS server to several: carrying the metadata over');
   const { view, restoreMarker, maintenanceFile } = dataDirectoryOf(settings.basePath, node.id);

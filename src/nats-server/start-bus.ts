@@ -1,7 +1,7 @@
 // Connects to NATS: to the embedded servers with derived credentials, this node's own server first, or to
 // external servers with the configured credentials.
 
-import { connectBus, type Bus, type BusAuth, type BusTls } from '../bus/connection.ts';
+import { connectBus, type Bus, type BusAuth, type BusOptions, type BusTls } from '../bus/connection.ts';
 import { deriveNkey, type KeyRole } from '../bus/nkey.ts';
 import { natsEncrypted, natsUrls, type Config, type NatsLogin } from '../config/config.ts';
 import type { Logger } from '../platform/log.ts';
@@ -15,25 +15,31 @@ export interface BusPlan {
   readonly role: KeyRole;
   /** Shown in NATS's own reports. */
   readonly name: string;
-  /** Servers to try first, e.g. the one on this node. */
-  readonly nearest?: string;
+  /** The servers in the order in which to try them. Default: those of `config`, in random order. */
+  readonly servers?: () => readonly string[];
   /** How long the first connection may take. */
   readonly connectTimeoutMs?: number;
 }
 
 export async function startBus(plan: BusPlan, runtime: Omit<Runtime, 'metrics'>): Promise<Bus> {
-  const { config, role, nearest } = plan;
+  return connectBus(await busOptionsOf(plan, runtime));
+}
+
+/** The options contain only secrets that are derived from the key, so they can outlive it. */
+export async function busOptionsOf(plan: BusPlan, runtime: Omit<Runtime, 'metrics'>): Promise<BusOptions> {
+  const { config, role, servers } = plan;
   const embedded = config.nats.urls.length === 0;
-  const urls = natsUrls(config);
   const auth: BusAuth | undefined = embedded
     ? { kind: 'nkey', seed: deriveNkey(plan.masterKey, role).seed }
     : loginOf((role === 'system' ? config.nats.system : undefined) ?? config.nats.login, runtime.log);
   const tls = natsEncrypted(config) ? await embeddedTls(plan.masterKey) : config.nats.tls;
   const ownPrefix = role === 'system' ? undefined : INBOX_PREFIX[role];
   const inboxPrefix = embedded ? ownPrefix : config.nats.inboxPrefix;
-  return connectBus({
-    servers: nearest === undefined ? urls : [nearest, ...urls.filter((url) => url !== nearest)],
-    inOrder: nearest !== undefined,
+  return {
+    get servers() {
+      return servers?.() ?? natsUrls(config);
+    },
+    inOrder: servers !== undefined,
     name: plan.name,
     ...(auth === undefined ? {} : { auth }),
     ...(tls === undefined ? {} : { tls }),
@@ -43,7 +49,7 @@ export async function startBus(plan: BusPlan, runtime: Omit<Runtime, 'metrics'>)
     clock: runtime.clock,
     random: runtime.random,
     log: runtime.log.child({ part: 'bus' }),
-  });
+  };
 }
 
 /** Loads the library for certificates only where it is needed: commands without TLS start faster. */

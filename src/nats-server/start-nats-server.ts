@@ -4,6 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { natsEncrypted, type Config, type NatsNode } from '../config/config.ts';
 import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../platform/atomic-file.ts';
+import type { Logger } from '../platform/log.ts';
 import { cacheDirectoryFor } from './cache-directory.ts';
 import { ensureNatsServer } from './nats-binary.ts';
 import { issueNatsCertificate, natsAuthorityPem } from '../pki/nats-certificates.ts';
@@ -26,19 +27,15 @@ export async function startNatsServer(
   runtime: Runtime,
 ): Promise<NatsSupervisor> {
   const log = runtime.log.child({ part: 'nats-server' });
-  const { directory, masterKey } = plan;
-  const tls = natsEncrypted(settings.config) ? await writeCertificate(plan, runtime) : undefined;
-  const binary = await ensureNatsServer({
-    cacheDirectory: await cacheDirectoryFor(settings.basePath, settings.natsServerEnvironment ?? {}),
-    environmentPath: settings.natsServerBinary,
-    log,
-  });
+  const { directory } = plan;
+  if (natsEncrypted(settings.config)) await writeCertificate(plan, runtime);
+  const binary = await natsBinaryFor(settings, log);
   const startServer = (config: Config, node: NatsNode): Promise<NatsSupervisor> =>
     NatsSupervisor.start({
       binary,
       environment: settings.natsServerEnvironment,
       directory,
-      conf: renderNatsConf({ config, node, directory, masterKey, ...(tls === undefined ? {} : { tls }) }),
+      conf: natsConfOf(config, { ...plan, node }),
       serverName: natsServerName(node),
       host: node.natsServer.host,
       port: node.natsServer.port,
@@ -50,17 +47,37 @@ export async function startNatsServer(
   return startServer(settings.config, plan.node);
 }
 
-async function writeCertificate(plan: NatsServerPlan, { random }: Runtime): Promise<NatsTlsFiles> {
-  const { node, directory, masterKey } = plan;
-  const { certPem, keyPem } = await issueNatsCertificate(masterKey, [node.natsServer.host], random);
-  const files = {
+/** Finds the program, or fetches it. */
+export async function natsBinaryFor(settings: NodeSettings, log: Logger): Promise<string> {
+  return ensureNatsServer({
+    cacheDirectory: await cacheDirectoryFor(settings.basePath, settings.natsServerEnvironment ?? {}),
+    environmentPath: settings.natsServerBinary,
+    log,
+  });
+}
+
+export function natsConfOf(config: Config, plan: NatsServerPlan): string {
+  return renderNatsConf({
+    ...plan,
+    config,
+    ...(natsEncrypted(config) && { tls: tlsFilesIn(plan.directory) }),
+  });
+}
+
+function tlsFilesIn(directory: string): NatsTlsFiles {
+  return {
     caFile: join(directory, 'ca.pem'),
     certFile: join(directory, 'server.pem'),
     keyFile: join(directory, 'server.key'),
   };
+}
+
+async function writeCertificate(plan: NatsServerPlan, { random }: Runtime): Promise<void> {
+  const { node, directory, masterKey } = plan;
+  const { certPem, keyPem } = await issueNatsCertificate(masterKey, [node.natsServer.host], random);
+  const files = tlsFilesIn(directory);
   await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
   await replaceFile(files.keyFile, keyPem, PRIVATE_MODE);
   await replaceFile(files.certFile, certPem, PUBLIC_MODE);
   await replaceFile(files.caFile, await natsAuthorityPem(masterKey), PUBLIC_MODE);
-  return files;
 }

@@ -24,13 +24,14 @@ class PrometheusMetrics implements Metrics {
   }
 
   counter(name: string, help: string, labelNames: readonly string[] = []): CounterMetric {
-    const metric = new Counter(this.#optionsOf(name, help, labelNames));
+    const metric = this.#once(name, Counter, () => new Counter(this.#optionsOf(name, help, labelNames)));
     return { add: (amount, labels = {}) => metric.inc(labels, amount), clear: () => metric.reset() };
   }
 
   gauge(name: string, help: string, labelNames: readonly string[] = []): GaugeMetric {
     const aggregator = name.endsWith('_seconds') ? 'max' : 'sum';
-    const metric = new Gauge({ ...this.#optionsOf(name, help, labelNames), aggregator });
+    const options = { ...this.#optionsOf(name, help, labelNames), aggregator } as const;
+    const metric = this.#once(name, Gauge, () => new Gauge(options));
     return { set: (value, labels = {}) => metric.set(labels, value), clear: () => metric.reset() };
   }
 
@@ -40,7 +41,8 @@ class PrometheusMetrics implements Metrics {
     buckets: readonly number[],
     labelNames: readonly string[] = [],
   ): HistogramMetric {
-    const metric = new Histogram({ ...this.#optionsOf(name, help, labelNames), buckets: [...buckets] });
+    const options = { ...this.#optionsOf(name, help, labelNames), buckets: [...buckets] };
+    const metric = this.#once(name, Histogram, () => new Histogram(options));
     return { observe: (value, labels = {}) => metric.observe(labels, value) };
   }
 
@@ -48,6 +50,13 @@ class PrometheusMetrics implements Metrics {
     const others = withTenants ? [this.#ofSites, this.#ofTenants] : [await totalsOverSites(this.#ofSites)];
     const pages = await Promise.all([this.#public, ...others].map((registry) => registry.metrics()));
     return pages.join('');
+  }
+
+  /** A component that is started again in the same process continues its metrics. */
+  #once<M>(name: string, kind: abstract new (options: never) => M, create: () => M): M {
+    const registries = [this.#public, this.#ofTenants, this.#ofSites];
+    const existing = registries.map((registry): unknown => registry.getSingleMetric(name)).find(Boolean);
+    return existing instanceof kind ? existing : create();
   }
 
   #optionsOf(name: string, help: string, labelNames: readonly string[]): MetricOptions {

@@ -6,7 +6,8 @@
 // replaced leader therefore cannot have a quorum in its term.
 //
 // Invariant: `ask` returns a leader and its term only if a quorum that includes the leader reported that term
-// after the call began.
+// after the call began. Only the servers that the leader counts as its peers make up that quorum: while a
+// replica is added or removed, a server can be in the leader's term without having a vote.
 
 import { createInbox, type Msg } from '@nats-io/transport-node';
 import { PredastoreError } from '../../core/errors.ts';
@@ -47,6 +48,10 @@ export interface Leadership {
 
 /** What a server says of one Raft group, as far as it is looked at. */
 interface GroupState {
+  /** The Raft id of the server. */
+  readonly id?: string;
+  /** The other voters, by Raft id. One that is not `known` is just being added. */
+  readonly peers?: Readonly<Record<string, { readonly known: boolean }>>;
   readonly state: string;
   readonly term: number;
   readonly quorum_needed: number;
@@ -154,18 +159,25 @@ export async function accountOf(connection: BusConnection): Promise<string> {
 
 /** The leader whose term a quorum is in, as far as the servers have answered. */
 export function leadershipOf(states: ReadonlyMap<string, GroupState>): Leadership | undefined {
-  for (const [leader, { state, term, quorum_needed: quorum, pindex: logEnd, applied }] of states) {
+  for (const [leader, own] of states) {
+    const { state, term, quorum_needed: quorum, pindex: logEnd, applied } = own;
     if (state !== 'LEADER') continue;
-    const followers = [...states.values()].filter((other) => other.term === term).length;
+    const followers = [...states.values()].filter((other) => supports(other, own)).length;
     if (followers >= quorum) return { leader, term, logEnd, isApplied: applied >= logEnd };
   }
   return undefined;
 }
 
+function supports(server: GroupState, leader: GroupState): boolean {
+  if (server.term !== leader.term) return false;
+  return server === leader || leader.peers === undefined || leader.peers[server.id ?? '']?.known === true;
+}
+
 /** Ids of the leader and of as many of its followers as make a quorum: those that answered first. */
-function quorumOf({ leader, term }: Leadership, { states, ids }: Round): readonly string[] {
+function quorumOf({ leader }: Leadership, { states, ids }: Round): readonly string[] {
   const isLeader = ([name]: readonly [string, unknown]): number => (name === leader ? 0 : 1);
-  const inTerm = [...states].filter(([, state]) => state.term === term);
+  const own = states.get(leader);
+  const inTerm = [...states].filter(([, state]) => own !== undefined && supports(state, own));
   inTerm.sort((one, other) => isLeader(one) - isLeader(other));
   return inTerm.slice(0, inTerm[0]?.[1].quorum_needed).flatMap(([name]) => ids.get(name) ?? []);
 }

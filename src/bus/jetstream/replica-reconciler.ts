@@ -3,7 +3,7 @@
 // Every node runs it; repeating a change is harmless. Invariants:
 //   1. Replicas are added one at a time, and only while all present ones follow the leader. A majority of the
 //      old set and one of the new set then always share a server, which commits and leader-proof.ts rely on.
-//   2. The number of replicas is never lowered.
+//   2. The number of replicas is never lowered here. Only the removal of a metadata member does that.
 //   3. A stream is moved only to servers that are spread better over failure domains.
 
 import { messageOf } from '../../core/errors.ts';
@@ -26,9 +26,10 @@ export interface ReplicaPlan {
   };
 }
 
-export interface ReplicaReconcilerOptions {
+interface ReplicaReconcilerOptions {
   readonly admin: Pick<StreamAdmin, 'state' | 'resize' | 'moveTo'>;
   readonly streams: readonly string[];
+  /** May be a getter: it is read at every step. */
   readonly plan: ReplicaPlan;
   /** The servers are embedded, so any placement of a stream was set here and may be dropped. */
   readonly ownsPlacement: boolean;
@@ -45,7 +46,7 @@ export async function reconcileReplicas(
   const lastFailures = new Map<string, string>();
   const isSettled = async (stream: string): Promise<boolean> => {
     try {
-      return await adjust(options, stream);
+      return await adjustReplicas(options, stream);
     } catch (error) {
       const reason = messageOf(error);
       if (!signal.aborted && lastFailures.get(stream) !== reason)
@@ -61,7 +62,10 @@ export async function reconcileReplicas(
 }
 
 /** Takes at most one step. Returns true if there is nothing to do. */
-async function adjust(options: ReplicaReconcilerOptions, stream: string): Promise<boolean> {
+export async function adjustReplicas(
+  options: Omit<ReplicaReconcilerOptions, 'streams' | 'clock'>,
+  stream: string,
+): Promise<boolean> {
   const { admin, plan, ownsPlacement, logger } = options;
   const state = await admin.state(stream);
   if (state === undefined) return true;

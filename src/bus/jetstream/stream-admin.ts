@@ -22,7 +22,7 @@ import type { Clock } from '../../platform/clock.ts';
 import type { BusConnection } from '../connection.ts';
 import { StreamClient, type InfoOutcome } from './stream-client.ts';
 
-/** Where there are this many servers, a stream is never created with fewer replicas. */
+/** Where this many servers have joined, a stream is never created with fewer replicas. */
 export const REPLICAS_REQUIRED = 3;
 const NANOS_PER_MS = 1_000_000;
 const STREAM_NOT_FOUND = 10_059;
@@ -60,6 +60,8 @@ export interface StreamSettings {
   readonly whenFull?: 'refuse' | 'forget';
   /** The sequence of the first message of a stream that has to be created. Default: 1. */
   readonly startSequence?: number;
+  /** It may be created with two replicas if a third server has not joined. Default false. */
+  readonly mayStartWithTwo?: boolean;
 }
 
 export interface StreamState {
@@ -74,6 +76,10 @@ export interface StreamState {
   readonly replicas: { readonly configured: number; readonly following: number };
   /** Names of the servers that have a copy. */
   readonly servers: readonly string[];
+  /** Those of them that do not keep up. */
+  readonly behind: readonly string[];
+  /** Whether a placement restricts the servers that may have a copy. */
+  readonly isPlaced: boolean;
   readonly messages: number;
   readonly bytes: number;
   /** How full it is by limits of its own, 0 to 1. */
@@ -173,12 +179,22 @@ export class StreamAdmin {
     } catch (error) {
       if (!(error instanceof JetStreamApiError)) throw error;
       const isTooMuch = NO_STORAGE.test(error.message);
-      if (!isTooMuch && error.code === NO_SUITABLE_PEERS && settings.replicas > REPLICAS_REQUIRED)
+      if (!isTooMuch && error.code === NO_SUITABLE_PEERS && (await this.#mayHaveFewerReplicas(settings)))
         return this.#add({ ...settings, replicas: settings.replicas - 1 });
       const bytesMax = Math.floor(settings.bytesMax / SMALLER_BY);
       if (!isTooMuch || bytesMax < settings.messageBytesMax) throw error;
       await this.#add({ ...settings, bytesMax });
     }
+  }
+
+  /** A cluster that has lost its third server while it formed has streams with two replicas already. */
+  async #mayHaveFewerReplicas({ replicas, mayStartWithTwo = false }: StreamSettings): Promise<boolean> {
+    if (replicas !== REPLICAS_REQUIRED) return replicas > REPLICAS_REQUIRED;
+    if (mayStartWithTwo) return true;
+    // Only embedded servers have these names, and only there is a node allowed to list the streams.
+    if (this.#connection.nats.info?.server_name.startsWith('predastore-') !== true) return false;
+    const streams = await this.#manager.streams.list().next();
+    return streams.some(({ config }) => config.num_replicas === 2);
   }
 
   /** Removes every message of `subject` up to and including `sequence`; later ones stay. */
@@ -196,6 +212,16 @@ export class StreamAdmin {
     if ((await this.#manager.streams.info(stream)).config.num_replicas >= replicas) return;
     const placement = options.dropsPlacement && { placement: {} as Placement };
     await this.#manager.streams.update(stream, { num_replicas: replicas, ...placement });
+  }
+
+  /** Lowers the number of replicas, because servers leave. JetStream chooses the copies that stay. */
+  async shrink(stream: string, replicas: number): Promise<void> {
+    if ((await this.#manager.streams.info(stream)).config.num_replicas <= replicas) return;
+    await this.#manager.streams.update(stream, { num_replicas: replicas });
+  }
+
+  async dropPlacement(stream: string): Promise<void> {
+    await this.#manager.streams.update(stream, { placement: {} as Placement });
   }
 
   /** Has JetStream move the replicas to the servers with this tag, while the stream serves. */
@@ -324,6 +350,8 @@ function stateOf(info: StreamInfo): StreamState {
     ...(info.config.first_seq > 0 && { startSequence: info.config.first_seq }),
     leader,
     servers: [leader, ...replicas.map(({ name }) => name)],
+    behind: replicas.filter((peer) => !follows(peer)).map(({ name }) => name),
+    isPlaced: (info.config.placement?.tags ?? []).length > 0,
     replicas: {
       configured: info.config.num_replicas,
       following: 1 + replicas.filter(follows).length,

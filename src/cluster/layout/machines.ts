@@ -88,7 +88,7 @@ function nodeOfMachine({ id, host, runBy, shardPort, s3Port, nats }: Machine): N
     runBy,
     storage: shardPort === undefined ? undefined : { host, port: shardPort, weight: 1 },
     gateway: s3Port === undefined ? undefined : { host, port: s3Port },
-    natsServer: nats && { host: nats.host ?? host, port: nats.port, clusterPort: nats.clusterPort },
+    natsServer: nats && { ...nats, host: nats.host ?? host },
     locations: {},
   });
 }
@@ -97,7 +97,7 @@ function nodeOfMachine({ id, host, runBy, shardPort, s3Port, nats }: Machine): N
 function withRoleOf(machine: Machine, listed: NodeConfig): NodeConfig {
   const { natsServer: configured, ...rest } = listed;
   const { natsServer } = nodeOfMachine({ ...machine, host: listed.host });
-  return natsServer === undefined ? rest : { ...rest, natsServer: configured ?? natsServer };
+  return natsServer === undefined ? rest : { ...rest, natsServer: { ...natsServer, ...configured } };
 }
 
 /** The addresses of the record, with what only a file says: a pinned key, and paths. */

@@ -40,7 +40,8 @@ export interface Node {
   /** The address that other nodes connect to. */
   readonly host: string;
   readonly storage?: Omit<ValueOf<typeof STORAGE>, 'id'>;
-  readonly natsServer?: Omit<ValueOf<typeof DB>, 'id'>;
+  /** `incarnation` comes from the cluster record. It gives a server that is added again a new name. */
+  readonly natsServer?: Omit<ValueOf<typeof DB>, 'id'> & { readonly incarnation?: number };
   /** Where this node serves S3; absent: no gateway. */
   readonly gateway?: { readonly host: string; readonly port: number };
   /** The paths of a `[[host]]`. Flags override them. */

@@ -14,6 +14,7 @@ import { ConsolePages } from '../../gateway/console-pages.ts';
 import { createGateway, type Gateway, type GatewayOptions } from '../../gateway/gateway.ts';
 import { CONNECTIONS_MAX, type Listener, type ListenOptions } from '../../gateway/listener.ts';
 import type { Readiness } from '../../gateway/node-routes.ts';
+import type { RequestGate } from '../../gateway/request-gate.ts';
 import type { S3Client } from '../../gateway/s3-client.ts';
 import type { Site } from '../../gateway/operation.ts';
 import { nativeCore } from '../../native/addon.ts';
@@ -63,11 +64,48 @@ export interface RunningGateway {
   stop(): Promise<void>;
 }
 
-export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise<RunningGateway> {
-  const { config, at, certificate, accounts, buckets } = plan;
+/** The listeners of a node. They stay open while the components behind them restart. */
+export class S3Endpoint {
+  readonly gate: RequestGate;
+  /** While this is true, stopping the gateway leaves the listeners open. */
+  isRestarting = false;
+  #open: (RunningGateway & { readonly gateway: Gateway }) | undefined;
+
+  constructor(gate: RequestGate) {
+    this.gate = gate;
+  }
+
+  /** Opens the listeners, or connects the open ones to the components of `plan`. */
+  async serve(plan: GatewayPlan, runtime: Runtime): Promise<RunningGateway> {
+    const readiness = async (): Promise<Readiness> => this.#readinessWhileHeld() ?? plan.readiness();
+    const options = gatewayOptionsOf({ ...plan, readiness }, runtime);
+    if (this.#open === undefined) {
+      const gateway = createGateway(options, this.gate);
+      this.#open = { gateway, ...(await openListeners(gateway, plan, runtime)) };
+    } else this.#open.gateway.replace(options);
+    return { stop: () => (this.isRestarting ? Promise.resolve() : this.close()) };
+  }
+
+  async close(): Promise<void> {
+    const open = this.#open;
+    this.#open = undefined;
+    this.gate.refuseHeld();
+    await open?.stop();
+  }
+
+  /** All nodes hold requests at the same time, so a load balancer must not take them out. */
+  #readinessWhileHeld(): Readiness | undefined {
+    const { state } = this.gate;
+    if (state === 'open') return undefined;
+    return { ready: state === 'holding', reason: 'requests wait while the metadata members change' };
+  }
+}
+
+function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOptions {
+  const { config, accounts, buckets } = plan;
   const { clock } = runtime;
   const log = runtime.log.child({ part: 'gateway' });
-  const gateway = createGateway({
+  return {
     client: plan.client,
     credentials: plan.credentials,
     region: config.region,
@@ -90,7 +128,13 @@ export async function startGateway(plan: GatewayPlan, runtime: Runtime): Promise
     traffic: plan.traffic,
     join: plan.join,
     tracer: runtime.tracer,
-  });
+  };
+}
+
+async function openListeners(gateway: Gateway, plan: GatewayPlan, runtime: Runtime): Promise<RunningGateway> {
+  const { config, at, certificate } = plan;
+  const { clock } = runtime;
+  const log = runtime.log.child({ part: 'gateway' });
   const { minTlsVersion: minVersion } = config.s3;
   const secured = certificate === undefined ? {} : { tls: { ...certificate.current, minVersion } };
   const listeners: Listener[] = [];

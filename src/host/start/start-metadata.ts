@@ -3,8 +3,10 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Bus } from '../../bus/connection.ts';
-import { reconcileReplicas, type ReplicaPlan } from '../../bus/jetstream/replica-reconciler.ts';
+import { reconcileReplicas } from '../../bus/jetstream/replica-reconciler.ts';
 import { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
+import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
+import { replicaPlanOf } from '../../cluster/members/replica-plan.ts';
 import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { VIEW_RESERVE_BYTES } from '../../core/limits.ts';
@@ -18,16 +20,9 @@ import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { holdsSegments } from '../../segments/store-directory.ts';
 import { storageOfServers, syncsEveryWrite } from '../../nats-server/nats-monitor.ts';
-import { natsServerName } from '../../nats-server/nats-conf.ts';
 import { OWN_STREAMS } from '../../nats-server/nats-permissions.ts';
 import type { Runtime } from '../../config/node-settings.ts';
-import {
-  mostInOneDomain,
-  natsServers,
-  replicaNotices,
-  spreadOf,
-  streamReplicas,
-} from '../../nats-server/stream-replicas.ts';
+import { natsServers, replicaNotices, streamReplicas } from '../../nats-server/stream-replicas.ts';
 import { leaseBucket } from './start-events.ts';
 
 /**
@@ -38,6 +33,7 @@ const FOR_STRAGGLERS = 5;
 
 export interface MetadataPlan {
   readonly config: Config;
+  readonly layout: ClusterLayout;
   readonly self: NodeId;
   readonly bus: Bus;
   /** For the system account of the NATS servers. */
@@ -46,8 +42,8 @@ export interface MetadataPlan {
   readonly directory: string;
   /** Where the shards of this node lie. */
   readonly segments: string;
-  /** Where the NATS server of this node writes, if it has one. */
-  readonly natsServer: string | undefined;
+  /** Where the NATS server of this node writes, when it has one. */
+  readonly natsServer: string;
   /** Where it is (`s3d rebuild-metadata --apply`), a lost stream is restored from the view of this node. */
   readonly restoreMarker: string;
 }
@@ -60,6 +56,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   const plane = await openMetadata({
     viewReserveBytes: VIEW_RESERVE_BYTES,
     restores,
+    isForming: plan.layout.record?.metadata?.change?.forming === true,
     onRestore: (upTo) => resumePublisherAt(leases, self, upTo),
     peers: peersOf(config, self),
     holdsShards: await holdsSegments(systemFiles, segments),
@@ -85,7 +82,11 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     ...(config.nats.urls.length === 0
       ? { fileStoreBytes: config.nats.maxFileStoreBytes }
       : { serverStorage: () => storageOfServers(config.nats) }),
-    ...(natsServer !== undefined && { serverDisk: () => systemFiles.statfs(natsServer) }),
+    serverDisk: () => systemFiles.statfs(natsServer),
+    members: () => ({
+      servers: natsServers(config),
+      hasOwn: existsSync(natsServer) && natsNodes(config).some(({ id }) => id === self),
+    }),
     clock: runtime.clock,
     random: runtime.random,
     logger: runtime.log.child({ part: 'metadata' }),
@@ -98,12 +99,17 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
 }
 
 /** Runs until the connection closes. */
-async function runReplicaKeeper({ config, bus }: MetadataPlan, { clock, log }: Runtime): Promise<void> {
+async function runReplicaKeeper(
+  { config, layout, bus }: MetadataPlan,
+  { clock, log }: Runtime,
+): Promise<void> {
   const closed = new AbortController();
   const options = {
     admin: await StreamAdmin.open(bus.control),
     streams: OWN_STREAMS,
-    plan: replicaPlanOf(config),
+    get plan() {
+      return replicaPlanOf(layout);
+    },
     ownsPlacement: config.nats.urls.length === 0,
     clock,
     logger: log.child({ part: 'replicas' }),
@@ -112,17 +118,6 @@ async function runReplicaKeeper({ config, bus }: MetadataPlan, { clock, log }: R
     reconcileReplicas(options, closed.signal),
     bus.control.closed.finally(() => closed.abort()),
   ]);
-}
-
-function replicaPlanOf(config: Config): ReplicaPlan {
-  const replicas = streamReplicas(config);
-  const spread = spreadOf(config);
-  if (spread === undefined) return { replicas };
-  const improvesOn = (servers: readonly string[]): boolean => {
-    const present = natsNodes(config).filter((node) => servers.includes(natsServerName(node)));
-    return mostInOneDomain(spread.holders) < mostInOneDomain(present);
-  };
-  return { replicas, spread: { tag: spread.tag, improvesOn } };
 }
 
 /**

@@ -22,6 +22,8 @@ export interface ServerDisksOptions {
   readonly self: NodeId;
   /** How many servers there are. */
   readonly servers: number;
+  /** Where servers come and go: how many there are now, and whether this node has one. */
+  readonly members?: (() => { readonly servers: number; readonly hasOwn: boolean }) | undefined;
   /** The disk under the server of this node, if it has one. */
   readonly ownDisk: (() => Promise<SpaceStat>) | undefined;
   /** What metadata may grow to: a disk that has more to spare is not looked at closely. */
@@ -45,7 +47,9 @@ export class ServerDisks {
 
   /** Measures our disk and tells the others; the reading that counts, where enough servers are known. */
   async read(): Promise<CapacityReading | undefined> {
-    const { connection, self, servers, ownDisk, limitBytes, clock } = this.#options;
+    const { connection, self, limitBytes, clock, members } = this.#options;
+    const { servers, hasOwn } = members?.() ?? { servers: this.#options.servers, hasOwn: true };
+    const ownDisk = hasOwn ? this.#options.ownDisk : undefined;
     if (ownDisk !== undefined) {
       const disk = diskOf(await ownDisk(), limitBytes);
       connection.publish(SUBJECT + String(self), JSON.stringify(disk));

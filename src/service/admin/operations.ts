@@ -14,6 +14,7 @@ export interface ClusterSource {
 const CLUSTER_OPERATIONS = [
   'AdminHealth',
   'AdminErasure',
+  'AdminMetadata',
   'AdminDoctor',
   'AdminCreateJoinToken',
   'AdminJoinTokens',

@@ -211,6 +211,7 @@ const ELSEWHERE: readonly OperationName[] = [
   'AdminMaintenance',
   'AdminMembership',
   'AdminErasure',
+  'AdminMetadata',
   'AdminCreateKey',
   'AdminListKeys',
   'AdminLimitKey',

@@ -1,0 +1,106 @@
+// Passes the cluster record between nodes that cannot read it from the metadata.
+//
+// A node may have missed the change that says where the metadata is now, or that it must run a server for
+// JetStream to have a quorum. It therefore connects directly to the NATS servers of other nodes and offers
+// its record on `s3.layout.<node id>`. The owner of the server answers with its own, and both keep the newer
+// one. That is safe because a node only ever holds records that were committed.
+
+import { connectBus, type Bus, type BusOptions } from '../../bus/connection.ts';
+import type { NatsNode } from '../../config/config.ts';
+import { clusterFields } from '../../contracts/cluster-record.ts';
+import { checked } from '../../contracts/stored-fields.ts';
+import { messageOf } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
+import { firstAnswer } from '../../health/observe.ts';
+import { natsServerName } from '../../nats-server/nats-conf.ts';
+import { greetingAt } from '../../nats-server/port-probes.ts';
+import { settledWithin } from '../../platform/clock.ts';
+import type { ClusterLayout } from '../layout/cluster-layout.ts';
+
+const ASKING_MS = 3_000;
+
+export class LayoutExchange {
+  readonly #layout: ClusterLayout;
+  readonly #login: BusOptions;
+  #own: Bus | undefined;
+
+  /** The servers of `login` are not used. */
+  constructor(layout: ClusterLayout, login: BusOptions) {
+    this.#layout = layout;
+    this.#login = login;
+  }
+
+  /** Answers on the server of this node until `close`. */
+  async serve({ id, natsServer }: NatsNode): Promise<void> {
+    if (this.#own !== undefined) return;
+    this.#own = await this.#connect(natsServer);
+    this.#own.control.subscribe(subjectOf(id), {
+      onMessage: (message) => {
+        this.#adopt(message.string());
+        message.respond(JSON.stringify(this.#layout.record ?? null));
+      },
+    });
+  }
+
+  async close(): Promise<void> {
+    const own = this.#own;
+    this.#own = undefined;
+    await own?.close();
+  }
+
+  /** Resolves when a member has answered. If none does, it tries the machines that may be members by now. */
+  askMembers(): Promise<void> {
+    return settledWithin(this.#login.clock, ASKING_MS, this.#askMembers());
+  }
+
+  async #askMembers(): Promise<void> {
+    const others = this.#layout.config.nodes.filter(({ id }) => id !== this.#layout.self);
+    for (const isMember of [true, false]) {
+      const nodes = others.filter(({ natsServer }) => (natsServer !== undefined) === isMember);
+      if (await firstAnswer(nodes.map(({ id }) => this.exchangeWith(id)))) return;
+    }
+  }
+
+  /** True if the node answered. One without a server in the record is tried on the port of the members. */
+  async exchangeWith(id: NodeId): Promise<true | undefined> {
+    const { nodes } = this.#layout.config;
+    const node = nodes.find((other) => other.id === id);
+    const port = nodes.find(({ natsServer }) => natsServer !== undefined)?.natsServer?.port;
+    if (node === undefined || port === undefined) return undefined;
+    const address = node.natsServer ?? { host: node.host, port };
+    const greeting = await greetingAt(address.host, address.port);
+    if (greeting?.serverName.startsWith(natsServerName({ id })) !== true) return undefined;
+    let bus: Bus | undefined;
+    try {
+      bus = await this.#connect(address);
+      const offer = JSON.stringify(this.#layout.record ?? null);
+      this.#adopt(
+        (await bus.control.ask(subjectOf(id), offer, METADATA_REQUEST_TIMEOUT_MS)).toString('utf8'),
+      );
+      return true;
+    } catch (error) {
+      this.#login.log.debug('a node did not exchange the cluster record', {
+        peer: id,
+        reason: messageOf(error),
+      });
+      return undefined;
+    } finally {
+      await bus?.close();
+    }
+  }
+
+  #connect({ host, port }: { readonly host: string; readonly port: number }): Promise<Bus> {
+    return connectBus({ ...this.#login, servers: [`nats://${host}:${port}`], connectTimeoutMs: 0 });
+  }
+
+  #adopt(json: string): void {
+    const offered: unknown = JSON.parse(json);
+    if (offered !== null)
+      this.#layout.adopt({ v: 1, ...checked(clusterFields, offered, 'cluster record of a peer') });
+  }
+}
+
+function subjectOf(node: NodeId): string {
+  return `s3.layout.${node}`;
+}

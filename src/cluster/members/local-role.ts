@@ -1,0 +1,247 @@
+// Makes this node play the part that the cluster record gives it: with or without a NATS server, and beside a
+// single server or in a cluster.
+//
+// Servers of a cluster come and go while the node's components run. The step from one server to three is
+// different: a clustered nats-server drops the streams of a single one, so the metadata moves to a new stream
+// (nats-server/single-server-store.ts). Every node then restarts its components inside the process, while
+// its S3 listeners hold new requests:
+//   1. On the coordinator's request, each node holds new requests and finishes the running ones.
+//   2. The coordinator commits the record with three members.
+//   3. Each node stops everything that commits. When all have, each completes its view, so that none has to
+//      fetch one afterwards. The first node stops its server last.
+//   4. The first node carries the metadata over, the servers start, and the components start again.
+//   5. Each node releases its requests when the others serve again, because they hold shards.
+//
+// Only step 2 decides anything. A node that is killed at any point does the rest at its next start, and the
+// others wait for it for a limited time.
+
+import type { Bus } from '../../bus/connection.ts';
+import { natsNodes } from '../../config/config.ts';
+import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
+import { messageOf } from '../../core/errors.ts';
+import type { DataDirectory } from '../../data-directory/data-directory.ts';
+import type { NodeKeys } from '../../data-directory/node-keys.ts';
+import type { RequestGate } from '../../gateway/request-gate.ts';
+import { describeBlockedRoutes } from '../../nats-server/port-probes.ts';
+import { busOptionsOf, startBus, type BusPlan } from '../../nats-server/start-bus.ts';
+import { supervise } from '../../platform/supervise.ts';
+import { RemovedNodeError, type ClusterLayout } from '../layout/cluster-layout.ts';
+import { LayoutExchange } from './layout-exchange.ts';
+import { repeat } from './repeat.ts';
+import { Participant } from './participant.ts';
+import { ServerChoice } from './server-choice.ts';
+import { ServerKeeper } from './server-keeper.ts';
+
+const LOOK_INTERVAL_MS = 1_000;
+const FORMING_LOOK_MS = 50;
+/** The members call on the first node this often while it is absent, in case it was restored from a backup. */
+const CALL_INTERVAL_MS = 250;
+/** So a single server has heard from them after this long. */
+const CALLED_WITHIN_MS = 3 * CALL_INTERVAL_MS;
+const ROUTE_NOTICE_INTERVAL_MS = 10_000;
+const RESTART_RETRY_MS = 2_000;
+
+/** Everything of a node that talks to the cluster. */
+export interface Components {
+  start(): Promise<void>;
+  /** Leaves the S3 listeners open. */
+  stopForRestart(): Promise<void>;
+}
+
+export interface RoleParts {
+  readonly settings: NodeSettings;
+  readonly layout: ClusterLayout;
+  readonly directory: DataDirectory;
+  readonly gate: RequestGate;
+  readonly runtime: Runtime;
+}
+
+export class LocalRole {
+  readonly participant: Participant;
+  readonly #parts: RoleParts;
+  readonly #exchange: LayoutExchange;
+  readonly #keeper: ServerKeeper;
+  readonly #choice: ServerChoice;
+  readonly #stopping = new AbortController();
+  /** Whether the running components were started for a single server. */
+  #startedSingle = false;
+  #called: Promise<void> = Promise.resolve();
+
+  private constructor(parts: RoleParts, exchange: LayoutExchange, keys: NodeKeys) {
+    this.#parts = parts;
+    this.#exchange = exchange;
+    this.#keeper = new ServerKeeper({ ...parts, exchange }, keys);
+    this.#choice = new ServerChoice(parts.layout, parts.gate);
+    this.participant = new Participant({ ...parts, keeper: this.#keeper });
+  }
+
+  /** Asks the other nodes for a newer record, and starts the NATS server if this node has one. */
+  static async start(parts: RoleParts, keys: NodeKeys): Promise<LocalRole> {
+    const { layout, runtime } = parts;
+    const plan = { config: layout.config, masterKey: keys.clusterKey, role: 'node' } as const;
+    const login = await busOptionsOf({ ...plan, name: `predastore-${layout.self} layout` }, runtime);
+    const role = new LocalRole(parts, new LayoutExchange(layout, login), keys);
+    try {
+      await role.#startServer();
+      return role;
+    } catch (error) {
+      await role.stop();
+      throw error;
+    }
+  }
+
+  /** Connects a component to NATS. The connection follows the members from then on. */
+  async connect(plan: BusPlan): Promise<Bus> {
+    const { runtime } = this.#parts;
+    if (!this.#isEmbedded) return startBus(plan, runtime);
+    const bus = await startBus({ ...plan, servers: this.#choice.urls }, runtime);
+    this.#choice.track(bus);
+    if (plan.role === 'node') this.participant.serveOn(bus.control);
+    return bus;
+  }
+
+  /** Resolves when the components have started. They are restarted if the single server becomes a cluster. */
+  async run(components: Components): Promise<void> {
+    if (!this.#isEmbedded) return components.start();
+    await this.#called;
+    this.#followRecord();
+    this.#repeat('asking for the cluster record', () => this.#askIfInDoubt());
+    this.#repeat('calling on the first node', () => this.#callFirstNode());
+    supervise(this.#reportBlockedRoutes(), this.#parts.runtime.log, 'checking the NATS routes');
+    await this.#startComponents(components, { mayFail: true });
+    this.#repeat('restarting the components', async () => {
+      if (this.#startedSingle !== this.#isSingle) await this.#restart(components);
+      return LOOK_INTERVAL_MS;
+    });
+  }
+
+  /** Ends the background work, so that nothing starts while the node shuts down. */
+  halt(): void {
+    this.#stopping.abort();
+  }
+
+  stop(): Promise<void> {
+    this.halt();
+    return this.#keeper.stop();
+  }
+
+  get #isEmbedded(): boolean {
+    return this.#parts.layout.config.nats.urls.length === 0;
+  }
+
+  get #isSingle(): boolean {
+    return natsNodes(this.#parts.layout.config).length === 1;
+  }
+
+  #isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  async #startServer(): Promise<void> {
+    const { layout, runtime } = this.#parts;
+    if (!this.#isEmbedded) return;
+    await this.#exchange.askMembers();
+    const hasRunAlone = this.#keeper.hasSingleServerStore;
+    await this.#keeper.apply({ isViewClosed: true });
+    if (layout.isRemoved) throw new RemovedNodeError(layout.self);
+    if (hasRunAlone && this.#isSingle) this.#called = runtime.clock.sleep(CALLED_WITHIN_MS);
+  }
+
+  async #startComponents(components: Components, { mayFail }: { readonly mayFail: boolean }): Promise<void> {
+    const { clock, log } = this.#parts.runtime;
+    while (!this.#isStopping()) {
+      this.participant.phase = 'starting';
+      this.#startedSingle = this.#isSingle;
+      try {
+        await this.#untilServersRun();
+        await components.start();
+        this.participant.phase = 'serving';
+        return;
+      } catch (error) {
+        if (mayFail && this.#startedSingle === this.#isSingle) throw error;
+        if (this.#isStopping()) return;
+        log.error('the components failed to start after a change of the metadata members: retrying', {
+          error,
+        });
+        await components.stopForRestart();
+        await clock.sleep(RESTART_RETRY_MS, this.#stopping.signal);
+      }
+    }
+  }
+
+  async #untilServersRun(): Promise<void> {
+    const isReady = async (): Promise<boolean> =>
+      (await this.#keeper.apply({ isViewClosed: true })) && (await this.#keeper.isClusterUp());
+    while (!this.#isStopping() && !(await isReady()))
+      await this.#parts.runtime.clock.sleep(FORMING_LOOK_MS, this.#stopping.signal);
+    await this.participant.acceptCarriedStream();
+  }
+
+  async #restart(components: Components): Promise<void> {
+    const { clock, log } = this.#parts.runtime;
+    const beganMs = clock.monotonicMs();
+    log.warn('the metadata moves from one NATS server to three: S3 requests wait while this node restarts');
+    await this.participant.whileHolding(async () => {
+      await components.stopForRestart();
+      await this.#startComponents(components, { mayFail: false });
+    });
+    log.info('serving again', { tookMs: Math.round(clock.monotonicMs() - beganMs) });
+  }
+
+  #followRecord(): void {
+    const { layout } = this.#parts;
+    let applied = layout.record;
+    this.#repeat('following the metadata members', async () => {
+      const { record } = layout;
+      if (record === applied) return LOOK_INTERVAL_MS;
+      // The restart of the components takes care of this step.
+      if (this.participant.phase !== 'starting' && this.#startedSingle !== this.#isSingle)
+        return FORMING_LOOK_MS;
+      await this.#choice.apply();
+      if (!(await this.#keeper.apply({ isViewClosed: false }))) return FORMING_LOOK_MS;
+      applied = record;
+      return 0;
+    });
+  }
+
+  async #askIfInDoubt(): Promise<number> {
+    const isInDoubt = this.#choice.isInDoubt || !this.participant.isFollowingMetadata;
+    if (isInDoubt && (this.#parts.layout.record !== undefined || this.#isSingle))
+      await this.#exchange.askMembers();
+    return LOOK_INTERVAL_MS;
+  }
+
+  async #callFirstNode(): Promise<number> {
+    const { layout } = this.#parts;
+    const first = layout.config.nodes.find(({ id }) => id === layout.record?.metadata?.carriedFrom?.node);
+    if (first === undefined || first.id === layout.self || layout.node.natsServer === undefined)
+      return LOOK_INTERVAL_MS;
+    if (await this.participant.reaches(first.id)) return LOOK_INTERVAL_MS;
+    return (await this.#exchange.exchangeWith(first.id)) === true ? LOOK_INTERVAL_MS : CALL_INTERVAL_MS;
+  }
+
+  /** JetStream itself only says that it is temporarily unavailable. */
+  async #reportBlockedRoutes(): Promise<void> {
+    const { layout, runtime } = this.#parts;
+    while (!this.#isStopping()) {
+      await runtime.clock.sleep(ROUTE_NOTICE_INTERVAL_MS, this.#stopping.signal);
+      if (this.#isStopping() || this.participant.phase !== 'starting' || layout.node.natsServer === undefined)
+        continue;
+      const blocked = await describeBlockedRoutes(
+        natsNodes(layout.config).filter(({ id }) => id !== layout.self),
+      );
+      if (blocked !== undefined) runtime.log.warn(blocked);
+    }
+  }
+
+  #repeat(what: string, step: () => Promise<number>): void {
+    const { layout, runtime } = this.#parts;
+    const onFailure = (error: unknown): void =>
+      runtime.log.error(`${what} failed`, { reason: messageOf(error) });
+    supervise(
+      repeat({ layout, clock: runtime.clock, signal: this.#stopping.signal, onFailure }, step),
+      runtime.log,
+      what,
+    );
+  }
+}

@@ -1,0 +1,204 @@
+// This node's part in a change of the metadata members that any node coordinates. It answers the requests of
+// member-peers.ts, and keeps step with the other nodes during the restart that local-role.ts describes.
+
+import type { BusConnection } from '../../bus/connection.ts';
+import { natsNodes, storageNodes } from '../../config/config.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import { present } from '../../core/assert.ts';
+import { messageOf, PredastoreError } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import type { DataDirectory } from '../../data-directory/data-directory.ts';
+import type { RequestGate } from '../../gateway/request-gate.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { acceptsConnections } from '../../nats-server/port-probes.ts';
+import type { Timer } from '../../platform/clock.ts';
+import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import {
+  MemberPeers,
+  type PeerHandler,
+  type PeerReply,
+  type PeerRequest,
+  type Phase,
+  type ServerPorts,
+} from './member-peers.ts';
+import type { ServerKeeper } from './server-keeper.ts';
+
+export const PAUSE_DRAIN_MS = 5_000;
+/** A pause ends by itself after this, because its coordinator may have died. */
+const PAUSE_MS = 20_000;
+const DIAL_MS = 5_000;
+const HANDOVER_STEP_MS = 10_000;
+const PEERS_RETURN_MS = 15_000;
+
+interface ParticipantParts {
+  readonly layout: ClusterLayout;
+  readonly directory: DataDirectory;
+  readonly gate: RequestGate;
+  readonly keeper: ServerKeeper;
+  readonly runtime: Runtime;
+}
+
+interface Pause {
+  readonly nodes: readonly number[];
+  readonly release: () => void;
+  readonly expiry: Timer;
+}
+
+export class Participant implements PeerHandler {
+  phase: Phase = 'starting';
+  /** What this node waits for as the coordinator. */
+  waiting: string | undefined;
+  /** Present while the metadata of the components is open. */
+  metadata: MetadataPlane | undefined;
+  readonly #parts: ParticipantParts;
+  #link: { readonly connection: BusConnection; readonly peers: MemberPeers } | undefined;
+  #pause: Pause | undefined;
+
+  constructor(parts: ParticipantParts) {
+    this.#parts = parts;
+  }
+
+  get peers(): MemberPeers {
+    return present(this.#link, 'the connection to NATS').peers;
+  }
+
+  /** Whether a change of the cluster record would reach this node through its view. */
+  get isFollowingMetadata(): boolean {
+    return this.phase !== 'starting' && this.metadata?.viewProblem === undefined;
+  }
+
+  serveOn(connection: BusConnection): void {
+    const { layout, runtime } = this.#parts;
+    this.#link = { connection, peers: new MemberPeers(connection, runtime.clock) };
+    this.#link.peers.serve(layout.self, this, runtime.log);
+  }
+
+  async reaches(node: NodeId): Promise<boolean> {
+    return (await this.#link?.peers.ask(node)) !== undefined;
+  }
+
+  async answer({ kind, ports, nodes = [] }: PeerRequest): Promise<Omit<PeerReply, 'phase'>> {
+    switch (kind) {
+      case 'state':
+        return this.#state();
+      case 'prepare':
+        return { ports: await this.#prepare(present(ports, 'the ports to prepare')) };
+      case 'dial':
+        return dial(present(ports, 'the ports to dial'));
+      case 'pause':
+        return this.#beginPause(nodes);
+      case 'resume':
+        this.#endPause();
+        return {};
+    }
+  }
+
+  /** Holds S3 requests during `restart`, and afterwards until the nodes that paused with us serve again. */
+  async whileHolding(restart: () => Promise<void>): Promise<void> {
+    const release = this.#parts.gate.hold();
+    const paused = this.#others().filter((id) => this.#pause?.nodes.includes(id));
+    this.#endPause();
+    this.phase = 'stopping';
+    try {
+      await restart();
+      if (!this.peers.isClosed)
+        await this.peers.until(paused, (phase) => phase === 'serving', PEERS_RETURN_MS);
+    } finally {
+      release();
+    }
+  }
+
+  /** Call it when nothing on this node commits any more, just before the metadata closes. */
+  async leaveMetadata(): Promise<void> {
+    const { metadata } = this;
+    this.metadata = undefined;
+    const { connected = false, nats } = this.#link?.connection ?? {};
+    if (
+      this.phase !== 'stopping' ||
+      metadata === undefined ||
+      !connected ||
+      nats?.info?.cluster !== undefined
+    )
+      return;
+    const { layout, runtime } = this.#parts;
+    this.phase = 'stopped';
+    await this.peers.until(
+      this.#others(),
+      (phase) => phase !== 'serving' && phase !== 'stopping',
+      HANDOVER_STEP_MS,
+    );
+    try {
+      (await metadata.snapshot()).close();
+    } catch (error) {
+      runtime.log.warn('the view could not be completed, and may be fetched from another node', {
+        reason: messageOf(error),
+      });
+    }
+    if (layout.record?.metadata?.carriedFrom?.node === layout.self)
+      await this.peers.until(this.#others(), (phase) => phase !== 'stopped', HANDOVER_STEP_MS);
+  }
+
+  /** No record is lost in the carry-over, so the collection of orphans need not wait for an operator. */
+  async acceptCarriedStream(): Promise<void> {
+    const { layout, directory, runtime } = this.#parts;
+    const carried = layout.record?.metadata?.carriedFrom?.stream;
+    if (carried === undefined) return;
+    const { MaintenanceState, NEXT_STREAM } = await import('../../maintenance/maintenance-state.ts');
+    const state = await MaintenanceState.open(directory.maintenanceFile, runtime.log);
+    if (state.notes.stream === carried) await state.update({ stream: NEXT_STREAM });
+  }
+
+  #others(): readonly NodeId[] {
+    const { config, self } = this.#parts.layout;
+    return storageNodes(config).flatMap(({ id }) => (id === self ? [] : id));
+  }
+
+  #state(): Omit<PeerReply, 'phase'> {
+    const { waiting } = this;
+    const problem = this.metadata?.viewProblem;
+    return { ...(waiting !== undefined && { waiting }), ...(problem !== undefined && { problem }) };
+  }
+
+  /** A `[[db]]` entry for this node in its own file decides the ports. */
+  async #prepare(proposed: ServerPorts): Promise<ServerPorts> {
+    const { layout, keeper } = this.#parts;
+    const own = layout.file.nodes.find(({ id }) => id === layout.self)?.natsServer;
+    const { host, port, clusterPort } = own ?? { ...proposed, host: layout.node.host };
+    const ports = { host, port, clusterPort };
+    await keeper.prepare(ports, async () => {
+      for (const { id } of natsNodes(layout.config)) {
+        const problem = (await this.peers.ask(id, { kind: 'dial', ports }, DIAL_MS))?.problem;
+        if (problem !== undefined) throw new PredastoreError('peer-unreachable', `node ${id} ${problem}`);
+      }
+    });
+    return host === layout.node.host ? { port, clusterPort } : ports;
+  }
+
+  async #beginPause(nodes: readonly number[]): Promise<Omit<PeerReply, 'phase'>> {
+    const { layout, gate, keeper, runtime } = this.#parts;
+    // The restart reads the key again, and the carry-over needs an intact view.
+    await keeper.withClusterKey(() => Promise.resolve());
+    if (layout.node.natsServer !== undefined && (await this.metadata?.status())?.rotten === true)
+      throw new PredastoreError('metadata-corrupt', 'its metadata view is damaged');
+    const release = gate.hold();
+    this.#endPause();
+    this.#pause = { nodes, release, expiry: runtime.clock.after(PAUSE_MS, () => this.#endPause()) };
+    return { busy: !(await gate.drain(PAUSE_DRAIN_MS)) };
+  }
+
+  #endPause(): void {
+    this.#pause?.expiry.cancel();
+    this.#pause?.release();
+    this.#pause = undefined;
+  }
+}
+
+async function dial({ host = '', port, clusterPort }: ServerPorts): Promise<Omit<PeerReply, 'phase'>> {
+  const ports = [port, clusterPort];
+  const accepted = await Promise.all(ports.map((one) => acceptsConnections(host, one)));
+  const blocked = ports.filter((_, index) => accepted[index] !== true);
+  if (blocked.length === 0) return {};
+  return {
+    problem: `cannot connect to TCP port ${blocked.join(' and ')} of ${host}. Allow that in the firewall`,
+  };
+}

@@ -1,0 +1,161 @@
+// Runs the embedded NATS server of this node for as long as the layout gives it one.
+//
+// Invariants:
+//   1. The local copy of the layout is durable before the server starts or its store is deleted.
+//   2. A single server that has become a cluster never serves its old store again. If that store reappears
+//      from a backup, it is set aside together with the view that followed it.
+//   3. The new servers of a forming cluster start after the first one, so that it takes part in the first
+//      election. Two servers that had elected a leader by themselves could not afford to lose one.
+
+import { existsSync } from 'node:fs';
+import { createServer, type Server } from 'node:net';
+import { once } from 'node:events';
+import { deriveNkey } from '../../bus/nkey.ts';
+import { natsNodes } from '../../config/config.ts';
+import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import type { DataDirectory } from '../../data-directory/data-directory.ts';
+import { moveAside } from '../../data-directory/move-aside.ts';
+import { loadClusterKey, type NodeKeys } from '../../data-directory/node-keys.ts';
+import { LocalServer } from '../../nats-server/local-server.ts';
+import { natsStoreOf } from '../../nats-server/nats-conf.ts';
+import { greetingAt } from '../../nats-server/port-probes.ts';
+import { isClusteredStore, isSingleServerStore } from '../../nats-server/single-server-store.ts';
+import { natsBinaryFor } from '../../nats-server/start-nats-server.ts';
+import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import type { LayoutExchange } from './layout-exchange.ts';
+import type { ServerPorts } from './member-peers.ts';
+
+export interface KeeperParts {
+  readonly settings: NodeSettings;
+  readonly layout: ClusterLayout;
+  readonly directory: DataDirectory;
+  readonly exchange: LayoutExchange;
+  readonly runtime: Runtime;
+}
+
+export class ServerKeeper {
+  readonly #parts: KeeperParts;
+  readonly #server: LocalServer;
+  readonly #keyFile: string;
+  readonly #login: string;
+  #queue: Promise<unknown> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(parts: KeeperParts, { clusterKey, clusterKeyFile }: NodeKeys) {
+    this.#parts = parts;
+    this.#server = new LocalServer(parts.settings, parts.directory.nats, parts.runtime);
+    this.#keyFile = clusterKeyFile;
+    this.#login = deriveNkey(clusterKey, 'node').publicKey;
+  }
+
+  get hasSingleServerStore(): boolean {
+    return isSingleServerStore(natsStoreOf(this.#parts.directory.nats));
+  }
+
+  /**
+   * Starts, reconfigures or retires the server. Resolves with false if that has to wait. A single server
+   * joins a cluster only if `isViewClosed`, because the carry-over opens the view.
+   */
+  apply({ isViewClosed }: { readonly isViewClosed: boolean }): Promise<boolean> {
+    return this.#inTurn(async () => {
+      const { layout, exchange } = this.#parts;
+      if (this.#isStopped) return false;
+      await layout.saved();
+      if (this.#server.isSingle && natsNodes(layout.config).length > 1) {
+        if (!isViewClosed) return false;
+        await this.#stopServer();
+      }
+      if (isViewClosed) await this.#setOutdatedStoreAside();
+      const own = natsNodes(layout.config).find(({ id }) => id === layout.self);
+      if (own === undefined || layout.isRemoved) return this.#retire();
+      if (!this.#server.isRunning && !(await this.isClusterUp())) return false;
+      await this.withClusterKey((key) => this.#server.run(own, key));
+      if (layout.record !== undefined || this.#server.isSingle) await exchange.serve(own);
+      return true;
+    });
+  }
+
+  /** False while a cluster is forming and its first server still runs alone, or not at all. */
+  async isClusterUp(): Promise<boolean> {
+    const { layout, directory } = this.#parts;
+    const { change, carriedFrom } = layout.record?.metadata ?? {};
+    if (change?.forming !== true || carriedFrom?.node === layout.self) return true;
+    const own = natsNodes(layout.config).find(({ id }) => id === layout.self);
+    if (own !== undefined && isClusteredStore(natsStoreOf(directory.nats))) return true;
+    const servers = natsNodes(layout.config).map(({ natsServer }) => natsServer);
+    const greetings = await Promise.all(servers.map(({ host, port }) => greetingAt(host, port)));
+    return greetings.some((greeting) => greeting?.isClustered === true);
+  }
+
+  /** Checks that this node could run a server on `ports`, and occupies them while `check` connects to them. */
+  prepare(ports: Required<ServerPorts>, check: () => Promise<void>): Promise<void> {
+    return this.#inTurn(async () => {
+      const { settings, layout, runtime } = this.#parts;
+      if (layout.node.natsServer !== undefined)
+        throw new PredastoreError('invalid-config', 'it has a NATS server already');
+      await this.withClusterKey(() => natsBinaryFor(settings, runtime.log));
+      await this.#retire();
+      const listeners: Server[] = [];
+      try {
+        for (const port of [ports.port, ports.clusterPort]) {
+          const listener = createServer((socket) => socket.destroy()).listen(port, ports.host);
+          listeners.push(listener);
+          await once(listener, 'listening');
+        }
+        await check();
+      } finally {
+        for (const listener of listeners) listener.close();
+      }
+    });
+  }
+
+  /** Lends the cluster key to `work`. The node does not keep it in memory, so it reads the file again. */
+  async withClusterKey<T>(work: (key: Uint8Array) => Promise<T>): Promise<T> {
+    const key = await loadClusterKey(this.#parts.settings.config, this.#keyFile);
+    try {
+      if (deriveNkey(key, 'node').publicKey === this.#login) return await work(key);
+      throw new PredastoreError(
+        'invalid-key-file',
+        `${this.#keyFile} no longer holds the cluster key. Restart the node with --cluster-key-file`,
+      );
+    } finally {
+      key.fill(0);
+    }
+  }
+
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return this.#inTurn(() => this.#stopServer());
+  }
+
+  async #stopServer(): Promise<void> {
+    await this.#parts.exchange.close();
+    await this.#server.stop();
+  }
+
+  /** Only a record of a member change shows that a store is no longer needed. A file may be mistaken. */
+  async #retire(): Promise<true> {
+    await this.#stopServer();
+    if (this.#parts.layout.record?.metadata !== undefined) await this.#server.retire();
+    return true;
+  }
+
+  async #setOutdatedStoreAside(): Promise<void> {
+    const { layout, directory, runtime } = this.#parts;
+    const { change, carriedFrom } = layout.record?.metadata ?? {};
+    if (carriedFrom === undefined || change?.forming === true || !this.hasSingleServerStore) return;
+    await this.#server.retire();
+    if (existsSync(directory.view)) await moveAside(directory.view, runtime.clock);
+    const aside = await moveAside(natsStoreOf(directory.nats), runtime.clock);
+    runtime.log.warn('the data directory is from before the cluster grew: its metadata was set aside', {
+      aside,
+    });
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(work, work);
+    this.#queue = result;
+    return result;
+  }
+}

@@ -1,0 +1,64 @@
+// The components of a node (node-parts.ts) as one unit, which can be stopped and started again while the
+// process and its S3 listeners stay up. This module contains only wiring.
+
+import type { Components } from '../cluster/members/local-role.ts';
+import type { NodeSettings, Runtime } from '../config/node-settings.ts';
+import { PredastoreError } from '../core/errors.ts';
+import { loadNodeKeys, zeroizeKeys, type NodeKeys } from '../data-directory/node-keys.ts';
+import type { ShardStore } from '../segments/shard-store.ts';
+import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
+import { NodeParts, type Ground } from './node-parts.ts';
+import { S3Endpoint } from './start/start-gateway.ts';
+import type { RequestGate } from '../gateway/request-gate.ts';
+
+export class NodeComponents implements Components {
+  /** Undefined while the components do not run, and on a node that has opened none. */
+  store: ShardStore | undefined;
+  readonly #settings: NodeSettings;
+  readonly #runtime: Runtime;
+  readonly #ground: Ground;
+  /** For the first start. The caller zeroes them afterwards, so a restart reads the files again. */
+  #keys: NodeKeys | undefined;
+  #parts: Lifecycle | undefined;
+  #isStopped = false;
+
+  constructor(
+    settings: NodeSettings,
+    runtime: Runtime,
+    { gate, ...ground }: Omit<Ground, 'endpoint'> & { readonly gate: RequestGate },
+    keys: NodeKeys,
+  ) {
+    this.#settings = settings;
+    this.#runtime = runtime;
+    this.#ground = { ...ground, endpoint: new S3Endpoint(gate) };
+    this.#keys = keys;
+  }
+
+  async start(): Promise<void> {
+    const { directory, layout, endpoint } = this.#ground;
+    const keys = this.#keys ?? (await loadNodeKeys(this.#settings, directory));
+    this.#keys = undefined;
+    try {
+      if (this.#isStopped) throw new PredastoreError('store-closed', 'the process is stopping');
+      this.#parts = new Lifecycle(this.#runtime.clock, this.#runtime.log);
+      const settings = { ...this.#settings, node: layout.node };
+      this.store = await new NodeParts(this.#parts, settings, this.#runtime, this.#ground).start(keys);
+      endpoint.isRestarting = false;
+    } finally {
+      zeroizeKeys(keys);
+    }
+  }
+
+  async stopForRestart(): Promise<void> {
+    this.#ground.endpoint.isRestarting = true;
+    this.store = undefined;
+    await this.#parts?.stop(DRAIN_LIMIT_MS);
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#ground.role.halt();
+    await this.#parts?.stop(DRAIN_LIMIT_MS);
+    await this.#ground.endpoint.close();
+  }
+}

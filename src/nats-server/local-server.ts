@@ -1,0 +1,84 @@
+// Keeps the embedded NATS server of this node in line with a configuration that changes while the node runs:
+// starts it, rewrites its routes, or stops it.
+//
+// Invariant: a server that has left the cluster never runs on its old store again. Its Raft state describes
+// groups that no longer have it, and the store may hold KMS keys that were deleted since.
+
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { natsNodes, type NatsNode } from '../config/config.ts';
+import type { NodeSettings, Runtime } from '../config/node-settings.ts';
+import { ifExists } from '../platform/files.ts';
+import { natsServerName, natsStoreOf } from './nats-conf.ts';
+import { natsConfFile, stopLeftoverServer, type NatsSupervisor } from './nats-supervisor.ts';
+import { isClusteredStore } from './single-server-store.ts';
+import { natsConfOf, startNatsServer } from './start-nats-server.ts';
+
+interface Running {
+  readonly supervisor: NatsSupervisor;
+  readonly name: string;
+  readonly isSingle: boolean;
+}
+
+/** Its methods must not be called concurrently. */
+export class LocalServer {
+  readonly #settings: NodeSettings;
+  readonly #directory: string;
+  readonly #runtime: Runtime;
+  #running: Running | undefined;
+
+  /** The nodes of `settings.config` are read at every call. */
+  constructor(settings: NodeSettings, directory: string, runtime: Runtime) {
+    this.#settings = settings;
+    this.#directory = directory;
+    this.#runtime = runtime;
+  }
+
+  get isRunning(): boolean {
+    return this.#running !== undefined;
+  }
+
+  /** Whether it runs without a cluster. */
+  get isSingle(): boolean {
+    return this.#running?.isSingle === true;
+  }
+
+  /** Starts the server of `node`, or gives the running one the current routes. */
+  async run(node: NatsNode, masterKey: Uint8Array): Promise<void> {
+    // The start takes a while, and must not see the configuration change.
+    const settings = { ...this.#settings, config: { ...this.#settings.config } };
+    const plan = { node, directory: this.#directory, masterKey };
+    const name = natsServerName(node);
+    const isSingle = natsNodes(settings.config).length === 1;
+    if (this.#running?.name === name && this.#running.isSingle === isSingle) {
+      await this.#running.supervisor.reconfigure(natsConfOf(settings.config, plan));
+      return;
+    }
+    await this.stop();
+    if (node.natsServer.incarnation !== undefined && (await this.#previousName()) !== name)
+      await this.retire();
+    this.#running = { supervisor: await startNatsServer(settings, plan, this.#runtime), name, isSingle };
+  }
+
+  /** Stops the server and deletes its store. The store of a single server is kept: it may be the only copy. */
+  async retire(): Promise<void> {
+    await this.stop();
+    await stopLeftoverServer(this.#directory, this.#runtime);
+    const store = natsStoreOf(this.#directory);
+    if (!isClusteredStore(store)) return;
+    // The Raft state goes last, so that an interrupted deletion is recognized and repeated.
+    await rm(join(store, 'jetstream', '$G'), { recursive: true, force: true });
+    await rm(store, { recursive: true, force: true });
+    this.#runtime.log.info('deleted the store of a NATS server that has left the cluster', { store });
+  }
+
+  async stop(): Promise<void> {
+    await this.#running?.supervisor.stop();
+    this.#running = undefined;
+  }
+
+  async #previousName(): Promise<string | undefined> {
+    const conf = await ifExists(readFile(natsConfFile(this.#directory), 'utf8'));
+    return /^server_name: (.*)$/m.exec(conf ?? '')?.[1];
+  }
+}
