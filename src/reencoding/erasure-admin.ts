@@ -85,7 +85,8 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
   changedErasure(layout.config.erasure, code, request);
   const [observation, census] = await Promise.all([observe(), reencoder.census(CENSUS_WAIT_MS)]);
   const growth = census?.growth(code) ?? overheadOf(code) / overheadOf(current);
-  const reason = refusalOf(observation, code, growth);
+  // If no object has to be re-encoded, no room is needed.
+  const reason = refusalOf(observation, code, census?.hasOnly(code) === true ? 0 : growth);
   if (reason !== undefined) throw refusal(reason);
   requireTolerance(parts, request, code);
   const storedParity = Math.max(...(census?.codes ?? []).map(({ m }) => m));

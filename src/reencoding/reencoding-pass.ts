@@ -65,7 +65,7 @@ export interface PassPlan {
 
 interface Group {
   readonly name: string;
-  readonly writes: WriteId[];
+  readonly blobs: BlobRecord[];
 }
 
 /** The node that re-encodes a group. When a node leaves `workers`, only its own groups get another owner. */
@@ -124,18 +124,18 @@ export class ReencodingPass {
   }
 
   /** Never rejects. */
-  async #reencodeGroup({ writes }: Group): Promise<void> {
+  async #reencodeGroup({ blobs }: Group): Promise<void> {
     const { clock } = this.#parts.objects;
     const { signal } = this.#plan;
     const nextWriteId = writeIdSeries(this.#parts.objects);
     let committedMs = -Infinity;
-    while (writes.length > 0 && !signal.aborted) {
+    while (blobs.length > 0 && !signal.aborted) {
       if (this.#plan.mustWait()) {
         await clock.sleep(WAIT_POLL_MS, signal);
         continue;
       }
       const watches: WriteWatch[] = [];
-      const batch = await this.#copyBatch(writes, watches, nextWriteId);
+      const batch = await this.#copyBatch(blobs, watches, nextWriteId);
       const waitMs = committedMs + COMMIT_SPACING_MS - clock.monotonicMs();
       if (waitMs > 0 && batch.length > 0) await clock.sleep(waitMs, signal);
       await this.#commit(batch);
@@ -144,9 +144,9 @@ export class ReencodingPass {
     }
   }
 
-  /** Takes the blobs that it tries out of `writes`, and adds a watch for each of them to `watches`. */
+  /** Takes the blobs that it tries out of `blobs`, and adds a watch for each of them to `watches`. */
   async #copyBatch(
-    writes: WriteId[],
+    blobs: BlobRecord[],
     watches: WriteWatch[],
     nextWriteId: () => WriteId,
   ): Promise<readonly Replacement[]> {
@@ -158,14 +158,16 @@ export class ReencodingPass {
     const isOpen = (): boolean =>
       taken < BATCH_BLOBS && clock.monotonicMs() < endMs && !this.#plan.signal.aborted;
     const copyAll = async (): Promise<void> => {
-      for (let replaces; isOpen() && (replaces = writes.shift()) !== undefined;) {
+      for (let source; isOpen() && (source = blobs.shift()) !== undefined;) {
+        const replaces = source.write;
         taken += 1;
         try {
+          if (metadata.blobs.fateOf(replaces) !== 'named') continue;
           const writeId = nextWriteId();
           const watch = metadata.objects.watchWrite(writeId);
           watches.push(watch);
-          const blob = await this.#copy(replaces, writeId);
-          if (blob !== undefined) batch.push({ replaces, blob, isIntact: () => !watch.isMarkedOrphan() });
+          const blob = await this.#copy(source, writeId);
+          batch.push({ replaces, blob, isIntact: () => !watch.isMarkedOrphan() });
         } catch (error) {
           await this.#noteFailure(replaces, error);
         }
@@ -175,13 +177,10 @@ export class ReencodingPass {
     return batch;
   }
 
-  /** Resolves with undefined if no record names the blob any more. */
-  async #copy(write: WriteId, writeId: WriteId): Promise<BlobRecord | undefined> {
-    const { metadata, objects } = this.#parts;
+  /** If the shards have moved since the scan, the copy may fail. The next pass then has their new places. */
+  async #copy(source: BlobRecord, writeId: WriteId): Promise<BlobRecord> {
+    const { objects } = this.#parts;
     const { code, signal } = this.#plan;
-    // The shards may have moved since the scan.
-    const source = await metadata.blobs.find(write, () => true);
-    if (source === undefined) return undefined;
     const pace = (bytes: number): Promise<void> => this.#rate.take(bytes, signal);
     const copy = (): Promise<BlobRecord> => {
       signal.throwIfAborted();
@@ -248,10 +247,10 @@ function* groupsOf(pages: Iterable<readonly ScannedRecord[]>, code: Code): Gener
         upload = undefined;
       }
       const [first] = record.blobs;
-      const writes = record.blobs.filter((blob) => !isSameCode(blob, code)).map(({ write }) => write);
-      if (first === undefined || writes.length === 0) continue;
-      if (record.upload === undefined) groups.push({ name: originOf(first), writes });
-      else (upload ??= { name: record.upload, writes: [] }).writes.push(...writes);
+      const blobs = record.blobs.filter((blob) => !isSameCode(blob, code));
+      if (first === undefined || blobs.length === 0) continue;
+      if (record.upload === undefined) groups.push({ name: originOf(first), blobs });
+      else (upload ??= { name: record.upload, blobs: [] }).blobs.push(...blobs);
     }
     yield groups;
   }
