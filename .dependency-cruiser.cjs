@@ -53,6 +53,7 @@ const MAY_IMPORT = {
     ...['config', 'auth', 'bus', 'transport', 'segments', 'shards', 'metadata', 'objects', 'service'],
     ...['maintenance', 'health', 'gateway', 'pki', 'data-directory', 'nats-server'],
   ],
+  reencoding: [...GROUND, 'config', 'shards', 'metadata', 'objects', 'maintenance', 'health', 'cluster'],
   doctor: [...GROUND, 'config', 'bus', 'metadata', 'pki', 'data-directory'],
   enrollment: [
     ...GROUND,

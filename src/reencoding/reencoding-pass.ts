@@ -35,6 +35,8 @@ const STREAMS_AT_ONCE = 4;
 /** Smaller blobs count as this much against the rate limit, because their commit costs most. */
 const SMALL_BLOB_BYTES = 256 * 1024;
 const BATCH_BLOBS = 250;
+/** Each part is a message of its own, and other commits wait while the stream syncs them. */
+const BATCH_PARTS = 32;
 /** A batch takes no further blob after this time, so that its shards do not wait long for their record. */
 const BATCH_MS = 10_000;
 /** The least time between two commits to one group. A client's write therefore loses at most one race. */
@@ -65,7 +67,9 @@ export interface PassPlan {
 
 interface Group {
   readonly name: string;
+  /** Those that have not been tried yet. */
   readonly blobs: BlobRecord[];
+  readonly batchBlobs: number;
 }
 
 /** The node that re-encodes a group. When a node leaves `workers`, only its own groups get another owner. */
@@ -124,18 +128,18 @@ export class ReencodingPass {
   }
 
   /** Never rejects. */
-  async #reencodeGroup({ blobs }: Group): Promise<void> {
+  async #reencodeGroup(group: Group): Promise<void> {
     const { clock } = this.#parts.objects;
     const { signal } = this.#plan;
     const nextWriteId = writeIdSeries(this.#parts.objects);
     let committedMs = -Infinity;
-    while (blobs.length > 0 && !signal.aborted) {
+    while (group.blobs.length > 0 && !signal.aborted) {
       if (this.#plan.mustWait()) {
         await clock.sleep(WAIT_POLL_MS, signal);
         continue;
       }
       const watches: WriteWatch[] = [];
-      const batch = await this.#copyBatch(blobs, watches, nextWriteId);
+      const batch = await this.#copyBatch(group, watches, nextWriteId);
       const waitMs = committedMs + COMMIT_SPACING_MS - clock.monotonicMs();
       if (waitMs > 0 && batch.length > 0) await clock.sleep(waitMs, signal);
       await this.#commit(batch);
@@ -144,9 +148,9 @@ export class ReencodingPass {
     }
   }
 
-  /** Takes the blobs that it tries out of `blobs`, and adds a watch for each of them to `watches`. */
+  /** Takes the blobs that it tries out of the group, and adds a watch for each of them to `watches`. */
   async #copyBatch(
-    blobs: BlobRecord[],
+    { blobs, batchBlobs }: Group,
     watches: WriteWatch[],
     nextWriteId: () => WriteId,
   ): Promise<readonly Replacement[]> {
@@ -156,7 +160,7 @@ export class ReencodingPass {
     const batch: Replacement[] = [];
     let taken = 0;
     const isOpen = (): boolean =>
-      taken < BATCH_BLOBS && clock.monotonicMs() < endMs && !this.#plan.signal.aborted;
+      taken < batchBlobs && clock.monotonicMs() < endMs && !this.#plan.signal.aborted;
     const copyAll = async (): Promise<void> => {
       for (let source; isOpen() && (source = blobs.shift()) !== undefined;) {
         const replaces = source.write;
@@ -249,8 +253,8 @@ function* groupsOf(pages: Iterable<readonly ScannedRecord[]>, code: Code): Gener
       const [first] = record.blobs;
       const blobs = record.blobs.filter((blob) => !isSameCode(blob, code));
       if (first === undefined || blobs.length === 0) continue;
-      if (record.upload === undefined) groups.push({ name: originOf(first), blobs });
-      else (upload ??= { name: record.upload, blobs: [] }).blobs.push(...blobs);
+      if (record.upload === undefined) groups.push({ name: originOf(first), blobs, batchBlobs: BATCH_BLOBS });
+      else (upload ??= { name: record.upload, blobs: [], batchBlobs: BATCH_PARTS }).blobs.push(...blobs);
     }
     yield groups;
   }

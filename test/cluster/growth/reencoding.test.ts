@@ -34,18 +34,33 @@ let centre: TestCluster;
 async function createBuckets(): Promise<void> {
   for (const client of [cluster.s3(1, 6), centre.s3(1, 6)]) {
     await client.send(new CreateBucketCommand({ Bucket }));
-    await client.send(new PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } }));
+    await client.send(
+      new PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } }),
+    );
   }
   const client = cluster.s3(1, 6);
   const rule = { ID: 'all', Status: 'Enabled', Filter: {} };
   const TopicConfigurations = [
     { TopicArn: 'arn:predastore:nats:::events', Events: ['s3:ObjectCreated:*', 's3:ObjectRemoved:*'] },
   ];
-  await client.send(new PutBucketNotificationConfigurationCommand({ Bucket, NotificationConfiguration: { TopicConfigurations } }));
+  await client.send(
+    new PutBucketNotificationConfigurationCommand({
+      Bucket,
+      NotificationConfiguration: { TopicConfigurations },
+    }),
+  );
   const LifecycleConfiguration = { Rules: [{ ...rule, Expiration: { Days: 30 } }] };
   await client.send(new PutBucketLifecycleConfigurationCommand({ Bucket, LifecycleConfiguration }));
   const Destination = { Bucket: `arn:aws:s3:centre::${Bucket}` };
-  const Rules = [{ ...rule, Priority: 1, Filter: { Prefix: 'key-1' }, DeleteMarkerReplication: { Status: 'Enabled' }, Destination }];
+  const Rules = [
+    {
+      ...rule,
+      Priority: 1,
+      Filter: { Prefix: 'key-1' },
+      DeleteMarkerReplication: { Status: 'Enabled' },
+      Destination,
+    },
+  ];
   const ReplicationConfiguration = { Role: 'arn:aws:iam::111111111111:role/any', Rules };
   await client.send(new PutBucketReplicationCommand({ Bucket, ReplicationConfiguration }));
 }
@@ -91,7 +106,7 @@ const headsOf = (node: number) =>
   Promise.all(
     objects.map(async ({ request }) => {
       const { $metadata: _request, ...head } = await cluster.s3(node, 6).send(new HeadObjectCommand(request));
-return head;
+      return head;
     }),
   );
 
@@ -120,9 +135,15 @@ test(
 test(
   'the verdict rises only after the last object, and then it is true',
   async () => {
-    await until(async () => (await headsOf(1)).every(({ ReplicationStatus }) => ReplicationStatus !== 'PENDING'));
+    await until(async () =>
+      (await headsOf(1)).every(({ ReplicationStatus }) => ReplicationStatus !== 'PENDING'),
+    );
     const heads = await headsOf(1);
-    expect(heads[1]).toMatchObject({ ReplicationStatus: 'COMPLETED', Expiration: expect.any(String), VersionId: expect.any(String) });
+    expect(heads[1]).toMatchObject({
+      ReplicationStatus: 'COMPLETED',
+      Expiration: expect.any(String),
+      VersionId: expect.any(String),
+    });
     // A version that was queued for replication again would now stay pending.
     await centre.stop(1);
     const events = await eventsThrough('before');

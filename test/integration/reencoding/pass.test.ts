@@ -144,26 +144,29 @@ test('copies keep sharing one blob', async () => {
   await expectBytes('copy-19', body);
 });
 
-test('an object of many parts takes one commit for each batch, and an upload one for each part', async () => {
+test('the parts of an open upload are re-encoded, in more than one batch', async () => {
+  await bench.upload(
+    'open',
+    Array.from({ length: 40 }, () => verifiableBytes(100)),
+  );
+  const before = await bench.blobs();
+  await bench.pass();
+  expect(await bench.blobs()).toMatchObject(before.map(({ write }) => ({ origin: write, ...WIDE })));
+}, 90_000);
+
+test('an object of many parts takes one commit for each batch of them', async () => {
   const bodies = Array.from({ length: 260 }, () => verifiableBytes(100));
-  const { uploadId } = await bench.upload('open', bodies);
-  const blobs = await bench.blobs();
-  const { record } = await bench.put('large', bodies[0]);
+  const stored = await Promise.all(bodies.map((body, n) => bench.put(`part-${n}`, body)));
+  const blobs = stored.flatMap(({ record }) => record.blobs);
   const address = { bucketId: bench.plain.id, key: 'large' };
-  await bench.pass({ k: 3, m: 1 });
-  const parts = await bench.plane.uploads.parts({ ...address, key: 'open', uploadId }, 0, 1000);
-  const shared = parts.parts.flatMap((part) => part.record.blobs);
-  expect(shared.map(({ origin, k }) => [origin, k])).toEqual(blobs.map(({ write }) => [write, 3]));
-  await bench.plane.objects.put(address, { ...record, size: 26_000, blobs: shared }, 'any');
-  await bench.multipart.abort(bench.request('open', { uploadId }));
+  await bench.plane.objects.put(address, { ...stored[0].record, size: 26_000, blobs }, 'any');
+  await Promise.all(bodies.map((_body, n) => bench.objects.remove(bench.request(`part-${n}`))));
   const { lastRevision } = await bench.plane.status();
   await bench.pass();
   const commits = (await messagesAfter(lastRevision)).filter(({ subject }) => subject.endsWith('.large'));
-  expect(commits.length).toBeLessThan(10);
+  expect(commits.length).toBeLessThan(7);
   await bench.reclaim();
-  expect((await bench.record('large')).blobs.map(({ origin, k }) => [origin, k])).toEqual(
-    blobs.map(({ write }) => [write, 4]),
-  );
+  expect(await bench.blobs()).toMatchObject(blobs.map(({ write }) => ({ origin: write, ...WIDE })));
   await expectBytes('large', Buffer.concat(bodies));
 }, 90_000);
 
