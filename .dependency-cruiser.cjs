@@ -36,6 +36,7 @@ const MAY_IMPORT = {
   ],
   pki: [...GROUND, 'config'],
   'data-directory': [...GROUND, 'config', 'bus', 'pki'],
+  disks: [...GROUND, 'config', 'data-directory', 'segments', 'shards', 'metadata'],
   'nats-server': [
     ...GROUND,
     'config',

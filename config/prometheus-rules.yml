@@ -59,6 +59,13 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} has {{ $value | humanizePercentage }} free disk space. Below 5 % it refuses writes.'
           action: 'Add a node (predastore node add) or a disk, or delete objects.'
+      - alert: PredastoreDiskFailed
+        expr: max by (instance, disk) (predastore_disk_failed + predastore_disk_read_only) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Disk {{ $labels.disk }} of node {{ $labels.instance }} has failed or is read-only.'
+          action: 'Run predastore disk list for the cause. Mount the disk again, or replace it (predastore disk replace).'
       - alert: PredastoreShardsOwed
         expr: max by (instance) (predastore_repair_outstanding_shards) > 0
         for: 1h

@@ -8,6 +8,7 @@
 /* eslint max-lines: off -- The table is data, and it grows with every command. */
 
 import { EXIT, report, type Command, type FlagsOf } from './command.ts';
+import { DISK } from './declarations/disk.ts';
 import { DOCTOR } from './declarations/doctor.ts';
 import { INIT, JOIN, TOKEN } from './declarations/enrollment.ts';
 import { METADATA } from './declarations/metadata.ts';
@@ -260,6 +261,7 @@ Without --requests, --bytes and --lift the command lists the limits.`,
   token: TOKEN,
   join: JOIN,
   node: NODE,
+  disk: DISK,
   metadata: METADATA,
   rs: RS,
   key: {

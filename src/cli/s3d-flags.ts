@@ -71,7 +71,11 @@ export const S3D_COMMANDS = {
   },
   'rebuild-index': {
     summary: 'rebuild the shard index of a stopped node from its sidecars',
-    options: { '--compare': 'compare the new index with the old one', '--json': 'print JSON' },
+    options: {
+      '--compare': 'compare the new index with the old one',
+      '--disk ID': 'only this disk',
+      '--json': 'print JSON',
+    },
     load: async () => (await import('./maintenance/segment-store.ts')).rebuild,
   },
   'rebuild-metadata': {
@@ -86,7 +90,7 @@ export const S3D_COMMANDS = {
   },
   segscan: {
     summary: 'show the live, dead and orphaned bytes of every segment',
-    options: { '--json': 'print JSON' },
+    options: { '--disk ID': 'only this disk', '--json': 'print JSON' },
     load: async () => (await import('./maintenance/segment-store.ts')).segscan,
   },
 } as const;

@@ -29,10 +29,13 @@ export interface StatusSources {
   readonly self: NodeId;
   readonly metadata: MetadataPlane;
   readonly membership: ClusterMembership;
-  /** Absent: the node is fenced and has not opened it. */
-  readonly store?: ShardStore;
+  /** Absent: the node is fenced and has not opened them. */
+  readonly disks?: { readonly store: ShardStore; readonly status: () => StatusFields };
   /** Absent: the node is fenced and runs no sweeps. */
-  readonly sweeps?: { readonly report: () => SweepReport; readonly coverage: Pick<SweepCoverage, 'gap'> };
+  readonly sweeps?: {
+    readonly report: () => SweepReport;
+    readonly coverage: Pick<SweepCoverage, 'gap' | 'invalidate'>;
+  };
   /** Absent on a fenced node. */
   readonly reencoding?: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding'>;
   /** Absent without `[vault]`, and on a fenced node. */
@@ -42,9 +45,9 @@ export interface StatusSources {
 }
 
 export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'AdminStatus'>> {
-  const { config, self, metadata, store, certificate } = sources;
+  const { config, self, metadata, disks, certificate } = sources;
   // The gauges report a store that cannot answer; the rest of the status is still returned.
-  const space = store?.status().catch(() => undefined);
+  const space = disks?.store.status().catch(() => undefined);
   const [status, pending] = await Promise.all([metadata.status(), metadata.pendingRepairCount()]);
   const freeFraction = (await space)?.freeFraction;
   const { ready, reason } = judge(status, sources);
@@ -69,6 +72,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     ready,
     ...(ready || reason === undefined ? {} : { not_ready: reason }),
     ...(freeFraction === undefined ? {} : { free_fraction: freeFraction }),
+    ...disks?.status(),
     data_shards: config.erasure.dataShards,
     parity_shards: config.erasure.parityShards,
     ...redundancyOf(status, pending, sources),

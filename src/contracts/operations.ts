@@ -7,6 +7,7 @@ import * as admin from './operations/admin.ts';
 import { adminMetadata } from './operations/metadata-members.ts';
 import * as buckets from './operations/buckets.ts';
 import * as cors from './operations/cors.ts';
+import * as disks from './operations/disks.ts';
 import * as doctor from './operations/doctor.ts';
 import * as encryption from './operations/encryption.ts';
 import * as erasure from './operations/erasure.ts';
@@ -38,6 +39,7 @@ const declared = [
   adminMetadata,
   ...Object.values(buckets),
   ...Object.values(cors),
+  ...Object.values(disks),
   ...Object.values(doctor),
   ...Object.values(encryption),
   ...Object.values(erasure),

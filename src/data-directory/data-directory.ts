@@ -20,6 +20,8 @@ export interface DataDirectory {
   readonly nats: string;
   /** Shards: segments with their index. */
   readonly segments: string;
+  /** The list of the node's disks (../disks/disk-records.ts). `segments` is the first of them. */
+  readonly diskListFile: string;
   /** The ordered view of metadata. */
   readonly view: string;
   /** Certificates that were made here because none were given. */
@@ -43,6 +45,7 @@ export function dataDirectoryOf(basePath: string, id: NodeId): DataDirectory {
     path,
     nats: join(path, 'nats'),
     segments: join(path, 'segments'),
+    diskListFile: join(path, 'disks.json'),
     view: join(path, 'view'),
     certificates: join(path, 'certs'),
     restoreMarker: join(path, 'restore-metadata'),

@@ -57,14 +57,15 @@ import { startReencoding, type Reencoding, type ReencodingPlan } from './start/s
 import { startRateLimits, withGatewayLimit } from './start/start-rate-limits.ts';
 import { startStorageConfig } from './start/start-storage-config.ts';
 import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
-import { startStore, startTransport } from './start/start-storage.ts';
+import { startTransport } from './start/start-storage.ts';
+import { startDisks, type RunningDisks } from './start/start-disks.ts';
 import { startTickets } from './start/start-tickets.ts';
 import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
 import { TrafficExchange } from '../observability/traffic/traffic-exchange.ts';
 import { tracedShards } from '../observability/tracing/traced-parts.ts';
 import { startReplication, startSites } from './start/start-replication.ts';
 import type { Sites } from '../replication/sites/replication-sites.ts';
-import { startStoreGauges } from '../observability/store-gauges.ts';
+import { mayHoldShards } from '../disks/stored-disks.ts';
 import { startUsageGauges } from '../observability/usage-gauges.ts';
 
 /** Operations under way may take this long to end. */
@@ -78,7 +79,7 @@ interface Planes {
   readonly metadata: MetadataPlane;
   readonly membership: ClusterMembership;
   readonly shards: ShardClient;
-  readonly store: ShardStore;
+  readonly disks: RunningDisks;
 }
 
 interface GatewayParts {
@@ -190,7 +191,7 @@ export class NodeParts {
       (started) => started.stop(),
     );
     await this.#startEdges(planes, identities, made, sites);
-    return planes.store;
+    return planes.disks.store;
   }
 
   /**
@@ -234,9 +235,10 @@ export class NodeParts {
     const hasSystem = config.nats.urls.length === 0 || config.nats.system !== undefined;
     const isReplicated = natsServers(config) > 1;
     const system = hasSystem && isReplicated ? await this.#connectBus(clusterKey, 'system') : undefined;
-    const { view, segments, nats, restoreMarker } = this.#directory;
+    const { view, nats, restoreMarker } = this.#directory;
+    const holdsShards = await mayHoldShards(this.#directory);
     const [layout, runtime] = [this.#layout, this.#runtime];
-    const plan = { config, layout, self: node.id, bus, system, directory: view, segments, restoreMarker };
+    const plan = { config, layout, self: node.id, bus, system, directory: view, holdsShards, restoreMarker };
     const metadata = await this.#parts.start(
       'metadata',
       () => startMetadata({ ...plan, natsServer: nats, lines: this.#lines }, runtime),
@@ -294,8 +296,16 @@ export class NodeParts {
       () => startTransport({ config, nodeKey, membership: mayConnect }, this.#runtime),
       (started) => started.close(),
     );
-    const store = await this.#startStore(keys);
-    const server = await this.#startShardServer(store);
+    const disks = await this.#parts.start(
+      'segments',
+      () =>
+        startDisks(
+          { ...this.#settings, directory: this.#directory, keys, weights: this.#weights },
+          this.#runtime,
+        ),
+      (started) => started.stop(),
+    );
+    const server = await this.#startShardServer(disks.store);
     const shards = await this.#startShardClient(transport, server, { bus, membership });
     const { host, port } = own.storage;
     await this.#parts.start(
@@ -321,7 +331,7 @@ export class NodeParts {
       () => startMember(member, this.#runtime),
       (started) => started.stop(),
     );
-    return { bus, metadata, membership, shards, store };
+    return { bus, metadata, membership, shards, disks };
   }
 
   #startShardClient(
@@ -352,22 +362,6 @@ export class NodeParts {
     );
   }
 
-  async #startStore(keys: NodeKeys): Promise<ShardStore> {
-    const { config } = this.#settings;
-    const plan = { config, directory: this.#directory.segments, keys };
-    const store = await this.#parts.start(
-      'segments',
-      () => startStore(plan, this.#runtime),
-      (opened) => opened.close(),
-    );
-    await this.#parts.start(
-      'store gauges',
-      () => startStoreGauges(store, this.#runtime),
-      (gauges) => gauges.stop(),
-    );
-    return store;
-  }
-
   #startShardServer(store: ShardStore): Promise<ShardServer> {
     const { clock, log, metrics } = this.#runtime;
     return this.#parts.start(
@@ -392,7 +386,7 @@ export class NodeParts {
 
   /** What users reach: operations on NATS, S3 over HTTP; and background work. */
   async #startEdges(
-    { bus, metadata, membership, shards, store }: Planes,
+    { bus, metadata, membership, shards, disks }: Planes,
     identities: Identities,
     { adminKeys, keyService, vault }: ClusterKeys,
     sites: Sites,
@@ -409,8 +403,9 @@ export class NodeParts {
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
     const accessLog = await this.#startAccessLog({ bus, metadata });
     const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
-    const upkeep = { metadata, store, objects, ring, stores: expiring };
+    const upkeep = { metadata, store: disks.store, objects, ring, stores: expiring };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
+    disks.connect({ config, self, metadata, ring, coverage: sweeps.coverage });
     const layout = this.#layout;
     const sources = {
       config,
@@ -418,7 +413,7 @@ export class NodeParts {
       self,
       metadata,
       membership,
-      store,
+      disks,
       sweeps,
       certificate: this.#certificate,
     };
@@ -455,6 +450,7 @@ export class NodeParts {
     const enrollment = present(this.#enrollment, 'the enrollment');
     const clusterAdmin = {
       ...enrollment.admin,
+      AdminDisks: disks.answer,
       AdminMetadata: members.answer,
       AdminErasure: reencoding.answer,
       AdminDoctor: doctorHandler(examined, this.#runtime),

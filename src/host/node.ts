@@ -5,7 +5,7 @@
 
 import { loadMasterKey } from '../platform/master-key.ts';
 import { systemFiles } from '../platform/files.ts';
-import { requireMatchingMasterKey } from '../segments/master-key-rotation.ts';
+import { requireKeyOfDisks } from '../disks/stored-disks.ts';
 import { reportNativeCore } from '../platform/native-status.ts';
 import {
   claimDataDirectory,
@@ -109,7 +109,7 @@ class NodeBuilder {
     await this.#claimDirectory();
     await persistKeyChoice(this.#settings, this.#directory);
     await this.#startCertificate(keys.clusterKey);
-    await requireMatchingMasterKey({ ...keys, files: systemFiles, directory: this.#directory.segments });
+    await requireKeyOfDisks(this.#directory, keys);
     const load = await this.#parts.start(
       'admission control',
       () => startAdmission(this.#settings.config, this.#runtime),
@@ -146,9 +146,9 @@ class NodeBuilder {
   }
 
   async #claimDirectory(): Promise<void> {
-    const { path, nats, segments, view } = this.#directory;
+    const { path, nats, view } = this.#directory;
     const { clock, log } = this.#runtime;
-    const directories = [path, nats, segments, view];
+    const directories = [path, nats, view];
     const reserve = new SpaceReserve({ files: systemFiles, clock, log, directories });
     await reserve.makeRoom();
     await requireStartupSpace(systemFiles, directories);

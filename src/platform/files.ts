@@ -87,8 +87,10 @@ export interface Files {
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
+/** The size of Node's thread pool, which runs all asynchronous file operations. */
+export const POOL_THREADS = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
 /** A direct write holds a thread of Node's pool until the disk has it: reads and syncs keep most of them. */
-const directWriters = new Limiter(Math.max(2, Number(process.env['UV_THREADPOOL_SIZE']) >> 2), Infinity);
+const DIRECT_WRITES_MAX = Math.max(2, POOL_THREADS >> 2);
 
 /**
  * A descriptor with a count of running operations. Raw descriptors cost a third of a FileHandle per call, but
@@ -96,18 +98,20 @@ const directWriters = new Limiter(Math.max(2, Number(process.env['UV_THREADPOOL_
  */
 class NodeFile implements OpenFile {
   readonly #descriptor: number;
+  readonly #directWriters: Limiter;
   #isDirect = false;
   #running = 0;
   #closing: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
 
-  constructor(descriptor: number) {
+  constructor(descriptor: number, directWriters: Limiter) {
+    this.#directWriters = directWriters;
     this.#descriptor = descriptor;
   }
 
   pwrite(bytes: Uint8Array, position: number): Promise<void> {
     return this.#isDirect
-      ? directWriters.run(() => this.#write(bytes, position))
+      ? this.#directWriters.run(() => this.#write(bytes, position))
       : this.#write(bytes, position);
   }
 
@@ -165,7 +169,7 @@ class NodeFile implements OpenFile {
     this.#isDirect = true;
     return {
       allocate: (position, lengthBytes) =>
-        directWriters.run(() => this.#allocate(core, position, lengthBytes)),
+        this.#directWriters.run(() => this.#allocate(core, position, lengthBytes)),
       toNextPage: (memory) => core.toNextPage(memory),
     };
   }
@@ -235,17 +239,16 @@ function shortWrite(): Error {
   return Object.assign(new Error('the disk accepted no more bytes; it may be full'), { code: 'ENOSPC' });
 }
 
-async function openNode(path: string, mode: OpenMode): Promise<OpenFile> {
+async function openNode(path: string, mode: OpenMode, directWriters: Limiter): Promise<OpenFile> {
   const descriptor = await new Promise<number>((resolve, reject) =>
     fs.open(path, mode === 'read' ? 'r' : 'wx+', FILE_MODE, (error, value) =>
       isFailure(error) ? reject(error) : resolve(value),
     ),
   );
-  return new NodeFile(descriptor);
+  return new NodeFile(descriptor, directWriters);
 }
 
-export const systemFiles: Files = {
-  open: openNode,
+const pathOperations: Omit<Files, 'open'> = {
   rename: (from, to) => promises.rename(from, to),
   unlink: (path) => promises.unlink(path),
   readdir: (path) => promises.readdir(path),
@@ -269,3 +272,11 @@ export const systemFiles: Files = {
     return `${dev}:${ino}`;
   },
 };
+
+/** Each result has its own queue of direct writes, so that a disk that hangs does not hold up another. */
+export function createSystemFiles(): Files {
+  const directWriters = new Limiter(DIRECT_WRITES_MAX, Infinity);
+  return { ...pathOperations, open: (path, mode) => openNode(path, mode, directWriters) };
+}
+
+export const systemFiles: Files = createSystemFiles();

@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path';
 import { assert } from '../core/assert.ts';
 import type { ByteRange } from '../core/body.ts';
 import { PredastoreError, messageOf } from '../core/errors.ts';
+import type { WriteId } from '../core/ids.ts';
 import { LIST_SHARDS_MAX, SHARDS_MAX } from '../core/limits.ts';
 import { shardKeyText, type ShardKey } from '../core/shard-key.ts';
 import type { Logger } from '../platform/log.ts';
@@ -44,12 +45,13 @@ import type {
   AppendRequest,
   CommitReceipt,
   CompactionReport,
+  DiskStore,
   ShardReader,
   ShardStat,
-  ShardStore,
   ShardVerdict,
   ShardWriter,
   StoreStatus,
+  StoreTotals,
 } from './shard-store.ts';
 import { SegmentShardWriter } from './write/shard-writer.ts';
 import { tornTailBytes } from './format/sidecar.ts';
@@ -82,7 +84,7 @@ interface StoreParts {
 const DIRECT_WRITERS_MAX = 64;
 
 /** Opens (or makes) the store in `options.directory`; this process owns the directory until `close`. */
-export async function openSegmentStore(options: SegmentStoreOptions): Promise<ShardStore> {
+export async function openSegmentStore(options: SegmentStoreOptions): Promise<DiskStore> {
   const checked = checkOptions(options);
   const { files, directory } = checked;
   await onDisk('creating the data directory', files.mkdir(join(directory, SEGMENTS_DIRECTORY)));
@@ -236,7 +238,7 @@ async function loadOrCreateState(options: CheckedOptions, index: ShardIndex): Pr
   });
 }
 
-class SegmentStore implements ShardStore {
+class SegmentStore implements DiskStore {
   readonly #parts: StoreParts;
   readonly #numbers: ShardNumbers;
   readonly #nonces: NonceSource;
@@ -401,9 +403,23 @@ class SegmentStore implements ShardStore {
     });
   }
 
+  holds(key: ShardKey): boolean {
+    this.#assertOpen();
+    return this.#parts.index.has(key);
+  }
+
+  indicesOf(writeId: WriteId): readonly number[] {
+    this.#assertOpen();
+    return this.#parts.index.indicesOf(writeId);
+  }
+
   async status(): Promise<StoreStatus> {
     this.#assertOpen();
     await this.#space.refresh();
+    return { ...this.totals(), freeFraction: this.#space.freeFraction, pressure: this.#space.pressure };
+  }
+
+  totals(): StoreTotals {
     const { segments, state } = this.#parts;
     const status = { shards: 0, liveBytes: 0, deadBytes: 0, pinnedSegments: 0 };
     for (const segment of segments.all()) {
@@ -416,8 +432,6 @@ class SegmentStore implements ShardStore {
       ...status,
       storeId: state.current.storeId.toString('hex'),
       segments: segments.count,
-      freeFraction: this.#space.freeFraction,
-      pressure: this.#space.pressure,
     };
   }
 
@@ -447,10 +461,14 @@ class SegmentStore implements ShardStore {
     const { segments, cache, index, lock, options } = this.#parts;
     await this.#compactor.stop();
     await this.#committer.close();
-    await segments.close();
-    await cache.close();
-    await releaseLock(lock, options.logger);
-    await index.close();
+    try {
+      await segments.close();
+    } finally {
+      // A disk that failed can be opened again only if its lock and its index were released.
+      await cache.close();
+      await releaseLock(lock, options.logger);
+      await index.close();
+    }
   }
 
   #assertOpen(): void {

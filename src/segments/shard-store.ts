@@ -1,4 +1,5 @@
-// The interface of the storage engine, implemented by segment-store.ts.
+// The interface of the storage engine, implemented by segment-store.ts for one directory and by
+// ../disks/disk-set.ts for all disks of a node.
 //
 // Invariants of every implementation:
 //   S1. A shard is not visible until it is committed. Once `commit` has resolved, all of it survives power
@@ -10,6 +11,7 @@
 //   S4. A read that has started runs to its end, even if the shard is deleted or compacted meanwhile.
 
 import type { ByteRange } from '../core/body.ts';
+import type { WriteId } from '../core/ids.ts';
 import type { ShardKey } from '../core/shard-key.ts';
 
 export interface AppendRequest {
@@ -135,4 +137,16 @@ export interface ShardStore {
   rotateMasterKey(masterKey: Uint8Array): Promise<'rotated' | 'unchanged'>;
   /** Waits for running commits, then closes every file. */
   close(): Promise<void>;
+}
+
+/** The part of the status that needs no system call. */
+export type StoreTotals = Omit<StoreStatus, 'freeFraction' | 'pressure'>;
+
+/** The store of one directory. Its synchronous lookups let a caller decide across disks in one step. */
+export interface DiskStore extends ShardStore {
+  /** Whether the index has a row for the shard, even a damaged one. */
+  holds(key: ShardKey): boolean;
+  /** The indices of the committed shards of one write. */
+  indicesOf(writeId: WriteId): readonly number[];
+  totals(): StoreTotals;
 }

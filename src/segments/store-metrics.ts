@@ -21,7 +21,16 @@ export interface StoreMetrics {
 
 const BATCH_BUCKETS = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024];
 
+const registered = new WeakMap<Metrics, StoreMetrics>();
+
+/** The stores of a node share their metrics, which therefore show the sums over its disks. */
 export function storeMetrics(metrics: Metrics): StoreMetrics {
+  const shared = registered.get(metrics) ?? register(metrics);
+  registered.set(metrics, shared);
+  return shared;
+}
+
+function register(metrics: Metrics): StoreMetrics {
   // The seal workers no longer exist, but dashboards still query this metric.
   metrics.counter('predastore_segments_lost_seal_workers_total', 'Always 0; kept for existing dashboards');
   return {

@@ -83,7 +83,7 @@ async function fromShards(
   keyFiles: StoreKeyFiles,
   flags: Flags,
 ): Promise<number> {
-  const nodes = all.filter(({ directory }) => existsSync(directory.segments));
+  const nodes = all.filter(({ directory }) => [directory.segments, directory.diskListFile].some(existsSync));
   const [target] = nodes;
   if (target === undefined)
     throw misuse(`no shards of a node are in ${placesOf(all)}. Is --base-path right?`);

@@ -17,8 +17,9 @@ import { systemFiles } from '../../platform/files.ts';
 import { systemRandom } from '../../platform/random.ts';
 import { isWrappedWith, rotateMasterKeyOffline } from '../../segments/master-key-rotation.ts';
 import type { NodeSettings } from '../../config/node-settings.ts';
-import { reportEvent } from '../command.ts';
+import { EXIT, reportEvent } from '../command.ts';
 import type { S3dFlags } from '../s3d-flags.ts';
+import { presentDisks } from './present-disks.ts';
 
 /** How long a running node may take: one small file, but its disk may be busy. */
 const ANSWER_LIMIT_MS = 30_000;
@@ -28,22 +29,33 @@ export async function rotate(settings: NodeSettings, flags: S3dFlags<'rotate-key
   const directory = dataDirectoryOf(settings.basePath, settings.node.id);
   const keys = await loadNodeKeys(settings, directory);
   try {
-    const [node, outcome] = [settings.node.id, await rotateNode(directory, keys)];
+    const { present, skipped } = await presentDisks(directory);
+    const paths = present.map(({ path }) => path);
+    const [node, outcome] = [settings.node.id, await rotateNode(directory, paths, keys)];
     reportEvent(flags, { node, outcome }, [`node ${node}: ${outcome}`]);
-    return 0;
+    if (skipped.length === 0) return EXIT.ok;
+    process.stderr.write('Keep the previous key, and run this command again when all disks are back.\n');
+    return EXIT.failed;
   } finally {
     zeroizeKeys(keys);
   }
 }
 
-async function rotateNode(directory: DataDirectory, keys: NodeKeys): Promise<string> {
-  if (await isWrappedWith(systemFiles, directory.segments, keys.masterKey))
-    return 'the key is in use already.';
+async function areWrappedWith(paths: readonly string[], masterKey: Uint8Array): Promise<boolean> {
+  return (await Promise.all(paths.map((path) => isWrappedWith(systemFiles, path, masterKey)))).every(Boolean);
+}
+
+async function rotateNode(
+  directory: DataDirectory,
+  paths: readonly string[],
+  keys: NodeKeys,
+): Promise<string> {
+  if (await areWrappedWith(paths, keys.masterKey)) return 'the key is in use already.';
   const running = await runningNode(directory);
-  if (running === undefined) return rotateStopped(directory, keys);
+  if (running === undefined) return rotateStopped(directory, paths, keys);
   process.kill(running.pid, 'SIGHUP');
   const limitMs = systemClock.monotonicMs() + ANSWER_LIMIT_MS;
-  while (!(await isWrappedWith(systemFiles, directory.segments, keys.masterKey))) {
+  while (!(await areWrappedWith(paths, keys.masterKey))) {
     if (systemClock.monotonicMs() > limitMs) {
       const remedy =
         'See its log, and check that --encryption-key-file is the file that it was started with.';
@@ -54,14 +66,10 @@ async function rotateNode(directory: DataDirectory, keys: NodeKeys): Promise<str
   return 'the running node uses the new key.';
 }
 
-function rotateStopped(directory: DataDirectory, keys: NodeKeys): Promise<string> {
+function rotateStopped(directory: DataDirectory, paths: readonly string[], keys: NodeKeys): Promise<string> {
   return whileClaimed(directory, async () => {
-    const outcome = await rotateMasterKeyOffline({
-      ...keys,
-      directory: directory.segments,
-      files: systemFiles,
-      random: systemRandom,
-    });
-    return outcome === 'rotated' ? 'the new key is in use.' : 'there is nothing to do.';
+    for (const path of paths)
+      await rotateMasterKeyOffline({ ...keys, directory: path, files: systemFiles, random: systemRandom });
+    return 'the new key is in use.';
   });
 }

@@ -1,7 +1,8 @@
 // `s3d rebuild-index` rebuilds the shard index of a stopped node from its sidecars, and `s3d segscan` reports
 // the live, dead and orphaned bytes in each segment of a running or stopped node.
 
-import { dataDirectoryOf, whileClaimed } from '../../data-directory/data-directory.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import { dataDirectoryOf, whileClaimed, type DataDirectory } from '../../data-directory/data-directory.ts';
 import { withStoreKeys } from '../../data-directory/node-keys.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { createLogger } from '../../platform/json-logger.ts';
@@ -10,23 +11,40 @@ import { rebuildIndex, type RebuildReport } from '../../segments/index/rebuild-i
 import type { NodeSettings } from '../../config/node-settings.ts';
 import { scanStore, type StoreScan } from '../../segments/segment-scan.ts';
 import type { S3dFlags } from '../s3d-flags.ts';
+import { EXIT } from '../command.ts';
+import { presentDisks } from './present-disks.ts';
 
 export function rebuild(settings: NodeSettings, flags: S3dFlags<'rebuild-index'>): Promise<number> {
   const directory = dataDirectoryOf(settings.basePath, settings.node.id);
-  return whileClaimed(directory, async () => {
-    const report = await withStoreKeys(settings, (keys) =>
-      rebuildIndex({
-        ...keys,
-        directory: directory.segments,
-        files: systemFiles,
-        openIndexTables: openLmdbTables,
-        logger: createLogger('warn', { node: settings.node.id }),
-        compare: flags.compare === true,
-      }),
-    );
-    process.stdout.write(flags.json === true ? `${JSON.stringify(report)}\n` : describeRebuild(report));
-    return 0;
-  });
+  const options = {
+    files: systemFiles,
+    openIndexTables: openLmdbTables,
+    logger: createLogger('warn', { node: settings.node.id }),
+    compare: flags.compare === true,
+  };
+  const run = (path: string): Promise<RebuildReport> =>
+    withStoreKeys(settings, (keys) => rebuildIndex({ ...keys, ...options, directory: path }));
+  return whileClaimed(directory, () => onDisks(directory, flags, run, describeRebuild));
+}
+
+/** Prints the result for each disk: with --json one line each, which names the disk if there are several. */
+async function onDisks<Result extends object>(
+  directory: DataDirectory,
+  flags: { readonly json?: boolean; readonly disk?: string },
+  run: (path: string) => Promise<Result>,
+  describe: (result: Result) => string,
+): Promise<number> {
+  const { present, skipped } = await presentDisks(directory, flags.disk);
+  if (present.length + skipped.length === 0)
+    throw new PredastoreError('store-damaged', `${directory.segments} has no state file`);
+  const areSeveral = present.length + skipped.length > 1;
+  for (const { id, path } of present) {
+    const result = await run(path);
+    const document = areSeveral ? { disk: id, path, ...result } : result;
+    const text = `${areSeveral ? `disk ${id} (${path})\n` : ''}${describe(result)}`;
+    process.stdout.write(flags.json === true ? `${JSON.stringify(document)}\n` : text);
+  }
+  return skipped.length === 0 ? EXIT.ok : EXIT.failed;
 }
 
 function describeRebuild({ comparison, ...report }: RebuildReport): string {
@@ -47,18 +65,12 @@ function describeRebuild({ comparison, ...report }: RebuildReport): string {
   return `${lines.join('\n')}\n`;
 }
 
-export async function segscan(settings: NodeSettings, flags: S3dFlags<'segscan'>): Promise<number> {
+export function segscan(settings: NodeSettings, flags: S3dFlags<'segscan'>): Promise<number> {
   const directory = dataDirectoryOf(settings.basePath, settings.node.id);
-  const scan = await withStoreKeys(settings, (keys) =>
-    scanStore({
-      ...keys,
-      directory: directory.segments,
-      files: systemFiles,
-      openIndexTables: openLmdbTablesReadOnly,
-    }),
-  );
-  process.stdout.write(flags.json === true ? `${JSON.stringify(scan)}\n` : describeScan(scan));
-  return 0;
+  const options = { files: systemFiles, openIndexTables: openLmdbTablesReadOnly };
+  const run = (path: string): Promise<StoreScan> =>
+    withStoreKeys(settings, (keys) => scanStore({ ...keys, ...options, directory: path }));
+  return onDisks(directory, flags, run, describeScan);
 }
 
 function describeScan({ segments, totals }: StoreScan): string {

@@ -31,6 +31,7 @@ import { View } from '../../metadata/view/view.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { createLogger } from '../../platform/json-logger.ts';
+import { presentDisks } from './present-disks.ts';
 import { liveRows } from '../../segments/store-inspection.ts';
 import { openLmdbTables } from '../../segments/index/lmdb-tables.ts';
 import { misuse } from '../command.ts';
@@ -88,16 +89,12 @@ export async function* shardsOf(
   keys: StoreKeys,
   damage: (bytes: number) => void,
 ): AsyncGenerator<FoundShard> {
-  if (!existsSync(directory.segments)) return;
-  const rows = liveRows({
-    ...keys,
-    directory: directory.segments,
-    files: systemFiles,
-    openIndexTables: openLmdbTables,
-  });
-  for await (const row of rows) {
-    if (row.kind === 'damage') damage(row.bytes);
-    else yield { node: id, write: row.key.writeId, index: row.key.index, seal: row.record };
+  for (const { path } of (await presentDisks(directory)).present) {
+    const rows = liveRows({ ...keys, directory: path, files: systemFiles, openIndexTables: openLmdbTables });
+    for await (const row of rows) {
+      if (row.kind === 'damage') damage(row.bytes);
+      else yield { node: id, write: row.key.writeId, index: row.key.index, seal: row.record };
+    }
   }
 }
 

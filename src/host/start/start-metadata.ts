@@ -18,7 +18,6 @@ import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
-import { holdsSegments } from '../../segments/store-directory.ts';
 import { storageOfServers, syncsEveryWrite } from '../../nats-server/nats-monitor.ts';
 import { OWN_STREAMS } from '../../nats-server/nats-permissions.ts';
 import type { Runtime } from '../../config/node-settings.ts';
@@ -40,8 +39,8 @@ export interface MetadataPlan {
   readonly system: Bus | undefined;
   readonly lines: ViewTransport;
   readonly directory: string;
-  /** Where the shards of this node lie. */
-  readonly segments: string;
+  /** Whether a disk of this node has shards, or may have some. */
+  readonly holdsShards: boolean;
   /** Where the NATS server of this node writes, when it has one. */
   readonly natsServer: string;
   /** Where it is (`s3d rebuild-metadata --apply`), a lost stream is restored from the view of this node. */
@@ -49,7 +48,7 @@ export interface MetadataPlan {
 }
 
 export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promise<MetadataPlane> {
-  const { config, self, bus, system, directory, segments, natsServer, restoreMarker } = plan;
+  const { config, self, bus, system, directory, holdsShards, natsServer, restoreMarker } = plan;
   for (const notice of replicaNotices(config)) runtime.log.warn(notice);
   const restores = existsSync(restoreMarker);
   const leases = leaseBucket(plan, runtime);
@@ -59,7 +58,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     isForming: plan.layout.record?.metadata?.change?.forming === true,
     onRestore: (upTo) => resumePublisherAt(leases, self, upTo),
     peers: peersOf(config, self),
-    holdsShards: await holdsSegments(systemFiles, segments),
+    holdsShards,
     connection: bus.control,
     ...(system !== undefined && { system: system.control }),
     believesLeader: config.nats.believesLeader,

@@ -12,7 +12,7 @@ import { crc32 } from 'node:zlib';
 import { assert } from '../../core/assert.ts';
 import { zeros } from '../../core/buffer-pool.ts';
 import { PredastoreError } from '../../core/errors.ts';
-import { parseWriteId, writeIdBytes } from '../../core/ids.ts';
+import { parseWriteId, writeIdBytes, type WriteId } from '../../core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../core/shard-key.ts';
 import { readUint64, writeUint64 } from '../format/big-endian.ts';
 import { diskError } from '../disk-errors.ts';
@@ -112,6 +112,18 @@ export class ShardIndex {
 
   has(key: ShardKey): boolean {
     return this.#late.has(shardKeyText(key)) || this.#tables.shards.has(encodeKey(key));
+  }
+
+  /** The indices of the shards of one write, of damaged rows too. An index may appear twice. */
+  indicesOf(writeId: WriteId): readonly number[] {
+    const prefix = writeIdBytes(writeId);
+    const indices: number[] = [];
+    for (const key of this.#tables.shards.keys(prefix)) {
+      if (prefix.compare(key, 0, prefix.length) !== 0) break;
+      indices.push(key.readUInt16BE(prefix.length));
+    }
+    for (const { key } of this.#late.values()) if (key.writeId === writeId) indices.push(key.index);
+    return indices;
   }
 
   /** Keys behind `after` in key order, of damaged rows too. */
@@ -295,7 +307,7 @@ async function committed(transaction: Promise<void>): Promise<void> {
   }
 }
 
-function compareKeys(one: ShardKey, other: ShardKey): number {
+export function compareKeys(one: ShardKey, other: ShardKey): number {
   if (one.writeId === other.writeId) return one.index - other.index;
   return one.writeId < other.writeId ? -1 : 1;
 }

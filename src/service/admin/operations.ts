@@ -13,6 +13,7 @@ export interface ClusterSource {
 /** The operations that change or inspect the shape of a cluster. Their features live above the service. */
 const CLUSTER_OPERATIONS = [
   'AdminHealth',
+  'AdminDisks',
   'AdminErasure',
   'AdminMetadata',
   'AdminDoctor',

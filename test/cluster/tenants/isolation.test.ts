@@ -57,6 +57,7 @@ const ADMIN_REQUESTS = {
   AdminKms: ({ kmsKey }) => ({ action: 'rotate', key: kmsKey.arn }),
   AdminKmsUse: ({ kmsKey }) => ({ key: kmsKey.arn }),
   AdminLimitKey: ({ accessKeyId }) => ({ access_key_id: accessKeyId, expires: '2099-01-01T00:00:00Z' }),
+  AdminDisks: () => ({}),
   AdminMaintenance: () => ({}),
   AdminMembership: () => ({ count: true }),
   AdminRemoveSite: ({ site }) => ({ name: site }),

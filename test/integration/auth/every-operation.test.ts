@@ -210,6 +210,7 @@ const ELSEWHERE: readonly OperationName[] = [
   'AdminDoctor',
   'AdminMaintenance',
   'AdminMembership',
+  'AdminDisks',
   'AdminErasure',
   'AdminMetadata',
   'AdminCreateKey',

@@ -3,13 +3,11 @@
 import { cp, readFile, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { startStore } from '../../../src/host/start/start-storage.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
-import { noMetrics } from '../../../src/platform/metrics.ts';
 import { systemFiles } from '../../../src/platform/files.ts';
 import { openLmdbTables } from '../../../src/segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../../../src/segments/index/rebuild-index.ts';
+import { DiskNode } from '../../support/disk-node.ts';
 import { Chance } from '../../simulation/chance.ts';
 import {
   FAST_DISK,
@@ -95,14 +93,12 @@ test.each([[['state']], [['index']], [['state', 'index']]])(
     withBackup(async (directory, backup) => {
       await writeAll(directory, SECRET);
       for (const name of names) await cp(join(backup, name), join(directory, name), { recursive: true });
-      const config = {
-        watermark: { nearFullFraction: 0, fullFraction: 0 },
-        segments: { directWrites: true },
-      };
-      const runtime = { clock: systemClock, log: silentLogger, metrics: noMetrics };
-      const shards = await startStore({ config, directory, keys: { masterKey: MASTER_KEY } }, runtime);
+      const node = await DiskNode.create();
+      await cp(directory, node.path(1), { recursive: true });
+      await node.start();
+      const shards = node.store;
       await store(shards, keyOf(2), 100);
       for (const number of [1, 2, 10, 11]) expect((await shards.verify(keyOf(number))).kind).toBe('whole');
-      await shards.close();
+      await node.close();
     }),
 );

@@ -1,0 +1,49 @@
+// Declares the admin operation that lists and changes the disks of one node.
+
+import { operation } from '../declaration.ts';
+import { diskStatus } from '../disk-status.ts';
+import { flag, integer, list, object, oneOf, text } from '../shape.ts';
+
+const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
+
+export const adminDisks = operation('AdminDisks', {
+  about:
+    'Lists the disks of a node, or adds, drains, removes or replaces one. Send it to the subject of that node.',
+  subject: 's3.admin.disks',
+  errors: ['InvalidRequest', 'NoSuchDisk', 'ServiceUnavailable'],
+  request: {
+    node: integer([1, 65_535], 'With `action`: the node that is meant. Any other node refuses.').optional(),
+    action: oneOf(['add', 'drain', 'remove', 'replace'], 'The change; absent: only report.').optional(),
+    disk: text([1, 4096], 'With `drain`, `remove` and `replace`: the id or the path of the disk.').optional(),
+    path: text(
+      [1, 1024],
+      'With `add` and `replace`: the absolute path of the directory. `replace` defaults to the old one.',
+      '^[^\\u0000-\\u001f]*$',
+    ).optional(),
+    force: flag(
+      'With `remove`: give up the shards on the disk. With `replace`: accept a path where nothing is mounted.',
+    ).optional(),
+  },
+  reply: {
+    node_id: text(16, 'The node that answers.'),
+    disk: integer([1, 65_535], 'The disk that was changed.').optional(),
+    warnings: list(8, text(2048), 'What the operator should know about the change.'),
+    capacity_bytes: counter('Size of the file systems that hold shards. Each is counted once.'),
+    used_bytes: counter('Bytes of shards, including deleted ones that await compaction.'),
+    free_bytes: counter('Free bytes of those file systems.'),
+    disks: list(65_535, diskStatus, 'The disks after the change.'),
+    moves: list(
+      65_535,
+      object({
+        disk: integer([1, 65_535], 'A disk that is draining or read-only.'),
+        complete: flag('The other disks have all of its shards, so it can be removed.'),
+        moved_shards: counter('Shards copied since the node started.'),
+        moved_bytes: counter('Their bytes.'),
+        left_bytes: counter('Bytes that remain to be copied.'),
+        stuck_shards: counter('Shards that the last pass could not copy.'),
+        eta_seconds: counter('Estimated time to the end; absent if there is no estimate.').optional(),
+      }),
+      'The progress of copying shards to other disks.',
+    ),
+  },
+});

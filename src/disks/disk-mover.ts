@@ -1,0 +1,235 @@
+// Moves shards between the disks of a node. It empties draining disks, copies the shards of read-only disks
+// (which cannot be opened after a restart), and removes the duplicates that a returning disk brings back.
+//
+// It keeps no position. What remains on a disk is the work that remains, so a drain resumes after a crash.
+//
+// Invariants:
+//   1. A shard is deleted from its disk only under its lock, after a copy on another disk has been read back
+//      completely.
+//   2. A copy is committed only under the lock, and only if the original still exists and no other copy has
+//      appeared. A shard that was deleted or replaced meanwhile does not come back.
+//   3. One disk is worked on at a time.
+
+import { PredastoreError, errorCodeOf, messageOf } from '../core/errors.ts';
+import type { ShardKey } from '../core/shard-key.ts';
+import { nextTurn, type Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import type { CounterMetric, Metrics } from '../platform/metrics.ts';
+import { supervise } from '../platform/supervise.ts';
+import { Throttle } from '../platform/throttle.ts';
+import type { Disk } from './disk.ts';
+import type { DiskAllocator } from './disk-allocator.ts';
+import { holds } from './disk-set.ts';
+import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
+import type { KeyLocks } from './key-locks.ts';
+
+const PAGE_KEYS = 128;
+/** Shards that are moved at once, so that they share their fsyncs. */
+const WORKERS = 8;
+/** What a shard costs in the throttle beside its bytes. */
+const SHARD_COST_BYTES = 4096;
+/** The pause before another pass over shards that could not be moved. */
+const RETRY_TICKS = 30;
+
+export interface MoverParts {
+  readonly disks: () => readonly Disk[];
+  readonly allocator: DiskAllocator;
+  readonly locks: KeyLocks;
+  readonly bytesPerSecondMax: number;
+  readonly tickMs: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  /** No other disk has a copy of any shard of this disk any more. */
+  readonly onDeduplicated: (disk: Disk) => void;
+  /** Asks for a repair of a shard that cannot be copied. */
+  readonly reportDamage: (key: ShardKey) => Promise<void>;
+}
+
+export interface MoveProgress {
+  readonly startedMs: number;
+  shards: number;
+  bytes: number;
+  /** Shards that the last pass could not move, and the reason for the first of them. */
+  stuck: { count: number; reason: string };
+  /** Every shard of the disk has a copy on another one. */
+  isComplete: boolean;
+}
+
+export class DiskMover {
+  readonly #parts: MoverParts;
+  readonly #throttle: Throttle;
+  readonly #movedBytes: CounterMetric;
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<void>;
+  #changed = new AbortController();
+  readonly #progress = new WeakMap<Disk, MoveProgress>();
+
+  constructor(parts: MoverParts) {
+    this.#parts = parts;
+    this.#throttle = new Throttle(parts.clock, parts.bytesPerSecondMax);
+    this.#movedBytes = parts.metrics.counter(
+      'predastore_disk_moved_bytes_total',
+      'Bytes of shards copied from draining and read-only disks to other disks of the node',
+    );
+    this.#running = this.#run();
+    supervise(this.#running, parts.logger, 'moving shards between disks');
+  }
+
+  /** Undefined unless the disk is being emptied. The counts begin with this process. */
+  progressOf(disk: Disk): Readonly<MoveProgress> | undefined {
+    return isLeaving(disk) ? this.#progress.get(disk) : undefined;
+  }
+
+  /** The disks have changed. The current pass ends and a new one begins, because its result is outdated. */
+  restart(): void {
+    for (const disk of this.#parts.disks()) {
+      const progress = this.#progress.get(disk);
+      if (!isLeaving(disk)) this.#progress.delete(disk);
+      else if (progress !== undefined) progress.isComplete = false;
+    }
+    this.#changed.abort();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#changed.abort();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const { disks, clock, tickMs, logger } = this.#parts;
+    while (!this.#stopping.signal.aborted) {
+      this.#changed = new AbortController();
+      const { signal } = this.#changed;
+      for (const disk of disks()) {
+        if (signal.aborted || !this.#hasWork(disk)) continue;
+        await this.#pass(disk, signal).catch((error: unknown) =>
+          logger.warn('moving shards was interrupted', { disk: disk.id, reason: messageOf(error) }),
+        );
+      }
+      const awaitsWriters = disks().some((disk) => isLeaving(disk) && this.#awaitsWriters(disk));
+      await clock.sleep((awaitsWriters ? 1 : RETRY_TICKS) * tickMs, signal);
+    }
+  }
+
+  #awaitsWriters(disk: Disk): boolean {
+    const progress = this.#progress.get(disk);
+    return progress?.isComplete === false && progress.stuck.count === 0;
+  }
+
+  #hasWork(disk: Disk): boolean {
+    if (disk.store === undefined) return false;
+    if (!isLeaving(disk)) return disk.entry.hasDuplicates;
+    return this.#parts.disks().length > 1 && this.#progress.get(disk)?.isComplete !== true;
+  }
+
+  async #pass(disk: Disk, signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#parts;
+    const stuck = { count: 0, reason: '' };
+    const fresh = { startedMs: clock.monotonicMs(), shards: 0, bytes: 0, stuck, isComplete: false };
+    const progress = this.#progress.get(disk) ?? fresh;
+    if (isLeaving(disk)) this.#progress.set(disk, progress);
+    // A writer that is open now may commit behind the position of this pass.
+    const hadWriters = disk.writers > 0;
+    await this.#forEachKey(disk, signal, (key) =>
+      this.#settle(disk, key, progress, signal).catch(async (error: unknown) => {
+        stuck.count += 1;
+        stuck.reason ||= messageOf(error);
+        if (errorCodeOf(error) === 'shard-corrupt') await this.#parts.reportDamage(key);
+      }),
+    );
+    if (signal.aborted) return;
+    progress.stuck = stuck;
+    if (stuck.count > 0) {
+      logger.warn('some shards cannot be moved yet', { disk: disk.id, ...stuck });
+    } else if (isLeaving(disk)) {
+      progress.isComplete = !hadWriters;
+      if (!hadWriters) logger.info('all shards of a disk are on other disks', { disk: disk.id });
+    } else this.#parts.onDeduplicated(disk);
+  }
+
+  async #forEachKey(disk: Disk, signal: AbortSignal, visit: (key: ShardKey) => Promise<void>): Promise<void> {
+    let after: ShardKey | undefined;
+    while (!signal.aborted) {
+      const page = await disk.use((store) => store.keys(after, PAGE_KEYS));
+      if (page.length === 0) return;
+      after = page.at(-1);
+      const queue = [...page].reverse();
+      const work = async (): Promise<void> => {
+        for (let key = queue.pop(); key !== undefined && !signal.aborted; key = queue.pop()) await visit(key);
+      };
+      const workers = Array.from({ length: WORKERS }, work);
+      await Promise.allSettled(workers);
+      await Promise.all(workers);
+      await this.#throttle.take(page.length * SHARD_COST_BYTES, signal);
+      await nextTurn();
+    }
+  }
+
+  async #settle(disk: Disk, key: ShardKey, progress: MoveProgress, signal: AbortSignal): Promise<void> {
+    if (this.#otherHolder(disk, key) === undefined) {
+      if (!isLeaving(disk)) return;
+      const bytes = await this.#copy(disk, key, signal);
+      progress.shards += 1;
+      progress.bytes += bytes;
+      this.#movedBytes.add(bytes);
+    }
+    const verifiedBytes = await this.#parts.locks.run([key], () => this.#dropOneCopy(disk, key));
+    if (!isLeaving(disk)) await this.#throttle.take(verifiedBytes, signal);
+  }
+
+  #otherHolder(disk: Disk, key: ShardKey): Disk | undefined {
+    return this.#parts.disks().find((other) => other !== disk && other.takesShards && holds(other, key));
+  }
+
+  /** Resolves with the bytes copied. */
+  async #copy(disk: Disk, key: ShardKey, signal: AbortSignal): Promise<number> {
+    const { allocator, locks, logger } = this.#parts;
+    const record = await disk.use((store) => store.record(key));
+    const reader = record && (await disk.use((store) => store.read(key)));
+    if (record === undefined || reader === undefined) return 0;
+    let writer: GuardedWriter | undefined;
+    try {
+      const target = (writer = await allocator.open({ ...reader.stat, replaces: true }));
+      for await (const chunk of guardedReader(disk, reader, logger).bytes()) {
+        await this.#throttle.take(chunk.length, signal);
+        signal.throwIfAborted();
+        await target.write(chunk);
+      }
+      await locks.run([key], async () => {
+        if (holds(disk, key) && this.#otherHolder(disk, key) === undefined) await target.commit(record);
+      });
+      return reader.stat.lengthBytes;
+    } finally {
+      reader.close();
+      await writer?.abort();
+    }
+  }
+
+  /** Deletes the shard from `disk` if the other copy is intact. Resolves with the bytes that it verified. */
+  async #dropOneCopy(disk: Disk, key: ShardKey): Promise<number> {
+    if (!holds(disk, key)) return 0;
+    const other = this.#otherHolder(disk, key);
+    // A read-only disk still has a shard that was deleted or whose copy was lost. The next pass decides.
+    if (other === undefined) {
+      if (isLeaving(disk)) throw new PredastoreError('store-failed', 'the copy of a shard has disappeared');
+      return 0;
+    }
+    const verdict = await other.use((store) => store.verify(key));
+    if (verdict.kind === 'whole') {
+      if (disk.condition === 'ok') await disk.use((store) => store.delete([key]));
+      return verdict.stat.lengthBytes;
+    }
+    if ((await disk.use((store) => store.verify(key))).kind !== 'whole')
+      throw new PredastoreError('shard-corrupt', 'both copies of a shard are damaged');
+    await other.use((store) => store.delete([key]));
+    if (isLeaving(disk))
+      throw new PredastoreError('store-failed', `disk ${other.id} damaged the copy of a shard`);
+    return 0;
+  }
+}
+
+function isLeaving(disk: Disk): boolean {
+  return disk.entry.state === 'draining' || disk.condition === 'read-only';
+}

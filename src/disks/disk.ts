@@ -1,0 +1,381 @@
+// One disk of a node. It opens the store, watches the disk, and opens the store again when the disk returns.
+//
+//   ok         The store serves reads and writes. A full disk is ok; its store refuses new shards.
+//   read-only  The write probe is refused. The store serves reads.
+//   hung       A file operation has not returned for a long time. The store stays open but is not used.
+//   failed     The disk is unmounted or returns errors. The store is closed.
+//
+// Invariants:
+//   1. The store is handed out only while the disk is ok or read-only. Its index is memory-mapped, so a lookup
+//      on a hung disk could block the event loop, and one on a dead disk could end the process.
+//   2. Every call that passed through `guard` is rejected when the disk hangs or fails.
+//   3. A single error fails no disk. It starts a probe, and the probe decides.
+//   4. Time counts towards a hang only while the event loop and the thread pool make progress, so a paused or
+//      overloaded process does not fail its disks.
+
+import { PredastoreError, errorCodeOf, errorOf, messageOf, systemCodeOf } from '../core/errors.ts';
+import type { SpaceReserve } from '../data-directory/space-reserve.ts';
+import { settledWithin, type Clock } from '../platform/clock.ts';
+import { ifExists, type Files, type SpaceStat } from '../platform/files.ts';
+import type { Logger } from '../platform/log.ts';
+import { supervise } from '../platform/supervise.ts';
+import type { DiskStore, StoreTotals } from '../segments/shard-store.ts';
+import type { SegmentStoreOptions } from '../segments/store-options.ts';
+import { DiskFiles } from './disk-files.ts';
+import { deviceOf, isDeviceError, isResourceError, probeWrite, storeIdAt } from './disk-probe.ts';
+import type { DiskEntry, DiskOwner } from './disk-records.ts';
+import { openDisk, READ_ONLY_REMEDY } from './open-disk.ts';
+
+export const TICK_MS = 2_000;
+/** New shards avoid a disk whose oldest operation is this old. */
+const SLOW_TICKS = 2;
+/** Twice the time after which Linux resets a SCSI or NVMe device. */
+const HUNG_TICKS = 30;
+const WRITE_PROBE_TICKS = 15;
+/** How long a tick waits for the thread pool. */
+const POOL_WAIT_TICKS = 5;
+/** A disk that returned errors is left alone for this long, so that it does not come and go. */
+const RETRY_TICKS = 150;
+/** The same for other causes, such as permissions, which an operator may correct at any time. */
+const REOPEN_TICKS = 10;
+/** A disk fails after this many device errors in at least SICK_FILES files, even if its probe succeeds. */
+const SICK_ERRORS = 32;
+const SICK_FILES = 4;
+const CLOSE_WAIT_MS = 5_000;
+
+type DiskCondition = 'opening' | 'ok' | 'read-only' | 'hung' | 'failed';
+export type MasterKeys = Pick<SegmentStoreOptions, 'masterKey' | 'previousMasterKey'>;
+
+export interface DiskParts {
+  readonly owner: DiskOwner;
+  readonly storeOptions: Omit<SegmentStoreOptions, 'directory' | 'files' | keyof MasterKeys>;
+  readonly createFiles: () => Files;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly tickMs: number;
+  readonly threadsMax: () => number;
+  /** Whether this is the node's only disk. */
+  readonly isAlone: () => boolean;
+  /** The device of the data directory, which has a space reserve of its own. */
+  readonly homeDevice: string;
+  readonly onChange: (disk: Disk) => void;
+}
+
+export class Disk {
+  entry: DiskEntry;
+  readonly path: string;
+  /** Writers that have been given this disk and have not ended. */
+  writers = 0;
+  /** As of the last probe. */
+  space: SpaceStat = { totalBytes: 0, availableBytes: 0 };
+  /** Why the store could not be opened although the disk is there. */
+  openError: unknown;
+  /** While another Disk is being opened in its place, this one does not try to open the directory. */
+  isBeingReplaced = false;
+  readonly #parts: DiskParts;
+  readonly #logger: Logger;
+  readonly #baseFiles: Files;
+  readonly #files: DiskFiles;
+  readonly #stopping = new AbortController();
+  readonly #guarded = new Set<(error: Error) => void>();
+  #keys: MasterKeys;
+  #condition: DiskCondition = 'opening';
+  #problem: string | undefined;
+  #opened: { readonly store: DiskStore; readonly reserve: SpaceReserve } | undefined;
+  #closing: Promise<void> = Promise.resolve();
+  #checking: Promise<void> | undefined;
+  #isNew = false;
+  #tick = 0;
+  #nextWriteProbeTick = 0;
+  #nextOpenTick = 0;
+  #suspectedTick = -1;
+  #errors = { sinceTick: 0, count: 0, paths: new Set<string>() };
+
+  constructor(parts: DiskParts, disk: { entry: DiskEntry; path: string; keys: MasterKeys }) {
+    this.#parts = parts;
+    this.entry = disk.entry;
+    this.path = disk.path;
+    this.#keys = disk.keys;
+    this.#logger = parts.logger.child({ disk: disk.entry.id });
+    this.#baseFiles = parts.createFiles();
+    this.#files = new DiskFiles({
+      files: this.#baseFiles,
+      path: disk.path,
+      threadsMax: parts.threadsMax,
+      onError: (error, path) => this.#noteError(error, path),
+    });
+  }
+
+  get id(): number {
+    return this.entry.id;
+  }
+
+  get condition(): DiskCondition {
+    return this.#condition;
+  }
+
+  /** What is wrong and what to do about it; undefined while the disk is ok. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  /** Undefined unless the disk can be read. */
+  get store(): DiskStore | undefined {
+    return this.#condition === 'ok' || this.#condition === 'read-only' ? this.#opened?.store : undefined;
+  }
+
+  get totals(): StoreTotals | undefined {
+    return this.store?.totals();
+  }
+
+  /** Undefined unless the disk can be read. */
+  get device(): string | undefined {
+    const { identity } = this.#files;
+    return this.store === undefined || identity === undefined ? undefined : deviceOf(identity);
+  }
+
+  get takesShards(): boolean {
+    return this.#condition === 'ok' && this.entry.state === 'active';
+  }
+
+  get isSlow(): boolean {
+    return this.#files.stalledTicks >= SLOW_TICKS;
+  }
+
+  /** The disk is slow and all of its threads are taken. */
+  get isCongested(): boolean {
+    return this.#files.hasQueue && this.isSlow;
+  }
+
+  /** Resolves when the disk is open, failed or hung. With `isNew`, a store is created if there is none. */
+  async start(isNew: boolean): Promise<void> {
+    this.#isNew = isNew;
+    supervise(this.#watch(), this.#logger, 'watching a disk');
+    await Promise.allSettled([this.guard(this.#check())]); // `condition` has the outcome
+  }
+
+  /** Settles as `work` does, or rejects as soon as the disk hangs or fails. */
+  guard<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#guarded.add(reject);
+      work.then(
+        (value) => {
+          this.#guarded.delete(reject);
+          resolve(value);
+        },
+        (error: unknown) => {
+          this.#guarded.delete(reject);
+          // Errors of the index do not pass through DiskFiles.
+          if (errorCodeOf(error) === 'store-failed') this.#suspect();
+          reject(errorOf(error));
+        },
+      );
+    });
+  }
+
+  /** Runs `work` on the store, guarded. Rejects with `store-failed` if the disk cannot be read. */
+  use<T>(work: (store: DiskStore) => Promise<T>): Promise<T> {
+    const { store } = this;
+    return store === undefined ? Promise.reject(this.unavailable()) : this.guard(work(store));
+  }
+
+  /** Runs a lookup in the index. Undefined if the disk or the index cannot be read. */
+  lookUp<T>(lookup: (store: DiskStore) => T): T | undefined {
+    const { store } = this;
+    try {
+      return store && lookup(store);
+    } catch (error) {
+      if (errorCodeOf(error) !== 'store-failed') throw error;
+      this.#fail(`its index cannot be read (${messageOf(error)}). Run \`s3d rebuild-index\`.`, RETRY_TICKS);
+      return undefined;
+    }
+  }
+
+  unavailable(): PredastoreError {
+    return new PredastoreError(
+      'store-failed',
+      `disk ${this.id} is unavailable: ${this.#problem ?? 'closed'}`,
+    );
+  }
+
+  /** A disk that cannot be written now takes the key when it returns, if this process still runs then. */
+  async rotateMasterKey(masterKey: Uint8Array): Promise<'rotated' | 'unchanged' | 'postponed'> {
+    this.#keys = { masterKey, previousMasterKey: this.#keys.previousMasterKey ?? this.#keys.masterKey };
+    return this.#condition === 'ok' ? this.guard(this.#applyKey()) : 'postponed';
+  }
+
+  /** Closes the store. It does not wait long for a disk that is not ok. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    const isResponsive = this.#condition === 'ok' && !this.isSlow;
+    this.#condition = 'failed';
+    const closed = Promise.allSettled([this.#checking]).then(() => this.#closeStore());
+    await (isResponsive ? closed : settledWithin(this.#parts.clock, CLOSE_WAIT_MS, closed));
+    this.#rejectGuarded();
+  }
+
+  async #watch(): Promise<void> {
+    const { clock, tickMs } = this.#parts;
+    const { signal } = this.#stopping;
+    for (;;) {
+      await clock.sleep(tickMs, signal);
+      // The pool runs its jobs in order. When this one returns, the disk's operations have had a thread.
+      if (this.#files.isBusy)
+        await settledWithin(clock, POOL_WAIT_TICKS * tickMs, this.#baseFiles.identityOf('/'));
+      if (signal.aborted) return;
+      this.#tick += 1;
+      this.#files.tick();
+      if (this.#files.stalledTicks >= HUNG_TICKS && this.#condition !== 'failed') {
+        const seconds = Math.round((HUNG_TICKS * tickMs) / 1000);
+        this.#become('hung', `${this.path} has not answered for ${seconds} s. ${this.#replaceRemedy()}`);
+      }
+      void this.#check();
+    }
+  }
+
+  /** Never rejects. Concurrent callers share one check. */
+  #check(): Promise<void> {
+    this.#checking ??= (this.#opened === undefined ? this.#open() : this.#probe())
+      .catch((error: unknown) => {
+        if (isResourceError(error) && this.#opened !== undefined)
+          this.#logger.warn('a disk cannot be probed', { reason: messageOf(error) });
+        else this.#fail(this.#describe(error), isDeviceError(error) ? RETRY_TICKS : REOPEN_TICKS);
+      })
+      .finally(() => (this.#checking = undefined));
+    return this.#checking;
+  }
+
+  async #open(): Promise<void> {
+    if (this.#tick < this.#nextOpenTick || this.isBeingReplaced) return;
+    await this.#closing;
+    const { owner, storeOptions, clock, homeDevice } = this.#parts;
+    const [keys, isNew] = [this.#keys, this.#isNew];
+    this.#isNew = false;
+    const own = { directory: this.path, files: this.#files, clock, logger: this.#logger };
+    const plan = { entry: this.entry, owner, isNew, options: { ...storeOptions, ...keys, ...own } };
+    const outcome = await openDisk(plan).catch((error: unknown) => {
+      this.openError = error;
+      throw error;
+    });
+    if (outcome.kind === 'missing') {
+      this.#fail(outcome.problem, 0);
+      return;
+    }
+    this.#opened = outcome;
+    this.space = await this.#files.statfs(this.path);
+    const isSeparate = deviceOf(this.#files.identity ?? '') !== homeDevice;
+    this.entry = { ...this.entry, store: outcome.store.totals().storeId, isSeparate };
+    if (isSeparate) outcome.reserve.start();
+    this.#nextWriteProbeTick = this.#tick + WRITE_PROBE_TICKS;
+    await this.#applyKey();
+    this.#become('ok', undefined);
+  }
+
+  async #probe(): Promise<void> {
+    const files = this.#files;
+    const isThorough = this.#tick >= this.#nextWriteProbeTick || this.#condition === 'hung';
+    if (isThorough) this.#nextWriteProbeTick = this.#tick + WRITE_PROBE_TICKS;
+    if (this.#condition === 'hung' && this.isSlow) return;
+    if (!(await this.#isInPlace(isThorough))) {
+      this.#fail(`${this.path} is no longer mounted. Mount it again. ${this.#replaceRemedy()}`, 0);
+      return;
+    }
+    this.space = await files.statfs(this.path);
+    if (!isThorough) return;
+    const access = await probeWrite(files, this.path);
+    if (this.#opened === undefined || (this.#condition === 'hung' && this.isSlow)) return;
+    if (access === 'read-only') {
+      this.#become('read-only', `${this.path} is read-only. ${READ_ONLY_REMEDY}, or remove the disk.`);
+      return;
+    }
+    if (this.#condition !== 'ok') await this.#applyKey();
+    this.#become('ok', undefined);
+  }
+
+  async #isInPlace(isThorough: boolean): Promise<boolean> {
+    const files = this.#files;
+    if ((await ifExists(files.identityOf(this.path), ['ENOTDIR'])) !== files.identity) return false;
+    return !isThorough || (await storeIdAt(files, this.path)) === this.entry.store;
+  }
+
+  async #applyKey(): Promise<'rotated' | 'unchanged'> {
+    const keys = this.#keys;
+    if (this.#opened === undefined) throw this.unavailable();
+    const outcome = await this.#opened.store.rotateMasterKey(keys.masterKey);
+    if (this.#keys === keys) this.#keys = { masterKey: keys.masterKey };
+    return outcome;
+  }
+
+  #noteError(error: unknown, path: string): void {
+    // The store removes files that may not exist, and handles a full disk itself.
+    if (['ENOENT', 'ENOSPC', 'EDQUOT'].includes(systemCodeOf(error) ?? '') || this.#condition !== 'ok')
+      return;
+    this.#suspect();
+    // The only disk stays in use for as long as its probe succeeds, because nothing could take its place.
+    if (!isDeviceError(error) || this.#parts.isAlone()) return;
+    if (this.#tick - this.#errors.sinceTick > RETRY_TICKS)
+      this.#errors = { sinceTick: this.#tick, count: 0, paths: new Set() };
+    const errors = this.#errors;
+    errors.count += 1;
+    if (errors.paths.size < SICK_FILES) errors.paths.add(path);
+    if (errors.count >= SICK_ERRORS && errors.paths.size >= SICK_FILES)
+      this.#fail(this.#describe(error), RETRY_TICKS);
+  }
+
+  /** Probes the disk now, or at the next tick if it has been suspected in this one already. */
+  #suspect(): void {
+    if (this.#condition !== 'ok') return;
+    this.#nextWriteProbeTick = this.#tick;
+    if (this.#suspectedTick === this.#tick) return;
+    this.#suspectedTick = this.#tick;
+    void this.#check();
+  }
+
+  #describe(error: unknown): string {
+    const reason = messageOf(error);
+    return isDeviceError(error)
+      ? `${this.path} returns errors (${reason}). ${this.#replaceRemedy()}`
+      : reason;
+  }
+
+  #replaceRemedy(): string {
+    return `If the disk is lost, run \`predastore disk replace ${this.id}\`.`;
+  }
+
+  #fail(problem: string, retryTicks: number): void {
+    this.#nextOpenTick = this.#tick + retryTicks;
+    this.#become('failed', problem);
+    void this.#closeStore();
+  }
+
+  /** Never rejects. */
+  #closeStore(): Promise<void> {
+    const opened = this.#opened;
+    if (opened === undefined) return this.#closing;
+    this.#opened = undefined;
+    this.#closing = Promise.all([opened.reserve.stop(), opened.store.close()]).then(
+      () => undefined,
+      (error: unknown) => this.#logger.warn('a disk did not close cleanly', { reason: messageOf(error) }),
+    );
+    return this.#closing;
+  }
+
+  #become(condition: DiskCondition, problem: string | undefined): void {
+    if (this.#stopping.signal.aborted) return;
+    // The disk may have failed while the probe that found it readable was running.
+    if (this.#opened === undefined && (condition === 'ok' || condition === 'read-only')) return;
+    const before = this.#condition;
+    this.#condition = condition;
+    this.#problem = problem;
+    if (condition === before) return;
+    if (condition !== 'ok') this.#logger.error(`a disk is ${condition}`, { problem });
+    else if (before !== 'opening') this.#logger.info('a disk is in service again', { path: this.path });
+    if (this.store === undefined) this.#rejectGuarded();
+    this.#parts.onChange(this);
+  }
+
+  #rejectGuarded(): void {
+    for (const reject of this.#guarded) reject(this.unavailable());
+    this.#guarded.clear();
+  }
+}

@@ -1,0 +1,197 @@
+// A disk that is unmounted, returns errors, hangs or turns read-only costs only its own shards.
+
+import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { systemClock } from '../../../src/platform/clock.ts';
+import { mayHoldShards, requireKeyOfDisks } from '../../../src/disks/stored-disks.ts';
+import { DiskNode, systemError, WRITES } from '../../support/disk-node.ts';
+import { bytesOf, keyOf, load, MASTER_KEY, openStore, store } from '../../support/segment-stores.ts';
+import { until } from '../../support/until.ts';
+
+jest.setTimeout(120_000);
+
+let node: DiskNode;
+beforeEach(async () => {
+  node = await DiskNode.create();
+});
+afterEach(() => node.close());
+
+const KEYS = Array.from({ length: 60 }, (_, at) => keyOf(at + 1));
+const NEW_KEY = Buffer.alloc(32, 9);
+
+/** Resolves with the shards of the first disk and of the second. */
+async function fillTwo() {
+  await node.start(2);
+  await Promise.all(KEYS.map((key) => store(node.store, key, 300)));
+  const on = (disk: number) => KEYS.filter((key) => node.holders(key).includes(disk));
+  return [on(1), on(2)] as const;
+}
+
+async function expectReadable(keys: typeof KEYS) {
+  for (const key of keys) expect(await load(node.store, key)).toEqual(bytesOf(key, 300));
+}
+
+test('a disk that is unmounted while running fails alone, and nothing is written to its mount point', async () => {
+  const [kept, lost] = await fillTwo();
+  const offer = node.offers.at(-1);
+  await node.unmount(2);
+  // A new segment or a key rotation replaces the state file by its path.
+  await node.store.rotateMasterKey(NEW_KEY).catch(() => undefined);
+  await node.untilStates('active', 'failed');
+  expect(node.events.at(-1)).toBe('disk 2 failed');
+  expect(node.offers.at(-1)).toEqual(offer);
+  await expectReadable(kept);
+  expect(await node.store.stat(lost[0]!)).toBeUndefined();
+  await expect(node.store.read(lost[0]!)).rejects.toMatchObject({ code: 'store-failed' });
+  await store(node.store, keyOf(100), 10);
+  expect(await readdir(node.path(2))).toEqual([]);
+  await node.mount(2);
+  await node.untilStates('active', 'active');
+  expect(node.events.at(-1)).toBe('disk 2 returned');
+  node.plan.keys = { masterKey: NEW_KEY };
+  await node.restart();
+  await expectReadable(KEYS);
+});
+
+test('a returning disk loses its duplicates, and shows the deletions that it missed as orphans', async () => {
+  const [, lost] = await fillTwo();
+  const [deleted, ...rebuilt] = lost;
+  await node.restart(() => node.unmount(2));
+  expect(node.states).toEqual(['active', 'failed']);
+  for (const key of rebuilt) await node.rebuild(key, 300);
+  expect(await node.store.delete([deleted!])).toBe(0);
+  await node.restart(() => node.mount(2));
+  expect(await node.store.keys(undefined, 100)).toEqual(KEYS);
+  await until(() => Promise.resolve(node.shards[1] === 1));
+  await expectReadable(KEYS);
+  expect(await node.store.delete([deleted!])).toBe(1);
+});
+
+test('the only disk is not formatted when it is unmounted at the start, and the node reports it', async () => {
+  await node.start();
+  await store(node.store, KEYS[0]!, 300);
+  await node.restart(() => node.unmount(1));
+  expect(node.status.disks).toMatchObject([{ state: 'failed', problem: expect.stringContaining('Mount') }]);
+  await expect(store(node.store, keyOf(100), 10)).rejects.toMatchObject({ code: 'store-failed' });
+  expect(await mayHoldShards(node.directory)).toBe(true);
+  await node.mount(1);
+  await node.untilStates('active');
+  await expectReadable([KEYS[0]!]);
+});
+
+test('the store of an earlier release becomes disk 1, and is not replaced if it is unmounted', async () => {
+  const earlier = await openStore(node.path(1));
+  await store(earlier, KEYS[0]!, 300);
+  await earlier.close();
+  await writeFile(node.directory.maintenanceFile, '{}');
+  await node.unmount(1);
+  await node.start();
+  await node.restart();
+  expect(node.states).toEqual(['failed']);
+  await node.restart(() => node.mount(1));
+  await expectReadable([KEYS[0]!]);
+});
+
+test('a deleted `segments` starts empty, unless it was a file system of its own', async () => {
+  await node.start();
+  await store(node.store, KEYS[0]!, 300);
+  node.spaces.set(node.path(1), { totalBytes: 2 ** 25, availableBytes: 2 ** 24 });
+  await node.restart(() => rm(node.path(1), { recursive: true }));
+  expect(node.status.disks).toMatchObject([{ state: 'active', shards: 0 }]);
+  await node.restart(() => rm(node.path(1), { recursive: true }));
+  expect(node.states).toEqual(['failed']);
+  await mkdir(node.path(1));
+  await expect(node.ask({ action: 'replace', disk: '1' })).rejects.toThrow('no disk seems to be mounted');
+  await node.ask({ action: 'replace', disk: '1', force: true });
+  await node.restart();
+  expect(node.states).toEqual(['active']);
+});
+
+test('a disk that returns errors fails, and new shards go to the other one', async () => {
+  const [kept] = await fillTwo();
+  node.fail(2, 'EIO');
+  await node.untilStates('active', 'failed');
+  expect(node.status.disks[1]!.problem).toContain('disk replace 2');
+  await Promise.all([100, 101, 102].map((number) => store(node.store, keyOf(number), 10)));
+  await expectReadable(kept);
+  await node.restart();
+  expect(node.states).toEqual(['active', 'failed']);
+  node.heal(2);
+  await node.ask({ action: 'add', path: node.path(2) });
+  await expectReadable(KEYS);
+});
+
+test('a node whose only disk returns errors starts', async () => {
+  await node.start();
+  await node.restart(() => Promise.resolve(node.fail(1, 'EIO')));
+  expect(node.states).toEqual(['failed']);
+});
+
+test('bad sectors in one file do not fail a disk', async () => {
+  const [, bad] = await fillTwo();
+  let probes = 0;
+  node.hooks.set(node.path(2), (operation, path) => {
+    if (operation === 'datasync' && path.endsWith('probe')) probes += 1;
+    if (operation === 'pread' && path.endsWith('.idx')) throw systemError('EIO');
+    return undefined;
+  });
+  for (let round = 0; round < 50; round += 1) await expect(load(node.store, bad[0]!)).rejects.toThrow('EIO');
+  await until(() => Promise.resolve(probes >= 2));
+  expect(node.events).not.toContain('disk 2 failed');
+});
+
+test('a hung disk takes few threads, releases its callers, and is used again when it answers', async () => {
+  const [kept, stuck] = await fillTwo();
+  await expectReadable(KEYS);
+  const { release, held } = node.hold(2);
+  const reads = Promise.allSettled(stuck.map((key) => load(node.store, key)));
+  await expectReadable(kept);
+  expect(new Set((await reads).map(({ status }) => status))).toEqual(new Set(['rejected']));
+  expect(node.states).toEqual(['active', 'failed']);
+  expect(node.events.at(-1)).toBe('disk 2 hung');
+  expect(held()).toBeLessThanOrEqual(4);
+  await store(node.store, keyOf(100), 10);
+  release();
+  await node.untilStates('active', 'active');
+  await expectReadable(KEYS);
+  await until(async () => (await node.store.status()).pinnedSegments === 0);
+});
+
+test('a process that stands still does not fail a disk that has an operation running', async () => {
+  const [, slow] = await fillTwo();
+  const { release, held } = node.hold(2, ['pread']);
+  const read = load(node.store, slow[0]!);
+  await until(() => Promise.resolve(held() > 0));
+  // Longer than a disk may hang.
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000);
+  await systemClock.sleep(1);
+  release();
+  expect(await read).toHaveLength(300);
+  expect(node.events).not.toContain('disk 2 hung');
+});
+
+test('a read-only disk is read, is copied to the other disk, and can then be removed', async () => {
+  await fillTwo();
+  node.fail(2, 'EROFS', WRITES);
+  await node.untilStates('active', 'read-only');
+  await expectReadable(KEYS);
+  await store(node.store, keyOf(100), 10);
+  await until(async () => (await node.ask({})).moves[0]!.complete);
+  expect((await node.ask({ action: 'remove', disk: '2' })).warnings).toEqual([]);
+  await expectReadable(KEYS);
+});
+
+test('a disk that missed a key rotation fails alone, until the previous key is given', async () => {
+  await fillTwo();
+  await node.restart(() => node.unmount(1));
+  expect(await node.store.rotateMasterKey(NEW_KEY)).toBe('rotated');
+  node.plan.keys = { masterKey: NEW_KEY };
+  await node.restart(() => node.mount(1));
+  expect(node.states).toEqual(['failed', 'active']);
+  await requireKeyOfDisks(node.directory, { masterKey: NEW_KEY, previousMasterKey: undefined });
+  const wrong = { masterKey: Buffer.alloc(32, 1), previousMasterKey: undefined };
+  await expect(requireKeyOfDisks(node.directory, wrong)).rejects.toMatchObject({ code: 'invalid-key-file' });
+  node.plan.keys = { masterKey: NEW_KEY, previousMasterKey: MASTER_KEY };
+  await node.restart();
+  await expectReadable(KEYS);
+});
