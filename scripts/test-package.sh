@@ -95,7 +95,7 @@ mock_systemd() {
 }
 
 expect_no_service_change() {
-  if grep -vE '^(daemon-reload|is-active)' "$root/systemctl.log"; then fail "$1 changed the state of the service"; fi
+  if grep -vE '^(daemon-reload|is-active|cat)' "$root/systemctl.log"; then fail "$1 changed the state of the service"; fi
 }
 
 kept_files() { (cd "$root" && find etc/predastore var/lib/predastore -type f -print0 | sort -z | xargs -0 sha256sum); }
@@ -141,9 +141,11 @@ test_tarball() {
   stop_node
 
   # Doctor must explain why a stopped node would not start.
-  inside chown root /etc/predastore/encryption.key
+  inside chown root /etc/predastore/encryption.key /etc/predastore/admin.secret
   if inside predastore doctor >"$root/doctor.log"; then fail 'doctor overlooked a stopped node'; fi
-  grep -q 'chown predastore /etc/predastore/encryption.key' "$root/doctor.log" || fail "$(cat "$root/doctor.log")"
+  for name in encryption.key admin.secret; do
+    grep -q "chown predastore /etc/predastore/$name" "$root/doctor.log" || fail "$(cat "$root/doctor.log")"
+  done
 }
 
 ip link set lo up

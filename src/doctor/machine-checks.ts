@@ -14,7 +14,8 @@ import type { Files } from '../platform/files.ts';
 import { nativeCoreState } from '../platform/native-status.ts';
 import type { Random } from '../platform/random.ts';
 import { checkCertificate } from './certificates.ts';
-import { attempt, failed, unknown, warning, type Check, type CheckName } from './check.ts';
+import { attempt, failed, unknown, type Check, type CheckName } from './check.ts';
+import { checkConfigFile } from './config-file.ts';
 import { checkDirectory, checkFile, type Account, type NeededFile } from './file-access.ts';
 import { checkFsync, hungDisk } from './fsync-latency.ts';
 import { checkDescriptors, checkUdpBuffers } from './kernel-limits.ts';
@@ -58,19 +59,19 @@ export class MachineChecks {
     const usable = disks.filter(({ problem }) => problem === undefined).map(({ path }) => path);
     const paths = [...new Set([directory.path, ...usable])];
     const usesQuic = config.transport === 'quic' && node.storage !== undefined;
+    const file = checkConfigFile(config.file);
     const groups = await Promise.all([
       attempt('ports', () => checkPorts(config, node.id, this.#runtime)),
       attempt('udp-buffers', () => (usesQuic ? checkUdpBuffers(nativeCoreState === 'loaded') : [])),
       attempt('descriptors', () => checkDescriptors(pid)),
-      ...neededFiles(settings, directory).map((file) =>
-        this.#onDisk('files', file.path, () => checkFile(file, user)),
+      ...neededFiles(settings, directory, file.secretFiles).map((needed) =>
+        this.#onDisk('files', needed.path, () => checkFile(needed, user)),
       ),
       ...paths.map((path) => this.#onDisk('files', path, () => checkDirectory(path, user))),
       ...paths.map((path) => this.#onDisk('fsync', path, () => checkFsync(path, this.#runtime))),
       this.#checkCertificate(settings, directory),
     ]);
-    const notices = config.notices.map((notice) => warning('configuration', notice, `Edit ${config.file}.`));
-    return [...groups.flat(), ...disks.flatMap(diskProblem), ...notices];
+    return [...groups.flat(), ...disks.flatMap(diskProblem), ...file.checks];
   }
 
   async #checkCertificate(
@@ -100,7 +101,11 @@ export class MachineChecks {
   }
 }
 
-function neededFiles(settings: NodeSettings, directory: DataDirectory): readonly NeededFile[] {
+function neededFiles(
+  settings: NodeSettings,
+  directory: DataDirectory,
+  secretFiles: readonly string[],
+): readonly NeededFile[] {
   const { config, encryptionKeyFile, previousEncryptionKeyFile, tls } = settings;
   const keys = new Set([encryptionKeyFile, clusterKeyFileOf(settings, directory), previousEncryptionKeyFile]);
   // The key of `[iam]` is shared with a group of services.
@@ -111,7 +116,7 @@ function neededFiles(settings: NodeSettings, directory: DataDirectory): readonly
   });
   const other = (path: string, exposingBits = 0): NeededFile => ({ path, exposingBits, isKey: false });
   return [
-    other(config.file),
+    ...[config.file, ...new Set(secretFiles)].map((path) => other(path)),
     ...[...keys].flatMap((path) => (path === undefined ? [] : [keyFile(path)])),
     ...(tls === undefined ? [] : [other(tls.certFile), other(tls.keyFile, 0o007)]),
   ];

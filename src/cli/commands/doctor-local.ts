@@ -13,6 +13,7 @@ import { dataDirectoryOf, runningNode } from '../../data-directory/data-director
 import { attempt, failed, unknown, type Check } from '../../doctor/check.ts';
 import { conflictWarning } from '../../doctor/cluster-checks.ts';
 import { accountOf, type Account } from '../../doctor/file-access.ts';
+import { SYSTEM_DIRECTORIES, type InstalledNode } from '../../enrollment/installed-node.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { ifExists, systemFiles } from '../../platform/files.ts';
 import { systemRandom } from '../../platform/random.ts';
@@ -36,7 +37,12 @@ export interface LocalNodes {
   readonly problems: readonly Check[];
 }
 
-export function localNodes(access: ClusterAccess, flags: Flags): LocalNodes {
+/** `access` is undefined if the files of the installed node do not load. */
+export function localNodes(
+  access: ClusterAccess | undefined,
+  installed: InstalledNode | undefined,
+  flags: Flags,
+): LocalNodes {
   const problems: Check[] = [];
   const orElse = <T>(fallback: T, read: () => T): T => {
     try {
@@ -46,9 +52,15 @@ export function localNodes(access: ClusterAccess, flags: Flags): LocalNodes {
       return fallback;
     }
   };
-  const nodes = orElse([], () => settingsOf(access, flags)).map((settings) => ({
+  const own = { ...flags, 'config-dir': undefined };
+  const find = (): readonly NodeSettings[] => {
+    if (installed === undefined) return access === undefined ? [] : settingsOf(access, own);
+    const environment = { ...installed.variables, ...process.env };
+    return [resolveSettings({ ...own, config: installed.configFile }, environment).settings];
+  };
+  const nodes = orElse([], find).map((settings) => ({
     ...orElse({ settings, conflicts: [] }, () => withLayout(settings)),
-    isService: settings.config.file.startsWith('/etc/predastore/'),
+    isService: installed?.directory === SYSTEM_DIRECTORIES.config,
   }));
   return { nodes, problems };
 }

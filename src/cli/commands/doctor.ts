@@ -10,11 +10,13 @@ import { attempt, failed, ok, RESULTS, worstFirst, type Check, type Result } fro
 import { checkSynchronization } from '../../doctor/clocks.ts';
 import { checkCluster, notChecked, type NodeReport } from '../../doctor/cluster-checks.ts';
 import { checkPorts } from '../../doctor/ports.ts';
+import type { InstalledNode } from '../../enrollment/installed-node.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { systemRandom } from '../../platform/random.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, report } from '../command.ts';
-import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
+import { clusterAccess, variable, type ClusterAccess } from './cluster-access.ts';
+import { defaultNode } from './default-node.ts';
 import { checkLocalNode, localNodes, type LocalNode } from './doctor-local.ts';
 import { NodeCalls } from './node-calls.ts';
 
@@ -29,9 +31,10 @@ interface Survey {
 }
 
 export async function doctor(input: Input<'doctor'>): Promise<number> {
-  const access = clusterAccess(input);
-  const { nodes: local, problems } = localNodes(access, input.flags);
-  const { connection, reports } = await surveyCluster(access, local);
+  const { access, installed, problem } = locate(input);
+  const { nodes: local, problems } = localNodes(access, installed, input.flags);
+  const { connection, reports } =
+    access === undefined ? notAsked(problem) : await surveyCluster(access, local);
   const selfChecked = reports.filter(({ isSelfChecked }) => isSelfChecked).map(({ node }) => node);
   const unchecked = local.filter(({ settings }) => !selfChecked.includes(settings.node.id));
   const direct = await Promise.all(
@@ -40,7 +43,7 @@ export async function doctor(input: Input<'doctor'>): Promise<number> {
   const ofNodes = [...reports, ...direct]
     .sort((a, b) => a.node - b.node)
     .flatMap(({ node, checks }) => checks.map((check) => ({ node, ...check })));
-  const general = await checkThisMachine(access, local.length > 0, connection);
+  const general = await checkThisMachine(access?.config, local.length > 0, connection);
   const rows = worstFirst<Row>([...problems, connection, ...general, ...ofNodes]);
   const result = rows[0]?.result ?? 'unknown';
   report(
@@ -49,6 +52,32 @@ export async function doctor(input: Input<'doctor'>): Promise<number> {
     linesOf(rows, input.flags.all === true),
   );
   return result === 'failed' ? EXIT.failed : EXIT.ok;
+}
+
+/** Unusable files of an installed node are a result. Any other error here is a mistake in the command line. */
+function locate(input: Input<'doctor'>): {
+  access?: ClusterAccess;
+  installed: InstalledNode | undefined;
+  problem?: unknown;
+} {
+  try {
+    const access = clusterAccess(input);
+    return { access, installed: access.node };
+  } catch (error) {
+    const configDir = input.flags['config-dir'];
+    const cluster = input.cluster ?? variable('config');
+    const installed = defaultNode({ configDir, cluster, environment: process.env });
+    if (installed === undefined || (configDir !== undefined && input.cluster !== undefined)) throw error;
+    return { installed, problem: error };
+  }
+}
+
+function notAsked(error: unknown): Survey {
+  const remedy = 'Correct the other failures, and start the nodes that are stopped.';
+  return {
+    connection: failed('cluster', `The cluster cannot be asked: ${messageOf(error)}`, remedy),
+    reports: [],
+  };
 }
 
 async function surveyCluster(access: ClusterAccess, local: readonly LocalNode[]): Promise<Survey> {
@@ -77,16 +106,14 @@ async function surveyCluster(access: ClusterAccess, local: readonly LocalNode[])
       reports: [...reports, ...others],
     };
   } catch (error) {
-    const remedy = 'Correct the failures of the nodes, and start those that are stopped.';
-    const connection = failed('cluster', `The cluster cannot be asked: ${messageOf(error)}`, remedy);
-    return { connection, reports: uncheckedOf([]) };
+    return { ...notAsked(error), reports: uncheckedOf([]) };
   } finally {
     await calls?.close();
   }
 }
 
 async function checkThisMachine(
-  { config }: ClusterAccess,
+  config: Config | undefined,
   isNode: boolean,
   connection: Check,
 ): Promise<readonly Check[]> {

@@ -1,0 +1,64 @@
+// `predastore doctor` on a machine that `predastore init` has set up, with the faults that prevent a start.
+
+import { existsSync } from 'node:fs';
+import { appendFile, readFile, rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { Machines } from '../../support/machines.ts';
+
+const TIMEOUT_MS = 120_000;
+
+let machines, machine;
+beforeAll(async () => {
+  machines = await Machines.create();
+  machine = machines.add();
+  await machine.init('--no-start');
+}, TIMEOUT_MS);
+afterAll(() => machines?.close(), TIMEOUT_MS);
+
+async function failures() {
+  const { code, stdout } = await machine.predastore('doctor', '--json');
+  const failed = JSON.parse(stdout).checks.filter(({ result }) => result === 'failed');
+  expect(code).toBe(1);
+  return failed.map(({ check, detail, remedy }) => `${check}: ${detail} ${remedy}`).join('\n');
+}
+
+test(
+  'a data directory that is not mounted is named, and is not created',
+  async () => {
+    await rename(machine.dataDir, `${machine.dataDir}.away`);
+    try {
+      const text = await failures();
+      expect(text).toMatch(/^configuration: .*cluster\.json is missing/m);
+      expect(text).toContain(`files: ${machine.nodeDir} does not exist. Mount`);
+      expect(existsSync(machine.dataDir)).toBe(false);
+    } finally {
+      await rename(`${machine.dataDir}.away`, machine.dataDir);
+    }
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a configuration file that does not load is a failure with its line',
+  async () => {
+    const file = join(machine.configDir, 'cluster.toml');
+    const original = await readFile(file);
+    await appendFile(file, '\nthis is no TOML\n');
+    try {
+      expect(await failures()).toMatch(/^configuration: .*cluster\.toml:\d+:\d+/m);
+    } finally {
+      await writeFile(file, original);
+    }
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a cluster that does not exist is a usage error',
+  async () => {
+    const { code, stdout } = await machine.predastore('doctor', 'no-such-cluster');
+    expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
+  },
+  TIMEOUT_MS,
+);
