@@ -162,7 +162,7 @@ bucket or the account. Retention and legal holds are kept if the bucket here has
   },
   status: {
     ...OPERATOR,
-    summary: 'show every node and how many failures the cluster tolerates',
+    summary: 'show the health and capacity of the cluster, and every node',
     options: {
       '--caught-up': 'also exit with 1 until it is safe to stop the next node',
       '--allow-unprotected':

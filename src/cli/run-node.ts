@@ -65,7 +65,9 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
     await NatsSupervisor.stopAll();
     return;
   }
-  log.info('ready');
+  // Operators wait for the word "ready", so the other message must not contain it.
+  if (node.isFenced) log.warn('started fenced: this node answers only status requests and health checks');
+  else log.info('ready');
   ready = node;
   if (hasOldFiles) readAgain(node);
   const signal = await asked;

@@ -14,6 +14,7 @@ import type { RequestGate } from '../gateway/request-gate.ts';
 export class NodeComponents implements Components {
   /** Undefined while the components do not run, and on a node that has opened none. */
   store: ShardStore | undefined;
+  isFenced = false;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
   readonly #ground: Ground;
@@ -42,7 +43,9 @@ export class NodeComponents implements Components {
       if (this.#isStopped) throw new PredastoreError('store-closed', 'the process is stopping');
       this.#parts = new Lifecycle(this.#runtime.clock, this.#runtime.log);
       const settings = { ...this.#settings, node: layout.node };
-      this.store = await new NodeParts(this.#parts, settings, this.#runtime, this.#ground).start(keys);
+      const parts = new NodeParts(this.#parts, settings, this.#runtime, this.#ground);
+      this.store = await parts.start(keys);
+      this.isFenced = parts.isFenced;
       endpoint.isRestarting = false;
     } finally {
       zeroizeKeys(keys);

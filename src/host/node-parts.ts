@@ -102,6 +102,8 @@ export interface Ground {
 }
 
 export class NodeParts {
+  /** Set by `start`. */
+  isFenced = false;
   readonly #parts: Lifecycle;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
@@ -202,6 +204,7 @@ export class NodeParts {
     const { config, node } = this.#settings;
     const self = node.id;
     const { log } = this.#runtime;
+    this.isFenced = true;
     log.error('metadata is fenced: this node serves nothing until the stream is restored (docs/operate.md)');
     const membership = new ClusterMembership(config, metadata.members);
     const sources = {

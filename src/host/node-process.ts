@@ -47,6 +47,7 @@ export async function startNodes(settings: NodeSettings, runtime: Runtime): Prom
 function together(nodes: readonly RunningNode[]): RunningNode {
   const [first, ...further] = nodes;
   return {
+    isFenced: nodes.some((node) => node.isFenced),
     stop: async () => {
       // The first one has the NATS server, which the others need to end in order.
       await Promise.all(further.map((node) => node.stop()));

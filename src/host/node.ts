@@ -27,6 +27,8 @@ import { RequestGate } from '../gateway/request-gate.ts';
 import type { NodeComponents } from './node-components.ts';
 
 export interface RunningNode {
+  /** The node started with fenced metadata, and serves no requests. */
+  readonly isFenced: boolean;
   /**
    * Drains and stops everything within DRAIN_LIMIT_MS, then the NATS server, which may have much to write.
    * Calling it twice is harmless.
@@ -54,7 +56,7 @@ export async function startNode(settings: NodeSettings, runtime: Runtime): Promi
   };
   try {
     await builder.start();
-    return node;
+    return { ...node, isFenced: builder.isFenced };
   } catch (error) {
     await node.stop();
     throw error;
@@ -62,6 +64,7 @@ export async function startNode(settings: NodeSettings, runtime: Runtime): Promi
 }
 
 class NodeBuilder {
+  isFenced = false;
   readonly #parts: Lifecycle;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
@@ -135,6 +138,7 @@ class NodeBuilder {
       { hasWatchdog: true },
     );
     await role.run(this.#components);
+    this.isFenced = this.#components.isFenced;
   }
 
   async #reportNativeCore(): Promise<void> {

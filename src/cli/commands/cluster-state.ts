@@ -2,7 +2,7 @@
 // reports over NATS with health checks of the S3 endpoints from this machine.
 
 import type { SecureContext } from 'node:tls';
-import { storageNodes, type NodeConfig } from '../../config/config.ts';
+import { storageNodes, type Config, type NodeConfig } from '../../config/config.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { isPredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -24,6 +24,8 @@ export interface NodeState extends NodeObservation {
   readonly id: NodeId;
   readonly ready: boolean;
   readonly condition: string;
+  /** The address that it has registered, or else that of the configuration. */
+  readonly host: string | undefined;
   readonly endpoint: string | undefined;
   /** Why its S3 endpoint could not be looked at from here. */
   readonly unseen?: string;
@@ -73,7 +75,10 @@ export class ClusterWatcher {
     const configured = new Map(config?.nodes.map((node) => [node.id, node]));
     const ids = membersOf([...configured.keys()], membership);
     const nodes = await Promise.all(
-      ids.map((id) => this.#readNode(calls, id, configured.get(id), withTraffic)),
+      ids.map((id) => {
+        const member = membership?.nodes.find(({ node }) => node === id);
+        return this.#readNode(calls, { id, ...addressesOf(config, configured.get(id), member) }, withTraffic);
+      }),
     );
     const storing = membersOf(
       config === undefined ? [] : storageNodes(config).map(({ id }) => id),
@@ -114,12 +119,10 @@ export class ClusterWatcher {
 
   async #readNode(
     calls: NodeCalls | undefined,
-    id: NodeId,
-    node: NodeConfig | undefined,
+    { id, host, endpoint }: Pick<NodeState, 'id' | 'host' | 'endpoint'>,
     withTraffic: boolean,
   ): Promise<NodeState> {
     const { config, local } = this.#access;
-    const endpoint = config && node && endpointOf(config, node);
     const [pid, ready, metrics, observed] = await Promise.all([
       local?.pidOf(id),
       this.#probe(endpoint, READY_PATH),
@@ -131,6 +134,7 @@ export class ClusterWatcher {
     return {
       id,
       ...judge({ status, ready, pid }),
+      host,
       endpoint,
       pid,
       status,
@@ -149,6 +153,23 @@ export class ClusterWatcher {
     const otherCas = (): Promise<SecureContext> => (this.#systemCas ??= trustedContext());
     return probeEndpoint({ endpoint, path, ca: await this.#authorities, otherCas, names });
   }
+}
+
+/** A node that joined later is not in the file, which still says whether the endpoints use TLS. */
+function addressesOf(
+  config: Config | undefined,
+  node: NodeConfig | undefined,
+  member: Membership['nodes'][number] | undefined,
+): Pick<NodeState, 'host' | 'endpoint'> {
+  const host = hostOf(member?.address ?? '') ?? node?.host;
+  if (config === undefined || host === undefined) return { host, endpoint: undefined };
+  const port = member?.s3_port;
+  const listener = node ?? { host, ...(port !== undefined && { gateway: { host, port } }) };
+  return { host, endpoint: endpointOf(config, listener) };
+}
+
+function hostOf(address: string): string | undefined {
+  return /^\[?(.+?)\]?:\d+$/.exec(address)?.[1];
 }
 
 interface Findings {
@@ -185,10 +206,10 @@ function samplesIn(metrics: ProbeOutcome | undefined): string | undefined {
 }
 
 /** Undefined if the metrics were read. */
-export function trafficProblemOf(metrics: ProbeOutcome | undefined, hasConfig: boolean): string | undefined {
+function trafficProblemOf(metrics: ProbeOutcome | undefined, hasConfig: boolean): string | undefined {
   if (metrics === undefined)
     return hasConfig
-      ? 'the configuration names no S3 endpoint for it'
+      ? 'it has no S3 endpoint'
       : 'they come from the S3 endpoints, which only the configuration file names. Pass it as CLUSTER';
   if (metrics.kind === 'answer')
     return metrics.status === 200

@@ -32,7 +32,10 @@ export interface ProbeAnswer {
 export type ProbeOutcome = ProbeAnswer | { readonly kind: 'unproven' | 'silent'; readonly reason: string };
 
 /** `https://10.0.0.1:8443`; undefined for a node without S3 endpoint. */
-export function endpointOf({ s3 }: Pick<Config, 's3'>, { host, gateway }: NodeConfig): string | undefined {
+export function endpointOf(
+  { s3 }: Pick<Config, 's3'>,
+  { host, gateway }: Pick<NodeConfig, 'host' | 'gateway'>,
+): string | undefined {
   if (gateway === undefined) return undefined;
   // A listener on every address is reached at that of its node.
   const dialled = isWildcard(gateway.host) ? host : gateway.host;

@@ -66,7 +66,7 @@ test('status and the metrics show the same verdict', async () => {
   expect(await cluster.predastore('status', '--caught-up')).toEqual({
     code: 0,
     text: expect.stringMatching(
-      /replicas are on nodes 1, 2, 3\.\nHealthy: the cluster tolerates 1 node failure/,
+      /^Healthy: the cluster tolerates 1 node failure[^]*replicas are on nodes 1, 2, 3\./,
     ),
   });
 }, 120_000);

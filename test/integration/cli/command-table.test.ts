@@ -43,7 +43,7 @@ test.each([
   ['key show', 'missing ID. Usage: predastore key show ID [CLUSTER]'],
   ['status --jsno', 'Unknown option --jsno. Did you mean --json? See predastore status --help.'],
   ['status one two', 'too many arguments'],
-  ['node drain 2 --force', 'predastore node drain does not take --force'],
+  ['node accept 2 --force', 'predastore node accept does not take --force'],
   ['repair start --accept', 'Unknown option --accept'],
   ['site remove edge --region eu', 'does not take --region'],
   ['completion tcsh', 'bash, zsh or fish'],

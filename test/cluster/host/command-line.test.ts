@@ -1,0 +1,143 @@
+// The operator commands against a running node: their JSON, their exit codes, and whom they trust.
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { PREDASTORE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
+import { until } from '../../support/until.ts';
+
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
+  await until(async () => (await cluster.ask(1, 'AdminHealth')).state === 'healthy', 90_000);
+}, 180_000);
+afterAll(() => cluster.close(), 60_000);
+
+const pathOf = (name) => join(cluster.directory, name);
+
+function start(args, variables = {}) {
+  const env = { PATH: process.env['PATH'], PREDA_DIR: cluster.directory, ...variables };
+  const child = spawn(process.execPath, [PREDASTORE, ...args, pathOf('cluster.toml')], { env });
+  const printed = { stdout: '', stderr: '' };
+  for (const name of ['stdout', 'stderr']) child[name].on('data', (bytes) => (printed[name] += bytes));
+  return { child, printed, closed: once(child, 'close') };
+}
+
+async function run(line, variables) {
+  const { printed, closed } = start(line.split(' '), variables);
+  const [code] = await closed;
+  return { code, ...printed };
+}
+
+async function json(line, variables) {
+  const { code, stdout, stderr } = await run(`${line} --json`, variables);
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  return JSON.parse(stdout);
+}
+
+/** What a command that runs until Ctrl-C has printed when `pattern` first matches. */
+async function watch(line, pattern, variables) {
+  const { child, printed, closed } = start(line.split(' '), variables);
+  try {
+    await until(async () => pattern.test(printed.stdout), 50_000);
+  } finally {
+    child.kill('SIGINT');
+    await closed;
+  }
+  return printed.stdout;
+}
+
+test('status begins with the verdict, and shows capacity and where the node is', async () => {
+  const { code, stdout } = await run('status');
+  const { hostname } = new URL(cluster.endpoint(1));
+  expect(code).toBe(0);
+  expect(stdout).toMatch(/^Healthy: /);
+  expect(stdout).toMatch(/^Capacity: \S+ \w+ raw, \S+ \w+ usable with RS\(1,0\), \S+ \w+ used/m);
+  expect(stdout).toMatch(/^ {2}disk 1 {2}\S+ {2}active /m);
+  expect(stdout).toMatch(/^node 1 {2}ready .*\n {2}address \S+ {2}version \d.* {2}metadata role leader$/m);
+  expect(await json('status')).toMatchObject({
+    summary: stdout.split('\n')[0],
+    nodes: [{ node: 1, address: hostname, metadata_role: 'leader' }],
+    health: { capacity: { raw_bytes: expect.any(Number) } },
+  });
+}, 60_000);
+
+test.each([
+  ['repair', { nodes: [{ node: 1, repair: { sweep_lost: 0 } }] }],
+  ['scrub start', { nodes: [{ node: 1, scrub: { damaged: 0 } }] }],
+  ['orphans', { nodes: [{ node: 1, orphans: { collected: 0 } }] }],
+  ['lifecycle', { nodes: [{ node: 1, lifecycle: { expired: 0 } }] }],
+  ['copies', { nodes: [{ node: 1, copies: { failures: 0 } }] }],
+  ['env', { environment: { AWS_ACCESS_KEY_ID: TEST_CREDENTIALS.accessKeyId } }],
+  ['env --endpoints', { endpoints: [expect.stringMatching(/^https:/)] }],
+  ['certs', { ca_file: expect.stringMatching(/ca\.pem$/) }],
+  ['nats-users', { nats_conf: expect.stringContaining('users: [') }],
+  ['nats-users --nsc', { commands: expect.arrayContaining([expect.stringContaining('nsc')]) }],
+])(
+  '%s --json prints one document',
+  async (line, document) => expect(await json(line)).toMatchObject(document),
+  60_000,
+);
+
+test('ca prints the same certificate as text and as JSON', async () => {
+  const pem = await readFile(pathOf('certs/ca.pem'), 'utf8');
+  expect([(await run('ca')).stdout, await json('ca')]).toEqual([pem, { pem }]);
+}, 60_000);
+
+test('changes of a key are reported as JSON', async () => {
+  const { access_key_id: id } = await json('key create');
+  expect(await json(`key limit ${id} --read-only`)).toMatchObject({ scope: { read_only: true } });
+  expect(await json(`key revoke ${id}`)).toMatchObject({ access_key_id: id });
+}, 60_000);
+
+test.each([
+  ['key show NOPE', 3],
+  ['key limit NOPE --read-only', 3],
+  ['key revoke NOPE', 3],
+  ['kms describe alias/nope', 3],
+  ['site remove nope', 3],
+  ['quota --bucket nope --size 1G', 3],
+  ['rate-limit --bucket nope --requests 5', 3],
+  ['du --bucket nope', 3],
+  ['node drain 9', 3],
+  ['key frob', 2],
+  ['key create --account 12', 2],
+  ['key create --expires 2001-01-01', 2],
+])(
+  '%s exits with %d and one line',
+  async (line, code) => {
+    expect(await run(line)).toEqual({
+      code,
+      stdout: '',
+      stderr: expect.stringMatching(/^predastore: .*\n$/),
+    });
+  },
+  60_000,
+);
+
+test('top --json prints the rates of each interval on one line', async () => {
+  const [line] = (await watch('top --seconds 1 --json', /\n/)).split('\n');
+  expect(JSON.parse(line)).toMatchObject({ nodes: [{ node: 1, requests_per_second: expect.any(Number) }] });
+}, 60_000);
+
+test('an unknown CA is named as the reason for missing rates, and a CA of the system is trusted', async () => {
+  // With an operator key, the command cannot derive the CA of the cluster.
+  const { file } = await json(`client-key --role operator ${pathOf('operator.nk')}`);
+  const untrusting = { PREDASTORE_NKEY: file };
+  expect(await watch('top --seconds 1', /No rates.*\n/, untrusting)).toMatch(
+    /No rates for node 1: its certificate cannot be verified .* --ca FILE/,
+  );
+  expect((await json('status', untrusting)).nodes[0]).toHaveProperty('endpoint_problem');
+  const trusting = { ...untrusting, SSL_CERT_FILE: pathOf('certs/ca.pem') };
+  expect((await json('status', trusting)).nodes[0]).not.toHaveProperty('endpoint_problem');
+}, 120_000);
+
+test('a stopped cluster is reported as unavailable, and its metadata can be examined', async () => {
+  expect(await json('down')).toEqual({ stopped: 1, problems: [] });
+  expect(await run('status')).toMatchObject({ code: 1, stdout: expect.stringMatching(/^Unavailable: /) });
+  expect((await run('key list')).code).toBe(5);
+  expect(await json('rebuild-metadata')).toMatchObject({ node: 1, applied: false, views: [{ node: 1 }] });
+}, 120_000);
