@@ -49,7 +49,7 @@ export async function withClusterKeyCheck<T>(
   const working = work();
   settled(working, 'it loses the race only to a better reason');
   try {
-    return await Promise.race([working, findStrangers(plan, { others, login, ended: ended.signal })]);
+    return await Promise.race([working, findKeyMismatch(plan, { others, login, ended: ended.signal })]);
   } finally {
     ended.abort();
   }
@@ -78,7 +78,7 @@ interface Search {
 }
 
 /** Never resolves while the search is on: rejects when too many have another key. */
-async function findStrangers(
+async function findKeyMismatch(
   { clusterKeyFile }: ClusterKeyPlan,
   { others, login, ended }: Search,
 ): Promise<never> {
@@ -100,13 +100,13 @@ async function findStrangers(
       refusals.set(id, times);
       if (times === REFUSALS_MIN) login.log.error(`node ${id} has another cluster key`, { clusterKeyFile });
     }
-    const strangers = [...refusals].filter(([, times]) => times >= REFUSALS_MIN).map(([id]) => id);
-    if (others.length + 1 - strangers.length < quorum) throw differentKeys(strangers, clusterKeyFile);
+    const mismatched = [...refusals].filter(([, times]) => times >= REFUSALS_MIN).map(([id]) => id);
+    if (others.length + 1 - mismatched.length < quorum) throw differentKeys(mismatched, clusterKeyFile);
   }
 }
 
-function differentKeys(strangers: readonly NodeId[], clusterKeyFile: string): PredastoreError {
-  const ids = strangers.toSorted((a, b) => a - b);
+function differentKeys(mismatched: readonly NodeId[], clusterKeyFile: string): PredastoreError {
+  const ids = mismatched.toSorted((a, b) => a - b);
   const who = ids.length === 1 ? `node ${ids.join()} has` : `nodes ${ids.join(', ')} have`;
   const remedy = 'Pass the same key file to every node with --cluster-key-file';
   return new PredastoreError(

@@ -24,7 +24,7 @@ const LIMITS: QuicLimits = {
   // The bandwidth-delay product of a satellite link: 100 Mbit/s at 600 ms.
   streamWindowBytes: 8 * MIB,
   connectionWindowBytes: 8 * MIB,
-  // Of strangers, and where too many have more.
+  // The window until a request body has been read from the connection, or while too many have the full one.
   firstWindowBytes: MIB / 16,
   socketBufferBytes: 4 * MIB,
   isLossy: true,

@@ -40,7 +40,7 @@ const ALPN = 'predastore-shard/1';
  * AES-128 first: it is strong enough and the fastest where the CPU has AES; ChaCha20 for where it has not.
  */
 const CIPHERS = 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256';
-/** Sockets from all peers and strangers together. */
+/** Sockets from known and unknown peers together. */
 const INCOMING_SOCKETS_MAX = 16_384;
 /** Towards one peer at once: more only delay each other, and a channel may become free meanwhile. */
 const HANDSHAKES_MAX = 8;

@@ -184,9 +184,9 @@ test('who may read the bucket but not use its key reads nothing, in the account 
       Resource: `arn:aws:s3:::${Bucket}/*`,
     },
   });
-  const stranger = await client('--account', other);
+  const otherTenant = await client('--account', other);
   await cluster.s3(1).send(new PutBucketPolicyCommand({ Bucket, Policy }));
-  await expect(get('guarded', {}, stranger)).rejects.toMatchObject({ name: 'AccessDenied' });
+  await expect(get('guarded', {}, otherTenant)).rejects.toMatchObject({ name: 'AccessDenied' });
   const [unsigned] = await once(
     request(`${cluster.endpoint(1)}/${Bucket}/guarded`, { ca: ca() }).end(),
     'response',
@@ -197,11 +197,11 @@ test('who may read the bucket but not use its key reads nothing, in the account 
   const about = { Bucket, Key: 'guarded' };
   const head = new HeadObjectCommand({ ...about, ChecksumMode: 'ENABLED' });
   expect((await cluster.s3(1).send(head)).ChecksumCRC32).toBeDefined();
-  const seen = await stranger.send(new HeadObjectCommand({ ...about, ChecksumMode: 'ENABLED' }));
+  const seen = await otherTenant.send(new HeadObjectCommand({ ...about, ChecksumMode: 'ENABLED' }));
   expect(seen.ContentLength).toBe(body.length);
   expect(seen.ChecksumCRC32).toBeUndefined();
   await put('unguarded', { ServerSideEncryption: 'AES256' });
-  expect((await bytesOf(get('unguarded', {}, stranger))).equals(body)).toBe(true);
+  expect((await bytesOf(get('unguarded', {}, otherTenant))).equals(body)).toBe(true);
 
   const reader = await client('--bucket', Bucket, '--read-only');
   expect((await bytesOf(get('guarded', {}, reader))).equals(body)).toBe(true);
@@ -212,7 +212,7 @@ test('another account cannot write what the owner of a bucket with a default key
   const [inbox, other] = [{ Bucket: 'inbox' }, '222222222222'];
   const owner = cluster.s3(1);
   await owner.send(new CreateBucketCommand(inbox));
-  const stranger = await client('--account', other);
+  const otherTenant = await client('--account', other);
   const Statement = {
     Effect: 'Allow',
     Principal: { AWS: other },
@@ -228,11 +228,11 @@ test('another account cannot write what the owner of a bucket with a default key
   );
   const denied = { name: 'AccessDenied', message: expect.stringContaining('KMS key of its owner') };
   for (const asked of [inbox, { ...inbox, ...ofCluster }]) {
-    await expect(put('letter', asked, stranger)).rejects.toMatchObject(denied);
+    await expect(put('letter', asked, otherTenant)).rejects.toMatchObject(denied);
     const begin = new CreateMultipartUploadCommand({ ...asked, Key: 'letter' });
-    await expect(stranger.send(begin)).rejects.toMatchObject(denied);
+    await expect(otherTenant.send(begin)).rejects.toMatchObject(denied);
   }
-  await put('letter', { ...inbox, ServerSideEncryption: 'AES256' }, stranger);
+  await put('letter', { ...inbox, ServerSideEncryption: 'AES256' }, otherTenant);
   expect((await bytesOf(get('letter', inbox))).equals(body)).toBe(true);
 }, 60_000);
 

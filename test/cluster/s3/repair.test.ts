@@ -128,13 +128,13 @@ test('a disk that was replaced by an empty one is filled again', async () => {
 test('a machine that was replaced has another key: refused until an operator accepts it, then refilled', async () => {
   await cluster.stop(2);
   await rm(join(cluster.directory, 'node-2'), { recursive: true });
-  const stranger = cluster.spawn(2);
+  const replacement = cluster.spawn(2);
   let output = '';
-  for (const stream of [stranger.stdout, stranger.stderr])
+  for (const stream of [replacement.stdout, replacement.stderr])
     stream.on('data', (chunk: Buffer) => (output += chunk.toString()));
-  const ended = new Promise((resolve) => stranger.once('exit', resolve));
+  const ended = new Promise((resolve) => replacement.once('exit', resolve));
   await until(() => Promise.resolve(output.includes('predastore node accept 2')));
-  stranger.kill('SIGTERM');
+  replacement.kill('SIGTERM');
   await ended;
 
   expect(await cluster.predastore('node', 'accept', '2')).toMatchObject({ code: 0 });

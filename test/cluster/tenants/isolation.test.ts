@@ -217,7 +217,7 @@ describe("a tenant's request in its own bucket cannot reach", () => {
   );
 });
 
-const allowStranger = (Bucket, Action) => {
+const allowOtherTenant = (Bucket, Action) => {
   const Resource = [`arn:aws:s3:::${Bucket}`, `arn:aws:s3:::${Bucket}/*`];
   const Statement = [{ Effect: 'Allow', Principal: { AWS: OTHER_TENANT.accountId }, Action, Resource }];
   return owner.nats('PutBucketPolicy', {
@@ -232,7 +232,7 @@ describe('a tenant that may write into a bucket still needs a permission of its 
   test.each(replicating.map((operation) => [operation.name, operation]))('%s', async (name, operation) => {
     const attempt = async (transport, actions) => {
       const victim = await newVictim();
-      await allowStranger(victim.Bucket, actions);
+      await allowOtherTenant(victim.Bucket, actions);
       const version = 'ReplicaVersionId' in membersOf(operation) && {
         ReplicaVersionId: sharedVictim.VersionId,
       };
@@ -279,7 +279,7 @@ describe.each(TRANSPORTS)('over %s', (transport) => {
 
   test('ListBucketUsage leaves out foreign buckets, even those that the caller may list', async () => {
     const { Bucket } = await newVictim();
-    await allowStranger(Bucket, 's3:*');
+    await allowOtherTenant(Bucket, 's3:*');
     const usage = async (keys) =>
       transport === 'http'
         ? httpText(sites.home, keys, { path: '/', query: `bucket=${Bucket}&usage=` })
@@ -291,7 +291,7 @@ describe.each(TRANSPORTS)('over %s', (transport) => {
 
   test("access to a bucket does not include the owner's KMS key", async () => {
     const { Bucket, Key } = await newVictim();
-    await allowStranger(Bucket, 's3:*');
+    await allowOtherTenant(Bucket, 's3:*');
     const encryption = { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: kmsKey.arn };
     await owner.nats('PutObject', { Bucket, Key: 'sealed', Body: BODY, ...encryption });
     const own = await createBucket(otherTenant.nats, 'outsider');
@@ -327,10 +327,10 @@ describe.each(TRANSPORTS)('over %s', (transport) => {
     await otherTenant[transport]('CreateBucket', { Bucket });
     const unused = `${Bucket}-unused`;
     await otherTenant[transport]('CreateBucket', { Bucket: unused });
-    const asStranger = (name, request) =>
+    const asOtherTenant = (name, request) =>
       otherTenant.nats(name, { ...request, ExpectedBucketOwner: undefined });
     const state = async (name) =>
-      JSON.stringify(await stateOf(asStranger, { ...victim, Bucket: name })).replaceAll(name, '');
+      JSON.stringify(await stateOf(asOtherTenant, { ...victim, Bucket: name })).replaceAll(name, '');
     expect(await state(Bucket)).toBe(await state(unused));
     await otherTenant[transport]('PutObject', { Bucket, Key, Body: BODY });
     expect(await outcomeOf(owner[transport]('GetObject', { Bucket, Key }))).toBe('AccessDenied');

@@ -45,7 +45,7 @@ test('the others have not noticed at their connections: each talks to the NATS s
 });
 
 test('the key that it names opens the view and no shard, and no other key opens anything', async () => {
-  const [guest, stranger] = [0, 1].map(() => newTransport('quic', () => true, new PipeNetwork()));
+  const [guest, unknownPeer] = [0, 1].map(() => newTransport('quic', () => true, new PipeNetwork()));
   try {
     const question = JSON.stringify({ ask: 'write', upTo: 1, guest: guest.self });
     const { door, applied } = JSON.parse(await bus.control.ask('s3.view.1', question, 10_000));
@@ -62,9 +62,9 @@ test('the key that it names opens the view and no shard, and no other key opens 
       Buffer.alloc(5_000),
     ];
     for (const bytes of wrong) await expect(ask(bytes)).rejects.toMatchObject({ code: 'stream-aborted' });
-    await expect(stranger.connect(door, door.peerId)).rejects.toMatchObject({ code: 'peer-rejected' });
+    await expect(unknownPeer.connect(door, door.peerId)).rejects.toMatchObject({ code: 'peer-rejected' });
   } finally {
-    await Promise.all([guest.close(), stranger.close()]);
+    await Promise.all([guest.close(), unknownPeer.close()]);
   }
 }, 60_000);
 

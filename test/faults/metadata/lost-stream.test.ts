@@ -262,13 +262,13 @@ describe('a stream that was lost as a whole', () => {
     await keysOf(one.plane, 'b');
     await planes.close(one);
     await removeStream();
-    const stranger = await planes.open(nats.urls, 3);
-    await stranger.plane.buckets.put(someBucket('theirs'), 'absent');
+    const emptyNode = await planes.open(nats.urls, 3);
+    await emptyNode.plane.buckets.put(someBucket('theirs'), 'absent');
     const restoring = { restores: true };
     await expect(planes.open(nats.urls, 2, two.directory, restoring)).rejects.toThrow(
       /holds records already/,
     );
-    await planes.close(stranger);
+    await planes.close(emptyNode);
     await removeStream();
     await planes.open(nats.urls, 2, two.directory, restoring);
     await expect(planes.open(nats.urls, 1, one.directory)).rejects.toThrow(/the view of this node goes to/);

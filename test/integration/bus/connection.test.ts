@@ -60,11 +60,11 @@ describe('connecting', () => {
 
   test('trusts an authority that the machine trusts, where none is named', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'authority-'));
-    const [key, stranger] = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];
+    const [key, otherKey] = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];
     const { certPem, keyPem } = await issueNatsCertificate(key, ['127.0.0.1'], systemRandom);
     const files = { 'cert.pem': certPem, 'key.pem': keyPem, 'ca.pem': await natsAuthorityPem(key) };
     for (const [name, pem] of Object.entries(files)) await writeFile(join(folder, name), pem);
-    await writeFile(join(folder, 'other.pem'), await natsAuthorityPem(stranger));
+    await writeFile(join(folder, 'other.pem'), await natsAuthorityPem(otherKey));
     const config = `tls { cert_file: "${folder}/cert.pem", key_file: "${folder}/key.pem", timeout: 30 }`;
     nats = await startNats({ config });
     const before = process.env['SSL_CERT_FILE'];

@@ -212,9 +212,9 @@ describe('a client that', () => {
 
   test('has no ticket is not let in', async () => {
     const offer = await offered(transport.self);
-    const stranger = clientTransport();
-    await expect(open(offer, stranger)).rejects.toMatchObject({ code: 'peer-rejected' });
-    await stranger.close();
+    const unknownPeer = clientTransport();
+    await expect(open(offer, unknownPeer)).rejects.toMatchObject({ code: 'peer-rejected' });
+    await unknownPeer.close();
   });
 
   test('holds the ticket of somebody else gets nothing, and the ticket stays good', async () => {

@@ -226,7 +226,7 @@ describe('members', () => {
       startedAt: '2026-01-02T03:04:05.678Z',
     }) as const;
 
-  test('a node registers, moves, and is seen by the others; a stranger with its id is refused', async () => {
+  test('a node registers, moves, and is seen by the others; an unknown peer with its id is refused', async () => {
     const one = (await planes.open(nats.urls, 1)).plane;
     const two = (await planes.open(nats.urls, 2)).plane;
     let changes = 0;

@@ -27,7 +27,7 @@ import { freePort } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
 
 const CLUSTER_KEY = Buffer.alloc(32, 42);
-const STRANGER_KEY = Buffer.alloc(32, 43);
+const OTHER_CLUSTER_KEY = Buffer.alloc(32, 43);
 const running: NatsSupervisor[] = [];
 let root: string;
 let config: Config;
@@ -95,7 +95,9 @@ test('nobody gets in who does not know the authority, or does not speak TLS', as
     reconnect: false,
   };
   await expect(connect(options)).rejects.toThrow(/certificate/);
-  await expect(connect({ ...options, tls: { ca: await natsAuthorityPem(STRANGER_KEY) } })).rejects.toThrow();
+  await expect(
+    connect({ ...options, tls: { ca: await natsAuthorityPem(OTHER_CLUSTER_KEY) } }),
+  ).rejects.toThrow();
   await expect(connect({ ...options, tls: null })).rejects.toThrow();
   const { host, port } = natsNodes(config)[0]!.natsServer;
   const socket = connectTcp(port, host);
@@ -110,11 +112,11 @@ test('nobody gets in who does not know the authority, or does not speak TLS', as
 });
 
 test('a server with another key is no member', async () => {
-  await start(2, STRANGER_KEY, 'stranger');
+  await start(2, OTHER_CLUSTER_KEY, 'other-cluster');
   const bus = await connectBus({
-    ...busOptions([url(2)], 'stranger'),
-    auth: { kind: 'nkey', seed: deriveNkey(STRANGER_KEY, 'node').seed },
-    tls: { ca: await natsAuthorityPem(STRANGER_KEY) },
+    ...busOptions([url(2)], 'other-cluster'),
+    auth: { kind: 'nkey', seed: deriveNkey(OTHER_CLUSTER_KEY, 'node').seed },
+    tls: { ca: await natsAuthorityPem(OTHER_CLUSTER_KEY) },
   });
   try {
     // Two of three have a quorum, one alone never sees a leader.
@@ -129,7 +131,7 @@ test('a server with another key is no member', async () => {
     const plan = { config, self: natsNodes(config)[index].id, clusterKey, clusterKeyFile: '/a.key' };
     return withClusterKeyCheck(plan, { clock, random: systemRandom, log: silentLogger }, work);
   };
-  await expect(withKey(2, STRANGER_KEY, () => new Promise(() => undefined))).rejects.toThrow(
+  await expect(withKey(2, OTHER_CLUSTER_KEY, () => new Promise(() => undefined))).rejects.toThrow(
     /^nodes 1, 2 have another cluster key: this node uses \/a\.key\. .*--cluster-key-file/,
   );
   await expect(withKey(0, CLUSTER_KEY, () => clock.sleep(10_000))).resolves.toBeUndefined();
@@ -137,7 +139,7 @@ test('a server with another key is no member', async () => {
 
 test('the authority is the same for ever', async () => {
   expect(await natsAuthorityPem(CLUSTER_KEY)).toBe(await natsAuthorityPem(Buffer.from(CLUSTER_KEY)));
-  expect(await natsAuthorityPem(CLUSTER_KEY)).not.toBe(await natsAuthorityPem(STRANGER_KEY));
+  expect(await natsAuthorityPem(CLUSTER_KEY)).not.toBe(await natsAuthorityPem(OTHER_CLUSTER_KEY));
 });
 
 test('encryption is the default as soon as a server is not on the loopback', () => {

@@ -283,15 +283,15 @@ describe.each(TRANSPORT_KINDS)('%s', (kind) => {
   test('a dialler that is no member is refused and its bytes reach nobody', async () => {
     const network = new PipeNetwork();
     const server = newTransport(kind, () => false, network);
-    const stranger = newTransport(kind, () => true, network);
+    const unknownPeer = newTransport(kind, () => true, network);
     let handed = 0;
     try {
       const listener = await server.listen({ host: HERE, port: 0 }, () => (handed += 1));
-      const dialled = stranger.connect({ host: HERE, port: listener.port }, server.self);
+      const dialled = unknownPeer.connect({ host: HERE, port: listener.port }, server.self);
       await expect(dialled).rejects.toMatchObject({ code: 'peer-rejected' });
       expect(handed).toBe(0);
     } finally {
-      await stranger.close();
+      await unknownPeer.close();
       await server.close();
     }
   });

@@ -181,11 +181,11 @@ withCore('a reader that rests stops the sender', async () => {
 });
 
 withCore('who shows no certificate of the authority with the right name gets no request', async () => {
-  const stranger = Buffer.alloc(32, 8);
-  await expect(visit(await host(), { trusted: await s3AuthorityPem(stranger) })).rejects.toThrow(/cert/i);
+  const otherKey = Buffer.alloc(32, 8);
+  await expect(visit(await host(), { trusted: await s3AuthorityPem(otherKey) })).rejects.toThrow(/cert/i);
   const unnamed = await host(digestOfBody, { at: '127.0.0.2' });
   await expect(visit(unnamed, { name: '127.0.0.2' })).rejects.toThrow(/cert/i);
-  const renewed = await host(digestOfBody, { shown: await certify(stranger) });
+  const renewed = await host(digestOfBody, { shown: await certify(otherKey) });
   await expect(visit(renewed)).rejects.toThrow(/cert/i);
   renewed.secure(certificate);
   await visit(renewed);

@@ -12,7 +12,7 @@ import { caFileOf } from './callers.ts';
 export const OWNER = TEST_CREDENTIALS;
 export const OTHER_TENANT = {
   accessKeyId: 'OTHER_TENANT',
-  secretAccessKey: 'secret-of-the-stranger',
+  secretAccessKey: 'secret-of-the-other-tenant',
   accountId: '222222222222',
 };
 export const OPERATOR = {

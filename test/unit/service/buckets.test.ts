@@ -43,8 +43,12 @@ describe('CreateBucket', () => {
     expect((await first.ask('CreateBucket', { Bucket: 'logs' })).result).toEqual(made.result);
     const other = { Bucket: 'logs', ACL: 'public-read', ObjectOwnership: 'ObjectWriter' };
     expect(await first.refusalCode('CreateBucket', other)).toBe('BucketAlreadyOwnedByYou');
-    const stranger = await first.refusalCode('CreateBucket', { Bucket: 'logs' }, { account: OTHER_ACCOUNT });
-    expect(stranger).toBe('BucketAlreadyExists');
+    const forOtherAccount = await first.refusalCode(
+      'CreateBucket',
+      { Bucket: 'logs' },
+      { account: OTHER_ACCOUNT },
+    );
+    expect(forOtherAccount).toBe('BucketAlreadyExists');
   });
 
   test('needs an account', async () => {

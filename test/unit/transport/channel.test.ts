@@ -246,7 +246,7 @@ describe('a channel whose pipe fails', () => {
     expect(log.at(-1)).toBe('gone pipe peer-unreachable');
   });
 
-  test('a refusal instead of a preface says that we are strangers', () => {
+  test('a refusal instead of a preface says that the peer does not know us', () => {
     const { pipe, log } = rig('dialer');
     pipe.push(Buffer.from(frame.REFUSAL));
     expect(log).toEqual(['gone violation peer-rejected']);
