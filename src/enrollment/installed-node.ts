@@ -6,7 +6,7 @@
 // module, so it imports nothing heavy.
 
 import { accessSync, constants, readFileSync, statSync } from 'node:fs';
-import { homedir, userInfo } from 'node:os';
+import { homedir } from 'node:os';
 import { isAbsolute, join, resolve } from 'node:path';
 import { messageOf, PredastoreError, systemCodeOf } from '../core/errors.ts';
 
@@ -35,6 +35,14 @@ export interface InstalledNode {
   readonly id: number | undefined;
   /** The variables of `s3d`. */
   readonly variables: Variables;
+}
+
+/** A node is installed, but this user may not read its files. */
+export class NodeAccessError extends PredastoreError {
+  constructor(file: string, cause: unknown) {
+    const remedy = 'Run this command as root or as the user of the node';
+    super('invalid-config', `this user may not read ${file}. ${remedy}.`, cause);
+  }
 }
 
 /** Where `init` and `join` put a node unless they are told otherwise. */
@@ -152,9 +160,7 @@ function isVisible(path: string): boolean {
 }
 
 function unreadable(file: string, error: unknown): PredastoreError {
-  const message =
-    systemCodeOf(error) === 'EACCES'
-      ? `user ${userInfo().username} may not read ${file}. Run this command as root or as the user of the node.`
-      : `${file} cannot be read: ${messageOf(error)}. Check its path and permissions.`;
+  if (systemCodeOf(error) === 'EACCES') return new NodeAccessError(file, error);
+  const message = `${file} cannot be read: ${messageOf(error)}. Check its path and permissions.`;
   return new PredastoreError('invalid-config', message, error);
 }

@@ -14,7 +14,12 @@ import { withoutUndefined } from '../../config/schema.ts';
 import { PredastoreError, messageOf, systemCodeOf } from '../../core/errors.ts';
 import { dataDirectoryOf, isUsed } from '../../data-directory/data-directory.ts';
 import { clusterKeyFileOf, loadClusterKey } from '../../data-directory/node-keys.ts';
-import { NODE_FILES, type InstalledNode, type Variables } from '../../enrollment/installed-node.ts';
+import {
+  NODE_FILES,
+  NodeAccessError,
+  type InstalledNode,
+  type Variables,
+} from '../../enrollment/installed-node.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { Input } from '../command-table.ts';
 import { misuse } from '../command.ts';
@@ -138,7 +143,7 @@ async function requireKeyFile(file: string): Promise<void> {
     if (systemCodeOf(error) !== 'ENOENT')
       throw refusal(`${file}: ${messageOf(error)}`, 'Run this as the user of the nodes.', error);
     const remedy =
-      'Name the one that the nodes were started with (--encryption-key-file FILE), or set PREDA_DIR to the folder of `predastore up` or `dev`. `predastore init` sets up a new node.';
+      'Name the one that the nodes were started with (--encryption-key-file FILE), or set PREDA_DIR to the folder of `predastore up` or `dev`. No node of `predastore init` or `join` was found either.';
     throw refusal(`there is no key at ${file}`, remedy, error);
   }
 }
@@ -161,6 +166,16 @@ export function clusterAccess({ flags, cluster: named }: AccessInput): ClusterAc
   const node = defaultNode({ configDir, cluster, environment: process.env });
   if (node === undefined) return new ClusterAccess(clusterNamed(cluster), known);
   return accessOfNode({ ...node, basePath: variable('base-path') ?? node.basePath }, known);
+}
+
+/** Whether this user has a key for the cluster. A tenant who works on a node has none. */
+export function hasClusterLogin(input: AccessInput): boolean {
+  try {
+    return clusterAccess(input).hasLogin;
+  } catch (error) {
+    if (error instanceof NodeAccessError) return false;
+    throw error;
+  }
 }
 
 /** The keys and the CA of an installed node are the defaults for the options that are not given. */

@@ -4,13 +4,8 @@
 import { isLoopback } from '../../config/address.ts';
 import { JOIN_TOKEN_TTL_MS_MAX } from '../../contracts/join-tokens.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import {
-  decodeToken,
-  digestOf,
-  encodeToken,
-  newTokenSecret,
-  tokenKeyOf,
-} from '../../enrollment/tokens/join-token.ts';
+import { draftToken } from '../../enrollment/tokens/draft-token.ts';
+import { decodeToken, encodeToken } from '../../enrollment/tokens/join-token.ts';
 import { timeText } from '../../enrollment/tokens/token-rules.ts';
 import { DAY_MS, systemClock } from '../../platform/clock.ts';
 import { systemRandom } from '../../platform/random.ts';
@@ -39,11 +34,12 @@ function create(input: Input<'token'>): Promise<number> {
       throw misuse(
         'a token gives access to the keys, so an operator key cannot create one. Run this on a node.',
       );
-    const secret = newTokenSecret(systemRandom, systemClock.nowMs() + ttlMs);
-    const { id, expiresMs } = secret;
-    const digest = await access.withClusterKey((key) => digestOf(secret, tokenKeyOf(key)));
-    const reply = await calls.askAny('AdminCreateJoinToken', { id, digest, expires_ms: expiresMs });
-    const text = encodeToken({ ...secret, caSha256: reply.ca_sha256, endpoints: reply.endpoints });
+    const { token: draft, request } = await access.withClusterKey((key) =>
+      draftToken(key, systemClock.nowMs() + ttlMs, systemRandom),
+    );
+    const { id, expiresMs } = draft;
+    const reply = await calls.askAny('AdminCreateJoinToken', request);
+    const text = encodeToken({ ...draft, endpoints: reply.endpoints });
     // `echo` is built into the shell, so the token does not appear in the list of processes.
     const command = `echo ${text} | predastore join -`;
     const expires = timeText(expiresMs);

@@ -10,7 +10,7 @@ import { bytesText } from '../store/progress.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, notFound, report } from '../command.ts';
 import { commandErrorOf } from './admin-errors.ts';
-import { clusterAccess } from './cluster-access.ts';
+import { hasClusterLogin } from './cluster-access.ts';
 import { allPages, withCalls } from './node-calls.ts';
 
 type Page = ReplyOf<'AdminUsage'>;
@@ -29,7 +29,7 @@ export async function du(input: Input<'du'>): Promise<number> {
     report(flags, { buckets, accounts }, [...tableOf(buckets, accounts)]);
     return 0;
   };
-  if (flags.own === true || (cluster === undefined && !clusterAccess(input).hasLogin))
+  if (flags.own === true || (cluster === undefined && !hasClusterLogin(input)))
     return show((await ownUsage(flags.bucket, process.env)).map(rowOf));
   return withCalls(input, async (calls) => {
     const pages = await allPages((cursor) => calls.askAny('AdminUsage', { ...targetOf(flags), ...cursor }));

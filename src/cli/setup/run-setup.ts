@@ -3,8 +3,7 @@
 
 import { join, resolve } from 'node:path';
 import { dialHost, PORT } from '../../config/address.ts';
-import { nodeOf, type Config } from '../../config/config.ts';
-import { loadConfig } from '../../config/load-config.ts';
+import type { Config } from '../../config/config.ts';
 import { present } from '../../core/assert.ts';
 import { dataDirectoryOf, runningNode } from '../../data-directory/data-directory.ts';
 import {
@@ -20,6 +19,7 @@ import type { Context, Input } from '../command-table.ts';
 import { misuse, report } from '../command.ts';
 import { shellWord } from '../commands/shell-lines.ts';
 import { endpointOf } from '../local/endpoint-probe.ts';
+import { resolveSettings } from '../s3d-settings.ts';
 import { logOf, startInstalledNode, type StartPlan } from './start-installed-node.ts';
 
 /** These do not shape the node, so a repeated command may change them. */
@@ -73,8 +73,8 @@ export async function runSetup(
     await setup.begin();
   } else await steps.write(setup);
   const node = readInstalledNode(configDirectory);
-  const config = loadConfig(node.configFile);
-  const own = nodeOf(config, present(node.id, 'the id in the environment file'));
+  // The environment file may move the endpoint.
+  const { config, node: own } = resolveSettings({ 'config-dir': configDirectory }, {}).settings;
   const plan: StartPlan = {
     ...{ owner, unit, node, environment, onProgress: warn },
     directory: dataDirectoryOf(node.basePath, own.id),

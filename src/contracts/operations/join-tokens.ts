@@ -25,10 +25,10 @@ export const adminCreateJoinToken = operation('AdminCreateJoinToken', {
   request: {
     id,
     digest: sha256('The HMAC of the token.'),
+    ca_sha256: sha256('The fingerprint of the cluster CA that the token pins.'),
     expires_ms: integer([1, Number.MAX_SAFE_INTEGER], 'Milliseconds since 1970.'),
   },
   reply: {
-    ca_sha256: sha256('The fingerprint of the cluster CA.'),
     endpoints: list(
       [1, JOIN_ENDPOINTS_MAX],
       object({ host: text([1, 253]), port: integer([1, 65_535]) }),

@@ -23,7 +23,7 @@ export interface EnrollmentPlan extends Pick<EnrollmentParts, 'settings' | 'layo
   readonly directory: DataDirectory;
   readonly clusterKey: Uint8Array;
   /** Undefined if the node has no HTTPS endpoint. */
-  readonly certificate: ServedCertificate | undefined;
+  readonly certificate: Pick<ServedCertificate, 'current'> | undefined;
 }
 
 export interface Enrollment {

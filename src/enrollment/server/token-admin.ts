@@ -6,7 +6,7 @@ import { JOIN_ENDPOINTS_MAX, type StoredJoinToken } from '../../contracts/join-t
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { fingerprintOf } from '../join-protocol.ts';
-import type { Endpoint } from '../tokens/join-token.ts';
+import { endpointText, type Endpoint } from '../tokens/join-token.ts';
 import {
   refusal,
   stateOf,
@@ -22,16 +22,20 @@ type TokenReport = ReplyOf<'AdminJoinTokens'>['tokens'][number];
 
 export async function createToken(
   parts: EnrollmentParts,
-  { id, digest, expires_ms: expiresMs }: RequestOf<'AdminCreateJoinToken'>,
+  { id, digest, expires_ms: expiresMs, ca_sha256: caSha256 }: RequestOf<'AdminCreateJoinToken'>,
 ): Promise<ReplyOf<'AdminCreateJoinToken'>> {
   const { layout, tokens, clock, log } = parts;
   const endpoints = joinEndpointsOf(layout.config, layout.self);
   await collectNodeFiles(parts);
+  if (caSha256 !== fingerprintOf(parts.authority.pem))
+    throw refusal(
+      'this command has another cluster key than the nodes. Pass theirs with --cluster-key-file.',
+    );
   // A joining node needs the cluster record, and a ring that does not depend on its own file.
   await layout.change((record) => record);
   await tokens.change((record) => withToken(record, { id, digest, expiresMs, createdMs: clock.nowMs() }));
   log.warn('a join token was created', { tokenId: id, expires: timeText(expiresMs) });
-  return { ca_sha256: fingerprintOf(parts.authority.pem), endpoints };
+  return { endpoints };
 }
 
 export async function listTokens({ tokens, clock }: EnrollmentParts): Promise<ReplyOf<'AdminJoinTokens'>> {
@@ -51,7 +55,7 @@ export async function revokeToken(
 }
 
 /** The endpoint of this node first, because it is known to be up and to support tokens. */
-export function joinEndpointsOf({ nodes, s3, hostEntries, file }: Config, self: NodeId): Endpoint[] {
+function joinEndpointsOf({ nodes, s3, hostEntries, file }: Config, self: NodeId): Endpoint[] {
   const manually = 'or add the machine with a configuration file and `predastore node add`';
   if (hostEntries) {
     const remedy = 'Add a [[host]] entry to the file of every machine, and run `predastore node add`';
@@ -64,7 +68,8 @@ export function joinEndpointsOf({ nodes, s3, hostEntries, file }: Config, self: 
     if (gateway === undefined || (isLoopback(gateway.host) && !isLoopback(host))) return [];
     return [{ host: isWildcard(gateway.host) ? host : gateway.host, port: gateway.port }];
   });
-  if (endpoints.length > 0) return endpoints.slice(0, JOIN_ENDPOINTS_MAX);
+  const distinct = new Map(endpoints.map((endpoint) => [endpointText(endpoint), endpoint]));
+  if (distinct.size > 0) return [...distinct.values()].slice(0, JOIN_ENDPOINTS_MAX);
   throw refusal(
     `no S3 endpoint listens on an address that other machines reach. Change [s3] host, ${manually}.`,
   );

@@ -36,6 +36,7 @@ const ROUNDS_MAX = 3;
 const ROUND_PAUSE_MS = 1_000;
 const messageFields = fields({ message: text }, {});
 
+export type JoinClock = Pick<Clock, 'nowMs' | 'sleep'>;
 export type Machine = Omit<JoinRequest, 'v' | 'step' | 'secret'>;
 
 interface VerifiedEndpoint {
@@ -46,9 +47,9 @@ interface VerifiedEndpoint {
 
 export class JoinClient {
   readonly #token: JoinToken;
-  readonly #clock: Clock;
+  readonly #clock: JoinClock;
 
-  constructor(token: JoinToken, clock: Clock) {
+  constructor(token: JoinToken, clock: JoinClock) {
     this.#token = token;
     this.#clock = clock;
   }

@@ -11,13 +11,12 @@ import { connect } from 'node:net';
 import { withoutUndefined } from '../../config/schema.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
-import type { Clock } from '../../platform/clock.ts';
 import { generateNodeKey, loadNodeKey } from '../../transport/node-key.ts';
 import { NODE_FILES } from '../installed-node.ts';
 import { fingerprintOf, sha256Of } from '../join-protocol.ts';
 import { endpointText, type Endpoint, type JoinToken } from '../tokens/join-token.ts';
 import { requireFreeListeners } from './first-node.ts';
-import { JoinClient } from './join-client.ts';
+import { JoinClient, type JoinClock } from './join-client.ts';
 import type { NodeSetup } from './node-setup.ts';
 
 const CONNECT_TIMEOUT_MS = 10_000;
@@ -36,7 +35,7 @@ export async function setUpJoiningNode(
   setup: NodeSetup,
   token: JoinToken,
   wanted: JoiningNode,
-  clock: Clock,
+  clock: JoinClock,
 ): Promise<readonly string[]> {
   const client = new JoinClient(token, clock);
   const keyFile = setup.path(NODE_FILES.nodeKey);

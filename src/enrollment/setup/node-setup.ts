@@ -76,7 +76,9 @@ export class NodeSetup {
   /** Checks the directories, and changes nothing. Throws `invalid-config` if they cannot take the node. */
   static async open(plan: SetupPlan): Promise<NodeSetup> {
     const { configDirectory, dataDirectory } = plan;
-    const entries = await entriesOf(configDirectory, '--config-dir');
+    if (configDirectory === dataDirectory)
+      throw refusal(`--config-dir and --data-dir are both ${dataDirectory}`, 'Choose two directories');
+    const entries = await entriesOf(configDirectory, dataDirectory, '--config-dir');
     const earlier = await readState(join(configDirectory, NODE_FILES.setup));
     if (entries.includes(NODE_FILES.config)) {
       requireSameRequest(plan, earlier);
@@ -85,7 +87,7 @@ export class NodeSetup {
     const isOurs = earlier !== undefined && !earlier.isWritten;
     const foreign = entries.find((name) => name !== NODE_FILES.environment && !HARMLESS_ENTRY.test(name));
     if (!isOurs && foreign !== undefined) throw notEmpty(configDirectory, foreign, '--config-dir');
-    for (const name of await entriesOf(dataDirectory, '--data-dir')) {
+    for (const name of await entriesOf(dataDirectory, configDirectory, '--data-dir')) {
       const isLeftOver = isOurs && (await isUnstartedNode(dataDirectory, name));
       if (!isLeftOver && !HARMLESS_ENTRY.test(name)) throw notEmpty(dataDirectory, name, '--data-dir');
     }
@@ -211,9 +213,11 @@ async function isUnstartedNode(dataDirectory: string, name: string): Promise<boo
   return (await readdir(join(dataDirectory, name))).every((entry) => SETUP_ENTRY.test(entry));
 }
 
-async function entriesOf(directory: string, option: string): Promise<readonly string[]> {
+/** Leaves out the entry that leads to `other`, because one directory of a node may be inside the other. */
+async function entriesOf(directory: string, other: string, option: string): Promise<readonly string[]> {
   try {
-    return (await ifExists(readdir(directory))) ?? [];
+    const names = (await ifExists(readdir(directory))) ?? [];
+    return names.filter((name) => !`${other}/`.startsWith(`${join(directory, name)}/`));
   } catch (error) {
     throw unusable(directory, option, error);
   }

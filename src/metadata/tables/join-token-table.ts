@@ -23,8 +23,14 @@ export interface JoinTokenTable {
 }
 
 export function joinTokenTable(parts: TableParts): JoinTokenTable {
+  let seen: Versioned<JoinTokensRecord> | undefined;
   return {
-    peek: () => recordOf(parts.peek(JOIN_TOKENS_SUBJECT)),
+    // Unauthenticated requests cause this call, so each revision is decoded only once.
+    peek: () => {
+      const stored = parts.peek(JOIN_TOKENS_SUBJECT);
+      if (stored?.revision !== seen?.revision) seen = stored && { ...stored, record: recordOf(stored) };
+      return seen?.record ?? EMPTY;
+    },
     read: async () => recordOf(await parts.read(JOIN_TOKENS_SUBJECT)),
     change: async (edit) => {
       for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {

@@ -7,6 +7,8 @@ import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { decodeToken } from '../../../src/enrollment/tokens/join-token.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { until } from '../../support/until.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 
 jest.setTimeout(300_000);
@@ -30,6 +32,19 @@ describe('a cluster that begins with init', () => {
   });
   afterAll(() => machines.close());
 
+  test('an init whose node cannot start says why, and can be repeated', async () => {
+    const command = [
+      'env',
+      'NATS_SERVER_BIN=/dev/null/nats-server',
+      'predastore',
+      'init',
+      ...first.setupFlags,
+    ];
+    const { code, stderr } = await first.run(command);
+    expect(code).toBe(1);
+    expect(stderr).toMatch(/the node has ended: .*nats-server.*repeat this command\.\n$/);
+  });
+
   test('init needs no file, serves S3, and prints credentials that work', async () => {
     const printed = await first.init();
     const { accessKeyId, secretAccessKey } = first.access;
@@ -52,6 +67,17 @@ describe('a cluster that begins with init', () => {
     ]);
     for (const name of ['admin.secret', 'cluster.toml', 'encryption.key'])
       expect((await stat(join(first.configDir, name))).mode & 0o777).toBe(0o600);
+  });
+
+  test('init and join refuse a machine that has a node', async () => {
+    const key = await readFile(join(first.configDir, 'encryption.key'));
+    const refusal = {
+      code: 2,
+      stderr: expect.stringMatching(/^predastore: this machine already has a node.*\n$/),
+    };
+    expect(await first.predastore('init', ...first.setupFlags)).toMatchObject(refusal);
+    expect(await first.tryJoin(await first.token())).toMatchObject(refusal);
+    expect(await readFile(join(first.configDir, 'encryption.key'))).toEqual(key);
   });
 
   test('the line of token create joins a machine, which serves the old objects and is active', async () => {
@@ -85,8 +111,44 @@ describe('a cluster that begins with init', () => {
     expect((await second.predastore('ca')).stdout).toBe(first.access.ca.toString());
     const { stdout } = await second.predastore('env');
     expect(stdout).toContain(`AWS_CA_BUNDLE=${join(second.configDir, 'ca.pem')}`);
+    expect(stdout).toContain(`AWS_ENDPOINT_URL=${second.endpoint}`);
     const status = await second.json<{ nodes: unknown[] }>('status');
     expect(status.nodes).toMatchObject([{ ready: true }, { ready: true }]);
+  });
+
+  test('tokens are listed and revoked on any node', async () => {
+    const { id, token: revoked } = await second.json<{ id: string; token: string }>(
+      'token',
+      'create',
+      '--ttl',
+      '5m',
+    );
+    expect(await first.json('token', 'revoke', id)).toMatchObject({ id, state: 'revoked' });
+    const { tokens } = await second.json<{ tokens: unknown[] }>('token', 'list');
+    expect(tokens).toMatchObject([{ state: 'open' }, { state: 'used', node: 2 }, { id, state: 'revoked' }]);
+    expect(await machines.add().tryJoin(revoked)).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('revoked'),
+    });
+    expect(await first.predastore('token', 'revoke', '0'.repeat(16))).toMatchObject({ code: 3 });
+  });
+
+  test('two machines join at once, one of them by a file and without starting', async () => {
+    const [early, late] = [machines.add(), machines.add()];
+    const file = join(machines.directory, 'token');
+    await writeFile(file, await second.token());
+    await Promise.all([
+      early.join(await first.token()),
+      late.json('join', '--token-file', file, '--no-start', ...late.setupFlags),
+    ]);
+    expect([early.id, late.id].sort()).toEqual([3, 4]);
+    expect(await late.pid()).toBeUndefined();
+    await late.start();
+    await until(async () => {
+      const { nodes } = await late.json<{ nodes: { state: string }[] }>('node');
+      return nodes.filter(({ state }) => state === 'active').length === 4;
+    }, 120_000);
+    expect(await textOf(late, 'old')).toBe('from the first day');
   });
 
   test('no log holds a secret', async () => {
@@ -101,4 +163,24 @@ describe('a cluster that begins with init', () => {
     ])
       expect(logs).not.toContain(secret);
   });
+});
+
+test('a cluster from a configuration file issues tokens too, and the new file does not conflict with it', async () => {
+  const cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
+  const machines = await Machines.create();
+  try {
+    await cluster.s3().send(new CreateBucketCommand({ Bucket }));
+    await cluster.s3().send(new PutObjectCommand({ Bucket, Key: 'old', Body: 'from the file' }));
+    const { text } = await cluster.predastore('token', 'create');
+    const machine = machines.add();
+    expect(await machine.join(text, '--port', '9443')).toMatchObject({
+      node: 2,
+      endpoint: `https://${machine.address}:9443`,
+    });
+    expect(await textOf(machine, 'old')).toBe('from the file');
+    const status = await cluster.ask<{ config_conflicts?: string[] }>(2, 'AdminStatus');
+    expect(status.config_conflicts ?? []).toEqual([]);
+  } finally {
+    await Promise.all([machines.close(), cluster.close()]);
+  }
 });

@@ -39,7 +39,7 @@ const THREE_HOSTS = hostFile(3);
 const HOST_FILE = ['--config', ONE_HOST];
 
 function run(args: string[], environment: Record<string, string> = {}, names?: string[]) {
-  return resolveSettings(parseS3dFlags(args), environment, names);
+  return resolveSettings(parseS3dFlags(args), { PREDASTORE_CONFIG_DIR: directory, ...environment }, names);
 }
 
 describe('flags', () => {
@@ -183,7 +183,7 @@ test('a process that is not told which node it is finds it by the address of its
     return run(args, {}, names).settings.node.id;
   };
   expect(nodeAt('host-b', '10.0.0.3', 'fe80::1')).toBe(3);
-  expect(() => nodeAt('10.0.0.9')).toThrow(/Use --node with one of: 1, 2, 3/);
+  expect(() => nodeAt('10.0.0.9')).toThrow(/use --node with one of: 1, 2, 3/);
   expect(() => nodeAt('10.0.0.1', '10.0.0.2')).toThrow(/Use --node/);
 });
 
