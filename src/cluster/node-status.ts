@@ -15,7 +15,8 @@ import type { CapacityReport } from '../metadata/space/metadata-capacity.ts';
 import type { MetadataPlane, PlaneStatus } from '../metadata/metadata-store.ts';
 import { nativeCoreProblem, nativeCoreState } from '../platform/native-status.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
-import { nodeFailuresOfCode } from '../shards/placement.ts';
+import { nodeFailuresOfCode, writeFailuresOfCode } from '../shards/placement.ts';
+import { ringOfConfig } from './cluster-ring.ts';
 import type { ClusterLayout } from './layout/cluster-layout.ts';
 import { configConflicts } from './layout/config-conflicts.ts';
 import type { ClusterMembership } from './membership.ts';
@@ -145,6 +146,11 @@ function shardsOf({ config, metadata, sweeps }: StatusSources): StatusFields {
         ring ? nodeFailuresOfCode(ring.record.nodes, { k, m }) : m,
         protection.nodeFailures ?? Infinity,
       ),
+      write_failures_tolerated: writeFailuresOfCode(ring?.record.nodes ?? ringOfConfig(config).nodes, {
+        k,
+        m,
+        floor: config.erasure.writeFloor,
+      }),
       shards_to_move: protection.toMove,
       shards_unplaced: protection.unplaced,
       critical_domains: [...protection.criticalDomains],

@@ -153,7 +153,11 @@ function assessShards(
     best: nodes,
     faults: [...sentencesOf(states, 'faults'), ...(unplaced === 0 ? [] : [unplacedSentence(unplaced)])],
     unknowns: [...unlisted, ...sentencesOf(states, 'unknowns')],
-    limits: [...parityLimits(parity, statuses), ...sharedNodeLimits(parity, nodes)],
+    limits: [
+      ...parityLimits(parity, statuses),
+      ...sharedNodeLimits(parity, nodes),
+      ...writeLimits(nodes, statuses),
+    ],
   };
 }
 
@@ -161,6 +165,12 @@ function sharedNodeLimits(parity = 0, nodes = 0): readonly string[] {
   if (nodes >= parity) return [];
   const survived = `${counted(parity, 'failed disk')} but ${counted(nodes, 'failed node')}`;
   return [`Some nodes hold several shards of an object on separate disks, so objects survive ${survived}.`];
+}
+
+function writeLimits(reads: number | undefined, statuses: readonly Status[]): readonly string[] {
+  const writes = lowest(statuses.map(({ write_failures_tolerated: count }) => count));
+  if (writes === undefined || reads === undefined || writes >= reads) return [];
+  return [`With ${counted(writes + 1, 'node')} down, reads continue but writes fail (write_floor).`];
 }
 
 function sentencesOf(states: readonly ShardState[], kind: keyof ShardState): readonly string[] {

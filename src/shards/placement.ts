@@ -59,6 +59,16 @@ export function nodeFailuresOfCode(members: Iterable<Member>, code: { k: number;
   return nodeFailuresTolerated(withRepeats([...byId.keys()], width, byId).slice(0, width), code.m);
 }
 
+/** The node failures with which a write still stores `floor` shards. It uses any node that is up. */
+export function writeFailuresOfCode(
+  members: readonly Member[],
+  code: { k: number; m: number; floor: number },
+): number {
+  const { k, m, floor } = code;
+  const nodes = activeOf(members).length;
+  return nodes >= k + m ? nodes - floor : nodeFailuresOfCode(members, { k: floor, m: k + m - floor });
+}
+
 function activeOf(members: Iterable<Member>): readonly Member[] {
   return [...members].filter(({ state }) => state === 'active');
 }

@@ -155,6 +155,9 @@ export const adminStatus = operation('AdminStatus', {
       SHARDS_MAX,
       'The node failures that those objects tolerate. It is below `lowest_parity` if a node holds several shards of one.',
     ).optional(),
+    write_failures_tolerated: counter(
+      'Nodes that may be down while writes still reach the write floor.',
+    ).optional(),
     shards_to_move: counter(
       'Shards of the whole cluster that await rebalancing, as of its last sweep.',
     ).optional(),

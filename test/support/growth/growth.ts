@@ -76,8 +76,8 @@ async function addSeventh() {
     const all = nodes.reduce((sum, { shards }) => sum + shards, 0);
     const ratio = nodes.find(({ node }) => node === id).shards / (all / nodes.length);
     assert(ratio > 0.5 && ratio <= 1.2, `the seventh machine received ${ratio} times its share`);
-    const { disks } = await site.command('disk', 'list', '--node', String(id));
-    const rate = disks[0].used_bytes / MIB / seconds;
+    const { nodes: listed } = await site.command('disk', 'list', '--node', String(id));
+    const rate = listed[0].used_bytes / MIB / seconds;
     return `moved ${ratio.toFixed(2)} times its fair share, at ${rate.toFixed(1)} MiB/s of shards`;
   };
 }

@@ -183,6 +183,14 @@ describe('during a rolling upgrade', () => {
   });
 });
 
+test('the verdict says when writes tolerate fewer failures than reads', () => {
+  const nodes = FIVE.map((id) => up(id, { ...WIDE, metadata_nodes: FIVE, write_failures_tolerated: 1 }));
+  expect(verdict(nodes)).toMatchObject({
+    failures_tolerated: 2,
+    reasons: ['With 2 nodes down, reads continue but writes fail (write_floor).'],
+  });
+});
+
 describe('with several disks', () => {
   const alone = { metadata_replicas: 1, metadata_replicas_following: 1, metadata_nodes: [1] };
 
