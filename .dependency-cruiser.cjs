@@ -36,7 +36,7 @@ const MAY_IMPORT = {
   ],
   pki: [...GROUND, 'config'],
   'data-directory': [...GROUND, 'config', 'bus', 'pki'],
-  disks: [...GROUND, 'config', 'data-directory', 'segments', 'shards', 'metadata'],
+  disks: [...GROUND, 'config', 'data-directory', 'segments', 'shards', 'metadata', 'objects'],
   'nats-server': [
     ...GROUND,
     'config',

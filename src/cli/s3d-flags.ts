@@ -15,6 +15,7 @@ export const S3D_OPTIONS = {
   '--node N': 'ID of the node to run; default: the node\nwhose address belongs to this machine',
   '--base-path DIR': 'store data in DIR/node-N (alias: --data-dir)',
   '--data-dir DIR': '',
+  '--metadata-path DIR': 'keep the metadata in DIR/node-N, such as on a faster disk;\nthe node remembers it',
   '--encryption-key-file FILE': '32 raw bytes, mode 0600 (predastore keygen FILE)',
   '--encryption-key FILE': '',
   '--previous-encryption-key-file FILE': 'the old key, during key rotation',

@@ -4,6 +4,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import { isLoopback } from '../config/address.ts';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../config/config.ts';
 import { loadConfig } from '../config/load-config.ts';
+import { withoutUndefined } from '../config/schema.ts';
 import type { NodeSettings } from '../config/node-settings.ts';
 import { findInstalledNode } from '../enrollment/installed-node.ts';
 import type { LogLevel } from '../platform/log.ts';
@@ -123,6 +124,7 @@ function settingsOf(
   const keyFile = textOf('encryption-key-file') ?? locations.encryptionKeyFile;
   const previousEncryptionKeyFile = textOf('previous-encryption-key-file');
   const clusterKeyFile = textOf('cluster-key-file');
+  const metadataPath = textOf('metadata-path') ?? locations.metadataDirectory;
   // Spinifex keeps a process file there; where its configuration names a directory for data, that one has
   // them.
   const basePath =
@@ -132,9 +134,7 @@ function settingsOf(
     node,
     basePath: required('--base-path', basePath),
     encryptionKeyFile: required('--encryption-key-file', keyFile),
-    ...(previousEncryptionKeyFile === undefined ? {} : { previousEncryptionKeyFile }),
-    ...(clusterKeyFile === undefined ? {} : { clusterKeyFile }),
-    ...(tls === undefined ? {} : { tls }),
+    ...withoutUndefined({ previousEncryptionKeyFile, clusterKeyFile, metadataPath, tls }),
     besideGoData: isOn(textOf('beside-go-data')),
   };
 }

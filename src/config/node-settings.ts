@@ -12,6 +12,8 @@ export interface NodeSettings {
   readonly node: NodeConfig;
   /** Data of this node lies in `<basePath>/node-<id>`. */
   readonly basePath: string;
+  /** Its metadata lies in `<metadataPath>/node-<id>`; absent: where it was at the last start. */
+  readonly metadataPath?: string;
   readonly encryptionKeyFile: string;
   /** The encryption key before, while it is being changed. */
   readonly previousEncryptionKeyFile?: string;

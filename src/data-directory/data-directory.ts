@@ -10,12 +10,15 @@ import { join, resolve } from 'node:path';
 import { PredastoreError, messageOf } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
 import { runAsOwnerText } from './file-owner.ts';
+import { readPointer, requireMetadataMounted } from './metadata-location.ts';
 import { runningProcess, writeRecord, type ProcessRecord } from './process-record.ts';
 
 const DIRECTORY_MODE = 0o700;
 
 export interface DataDirectory {
   readonly path: string;
+  /** Holds `nats` and `view`. It is `path` unless --metadata-path has been used (metadata-location.ts). */
+  readonly metadata: string;
   /** The embedded NATS server. */
   readonly nats: string;
   /** Shards: segments with their index. */
@@ -41,12 +44,14 @@ export interface DataDirectory {
 /** `<basePath>/node-<id>`: nodes of one machine may share a base path. */
 export function dataDirectoryOf(basePath: string, id: NodeId): DataDirectory {
   const path = join(resolve(basePath), `node-${id}`);
+  const metadata = readPointer(path)?.path ?? path;
   return {
     path,
-    nats: join(path, 'nats'),
+    metadata,
+    nats: join(metadata, 'nats'),
     segments: join(path, 'segments'),
     diskListFile: join(path, 'disks.json'),
-    view: join(path, 'view'),
+    view: join(metadata, 'view'),
     certificates: join(path, 'certs'),
     restoreMarker: join(path, 'restore-metadata'),
     metadataCopies: join(path, 'metadata-copies'),
@@ -70,6 +75,7 @@ function nodeRecordFile(directory: DataDirectory): string {
 export async function claimDataDirectory(directory: DataDirectory): Promise<void> {
   await ensurePrivateDirectory(directory.path);
   await requireUnused(directory);
+  requireMetadataMounted(directory.path);
   await writeRecord(nodeRecordFile(directory), process.pid);
 }
 

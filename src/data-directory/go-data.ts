@@ -15,9 +15,17 @@ const EARLIER_ROOTS = ['distributed/nodes', 'distributed/db'];
 const MOVING = 'docs/from-go-predastore.md';
 
 /** Refuses to start a node next to such data; one that has run here before has been decided about. */
-export async function rejectGoData(basePath: string, directory: DataDirectory): Promise<void> {
+export async function rejectGoData(
+  basePath: string,
+  directory: DataDirectory,
+  roleDirectories: readonly string[] = [],
+): Promise<void> {
   if (isUsed(directory)) return;
-  const found = await findGoData(basePath);
+  const found = [...(await findGoData(basePath))];
+  // A `[[host.node]]` with a data_dir of its own.
+  for (const path of roleDirectories) {
+    if (isOfGo(await namesIn(path)) || (await findGoData(path)).length > 0) found.push(path);
+  }
   if (found.length === 0) return;
   const what = `${resolve(basePath)} holds data of the Go Predastore (${found.join(', ')}), which cannot be used here`;
   throw new PredastoreError(

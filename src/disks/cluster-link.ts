@@ -4,8 +4,11 @@ import type { Config } from '../config/config.ts';
 import type { RingMember } from '../contracts/records.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
+import type { Clock } from '../platform/clock.ts';
 import { shardSlots } from '../shards/placement.ts';
-import type { ClusterLink } from './node-disks.ts';
+import { holds } from './disk-set.ts';
+import { lateLossWatch } from './late-losses.ts';
+import type { ClusterLink, NodeDisks } from './node-disks.ts';
 
 export interface ClusterLinkParts {
   readonly config: Pick<Config, 'erasure'>;
@@ -16,7 +19,19 @@ export interface ClusterLinkParts {
   readonly coverage: { invalidate(event: string): void };
 }
 
-export function clusterLink({ config, self, metadata, ring, coverage }: ClusterLinkParts): ClusterLink {
+export function clusterLink(
+  parts: ClusterLinkParts,
+  node: Pick<NodeDisks, 'all'>,
+  clock: Clock,
+): ClusterLink {
+  const { config, self, metadata, ring, coverage } = parts;
+  const watchLateLosses = lateLossWatch({
+    self,
+    changes: metadata.blobs.changes,
+    holds: (key) => node.all.some((disk) => holds(disk, key)),
+    onLoss: () => coverage.invalidate('a write lost a shard with a disk'),
+    clock,
+  });
   const width = (): number => config.erasure.dataShards + config.erasure.parityShards;
   return {
     isLeftover: async (key) => {
@@ -39,6 +54,9 @@ export function clusterLink({ config, self, metadata, ring, coverage }: ClusterL
       const { dataShards, parityShards } = config.erasure;
       return `the cluster has ${slots} disks, and the erasure code ${dataShards}+${parityShards} needs ${width()}`;
     },
-    onShardsChanged: (event) => coverage.invalidate(event),
+    onShardsChanged: (event) => {
+      watchLateLosses();
+      coverage.invalidate(event);
+    },
   };
 }

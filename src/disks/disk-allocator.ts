@@ -2,7 +2,7 @@
 // disks of different sizes fill up at the same time.
 //
 // Invariants:
-//   1. Two shards of one write never share a disk. Checking the disks and claiming one is a single synchronous
+//   1. Two shards of one write never share a disk. Checking the disks and claiming one is one synchronous
 //      step, and a claim lasts until the shard is in the index, so concurrent appends cannot collide.
 //   2. The exceptions are a node with one disk, and a shard whose neighbors are leftovers of a move.
 

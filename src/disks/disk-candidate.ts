@@ -15,6 +15,8 @@ import { deviceOf, PROBE_FILE, storeIdAt } from './disk-probe.ts';
 import { foreignOwner, LABEL_FILE, readLabel, type DiskOwner } from './disk-records.ts';
 import { READ_ONLY_REMEDY } from './open-disk.ts';
 
+const ELSEWHERE = 'Choose a directory on another disk';
+
 export interface Candidate {
   readonly device: string;
   /** The store that it holds already, because it was a disk of this node before. */
@@ -45,6 +47,7 @@ export async function checkCandidate(path: string, context: CandidateContext): P
   const real = await realpath(path);
   const identity = await systemFiles.identityOf(real);
   await rejectOverlap({ path, real, identity }, context);
+  await rejectNesting(path, real, context.directory);
   await access(real, constants.R_OK | constants.W_OK | constants.X_OK).catch((error: unknown) => {
     throw notWritable(path, error);
   });
@@ -63,9 +66,8 @@ function isWithin(path: string, parent: string): boolean {
 
 async function rejectOverlap(
   { path, real, identity }: { path: string; real: string; identity: string },
-  { disks, directory }: CandidateContext,
+  { disks }: CandidateContext,
 ): Promise<void> {
-  const remedy = 'Choose a directory on another disk';
   for (const disk of disks) {
     // A disk that is unavailable may not answer, so only its name is compared.
     const isReadable = disk.store !== undefined;
@@ -73,17 +75,22 @@ async function rejectOverlap(
     const inside = [theirs, join(theirs, SEGMENTS_DIRECTORY), join(theirs, INDEX_DIRECTORY)];
     const identities = isReadable ? await Promise.all(inside.map((one) => systemFiles.identityOf(one))) : [];
     const name = `disk ${disk.id} (${disk.path})`;
-    if (real === theirs || identity === identities[0]) throw refusal(`${path} is ${name} already`, remedy);
+    if (real === theirs || identity === identities[0]) throw refusal(`${path} is ${name} already`, ELSEWHERE);
     if (isWithin(real, theirs) || identities.includes(identity))
-      throw refusal(`${path} is inside ${name}`, remedy);
-    if (isWithin(theirs, real)) throw refusal(`${path} contains ${name}`, remedy);
+      throw refusal(`${path} is inside ${name}`, ELSEWHERE);
+    if (isWithin(theirs, real)) throw refusal(`${path} contains ${name}`, ELSEWHERE);
   }
+}
+
+async function rejectNesting(path: string, real: string, directory: DataDirectory): Promise<void> {
   if (path !== directory.segments && isWithin(real, await realpath(directory.path)))
-    throw refusal(`${path} is inside the data directory of the node`, remedy);
+    throw refusal(`${path} is inside the data directory of the node`, ELSEWHERE);
+  if (directory.metadata !== directory.path && isWithin(real, await realpath(directory.metadata)))
+    throw refusal(`${path} is inside the metadata directory of the node`, ELSEWHERE);
   for (let parent = dirname(real); parent !== dirname(parent); parent = dirname(parent)) {
     const label = await ifExists(readLabel(parent), ['EACCES', 'EISDIR']);
     if (label !== undefined)
-      throw refusal(`${path} is inside ${parent}, a disk of node ${label.node}`, remedy);
+      throw refusal(`${path} is inside ${parent}, a disk of node ${label.node}`, ELSEWHERE);
   }
 }
 

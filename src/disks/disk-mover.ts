@@ -211,7 +211,7 @@ export class DiskMover {
   async #dropOneCopy(disk: Disk, key: ShardKey): Promise<number> {
     if (!holds(disk, key)) return 0;
     const other = this.#otherHolder(disk, key);
-    // A read-only disk still has a shard that was deleted or whose copy was lost. The next pass decides.
+    // The other disk has failed, or the shard was deleted and stays on a read-only disk.
     if (other === undefined) {
       if (isLeaving(disk)) throw new PredastoreError('store-failed', 'the copy of a shard has disappeared');
       return 0;

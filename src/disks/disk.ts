@@ -6,8 +6,8 @@
 //   failed     The disk is unmounted or returns errors. The store is closed.
 //
 // Invariants:
-//   1. The store is handed out only while the disk is ok or read-only. Its index is memory-mapped, so a lookup
-//      on a hung disk could block the event loop, and one on a dead disk could end the process.
+//   1. The store is handed out only while the disk is ok or read-only. Its index is memory-mapped, so a
+//      lookup on a hung disk could block the event loop, and one on a dead disk could end the process.
 //   2. Every call that passed through `guard` is rejected when the disk hangs or fails.
 //   3. A single error fails no disk. It starts a probe, and the probe decides.
 //   4. Time counts towards a hang only while the event loop and the thread pool make progress, so a paused or

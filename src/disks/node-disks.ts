@@ -56,9 +56,12 @@ export class NodeDisks {
   readonly plan: Omit<NodeDisksPlan, 'keys'>;
   readonly #runtime: Runtime;
   readonly #diskParts: DiskParts;
-  /** Changes of the list run one at a time. Each disk causes few of them, and disk-admin.ts limits its own. */
+  /** Changes of the list run one at a time. A disk causes few of them, and disk-admin.ts limits its own. */
   readonly #listWrites = new Limiter(1, Infinity);
-  /** Copies, because a disk can be added or return at any time. They are overwritten at shutdown. */
+  /**
+   * Copies, because a disk can be added or return at any time. They are never overwritten: a disk that hung
+   * may still wrap its data keys with them after the shutdown has stopped waiting for it.
+   */
   #keys: MasterKeys;
   #all: readonly Disk[] = [];
   #fields: ListFields;
@@ -117,7 +120,7 @@ export class NodeDisks {
     });
   }
 
-  /** Rejects only if the list cannot be used, or if the node's only disk holds a store that cannot be opened. */
+  /** Rejects if the list cannot be used, or if the only disk holds a store that cannot be opened. */
   static async open(plan: NodeDisksPlan, runtime: Runtime): Promise<NodeDisks> {
     const { list, newId } = await initialDisks(plan);
     const homeDevice = deviceOf(await systemFiles.identityOf(plan.directory.path));
@@ -191,7 +194,7 @@ export class NodeDisks {
     this.#all = list.disks.map((entry) => this.create(entry));
     await Promise.all(this.#all.map((disk) => disk.start(disk.id === newId)));
     const [only] = this.#all;
-    // A wrong key or a damaged store needs an offline command, and without its only disk the node is of no use.
+    // A wrong key or a damaged store needs a restart or an offline command, so waiting would not help.
     if (this.#all.length === 1 && only?.openError !== undefined && !isDeviceError(only.openError)) {
       await this.store.close();
       throw errorOf(only.openError);
@@ -279,8 +282,6 @@ export class NodeDisks {
     if (!this.#all.some((disk) => disk.isSlow)) await moverStopped;
     await Promise.all([moverStopped, ...this.#all.map((disk) => disk.stop())]);
     await this.#listWrites.run(() => Promise.resolve());
-    this.#keys.masterKey.fill(0);
-    this.#keys.previousMasterKey?.fill(0);
   }
 }
 

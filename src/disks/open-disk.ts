@@ -4,7 +4,7 @@
 // that it is a new disk.
 
 import { isDeepStrictEqual } from 'node:util';
-import { PredastoreError, isPredastoreError, messageOf } from '../core/errors.ts';
+import { isPredastoreError, messageOf } from '../core/errors.ts';
 import { SpaceReserve } from '../data-directory/space-reserve.ts';
 import { requireStartupSpace } from '../data-directory/startup-space.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -36,7 +36,7 @@ export interface OpenPlan {
 
 export type OpenOutcome =
   | { readonly kind: 'open'; readonly store: DiskStore; readonly reserve: SpaceReserve }
-  /** The disk is not there, or something else is in its place. */
+  /** The disk is not there, is read-only, or something else is in its place. */
   | { readonly kind: 'missing'; readonly problem: string };
 
 export async function openDisk(plan: OpenPlan): Promise<OpenOutcome> {
@@ -46,7 +46,7 @@ export async function openDisk(plan: OpenPlan): Promise<OpenOutcome> {
   const problem = await whyMissing(plan);
   if (problem !== undefined) return { kind: 'missing', problem };
   if ((await probeWrite(files, directory)) === 'read-only')
-    throw new PredastoreError('store-failed', `${directory} is read-only. ${READ_ONLY_REMEDY}.`);
+    return { kind: 'missing', problem: `${directory} is read-only. ${READ_ONLY_REMEDY}.` };
   const reserve = new SpaceReserve({ files, clock, log: logger, directories: [directory] });
   await reserve.makeRoom();
   await requireStartupSpace(files, [directory]);

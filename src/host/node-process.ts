@@ -6,6 +6,7 @@ import { createMetrics } from '../platform/prometheus.ts';
 import { dataDirectoryOf } from '../data-directory/data-directory.ts';
 import { rejectGoData } from '../data-directory/go-data.ts';
 import { clusterKeyFileOf } from '../data-directory/node-keys.ts';
+import { placeMetadata } from '../data-directory/place-metadata.ts';
 import { startNode, type RunningNode } from './node.ts';
 import type { NodeSettings, Runtime } from '../config/node-settings.ts';
 
@@ -15,11 +16,18 @@ import type { NodeSettings, Runtime } from '../config/node-settings.ts';
  */
 export async function startNodes(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
   const { config, node, basePath } = settings;
+  const further = config.nodes.filter(({ runBy }) => runBy === node.id);
+  if (settings.besideGoData !== true) {
+    const roleDirectories = [node, ...further].flatMap(({ locations }) => [
+      locations.shardDirectory ?? [],
+      locations.metadataDirectory ?? [],
+    ]);
+    await rejectGoData(basePath, dataDirectoryOf(basePath, node.id), roleDirectories.flat());
+  }
+  for (const { id } of [node, ...further]) await placeMetadata(settings, id, runtime.random);
   const directory = dataDirectoryOf(basePath, node.id);
-  if (settings.besideGoData !== true) await rejectGoData(basePath, directory);
   // All of a process have the cluster key of the first one, whatever their own directories would choose.
   const shared = { ...settings, clusterKeyFile: clusterKeyFileOf(settings, directory) };
-  const further = config.nodes.filter(({ runBy }) => runBy === node.id);
   const starting = [
     startNode(settings, runtime),
     ...further.map(async (own) => {

@@ -65,7 +65,7 @@ function named(id: string, nodes: readonly NodeId[]): NodeId {
   return node;
 }
 
-/** The installed node, that of PREDASTORE_NODE, the only node, or the one that has an address of this machine. */
+/** The installed node, that of PREDASTORE_NODE, the only node, or the one with an address of this machine. */
 function localNode(nodes: readonly NodeId[], { config, node: installed }: ClusterAccess): NodeId {
   const variable = String(installed?.id ?? process.env['PREDASTORE_NODE'] ?? '');
   if (variable !== '') return named(variable, nodes);

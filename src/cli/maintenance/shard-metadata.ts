@@ -100,7 +100,8 @@ export async function* shardsOf(
 
 async function rebuild(plan: ShardMetadataPlan): Promise<ShardMetadataReport> {
   const { directory } = plan.target;
-  const working = join(directory.path, 'rebuild', 'working');
+  // On the file system of the view, because the result is renamed into its place.
+  const working = join(directory.metadata, 'rebuild', 'working');
   await rm(working, { recursive: true, force: true });
   const seals = await EmbeddedRecordTable.open(join(working, 'seals'));
   const logger = createLogger('warn', { node: plan.target.id });

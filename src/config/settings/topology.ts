@@ -45,7 +45,11 @@ export interface Node {
   /** Where this node serves S3; absent: no gateway. */
   readonly gateway?: { readonly host: string; readonly port: number };
   /** The paths of a `[[host]]`. Flags override them. */
-  readonly locations: Omit<ValueOf<typeof HOST>, 'id' | 'addr' | 'bindAddr' | 'node'>;
+  readonly locations: Omit<ValueOf<typeof HOST>, 'id' | 'addr' | 'bindAddr' | 'node'> & {
+    /** The `data_dir` of its blob node and of its meta node. */
+    readonly shardDirectory?: string;
+    readonly metadataDirectory?: string;
+  };
 }
 
 export const RS = table(
@@ -138,10 +142,17 @@ const ROLE = table(
     }),
     port: integer('Listen port.', { ...PORT, required: true }),
     bind_addr: text('Listen address of a gate.', { check: listenHost, defaultText: "the host's bind_addr" }),
+    data_dir: text('Absolute path for the shards of a blob node, or the metadata of a meta node.', {
+      check: absolute,
+      as: 'dataDirectory',
+      defaultText: "the host's data_dir",
+    }),
   },
   (fields, section) => {
     if (fields.role !== 'gate' && section.has('bind_addr'))
       section.refuse('bind_addr', 'has no effect here', 'Remove it.');
+    if (fields.role === 'gate' && section.has('data_dir'))
+      section.refuse('data_dir', 'has no effect here', 'Remove it.');
     return { ...fields, section };
   },
 );
@@ -198,12 +209,17 @@ function nodesOfHosts(hosts: Entries['host'], bindHost: string | undefined): Map
   }
   const nodes = new Map<number, Node>();
   const hostIds = new Set(hosts.map(({ id }) => id));
-  for (const { id, addr: host, bindAddr = host, node: roles, ...locations } of hosts) {
+  for (const { id, addr: host, bindAddr = host, node: roles, ...paths } of hosts) {
     const blobs = roles.filter(({ role }) => role === 'blob');
     // The blob nodes of a host fail together, so the shards of one object go to other hosts first.
     const store = { host, weight: 1, ...(blobs.length > 1 && { domain: `host-${id}` }) };
     const [first, ...further] = blobs;
     const storage = first && { ...store, port: first.port };
+    const metadataDirectory = roles.find(({ role }) => role === 'meta')?.dataDirectory;
+    const locations = {
+      ...paths,
+      ...withoutUndefined({ shardDirectory: first?.dataDirectory, metadataDirectory }),
+    };
     const services = servicesOf(roles, host, bindHost ?? bindAddr);
     nodes.set(id, { id: nodeId(id), host, locations, ...(storage && { storage }), ...services });
     for (const blob of further) {
@@ -216,7 +232,7 @@ function nodesOfHosts(hosts: Entries['host'], bindHost: string | undefined): Map
         runBy: nodeId(id),
         host,
         storage: { ...store, port: blob.port },
-        locations: {},
+        locations: withoutUndefined({ shardDirectory: blob.dataDirectory }),
       });
     }
   }

@@ -2,9 +2,11 @@
 
 import type { Capacity, CapacityPublisher } from '../../cluster/layout/capacity-publisher.ts';
 import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
+import { wrapError } from '../../core/errors.ts';
 import type { DataDirectory } from '../../data-directory/data-directory.ts';
 import type { NodeKeys } from '../../data-directory/node-keys.ts';
 import { clusterLink, type ClusterLinkParts } from '../../disks/cluster-link.ts';
+import { configuredDiskPath } from '../../disks/configured-disk.ts';
 import { DiskAdmin } from '../../disks/disk-admin.ts';
 import { startDiskGauges } from '../../disks/disk-gauges.ts';
 import { clusterFingerprint } from '../../disks/disk-records.ts';
@@ -45,17 +47,24 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
   const owner = { cluster: clusterFingerprint(keys.clusterKey), node: node.id };
   const { bytesPerSecondMax } = config.maintenance;
   const publish = (capacity: Capacity): void => void plan.weights.publishCapacity(capacity);
+  const configuredPath = await configuredDiskPath(node, directory);
   const disks = await NodeDisks.open(
-    { directory, owner, keys, storeOptions, bytesPerSecondMax, publish },
+    { directory, owner, keys, storeOptions, bytesPerSecondMax, publish, configuredPath },
     own,
   );
   const admin = new DiskAdmin(disks, own);
+  try {
+    await admin.addConfigured();
+  } catch (error) {
+    await disks.store.close();
+    throw wrapError('invalid-config', 'the data_dir of the blob node cannot be used', error);
+  }
   const [storeGauges, diskGauges] = [startStoreGauges(disks.store, runtime), startDiskGauges(disks, runtime)];
   return {
     store: disks.store,
     status: () => disksStatus(disks),
     answer: (request) => admin.answer(request),
-    connect: (parts) => disks.attach(clusterLink(parts)),
+    connect: (parts) => disks.attach(clusterLink(parts, disks, runtime.clock)),
     stop: async () => {
       diskGauges.stop();
       await storeGauges.stop();

@@ -21,6 +21,8 @@ const REMEDY = 'It may be the only copy of other records; move it to protected s
 export interface ErasedDirectories {
   /** The data directory of the node. */
   readonly path: string;
+  /** The directory that holds `nats` and `view`; absent: the data directory. */
+  readonly metadata?: string;
   readonly natsStore: string;
   readonly metadataCopies: string;
 }
@@ -147,11 +149,10 @@ export class FileErasure {
   /** What nodes and the recovery procedures of the manual leave behind. */
   async #filesSetAside(): Promise<readonly string[]> {
     const { steps, directories } = this.#parts;
-    const files = [
-      ...(await filesBelow(dirname(steps.viewPath))),
-      ...(await filesBelow(join(directories.path, 'rebuild'))),
-    ];
-    for (const parent of [directories.path, dirname(directories.natsStore)])
+    const roots = new Set([directories.path, directories.metadata ?? directories.path]);
+    const files = [...(await filesBelow(dirname(steps.viewPath)))];
+    for (const root of roots) files.push(...(await filesBelow(join(root, 'rebuild'))));
+    for (const parent of [...roots, dirname(directories.natsStore)])
       for (const name of (await ifExists(readdir(parent))) ?? [])
         if (/^(?:view|nats|store)\.aside-/.test(name)) files.push(...(await filesBelow(join(parent, name))));
     return files.filter(

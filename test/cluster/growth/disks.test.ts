@@ -6,6 +6,9 @@ import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
+import { nodeId } from '../../../src/core/ids.ts';
+import { placeMetadata } from '../../../src/data-directory/place-metadata.ts';
+import { systemRandom } from '../../../src/platform/random.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
@@ -67,6 +70,19 @@ test('a drain survives kill -9, and the first disk is removed', async () => {
   await until(async () => (await health()).caught_up, 90_000);
   expect(await shards()).toBe(objects.size);
 }, 240_000);
+
+test('the metadata moves to another disk, and the node does not start without that disk', async () => {
+  await cluster.stop(2);
+  await mkdir(pathOf('fast/node-2'), { recursive: true });
+  for (const name of ['nats', 'view']) await rename(pathOf(`node-2/${name}`), pathOf(`fast/node-2/${name}`));
+  await placeMetadata({ basePath: cluster.directory, metadataPath: pathOf('fast') }, nodeId(2), systemRandom);
+  await rename(pathOf('fast'), pathOf('unmounted'));
+  expect(await cluster.shell(2, 's3d')).toEqual({ code: 1, text: expect.stringContaining('Mount its disk') });
+  await rename(pathOf('unmounted'), pathOf('fast'));
+  await cluster.restart(2);
+  expect((await status()).objects).toBe(objects.size);
+  expect((await readdir(pathOf('node-2'))).filter((name) => ['nats', 'view'].includes(name))).toEqual([]);
+}, 180_000);
 
 test('a pulled disk lowers the verdict, and repair rebuilds its shards on the other disk', async () => {
   expect((await disk('add', pathOf('third'))).code).toBe(0);

@@ -12,6 +12,8 @@ import {
   writeDiskList,
   writeLabel,
 } from '../../../src/disks/disk-records.ts';
+import { nodeId } from '../../../src/core/ids.ts';
+import { configuredDiskPath } from '../../../src/disks/configured-disk.ts';
 import { DiskNode } from '../../support/disk-node.ts';
 import { bytesOf, hashOf, keyOf, load, MASTER_KEY, recordOf, store } from '../../support/segment-stores.ts';
 import { until } from '../../support/until.ts';
@@ -240,4 +242,33 @@ test('the golden list and label of version 1 are read and written unchanged; a n
   await expect(node.start()).rejects.toThrow('lists the disks of node 2');
   await writeFile(node.directory.diskListFile, '{"v":2}');
   await expect(node.start()).rejects.toThrow('a newer release wrote it');
+});
+
+test('the data_dir of a blob node is the first disk of a new node, and is not created again', async () => {
+  const configure = async () => {
+    const own = { id: nodeId(1), locations: { shardDirectory: node.path(2) } };
+    node.plan.configuredPath = await configuredDiskPath(own, node.directory);
+  };
+  await expect(configure()).rejects.toThrow('does not exist');
+  await mkdir(node.path(2));
+  await configure();
+  await node.start();
+  expect(node.status.disks).toMatchObject([{ disk: 1, path: join(node.path(2), 'shards-1') }]);
+  await node.restart(() => node.unmount(2).then(configure));
+  await node.admin.addConfigured();
+  expect(node.states).toEqual(['failed']);
+  expect(await readdir(node.path(2))).toEqual([]);
+});
+
+test('a data_dir that is configured later is added once, next to the existing shards', async () => {
+  await node.start();
+  await store(node.store, KEYS[0]!, 300);
+  node.plan.configuredPath = node.path(2);
+  await node.restart(() => mkdir(node.path(2)));
+  await node.admin.addConfigured();
+  expect(node.shards).toEqual([1, 0]);
+  await node.ask({ action: 'remove', disk: '2' });
+  await node.restart();
+  await node.admin.addConfigured();
+  expect(node.shards).toEqual([1]);
 });

@@ -121,9 +121,9 @@ test('a disk that returns errors fails, and new shards go to the other one', asy
   await expectReadable(KEYS);
 });
 
-test('a node whose only disk returns errors starts', async () => {
+test.each(['EIO', 'EROFS'])('a node whose only disk answers writes with %s starts', async (code) => {
   await node.start();
-  await node.restart(() => Promise.resolve(node.fail(1, 'EIO')));
+  await node.restart(() => Promise.resolve(node.fail(1, code, WRITES)));
   expect(node.states).toEqual(['failed']);
 });
 
@@ -194,4 +194,18 @@ test('a disk that missed a key rotation fails alone, until the previous key is g
   node.plan.keys = { masterKey: NEW_KEY, previousMasterKey: MASTER_KEY };
   await node.restart();
   await expectReadable(KEYS);
+});
+
+test('a disk that returns errors in many files fails, although its probe succeeds', async () => {
+  node.plan.storeOptions = { watermarks: { nearFull: 0, full: 0 }, segmentBytesMax: 6000 };
+  const [kept, bad] = await fillTwo();
+  node.hooks.set(node.path(2), (operation, path) => {
+    if (operation === 'pread' && path.endsWith('.idx')) throw systemError('EIO');
+    return undefined;
+  });
+  await until(async () => {
+    await Promise.allSettled(bad.map((key) => load(node.store, key)));
+    return node.states.join() === 'active,failed';
+  });
+  await expectReadable(kept);
 });

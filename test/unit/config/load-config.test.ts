@@ -224,6 +224,20 @@ interval_seconds = 5
     });
   });
 
+  test('gives blob and meta nodes their own data_dir, and refuses it for a gate', () => {
+    const withDirectory = (text: string, role: string): string =>
+      text.replace(`role = "${role}"`, `role = "${role}"\ndata_dir = "/mnt/${role}"`);
+    const further = '[[host.node]]\nid = 50\nrole = "blob"\nport = 6661\ndata_dir = "/mnt/further"\n';
+    const others = HEAD + RS + host(2) + host(3);
+    const config = parse(others + withDirectory(withDirectory(host(1), 'blob'), 'meta') + further);
+    expect(nodeOf(config, 1).locations).toMatchObject({
+      shardDirectory: '/mnt/blob',
+      metadataDirectory: '/mnt/meta',
+    });
+    expect(nodeOf(config, 10_050).locations).toEqual({ shardDirectory: '/mnt/further' });
+    expect(() => parse(others + withDirectory(host(1), 'gate'))).toThrow('has no effect here');
+  });
+
   test('says which of its settings have no effect', () => {
     const { notices } = parse(HEAD + RS + host(1) + host(2) + host(3) + unused);
     expect(notices).toEqual([]);

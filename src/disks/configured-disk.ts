@@ -1,0 +1,28 @@
+// Maps the `data_dir` of a blob node in `[[host.node]]` to a disk. The shards go into a subdirectory, so that
+// data of the Go version can stay next to them.
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { NodeConfig } from '../config/config.ts';
+import { PredastoreError } from '../core/errors.ts';
+import type { DataDirectory } from '../data-directory/data-directory.ts';
+import { systemFiles } from '../platform/files.ts';
+import { readDiskList } from './disk-records.ts';
+
+/** The directory of that disk, if the node has one. It is created only when it is first configured. */
+export async function configuredDiskPath(
+  { id, locations: { shardDirectory } }: Pick<NodeConfig, 'id' | 'locations'>,
+  directory: DataDirectory,
+): Promise<string | undefined> {
+  if (shardDirectory === undefined) return undefined;
+  const path = join(shardDirectory, `shards-${id}`);
+  const list = await readDiskList(directory);
+  if (list?.configuredPath === path || list?.disks.some((disk) => disk.path === path) === true) return path;
+  if (!existsSync(shardDirectory)) {
+    const cause = `${shardDirectory}, the data_dir of a blob node, does not exist`;
+    throw new PredastoreError('invalid-config', `${cause}. Mount the disk, or create the directory.`);
+  }
+  await systemFiles.mkdir(path);
+  await systemFiles.syncDirectory(shardDirectory);
+  return path;
+}
