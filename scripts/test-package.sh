@@ -82,6 +82,8 @@ use_store() {
   s3 bucket/object --upload-file "$root/object"
   read_object
   inside predastore status --json | grep '"native_core": *"loaded"' >/dev/null || fail 'the native core is not loaded'
+  inside install -d -o predastore -m 0700 /mnt/disk
+  inside predastore disk add /mnt/disk
   inside predastore doctor || fail 'doctor reports a failure'
 }
 
@@ -98,7 +100,7 @@ expect_no_service_change() {
   if grep -vE '^(daemon-reload|is-active|cat)' "$root/systemctl.log"; then fail "$1 changed the state of the service"; fi
 }
 
-kept_files() { (cd "$root" && find etc/predastore var/lib/predastore -type f -print0 | sort -z | xargs -0 sha256sum); }
+kept_files() { (cd "$root" && find etc/predastore var/lib/predastore mnt/disk -type f -print0 | sort -z | xargs -0 sha256sum); }
 
 test_deb() {
   unit=/usr/lib/systemd/system/predastore.service share=/usr/share

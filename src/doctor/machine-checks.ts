@@ -14,7 +14,7 @@ import type { Files } from '../platform/files.ts';
 import { nativeCoreState } from '../platform/native-status.ts';
 import type { Random } from '../platform/random.ts';
 import { checkCertificate } from './certificates.ts';
-import { attempt, failed, unknown, type Check, type CheckName } from './check.ts';
+import { attempt, failed, unknown, warning, type Check, type CheckName } from './check.ts';
 import { checkConfigFile } from './config-file.ts';
 import { checkDirectory, checkFile, type Account, type NeededFile } from './file-access.ts';
 import { checkFsync, hungDisk } from './fsync-latency.ts';
@@ -31,7 +31,9 @@ export interface DoctorRuntime {
 
 export interface CheckedDisk {
   readonly path: string;
-  /** Why the node cannot use the disk. The checks do not touch such a disk, because it may be unmounted. */
+  /** Known only in a running node. */
+  readonly state?: string;
+  /** The checks do not touch a disk with a problem, because it may be unmounted. */
   readonly problem?: string | undefined;
 }
 
@@ -57,7 +59,7 @@ export class MachineChecks {
     const { config, node, basePath } = settings;
     const directory = dataDirectoryOf(basePath, node.id);
     const usable = disks.filter(({ problem }) => problem === undefined).map(({ path }) => path);
-    const paths = [...new Set([directory.path, ...usable])];
+    const paths = [...new Set([directory.path, directory.metadata, ...usable])];
     const usesQuic = config.transport === 'quic' && node.storage !== undefined;
     const file = checkConfigFile(config.file);
     const groups = await Promise.all([
@@ -122,8 +124,9 @@ function neededFiles(
   ];
 }
 
-function diskProblem({ path, problem }: CheckedDisk): readonly Check[] {
+function diskProblem({ path, state, problem }: CheckedDisk): readonly Check[] {
   if (problem === undefined) return [];
-  const remedy = 'Mount or repair the disk, or replace it. See `predastore disk --help`.';
-  return [failed('fsync', `The disk ${path} cannot be used: ${problem}`, remedy)];
+  const detail = `The disk ${path} has a problem and was not measured: ${problem}`;
+  if (state === 'draining') return [warning('disks', detail, 'See `predastore disk list`.')];
+  return [failed('disks', detail, 'Mount or repair the disk, or replace it with `predastore disk replace`.')];
 }

@@ -95,12 +95,20 @@ function withLayout(settings: NodeSettings): Pick<LocalNode, 'settings' | 'confl
 export function checkLocalNode({ settings, conflicts, isService }: LocalNode): Promise<readonly Check[]> {
   return attempt('node', async () => {
     const { MachineChecks } = await import('../../doctor/machine-checks.ts');
+    const { storedDisks } = await import('../../disks/stored-disks.ts');
     const directory = dataDirectoryOf(settings.basePath, settings.node.id);
     const pid = (await runningNode(directory))?.pid;
     const user = await userOf(directory.path, pid, isService);
+    const unlisted: Check[] = [];
+    const disks = await storedDisks(directory).catch((error: unknown) => {
+      const detail = `The list of its disks cannot be read: ${messageOf(error)}`;
+      unlisted.push(unknown('disks', detail, 'Correct that error, or run the command as root.'));
+      return [];
+    });
     const machine = new MachineChecks({ clock: systemClock, random: systemRandom, files: systemFiles });
     const checks = [
-      ...(await machine.run({ settings, disks: [], user, pid })),
+      ...(await machine.run({ settings, disks, user, pid })),
+      ...unlisted,
       ...conflicts.map(conflictWarning),
     ];
     if (pid !== undefined) return checks;

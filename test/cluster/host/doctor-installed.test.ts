@@ -1,7 +1,7 @@
 // `predastore doctor` on a machine that `predastore init` has set up, with the faults that prevent a start.
 
 import { existsSync } from 'node:fs';
-import { appendFile, readFile, rename, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Machines } from '../../support/machines.ts';
@@ -59,6 +59,30 @@ test(
   async () => {
     const { code, stdout } = await machine.predastore('doctor', 'no-such-cluster');
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'an added disk is measured with the node running or stopped, and is left alone when it is unmounted',
+  async () => {
+    const disk = join(machine.directory, 'disk');
+    const measured = async () => {
+      const { checks } = JSON.parse((await machine.predastore('doctor', '--json')).stdout);
+      return checks.filter(({ detail }) => detail.startsWith(`An fsync in ${disk} takes`)).length;
+    };
+    await mkdir(disk);
+    await machine.start();
+    await machine.json('disk', 'add', disk);
+    expect(await measured()).toBe(1);
+    await machine.stop();
+    expect(await measured()).toBe(1);
+
+    await rename(disk, `${disk}.away`);
+    await mkdir(disk);
+    expect(await failures()).toContain(`disks: The disk ${disk} has a problem`);
+    expect(await measured()).toBe(0);
+    expect(await readdir(disk)).toEqual([]);
   },
   TIMEOUT_MS,
 );

@@ -185,7 +185,9 @@ describe('fsync', () => {
     const settings = { config, node, basePath: folder, encryptionKeyFile: config.file };
     const subject = { settings, disks: [{ path: unmounted, problem: 'not mounted' }], user: self };
     for (let run = 0; run < 2; run += 1) {
-      expect((await machine.run(subject)).filter(({ check }) => check === 'fsync')).toMatchObject([
+      expect(
+        (await machine.run(subject)).filter(({ check }) => check === 'fsync' || check === 'disks'),
+      ).toMatchObject([
         { result: 'failed', detail: expect.stringContaining('does not complete a write') },
         { result: 'failed', detail: expect.stringContaining('not mounted') },
       ]);
