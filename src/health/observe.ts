@@ -38,7 +38,7 @@ export function askOverBus(bus: Bus): AskNode {
   };
 }
 
-/** The union of the nodes in a configuration file and those in the metadata, in order, without removed ones. */
+/** The nodes of a configuration file and those of the metadata, in order, without removed ones. */
 export function membersOf(
   configured: readonly NodeId[],
   membership: Membership | undefined,

@@ -226,8 +226,8 @@ async function begin(
  * An empty store must not begin next to a node that has data: it would answer 404 for acknowledged objects.
  */
 async function requireEmptyPeers({ connection, clock, peers = [] }: StreamsOptions): Promise<void> {
-  const untilMs = clock.monotonicMs() + RECONNECT_WAIT_MS;
   let answers = await askPeers(connection, peers);
+  const untilMs = clock.monotonicMs() + RECONNECT_WAIT_MS;
   while (lacksOnlyOptional(answers) && clock.monotonicMs() < untilMs) {
     await clock.sleep(RECONNECT_LOOK_MS);
     answers = await askPeers(connection, peers);

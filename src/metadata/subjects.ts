@@ -40,7 +40,7 @@ export const PADDING_SUBJECT = '$KV.s3._b.padding';
 export const JOIN_TOKENS_SUBJECT = '$KV.s3._m.join';
 /** Which nodes take new shards. */
 export const RING_SUBJECT = '$KV.s3.c.ring';
-/** The cluster record. It is a note because views of earlier releases keep notes and drop unknown subjects. */
+/** The cluster record. It is a note because older views keep notes and drop unknown subjects. */
 export const CLUSTER_SUBJECT = '$KV.s3._m.cluster';
 export const REPAIR_STREAM = 'S3_REPAIR';
 export const REPAIR_SUBJECTS = 's3.journal.repair.>';

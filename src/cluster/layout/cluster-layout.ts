@@ -51,7 +51,7 @@ export class ClusterLayout {
   #saveRetry: Timer | undefined;
   #unfollow: (() => void) | undefined;
 
-  /** Applies the local copy. Throws `invalid-config` if that is unusable or says that the node was removed. */
+  /** Applies the local copy. Throws `invalid-config` if it is unusable or the node was removed. */
   constructor(
     { config, node, basePath }: Pick<NodeSettings, 'config' | 'node' | 'basePath'>,
     runtime: Pick<Runtime, 'clock' | 'random' | 'log'>,

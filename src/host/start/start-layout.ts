@@ -1,7 +1,7 @@
 // Makes this node a member of the cluster: it registers, announces its address and publishes its capacity.
 
 import type { CapacityPublisher } from '../../cluster/layout/capacity-publisher.ts';
-import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
+import { RemovedNodeError, type ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import { logConfigConflicts, selfDescription } from '../../cluster/layout/config-conflicts.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
@@ -23,6 +23,11 @@ export async function startMember(
   const described = { ...record, ...selfDescription(layout, clusterKey) };
   await withStartupRetry(runtime, 'joining', () => members.register(described));
   await withStartupRetry(runtime, 'announcing the address', () => layout.announce());
+  if (layout.isRemoved) {
+    // The node was removed while it started, and must not count for the quorum of the views.
+    await members.forget(layout.self);
+    throw new RemovedNodeError(layout.self);
+  }
   await weights.start(members);
   const stopLogging = logConfigConflicts(layout, members, runtime.log);
   return {

@@ -17,6 +17,10 @@ test('it follows the readiness of the storage nodes', async () => {
     expect(await gatewayReadiness(config, bus)).toEqual({ ready: false, reason: 'no storage node is ready' });
     await startNode(2, true);
     expect(await gatewayReadiness(config, bus)).toEqual({ ready: true });
+    const listed = { result: { nodes: [{ node: 2 }] } };
+    await fixture.node(9, { operations: [serve('AdminMembership', () => Promise.resolve(listed))] });
+    const outdated = { nodes: [{ id: 1, storage: {} }] };
+    expect(await gatewayReadiness(outdated, bus)).toEqual({ ready: true });
   } finally {
     await fixture.close();
     await nats.stop();

@@ -1,10 +1,13 @@
 // The cluster record is the one source of truth for machines and erasure code, once a command has seeded it.
 
 import { copyFile, rm } from 'node:fs/promises';
+import { connect } from '@nats-io/transport-node';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { layoutCopyFile, writeLayoutCopy } from '../../../src/cluster/layout/layout-copy.ts';
 import { newClusterRecord, withMachine } from '../../../src/cluster/layout/machines.ts';
 import { CLUSTER_SUBJECT } from '../../../src/metadata/subjects.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
+import { startNats } from '../../support/nats-server.ts';
 import { fileOf, LayoutNodes, RUNTIME } from '../../support/layout-nodes.ts';
 
 const MIRRORED = { dataShards: 1, parityShards: 2, writeFloor: 2, degradedWrites: true };
@@ -115,6 +118,26 @@ test('a file may keep its own route to a peer that has not moved', async () => {
   await two.catchUp();
   expect(one.locate(2).address.host).toBe('198.51.100.2');
   expect(two.layout.record.machines[1].host).toBe('192.0.2.2');
+}, 60_000);
+
+test('an empty node creates no stream next to a node with data that answers late', async () => {
+  const [nats, planes] = [await startNats(), new MetadataPlanes()];
+  const peer = await connect({ servers: [...nats.urls] });
+  try {
+    const stored = JSON.stringify({ stream: 'lost', applied: 9, holdsShards: true, isDamaged: false });
+    let questions = 0;
+    // The first question times out, as it does while a node is still reconnecting.
+    peer.subscribe('s3.stored.2', {
+      callback: (_, message) => (questions += 1) > 1 && message.respond(stored),
+    });
+    await peer.flush();
+    const options = { peers: [{ id: 2, isRequired: false }], startTimeoutMs: 1 };
+    await expect(planes.open(nats.urls, 1, undefined, options)).rejects.toThrow('node 2 has data');
+  } finally {
+    await peer.close();
+    await planes.closeAll();
+    await nats.stop();
+  }
 }, 60_000);
 
 test('another secret is reported without being published', async () => {
