@@ -36,6 +36,17 @@ export function update(element: Element, ...children: readonly Child[]): void {
   if (!next.isEqualNode(element)) element.replaceChildren(...next.childNodes);
 }
 
+/** Makes these elements the children. One that is in the right order already is not moved. */
+export function arrange(parent: Element, children: readonly Element[]): void {
+  const wanted = new Set(children);
+  for (const child of [...parent.children]) if (!wanted.has(child)) child.remove();
+  let next = parent.firstElementChild;
+  for (const child of children) {
+    if (child === next) next = next.nextElementSibling;
+    else parent.insertBefore(child, next);
+  }
+}
+
 export function button(label: string, onClick: () => void, props: Props = {}): HTMLButtonElement {
   return h('button', { type: 'button', click: onClick, ...props }, label);
 }

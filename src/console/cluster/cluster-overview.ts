@@ -2,6 +2,7 @@
 // `s3.admin.health`.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { bytesText, countText, spanText } from '../format.ts';
 
 export type Health = ReplyOf<'AdminHealth'>;
 
@@ -82,4 +83,31 @@ export function spaceOf(report: SpaceReport): Space | undefined {
   if (all === 0) return undefined;
   const filled = Math.max(0, 1 - free / all);
   return { capacityBytes: all, filled, shards: Math.min(filled, used / all) };
+}
+
+type Reencoding = NonNullable<ReplyOf<'AdminStatus'>['reencoding']>;
+
+/** The state that the operator most needs to see comes first. */
+const REENCODING_STATES = ['paused', 'waiting', 'running', 'counting'] as const;
+
+/** The progress of re-encoding, as sentences. Empty once every node that answers reports that it is done. */
+export function reencodingText(nodes: readonly ObservedNode[]): readonly string[] {
+  const reports = nodes.flatMap(({ id, status }) =>
+    status?.reencoding ? [{ id, status, ...status.reencoding }] : [],
+  );
+  const [first] = REENCODING_STATES.flatMap((state) => reports.filter((report) => report.state === state));
+  if (first === undefined) return [];
+  const code = `RS(${first.status.data_shards ?? '?'},${first.status.parity_shards ?? '?'})`;
+  const state = first.state === 'counting' ? 'running' : first.state;
+  const problems = reports.flatMap(({ id, problem }) =>
+    problem === undefined ? [] : `Node ${id}: ${problem}`,
+  );
+  return [`Re-encoding to ${code} is ${state}. ${remainderText(first)}`, ...problems];
+}
+
+function remainderText(report: Reencoding): string {
+  const { state, remaining_objects: objects, remaining_bytes: bytes = 0, eta_seconds: leftS } = report;
+  if (objects === undefined) return 'The objects are being counted.';
+  const time = state === 'running' && leftS !== undefined ? `, about ${spanText(leftS)}` : '';
+  return `Remaining: ${countText(objects, 'object')}, ${bytesText(bytes)}${time}.`;
 }

@@ -6,7 +6,7 @@ import { attempt, note } from '../dialog.ts';
 import { button, h, update, type Child } from '../dom.ts';
 import { clockText, countText, dayText, nameText, spanText } from '../format.ts';
 import { capacitySummary } from './capacity-view.ts';
-import { clusterOverviewOf, FULL_FRACTION, isUp, spaceOf } from './cluster-overview.ts';
+import { clusterOverviewOf, FULL_FRACTION, isUp, reencodingText, spaceOf } from './cluster-overview.ts';
 import type { ClusterOverview, ObservedNode } from './cluster-overview.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 import { hourText, repairCharts, trafficCharts } from './last-hour.ts';
@@ -35,6 +35,7 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
   const [capacity, table, traffic, progress] = [h('div'), h('div'), h('div'), h('div')];
   const [certificates, counted] = [h('small'), h('small')];
   const disks = diskDetails();
+  const reencoding = h('section', { class: 'card', hidden: true });
   watch.onChange = () => {
     const { nodes, health, lookedMs, hour } = watch;
     if (lookedMs === 0) return;
@@ -45,13 +46,16 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
     const lines = nodes.flatMap(attentionOf);
     attention.hidden = lines.length === 0;
     update(attention, ...lines.map((line) => h('li', {}, line)));
+    const job = reencodingText(nodes).map((line) => h('p', {}, line));
+    reencoding.hidden = job.length === 0;
+    update(reencoding, h('h2', {}, 'Change of erasure code'), job);
     update(capacity, capacitySummary(health, nodes));
     update(certificates, certificateText(nodes));
     update(table, nodeTable(nodes, health));
     disks.show(nodes);
     update(counted, hour && hourText(hour));
     update(traffic, hour && chartsOf(trafficCharts(hour)));
-    update(progress, progressOf(nodes), hour && chartsOf(repairCharts(hour)));
+    update(progress, progressOf(nodes, health?.shards_to_move), hour && chartsOf(repairCharts(hour)));
   };
   watch.onChange();
   attempt(() => watch.look());
@@ -63,6 +67,7 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
     {},
     outlook,
     attention,
+    reencoding,
     h('section', { class: 'card' }, h('h2', {}, 'Capacity'), capacity),
     h(
       'section',
@@ -113,7 +118,7 @@ function chartsOf(charts: readonly HTMLElement[]): HTMLElement {
 }
 
 /** Of the nodes that have something to do, or had since they were started. */
-function progressOf(nodes: readonly ObservedNode[]): Child {
+function progressOf(nodes: readonly ObservedNode[], shardsToMove = 0): Child {
   const lines = nodes.flatMap(({ id, maintenance }) => {
     if (maintenance === undefined) return [];
     const { repair } = maintenance;
@@ -131,6 +136,8 @@ function progressOf(nodes: readonly ObservedNode[]): Child {
       ),
     ];
   });
+  if (shardsToMove > 0)
+    return [h('p', {}, `Rebalancing: ${countText(shardsToMove, 'shard')} left to move.`), lines];
   return lines.length === 0 ? h('p', { class: 'muted' }, 'Nothing is being repaired or moved.') : lines;
 }
 

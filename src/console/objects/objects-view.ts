@@ -3,27 +3,25 @@
 
 import { addressOf, type App } from '../app.ts';
 import { ask, attempt, note } from '../dialog.ts';
-import { button, fill, h, type Child } from '../dom.ts';
+import { button, h, type Child } from '../dom.ts';
 import { chosenFiles, droppedFiles, type NamedFile } from './dropped.ts';
-import { bytesText, countText, nameText, timeText } from '../format.ts';
+import { countText, nameText } from '../format.ts';
 import { openObject } from './object-dialog.ts';
 import { deleteObjects, listObjects, listVersions, type Entry, type Page } from '../s3.ts';
 import { publicBadge } from '../public-access.ts';
 import { describeFailure } from '../session.ts';
 import { DOWNLOADS_MAX, startDownloads } from './downloads.ts';
 import { openNewFolder } from './name-dialogs.ts';
-import { LISTING_ORDER, nextOrder, sortedEntries, sortedFolders, type Column } from './sorting.ts';
+import { ObjectTable } from './object-table.ts';
 
 /** Files that arrive one after another are shown together. */
 const ARRIVALS_EVERY_MS = 500;
-const COLUMNS: readonly Column[] = ['Name', 'Size', 'Changed'];
 
 export class ObjectsView {
   readonly element: HTMLElement;
   readonly #app: App;
   readonly #bucket: string;
   readonly #prefix: string;
-  readonly #rows = h('tbody');
   readonly #state = h('p', { class: 'muted', role: 'status' });
   readonly #more = button('Show more', () => this.#load());
   readonly #deleteChosen = button('Delete', () => attempt(() => this.#delete()), {
@@ -31,29 +29,12 @@ export class ObjectsView {
     hidden: true,
   });
   readonly #downloadChosen = button('Download', () => attempt(() => this.#download()), { hidden: true });
-  readonly #headings = COLUMNS.map((column) =>
-    h(
-      'th',
-      { scope: 'col' },
-      button(column, () => this.#sortBy(column), { class: 'link' }),
-    ),
-  );
   readonly #deleted = h('input', { type: 'checkbox', change: () => this.reload() });
-  readonly #all = h('input', {
-    type: 'checkbox',
-    'aria-label': 'Select all shown',
-    change: () => this.#chooseAll(),
-  });
   readonly #search: HTMLInputElement;
   readonly #card: HTMLElement;
-  /** Of the rows that are shown, by key. */
-  readonly #boxes = new Map<string, HTMLInputElement>();
+  readonly #table: ObjectTable;
   #next: Page['next'];
   #pages = 0;
-  /** The loaded pages, in the order of the listing. */
-  #folders: readonly string[] = [];
-  #entries: readonly Entry[] = [];
-  #order = LISTING_ORDER;
   #isArriving = false;
   /** Answers to earlier questions come too late. */
   #turn = 0;
@@ -68,7 +49,9 @@ export class ObjectsView {
       'aria-label': 'Filter by prefix',
       input: () => this.reload(),
     });
-    this.#card = h('div', { class: 'card' }, this.#table(), this.#state, this.#more);
+    const onOpen = (entry: Entry): void => openObject(app, bucket, entry, () => this.reload());
+    this.#table = new ObjectTable({ bucket, prefix, onOpen, onSelect: () => this.#mark() });
+    this.#card = h('div', { class: 'card' }, this.#table.element, this.#state, this.#more);
     this.element = h('section', { class: 'objects' }, this.#head(), this.#card);
     this.#acceptDrops();
     app.uploads.onArrival = (arrived) => {
@@ -137,11 +120,6 @@ export class ObjectsView {
     return h('h1', { class: 'crumbs' }, h('a', { href: '#buckets' }, 'Buckets'), ' / ', root, links, badge);
   }
 
-  #table(): HTMLElement {
-    const head = h('tr', {}, h('th', { class: 'choose' }, this.#all), this.#headings);
-    return h('table', { class: 'files' }, h('thead', {}, head), this.#rows);
-  }
-
   #load(): void {
     const turn = this.#turn;
     const isFirst = this.#next === undefined;
@@ -157,120 +135,45 @@ export class ObjectsView {
     list(this.#app.session, listing).then(
       (page) => {
         if (turn !== this.#turn || !this.element.isConnected) return;
-        if (isFirst) this.#clear();
         this.#add(page);
       },
       (error: unknown) => {
         if (turn !== this.#turn) return;
-        if (isFirst) this.#clear();
-        this.#drawRows();
+        if (isFirst) this.#table.replace([], []);
         this.#card.classList.toggle('vacant', isFirst);
         this.#state.textContent = describeFailure(error);
       },
     );
   }
 
-  #clear(): void {
-    this.#folders = [];
-    this.#entries = [];
-  }
-
   #add({ folders, entries, next }: Page): void {
     // An object with the name of the folder marks an empty folder.
     const objects = entries.filter(({ isLatest, key }) => isLatest && key !== this.#prefix);
-    this.#folders = [...this.#folders, ...folders];
-    this.#entries = [...this.#entries, ...objects];
+    if (this.#pages === 0) this.#table.replace(folders, objects);
+    else this.#table.append(folders, objects);
     this.#pages += 1;
     this.#next = next;
-    this.#drawRows();
     // A page may hold nothing but older versions.
-    if (this.#count === 0 && next !== undefined) this.#load();
+    if (this.#table.count === 0 && next !== undefined) this.#load();
     else this.#drawSummary();
-  }
-
-  get #count(): number {
-    return this.#folders.length + this.#entries.length;
-  }
-
-  #sortBy(column: Column): void {
-    this.#order = nextOrder(this.#order, column);
-    this.#drawRows();
-    this.#drawSummary();
-  }
-
-  #drawRows(): void {
-    const chosen = new Set(this.#chosen);
-    const { column, isDescending } = this.#order;
-    for (const [index, heading] of this.#headings.entries()) {
-      const direction = isDescending ? 'descending' : 'ascending';
-      heading.setAttribute('aria-sort', COLUMNS[index] === column ? direction : 'none');
-    }
-    this.#boxes.clear();
-    fill(
-      this.#rows,
-      sortedFolders(this.#folders, this.#order).map((folder) => this.#folderRow(folder)),
-      sortedEntries(this.#entries, this.#order).map((entry) => this.#objectRow(entry)),
-    );
-    for (const [key, box] of this.#boxes) box.checked = chosen.has(key);
-    this.#mark();
   }
 
   #drawSummary(): void {
     const isComplete = this.#next === undefined;
     this.#more.hidden = isComplete;
-    this.#card.classList.toggle('vacant', this.#count === 0);
+    this.#card.classList.toggle('vacant', this.#table.count === 0);
     const nothing =
       this.#search.value === ''
         ? 'Nothing here yet. Drop files to upload them.'
         : 'No object has this prefix.';
-    const count = countText(this.#count, 'entry', 'entries');
+    const count = countText(this.#table.count, 'entry', 'entries');
     const summary = isComplete ? count : `The first ${count} by name. Sorting applies only to these.`;
-    this.#state.textContent = this.#count === 0 ? nothing : summary;
-  }
-
-  #folderRow(folder: string): HTMLElement {
-    const link = h(
-      'a',
-      { href: addressOf('bucket', this.#bucket, folder) },
-      nameText(folder.slice(this.#prefix.length)),
-    );
-    return h('tr', { class: 'folder' }, this.#chooser(folder), h('td', {}, link), h('td'), h('td'));
-  }
-
-  #objectRow(entry: Entry): HTMLElement {
-    const { key, isDeletion, bytes, modified } = entry;
-    const open = (): void => openObject(this.#app, this.#bucket, entry, () => this.reload());
-    const name = button(nameText(key.slice(this.#prefix.length)), open, { class: 'link' });
-    return h(
-      'tr',
-      isDeletion ? { class: 'deleted' } : {},
-      isDeletion ? h('td') : this.#chooser(key),
-      h('td', {}, name),
-      h('td', { class: 'number' }, isDeletion ? 'deleted' : bytesText(bytes)),
-      h('td', { class: 'muted' }, timeText(modified)),
-    );
-  }
-
-  #chooser(key: string): HTMLElement {
-    const box = h('input', { type: 'checkbox', 'aria-label': `Choose ${key}`, change: () => this.#mark() });
-    this.#boxes.set(key, box);
-    return h('td', { class: 'choose' }, box);
-  }
-
-  get #chosen(): readonly string[] {
-    return [...this.#boxes].filter(([, { checked }]) => checked).map(([key]) => key);
-  }
-
-  #chooseAll(): void {
-    for (const box of this.#boxes.values()) box.checked = this.#all.checked;
-    this.#mark();
+    this.#state.textContent = this.#table.count === 0 ? nothing : summary;
   }
 
   /** Updates the action buttons to match the selection. */
   #mark(): void {
-    const { length } = this.#chosen;
-    this.#all.checked = length > 0 && length === this.#boxes.size;
-    this.#all.indeterminate = length > 0 && length < this.#boxes.size;
+    const { length } = this.#table.selected;
     this.#downloadChosen.hidden = length === 0;
     this.#downloadChosen.textContent = `Download ${length.toLocaleString()}`;
     this.#deleteChosen.disabled = false;
@@ -315,7 +218,7 @@ export class ObjectsView {
 
   /** The selected objects and everything in the selected folders. Listing ends early once it `isEnough`. */
   async #chosenKeys(isEnough = (_found: readonly string[]): boolean => false): Promise<readonly string[]> {
-    const chosen = this.#chosen;
+    const chosen = this.#table.selected;
     const found = chosen.filter((key) => !key.endsWith('/'));
     for (const prefix of chosen.filter((key) => key.endsWith('/'))) {
       let next: Page['next'] = {};

@@ -5,7 +5,7 @@
 // the button is replaced between press and release.
 
 import { attempt } from '../dialog.ts';
-import { button, h } from '../dom.ts';
+import { arrange, button, h, update } from '../dom.ts';
 import { bytesText, countText, nameText } from '../format.ts';
 import type { Session } from '../session.ts';
 import type { NamedFile } from './dropped.ts';
@@ -17,7 +17,7 @@ const ROWS_MAX = 50;
 
 interface Row {
   readonly element: HTMLElement;
-  readonly update: () => void;
+  readonly draw: () => void;
 }
 
 const isDone = ({ state }: Upload): boolean => state.kind === 'done';
@@ -105,17 +105,18 @@ export class UploadTray {
     const uploads = this.#uploads;
     this.element.hidden = uploads.length === 0;
     const title = titleOf(uploads);
-    if (this.#title.textContent !== title) this.#title.textContent = title;
+    update(this.#title, title);
     const shown = [...uploads.filter((upload) => !isDone(upload)), ...uploads.filter(isDone).reverse()];
     const rows = new Map(shown.slice(0, ROWS_MAX).map((one) => [one, this.#rows.get(one) ?? this.#row(one)]));
-    // A finished row moves to the end, so taking it out first leaves the other rows where they are.
-    for (const [upload, { element }] of this.#rows)
-      if (!rows.has(upload) || (isDone(upload) && element.className !== 'done')) element.remove();
-    for (const [index, { element, update }] of [...rows.values()].entries()) {
-      update();
-      const here = this.#list.children.item(index);
-      if (here !== element) this.#list.insertBefore(element, here);
+    for (const [upload, row] of rows) {
+      // A finished row moves down. Taking it out first leaves the other rows in place.
+      if (isDone(upload) && row.element.className !== 'done') row.element.remove();
+      row.draw();
     }
+    arrange(
+      this.#list,
+      [...rows.values()].map(({ element }) => element),
+    );
     this.#rows = rows;
   }
 
@@ -132,7 +133,7 @@ export class UploadTray {
     const remove = button('Remove', discard, { class: 'link' });
     const name = h('span', { class: 'name', title: `${place.bucket}/${place.key}` }, nameText(place.key));
     const element = h('li', {}, name, bar, progress, stop, resume, remove);
-    const update = (): void => {
+    const draw = (): void => {
       const { kind } = upload.state;
       element.className = kind;
       bar.value = upload.sentBytes;
@@ -142,7 +143,7 @@ export class UploadTray {
       resume.hidden = kind !== 'stopped' && kind !== 'failed';
       remove.hidden = kind === 'running' || kind === 'done';
     };
-    return { element, update };
+    return { element, draw };
   }
 
   /** Draws at once, so that a double click cannot start the upload twice. */

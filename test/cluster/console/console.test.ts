@@ -90,12 +90,12 @@ account_id = "000000000000"`;
       problems.push(`it said ${dialog.message()}`);
       void dialog.accept();
     });
-  });
+  }, LIMIT_MS);
 
   afterEach(async () => {
     await page.context().close();
     expect(problems).toEqual([]);
-  });
+  }, LIMIT_MS);
 
   const signIn = (keys = TEST_CREDENTIALS as typeof OPERATOR, address = '') =>
     signInAt(page, `${cluster.endpoint(1)}/-/console${address}`, keys);
@@ -308,6 +308,9 @@ account_id = "000000000000"`;
       await page
         .getByRole('row', { name: new RegExp(`Node 3 ${hostname}:\\d+ .*(leader|member)`) })
         .waitFor();
+      await page.locator('.figures').getByText('for objects at RS(2,1)').waitFor();
+      await page.getByText('3 disks').click();
+      await page.getByRole('row', { name: /Node 3, disk 1 .*active.* of [\d.]+ [MGT]iB/ }).waitFor();
     },
     LIMIT_MS,
   );
@@ -449,28 +452,32 @@ account_id = "000000000000"`;
     LIMIT_MS,
   );
 
-  test('runs no script but its own', async () => {
-    // Whoever types the address of the endpoint gets there.
-    const reply = await page.goto(cluster.endpoint(1));
-    expect(page.url()).toMatch(/\/-\/console$/);
-    const headers = reply?.headers() ?? {};
-    expect(headers['content-security-policy']).toContain("frame-ancestors 'none'");
-    expect(headers['x-content-type-options']).toBe('nosniff');
-    const blocked = await page.evaluate(async () => {
-      const violations: string[] = [];
-      document.addEventListener('securitypolicyviolation', (event) =>
-        violations.push(event.violatedDirective),
-      );
-      const script = document.createElement('script');
-      script.append('window.hasRun = true');
-      document.body.append(script);
-      while (violations.length === 0 && !('hasRun' in window))
-        await new Promise((resolve) => setTimeout(resolve, 50));
-      return { violations, hasRun: 'hasRun' in window };
-    });
-    expect(blocked.hasRun).toBe(false);
-    expect(blocked.violations.length).toBeGreaterThan(0);
-  });
+  test(
+    'runs no script but its own',
+    async () => {
+      // Whoever types the address of the endpoint gets there.
+      const reply = await page.goto(cluster.endpoint(1));
+      expect(page.url()).toMatch(/\/-\/console$/);
+      const headers = reply?.headers() ?? {};
+      expect(headers['content-security-policy']).toContain("frame-ancestors 'none'");
+      expect(headers['x-content-type-options']).toBe('nosniff');
+      const blocked = await page.evaluate(async () => {
+        const violations: string[] = [];
+        document.addEventListener('securitypolicyviolation', (event) =>
+          violations.push(event.violatedDirective),
+        );
+        const script = document.createElement('script');
+        script.append('window.hasRun = true');
+        document.body.append(script);
+        while (violations.length === 0 && !('hasRun' in window))
+          await new Promise((resolve) => setTimeout(resolve, 50));
+        return { violations, hasRun: 'hasRun' in window };
+      });
+      expect(blocked.hasRun).toBe(false);
+      expect(blocked.violations.length).toBeGreaterThan(0);
+    },
+    LIMIT_MS,
+  );
 
   test(
     'does the same while a node is down, and says so',

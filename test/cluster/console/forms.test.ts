@@ -149,10 +149,13 @@ const program = findBrowser();
       await s3.putObject({ Bucket, Key: 'a.txt', Body: 'a' });
       await s3.putObject({ Bucket, Key: 'b.txt', Body: 'b' });
       await open(`#bucket/${Bucket}/`);
+      const row = await page.getByRole('button', { name: 'a.txt' }).elementHandle();
       await click(page, 'New folder');
       await dialog('New folder').getByLabel('Name').fill('empty');
       await click(page, 'Create folder');
       await page.getByRole('link', { name: 'empty/' }).waitFor();
+      // A row that is replaced when the listing reloads would lose a click.
+      expect(await row?.evaluate(({ isConnected }) => isConnected)).toBe(true);
 
       await click(page, source.Key);
       await dialog(source.Key).getByText('Tags', { exact: true }).click();

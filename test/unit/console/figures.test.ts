@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { accountChoiceOf } from '../../../src/console/account-field.ts';
 import { axisTop } from '../../../src/console/cluster/chart-axis.ts';
-import { metadataRoleOf, spaceOf } from '../../../src/console/cluster/cluster-overview.ts';
+import { metadataRoleOf, reencodingText, spaceOf } from '../../../src/console/cluster/cluster-overview.ts';
 import { LISTING_ORDER, nextOrder, sortedEntries } from '../../../src/console/objects/sorting.ts';
 
 test('a bar fills with used space, also for a node that reports only its free fraction', () => {
@@ -18,6 +18,25 @@ test('the metadata role comes from the observed members, and is not guessed', ()
   const rolesWith = (health) => nodes.map((node) => metadataRoleOf(node, health));
   expect(rolesWith({ metadata_nodes: [1, 2, 3] })).toEqual(['leader', 'member', 'none']);
   expect(rolesWith(undefined)).toEqual([undefined, undefined, undefined]);
+});
+
+test('re-encoding is shown until every node is done, and a waiting node gives its reason', () => {
+  const textOf = (...reports) =>
+    reencodingText(
+      reports.map((reencoding, at) => ({
+        id: at + 1,
+        status: { data_shards: 4, parity_shards: 2, reencoding },
+      })),
+    );
+  const running = { state: 'running', remaining_objects: 3, remaining_bytes: 2048, eta_seconds: 600 };
+  expect(textOf(undefined, { state: 'done' })).toEqual([]);
+  expect(textOf({ state: 'done' }, running)).toEqual([
+    'Re-encoding to RS(4,2) is running. Remaining: 3 objects, 2.0 KiB, about 10 min.',
+  ]);
+  expect(textOf(running, { ...running, state: 'waiting', problem: 'A disk is full.' })).toEqual([
+    'Re-encoding to RS(4,2) is waiting. Remaining: 3 objects, 2.0 KiB.',
+    'Node 2: A disk is full.',
+  ]);
 });
 
 test.each([
