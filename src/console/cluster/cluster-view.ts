@@ -29,7 +29,7 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
       note('A repair sweep has started on every node.');
     });
   const sentence = h('h1', { 'aria-live': 'polite' }, 'Loading the cluster status …');
-  const reason = h('p');
+  const reason = h('div');
   const outlook = h('section', { class: 'outlook' }, sentence, reason);
   const attention = h('ul', { class: 'attention', hidden: true });
   const [capacity, table, traffic, progress] = [h('div'), h('div'), h('div'), h('div')];
@@ -42,7 +42,8 @@ export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement 
     const now = outlookNow(watch);
     update(sentence, now.sentence);
     outlook.className = `outlook ${now.tone}`;
-    update(reason, [...now.reasons, stockText(nodes), `Updated at ${clockText(lookedMs)}.`].join(' '));
+    const details = [...now.reasons, `${stockText(nodes)} Updated at ${clockText(lookedMs)}.`];
+    update(reason, ...details.map((line) => h('p', {}, line)));
     const lines = nodes.flatMap(attentionOf);
     attention.hidden = lines.length === 0;
     update(attention, ...lines.map((line) => h('li', {}, line)));
@@ -190,7 +191,7 @@ function diskWarningsOf(status: ObservedNode['status']): readonly (readonly [boo
   return status.disks.flatMap((disk): readonly (readonly [boolean, string])[] => {
     const name = `Disk ${disk.disk} (${nameText(disk.path)})`;
     return [
-      [disk.problem !== undefined, `${name}: ${disk.problem ?? ''}`],
+      [disk.problem !== undefined, `Disk ${disk.disk}: ${nameText(disk.problem ?? '')}`],
       [isFull(disk), `${name} is nearly full.`],
     ];
   });
