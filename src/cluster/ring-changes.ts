@@ -10,6 +10,7 @@
 //   4. A node enters the cluster record before the ring, and leaves it after the ring. An interrupted request
 //      can be repeated.
 
+import { natsNodes } from '../config/config.ts';
 import { messageOf } from '../core/errors.ts';
 import { nodeId, type NodeId } from '../core/ids.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
@@ -138,7 +139,7 @@ export class RingChanges {
     } else await members.release(id, { force });
     await layout.change((record) => {
       this.#requireNoHostedNodes(id);
-      if (record.machines.some((machine) => machine.id === id && machine.nats !== undefined))
+      if (natsNodes(layout.config).some((node) => node.id === id))
         throw refusal(`node ${id} has just become a metadata member. Try again`);
       const machines = record.machines.filter((machine) => machine.id !== id);
       return { ...record, machines, removed: [...new Set([...record.removed, id])] };

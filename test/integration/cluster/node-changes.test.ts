@@ -102,6 +102,12 @@ test('a removed node does not start again, whether or not it saw its removal, an
   expect(await one.answer({})).toMatchObject({ removed: [4, 5], nodes: [{}, {}, {}] });
 }, 60_000);
 
+test('a [[db]] entry does not prevent a removal if the NATS servers are external', async () => {
+  const tail = '[nats]\nurls = ["nats://192.0.2.99:4222"]\nsync_interval_always = true\n';
+  const [, two] = await nodes.startAll(fileOf([1, 2, 3, 4], { tail }));
+  expect(await two.answer({ action: 'remove', node: 1 })).toMatchObject({ removed: [1] });
+}, 60_000);
+
 test('a node that was never added can be removed, and an unknown one changes nothing', async () => {
   const [one] = await nodes.startAll(THREE);
   for (const action of ['add', 'drain', 'remove'])

@@ -42,7 +42,8 @@ beforeEach(() => {
   const members = { list: () => [], forget: async () => true, readRing, changeRing, enforceRing };
   const config = { nodes, nats: { urls: [] }, erasure: { dataShards: 1, parityShards: 0 } };
   const layout = { config, change: async () => undefined };
-  changes = new RingChanges({ metadata: { blobs, members }, ring, layout, clock, logger: silentLogger });
+  const parts = { metadata: { blobs, members }, members: { release: async () => undefined } };
+  changes = new RingChanges({ ...parts, ring, layout, clock, logger: silentLogger });
 });
 
 test('a removal does not undo what was changed while it counted', async () => {
