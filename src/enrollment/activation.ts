@@ -20,7 +20,7 @@ const RETRY_BASE_MS = 200;
 const RETRY_MAX_MS = 10_000;
 
 const weight: Check<number> = is((value) => typeof value === 'number');
-const markerFields = fields({ v: is((value) => value === 1) as Check<1> }, { weight, domain: text });
+const markerFields = fields({ v: is((value) => value === 1) }, { weight, domain: text });
 
 export type Placement = Omit<TypeOf<typeof markerFields>, 'v'>;
 

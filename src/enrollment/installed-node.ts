@@ -1,9 +1,9 @@
 // Finds the node that is installed on this machine, so that `s3d` and `predastore` need no flags or variables
 // there.
 //
-// The configuration directory holds `cluster.toml`, `encryption.key` and `environment`. The systemd unit reads
-// the same three files, and this module gives the same variables that the unit does. Every command loads this
-// module, so it imports nothing heavy.
+// The configuration directory holds `cluster.toml`, `encryption.key` and `environment`. The systemd unit
+// reads the same three files, and this module gives the same variables that the unit does. Every command
+// loads this module, so it imports nothing heavy.
 
 import { accessSync, constants, readFileSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';

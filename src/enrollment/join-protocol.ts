@@ -1,8 +1,8 @@
 // Declares the messages with which a machine joins a cluster, at `/-/join/<token id>` of an HTTPS endpoint.
 //
-//   1. GET returns the cluster CA, and the CA key's signature of the certificate that the endpoint serves. The
-//      machine compares the CA with the fingerprint in its token. This authenticates the endpoint whoever has
-//      issued its certificate, and the machine has sent no secret yet.
+//   1. GET returns the cluster CA, and the CA key's signature of the certificate that the endpoint serves.
+//      The machine compares the CA with the fingerprint in its token. This authenticates the endpoint before
+//      any secret is sent, even if it serves a certificate of the operator.
 //   2. POST with `step: "check"` validates the request and lists the addresses that the node will listen on.
 //      It changes nothing and returns no secret.
 //   3. POST with `step: "join"` uses up the token, and returns the node id, the files and the cluster record.

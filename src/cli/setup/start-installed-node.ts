@@ -1,5 +1,5 @@
-// Starts the node that `init` or `join` has written, with systemd or as a detached process, and waits until it
-// serves S3 and is in the ring.
+// Starts the node that `init` or `join` has written, with systemd or as a detached process, and waits until
+// it serves S3 and is in the ring.
 
 import { spawn } from 'node:child_process';
 import { open, readFile } from 'node:fs/promises';

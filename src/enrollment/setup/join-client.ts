@@ -1,8 +1,8 @@
 // The client side of ../join-protocol.ts.
 //
 // Invariant: a request that contains the secret is written only to a TLS connection whose certificate the
-// pinned CA has endorsed. The usual verification is off, because the machine trusts no CA yet and the endpoint
-// may serve a certificate of the operator.
+// pinned CA has endorsed. The usual verification is off, because the machine trusts no CA yet and the
+// endpoint may serve a certificate of the operator.
 
 import { isIP } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';

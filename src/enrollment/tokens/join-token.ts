@@ -1,8 +1,9 @@
 // Generates, encodes and decodes join tokens.
 //
-// A token is `pdjoin1_` and the base64url of: id (8 bytes), secret (24), SHA-256 of the cluster CA (32), expiry
-// in milliseconds since 1970 (6, big-endian), the endpoints as `host:port` separated by commas, and the first
-// 4 bytes of the SHA-256 of all that. The checksum detects a token that was cut or changed while copying.
+// A token is `pdjoin1_` and the base64url of: id (8 bytes), secret (24), SHA-256 of the cluster CA (32),
+// expiry in milliseconds since 1970 (6, big-endian), the endpoints as `host:port` separated by commas, and
+// the first 4 bytes of the SHA-256 of all that. The checksum detects a token that was cut or changed while
+// copying.
 //
 // Invariant: no error message contains any part of the text of a token.
 
