@@ -67,11 +67,14 @@ export async function runSetup(
     dataDirectory,
     owner,
   });
+  // With a stricter umask the service user could not enter the directory. Secrets have their own modes.
+  const umask = process.umask(0o022);
   if (setup.isWritten) {
     await steps.checkWritten?.(setup);
     warn(`continuing the interrupted \`predastore ${steps.command}\` in ${configDirectory}`);
     await setup.begin();
   } else await steps.write(setup);
+  process.umask(umask);
   const node = readInstalledNode(configDirectory);
   // The environment file may move the endpoint.
   const { config, node: own } = resolveSettings({ 'config-dir': configDirectory }, {}).settings;

@@ -101,12 +101,12 @@ function ownNodeOf(
 }
 
 function requireUsableAddress({ nodes }: Config, { host, shardPort, s3Port }: OwnNode): void {
-  const stranger = nodes.find((node) => isLoopback(node.host) !== isLoopback(host));
-  if (stranger !== undefined) {
+  const unreachable = nodes.find((node) => isLoopback(node.host) !== isLoopback(host));
+  if (unreachable !== undefined) {
     throw refusal(
       isLoopback(host)
-        ? `node ${stranger.id} at ${stranger.host} cannot reach the loopback address ${host}. Pass a network address with --address.`
-        : `node ${stranger.id} has the loopback address ${stranger.host}, which other machines cannot reach. Give the nodes network addresses first.`,
+        ? `node ${unreachable.id} at ${unreachable.host} cannot reach the loopback address ${host}. Pass a network address with --address.`
+        : `node ${unreachable.id} has the loopback address ${unreachable.host}, which other machines cannot reach. Give the nodes network addresses first.`,
     );
   }
   for (const { id, storage, gateway } of nodes) {

@@ -140,7 +140,7 @@ export class NodeSetup {
 
   async #saveState(isWritten: boolean, write: typeof replaceFile): Promise<void> {
     const { command, options } = this.isWritten ? present(this.#earlier, 'the earlier setup') : this.plan;
-    const state = { command, options, isWritten, ...(await recordOf(process.pid)) };
+    const state = { v: 1, command, options, isWritten, ...(await recordOf(process.pid)) };
     await write(this.path(NODE_FILES.setup), `${JSON.stringify(state)}\n`, PRIVATE_MODE);
   }
 

@@ -40,7 +40,8 @@ describe('a cluster that begins with init', () => {
       'init',
       ...first.setupFlags,
     ];
-    const { code, stderr } = await first.run(command);
+    const { code, stderr } = await first.run(['sh', '-c', 'umask 077; exec "$@"', 'sh', ...command]);
+    expect((await stat(first.configDir)).mode & 0o777).toBe(0o755);
     expect(code).toBe(1);
     expect(stderr).toMatch(/the node has ended: .*nats-server.*repeat this command\.\n$/);
   });

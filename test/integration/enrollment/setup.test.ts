@@ -101,6 +101,13 @@ describe('the directories of a new node', () => {
   test('keep their key after a later interruption, even if the configuration is deleted', async () => {
     const setup = await written();
     expect((await NodeSetup.open({ ...plan, options: {} })).isWritten).toBe(true);
+    expect(JSON.parse(await readFile(setup.path('setup.json'), 'utf8'))).toEqual({
+      v: 1,
+      command: 'init',
+      options: { address: host },
+      isWritten: true,
+      ...(await recordOf(process.pid)),
+    });
     const repeat = `interrupted \`predastore init --address ${host}\``;
     await expect(NodeSetup.open({ ...plan, options: { port: '443' } })).rejects.toThrow(repeat);
     await expect(NodeSetup.open({ ...plan, command: 'join' })).rejects.toThrow(repeat);
