@@ -7,7 +7,8 @@ import { PredastoreError } from '../core/errors.ts';
 import { loadNodeKeys, zeroizeKeys, type NodeKeys } from '../data-directory/node-keys.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
-import { NodeParts, type Ground } from './node-parts.ts';
+import { NodeParts } from './node-parts.ts';
+import type { Ground } from './node-services.ts';
 import { S3Endpoint } from './start/start-gateway.ts';
 import type { RequestGate } from '../gateway/request-gate.ts';
 

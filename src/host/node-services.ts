@@ -1,0 +1,384 @@
+// Starts what a node serves and does in the background: the NATS service, the S3 gateway and maintenance. It
+// builds on the components of node-parts.ts, and contains only wiring.
+
+import { withLoggedExpiry, withLoggedReads } from '../access-log/internal-accesses.ts';
+import { loggedByNodes } from '../access-log/service-calls.ts';
+import type { Bus } from '../bus/connection.ts';
+import { directObjects } from '../bus/rpc/direct-call.ts';
+import { createClient, type Client } from '../client/client.ts';
+import { storageNodes } from '../config/config.ts';
+import { present } from '../core/assert.ts';
+import type { NodeId } from '../core/ids.ts';
+import { doctorHandler } from '../doctor/node-doctor.ts';
+import type { Enrollment } from '../enrollment/server/start-enrollment.ts';
+import type { Readiness } from '../gateway/node-routes.ts';
+import type { Maintenance } from '../maintenance/maintenance.ts';
+import { startReclaimer } from '../maintenance/reclaimer.ts';
+import type { MetadataPlane } from '../metadata/metadata-store.ts';
+import { Refusals } from '../rate-limits/refusals.ts';
+import type { RunningAdmission } from './start/start-admission.ts';
+import { withStartupRetry } from '../platform/startup-retry.ts';
+import type { ShardClient } from '../shards/shard-client.ts';
+import type { DataDirectory } from '../data-directory/data-directory.ts';
+import type { Lifecycle } from './lifecycle.ts';
+import { ClusterRing } from '../cluster/cluster-ring.ts';
+import { askOverBus } from '../health/observe.ts';
+import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
+import { ClusterMembership } from '../cluster/membership.ts';
+import { adminStatusOf, gatewayReadiness, readinessOf, type StatusSources } from '../cluster/node-status.ts';
+import type { NodeSettings, Runtime } from '../config/node-settings.ts';
+import type { ServedCertificate } from '../pki/served-certificate.ts';
+import type { LocalRole } from '../cluster/members/local-role.ts';
+import type { MetadataMembers } from '../cluster/members/metadata-members.ts';
+import { startEvents } from './start/start-events.ts';
+import type { GatewayPlan, S3Endpoint } from './start/start-gateway.ts';
+import { startHealthMonitor, startSweepCoverage } from './start/start-health.ts';
+import type { Identities } from './start/start-identities.ts';
+import type { ClusterKeys } from './start/start-keys.ts';
+import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
+import { RingChanges } from '../cluster/ring-changes.ts';
+import { createObjectContext, createStores, declareBuckets } from './start/start-objects.ts';
+import { startReencoding, type Reencoding, type ReencodingPlan } from './start/start-reencoding.ts';
+import { startRateLimits, withGatewayLimit } from './start/start-rate-limits.ts';
+import { startStorageConfig } from './start/start-storage-config.ts';
+import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
+import type { RunningDisks } from './start/start-disks.ts';
+import { startTickets } from './start/start-tickets.ts';
+import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
+import type { TrafficExchange } from '../observability/traffic/traffic-exchange.ts';
+import { startReplication } from './start/start-replication.ts';
+import type { Sites } from '../replication/sites/replication-sites.ts';
+
+/** Operations under way may take this long to end. */
+const SERVICE_DRAIN_MS = 10_000;
+/** Pause between two looks at the queue of replaced blobs. */
+const RECLAIM_INTERVAL_MS = 5_000;
+
+/** The running components that the services of a storage node use. */
+export interface Planes {
+  readonly bus: Bus;
+  readonly metadata: MetadataPlane;
+  readonly membership: ClusterMembership;
+  readonly shards: ShardClient;
+  readonly disks: RunningDisks;
+  readonly members: MetadataMembers;
+}
+
+/** The secrets and identities that requests are checked with. */
+interface Authorities extends ClusterKeys {
+  readonly identities: Identities;
+  readonly sites: Sites;
+  readonly enrollment: Enrollment;
+}
+
+interface GatewayParts {
+  readonly client: Client;
+  readonly identities: Identities;
+  readonly readiness: () => Promise<Readiness>;
+  /** Absent: this process has no view of the buckets, and the nodes that it calls write their logs. */
+  readonly accessLog?: AccessLog;
+  readonly buckets?: GatewayPlan['buckets'];
+  readonly join?: GatewayPlan['join'];
+}
+
+/** What the process provides. It outlives a restart of the components. */
+export interface Ground {
+  readonly directory: DataDirectory;
+  readonly load: RunningAdmission;
+  readonly certificate: ServedCertificate | undefined;
+  readonly layout: ClusterLayout;
+  readonly role: LocalRole;
+  readonly endpoint: S3Endpoint;
+}
+
+type AdminHandlers = Pick<
+  ServicePlan,
+  'adminStatus' | 'adminHealth' | 'adminMaintenance' | 'adminMembership' | 'adminTraffic' | 'clusterAdmin'
+>;
+
+export class NodeServices {
+  readonly #parts: Lifecycle;
+  readonly #settings: NodeSettings;
+  readonly #runtime: Runtime;
+  readonly #ground: Ground;
+  readonly #refusals: Refusals;
+  readonly #traffic: TrafficExchange;
+
+  constructor(
+    parts: Lifecycle,
+    settings: NodeSettings,
+    runtime: Runtime,
+    { traffic, ...ground }: Ground & { readonly traffic: TrafficExchange },
+  ) {
+    this.#parts = parts;
+    this.#settings = settings;
+    this.#runtime = runtime;
+    this.#ground = ground;
+    this.#traffic = traffic;
+    this.#refusals = new Refusals(runtime);
+  }
+
+  /** A gateway without shards of its own asks whichever node is free. */
+  startGatewayOnly(bus: Bus, identities: Identities): Promise<void> {
+    const client = createClient({ bus, originSigner: identities.originSigner });
+    const readiness = (): Promise<Readiness> => gatewayReadiness(this.#settings.config, bus);
+    return this.#startGateway({ client, identities, readiness });
+  }
+
+  /**
+   * Nothing may be written or read, so nothing is opened; what asks is told why. It lasts until the node is
+   * started again.
+   */
+  async startFenced(bus: Bus, metadata: MetadataPlane, identities: Identities): Promise<void> {
+    const { config, node } = this.#settings;
+    const self = node.id;
+    const { log } = this.#runtime;
+    log.error('metadata is fenced: this node serves nothing until the stream is restored (docs/operate.md)');
+    const membership = new ClusterMembership(config, metadata.members);
+    const { layout, certificate } = this.#ground;
+    const sources = { config, layout, self, metadata, membership, certificate };
+    const reports = await this.#startReports(bus, new ClusterRing(config, metadata.members), sources);
+    const { admission } = this.#ground.load;
+    const plan = { config, self, bus, identities, admission, metadata, ...reports };
+    await this.#parts.start(
+      'service',
+      () => startFencedService(plan, this.#runtime),
+      (started) => started.stop(SERVICE_DRAIN_MS),
+    );
+    if (node.gateway === undefined) return;
+    const client = createClient({ bus, node: self, originSigner: identities.originSigner });
+    await this.#startGateway({ client, identities, readiness: () => readinessOf(sources) });
+  }
+
+  /** Starts everything that a storage node serves. */
+  async start(planes: Planes, authorities: Authorities): Promise<void> {
+    const { bus, metadata, shards } = planes;
+    const { identities, adminKeys, keyService, sites, enrollment } = authorities;
+    const { config, node } = this.#settings;
+    const self = node.id;
+    const ring = new ClusterRing(config, metadata.members);
+    const objects = createObjectContext(
+      { config, self, metadata, shards, ring, kmsSecrets: keyService },
+      this.#runtime,
+    );
+    const stores = createStores(objects);
+    await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
+    const accessLog = await this.#startAccessLog({ bus, metadata });
+    const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
+    const { admin, readiness } = await this.#startAdministration(planes, authorities, {
+      objects,
+      ring,
+      stores: expiring,
+    });
+    const { admission } = this.#ground.load;
+    const tickets = await this.#startTickets();
+    const edges = { config, self, bus, stores, identities, admission, metadata, accessLog };
+    const replicated = withLoggedReads(stores.objects, accessLog);
+    const replication = await this.#parts.start(
+      'replication',
+      () => startReplication({ ...edges, objects: replicated, sites: sites.connections }, this.#runtime),
+      (started) => started.stop(),
+    );
+    const made = { adminKeys, keyService, sites, adminReplication: replication.answer };
+    const rateLimits = await this.#startRateLimits({ bus, metadata });
+    const plan = { ...edges, ...tickets, ...admin, ...made, rateLimits, usage: metadata.usage };
+    const service = await this.#parts.start(
+      'service',
+      () => startService(plan, this.#runtime),
+      (started) => started.stop(SERVICE_DRAIN_MS),
+    );
+    if (node.gateway !== undefined) {
+      const direct = config.s3.directCalls ? { direct: directObjects(service) } : {};
+      const client = createClient({ bus, node: self, originSigner: identities.originSigner, ...direct });
+      const { buckets } = stores;
+      await this.#startGateway({
+        client,
+        identities,
+        readiness,
+        buckets,
+        accessLog,
+        join: enrollment.endpoint,
+      });
+    }
+    await this.#parts.start(
+      'storage config',
+      () => startStorageConfig(config, bus, this.#runtime),
+      (answer) => answer.stop(),
+    );
+    await this.#parts.start(
+      'events',
+      () => startEvents({ config, self, bus, metadata }, this.#runtime),
+      (events) => events.stop(),
+    );
+    await this.#startReclaimer({ metadata, shards });
+    enrollment.enterRing(admin.adminMembership);
+  }
+
+  /** Starts the background tasks, and returns the handlers of the operations that report and control them. */
+  async #startAdministration(
+    { bus, metadata, membership, disks, members }: Planes,
+    { vault, enrollment }: Authorities,
+    data: Pick<MaintenanceParts, 'objects' | 'stores'> & { readonly ring: ClusterRing },
+  ): Promise<{ admin: AdminHandlers; readiness: () => Promise<Readiness> }> {
+    const { config, node } = this.#settings;
+    const { layout, certificate } = this.#ground;
+    const { clock, log } = this.#runtime;
+    const { ring } = data;
+    const self = node.id;
+    const upkeep = { ...data, metadata, store: disks.store };
+    const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
+    disks.connect({ config, self, metadata, ring, coverage: sweeps.coverage });
+    const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate };
+    const reencoding = await this.#startReencoding({ bus, maintenance, ...upkeep });
+    const reports = await this.#startReports(bus, ring, { ...sources, vault, reencoding: reencoding.status });
+    const logger = log.child({ part: 'ring' });
+    const changes = new RingChanges({ members, metadata, ring, layout, ask: askOverBus(bus), clock, logger });
+    this.#traffic.repairs = () => maintenance.report.repair;
+    const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
+    const admin: AdminHandlers = {
+      ...reports,
+      adminMaintenance: maintenanceHandler(self, maintenance),
+      adminMembership: (request) => changes.answer(request),
+      adminTraffic: () => this.#traffic.answer(),
+      clusterAdmin: {
+        ...enrollment.admin,
+        AdminDisks: disks.answer,
+        AdminMetadata: members.answer,
+        AdminErasure: reencoding.answer,
+        AdminDoctor: doctorHandler(examined, this.#runtime),
+      },
+    };
+    return { admin, readiness: () => readinessOf(sources) };
+  }
+
+  /** Where the configuration asks for it, bodies of NATS clients may go past NATS. */
+  async #startTickets(): Promise<Pick<ServicePlan, 'tickets'>> {
+    const { config, node } = this.#settings;
+    if (config.quicTickets === undefined) return {};
+    const place = { host: node.host, port: config.quicTickets.port };
+    const { desk } = await this.#parts.start(
+      'tickets',
+      () => startTickets(place, this.#runtime),
+      (door) => door.close(),
+    );
+    return { tickets: desk };
+  }
+
+  async #startRateLimits({
+    bus,
+    metadata,
+  }: Pick<Planes, 'bus' | 'metadata'>): Promise<ServicePlan['rateLimits']> {
+    const plan = { self: this.#settings.node.id, bus, table: metadata.rateLimits, refusals: this.#refusals };
+    const { limiter } = await this.#parts.start(
+      'rate limits',
+      () => startRateLimits(plan, this.#runtime),
+      (started) => started.stop(),
+    );
+    return limiter;
+  }
+
+  async #startReclaimer({ metadata, shards }: Pick<Planes, 'metadata' | 'shards'>): Promise<void> {
+    const { config, node } = this.#settings;
+    const { clock, log, metrics } = this.#runtime;
+    const self = node.id;
+    const logger = log.child({ part: 'reclaimer' });
+    const { graceMs } = config.reclaim;
+    const intervalMs = RECLAIM_INTERVAL_MS;
+    await this.#parts.start(
+      'reclaimer',
+      () => startReclaimer({ self, metadata, shards, graceMs, intervalMs, clock, logger, metrics }),
+      (reclaimer) => reclaimer.stop(),
+    );
+  }
+
+  /** The answers to `s3.admin.status` and `s3.admin.health`. */
+  async #startReports(
+    bus: Bus,
+    ring: ClusterRing,
+    sources: StatusSources,
+  ): Promise<Pick<ServicePlan, 'adminStatus' | 'adminHealth'>> {
+    const { config, metadata } = sources;
+    const monitor = await this.#parts.start(
+      'health monitor',
+      () => startHealthMonitor({ config, bus, metadata, ring }, this.#runtime),
+      (started) => started.stop(),
+    );
+    return { adminStatus: () => adminStatusOf(sources), adminHealth: () => monitor.health() };
+  }
+
+  async #startMaintenance(
+    peers: Pick<Planes, 'bus' | 'membership'>,
+    planes: Omit<MaintenanceParts, 'config' | 'stateFile' | 'copiesDirectory'> & {
+      readonly ring: ClusterRing;
+    },
+  ): Promise<{ readonly maintenance: Maintenance } & Required<Pick<StatusSources, 'sweeps'>>> {
+    const { config } = this.#settings;
+    const { maintenanceFile: stateFile, metadataCopies: copiesDirectory } = this.#ground.directory;
+    const maintenance = await this.#parts.start(
+      'maintenance',
+      () => startMaintenance({ config, stateFile, copiesDirectory, ...planes }, this.#runtime),
+      (started) => started.stop(),
+    );
+    const coverage = await this.#parts.start(
+      'sweep coverage',
+      () => startSweepCoverage({ config, maintenance, ...peers, ...planes }, this.#runtime),
+      (started) => started.stop(),
+    );
+    return { maintenance, sweeps: { coverage, report: () => maintenance.report.repair } };
+  }
+
+  #startReencoding(plan: Omit<ReencodingPlan, 'layout'>): Promise<Reencoding> {
+    return this.#parts.start(
+      're-encoding',
+      () => startReencoding({ layout: this.#ground.layout, ...plan }, this.#runtime),
+      (started) => started.stop(),
+    );
+  }
+
+  #startAccessLog(planes?: Pick<Planes, 'bus' | 'metadata'>): Promise<AccessLog> {
+    const { config, node } = this.#settings;
+    const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
+    const ofBuckets = planes && {
+      metadata: planes.metadata,
+      peers: { connection: planes.bus.control, self: node.id, nodes },
+    };
+    return this.#parts.start(
+      'access log',
+      () => startAccessLog({ file: config.accessLog.file, ...ofBuckets }, this.#runtime),
+      (started) => started.stop(),
+    );
+  }
+
+  async #startGateway({
+    client: ours,
+    identities,
+    readiness: others,
+    accessLog,
+    buckets,
+    join,
+  }: GatewayParts): Promise<void> {
+    const { config, node } = this.#settings;
+    const at = present(node.gateway, 'the address of the gateway');
+    await this.#parts.start(
+      'client',
+      () => ours,
+      (started) => {
+        started.close();
+        return Promise.resolve();
+      },
+    );
+    const pressure = this.#ground.load.admission.checkPressure;
+    const readiness = (): Promise<Readiness> => this.#ground.load.readiness(others);
+    const logging = accessLog === undefined ? loggedByNodes(ours) : ours;
+    const client = withGatewayLimit(logging, { config, refusals: this.#refusals }, this.#runtime);
+    const certificate = this.#ground.certificate;
+    const access = accessLog ?? (await this.#startAccessLog());
+    const hooks = { onAccess: access.add, traffic: this.#traffic.meter, join };
+    const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...hooks };
+    await this.#parts.start(
+      'gateway',
+      () => this.#ground.endpoint.serve({ ...plan, buckets }, this.#runtime),
+      (gateway) => gateway.stop(),
+    );
+  }
+}
