@@ -151,7 +151,7 @@ function describe(status: Status): readonly string[] {
   const survives = counted(status.node_failures_tolerated, 'node failure');
   const isActive = reencoding !== undefined && reencoding.state !== 'done';
   return [
-    `New objects use RS ${nameOf(status)} with a write floor of ${status.write_floor}, and survive ${survives}.`,
+    `New objects use RS ${nameOf(status)} with a write floor of ${status.write_floor}. Their shards survive ${survives}.`,
     progressLine(status),
     ...(isActive && limit !== undefined ? [`Each node re-encodes at most ${limit} MiB/s.`] : []),
     ...(codes ?? []).map(

@@ -24,7 +24,7 @@ const OBJECTS = 60;
 const LIMIT_MS = 120_000;
 const SSE_C = { SSECustomerAlgorithm: 'AES256', SSECustomerKey: 'k'.repeat(32) };
 const objects = Array.from({ length: OBJECTS }, (_, n) => ({
-  request: { Bucket, Key: `key-${n}`, ...(n % 4 === 0 && SSE_C) },
+  request: n % 4 === 0 ? { Bucket, Key: `secret-${n}`, ...SSE_C } : { Bucket, Key: `key-${n}` },
   Body: verifiableBytes(1 + n * 20_000),
 }));
 let cluster: TestCluster;
@@ -89,7 +89,7 @@ afterAll(() => Promise.all([cluster?.close(), centre?.close()]), 60_000);
 
 /** Writes an object, and returns how many events the cluster has published up to the event of that object. */
 async function eventsThrough(Key: string): Promise<number> {
-  await cluster.s3(1, 6).send(new PutObjectCommand({ Bucket, Key, Body: '' }));
+  await cluster.s3(1, 6).send(new PutObjectCommand({ Bucket, Key, Body: Key }));
   const bus = await cluster.nodeBus();
   const { streams } = (await StreamAdmin.open(bus.control)).manager;
   let seq = 0;
@@ -102,13 +102,16 @@ async function eventsThrough(Key: string): Promise<number> {
 
 const health = () => cluster.ask(1, 'AdminHealth');
 const erasure = () => cluster.ask(1, 'AdminErasure');
-const headsOf = (node: number) =>
-  Promise.all(
+
+function headsOf(node: number) {
+  const client = cluster.s3(node, 6);
+  return Promise.all(
     objects.map(async ({ request }) => {
-      const { $metadata: _request, ...head } = await cluster.s3(node, 6).send(new HeadObjectCommand(request));
+      const { $metadata: _request, ...head } = await client.send(new HeadObjectCommand(request));
       return head;
     }),
   );
+}
 
 test(
   'bad input gets one line, and changes nothing',
