@@ -83,7 +83,10 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
   const current = codeOf(layout.config.erasure);
   // Mistakes in the request are reported before the state of the cluster.
   changedErasure(layout.config.erasure, code, request);
-  const [observation, census] = await Promise.all([observePatiently(observe), reencoder.census(CENSUS_WAIT_MS)]);
+  const [observation, census] = await Promise.all([
+    observePatiently(observe),
+    reencoder.census(CENSUS_WAIT_MS),
+  ]);
   const growth = census?.growth(code) ?? overheadOf(code) / overheadOf(current);
   // If no object has to be re-encoded, no room is needed.
   const reason = refusalOf(observation, code, census?.hasOnly(code) === true ? 0 : growth);
@@ -105,7 +108,9 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
 /** A busy node can miss one request, which is no reason to refuse the operator. */
 async function observePatiently(observe: () => Promise<Observation>): Promise<Observation> {
   const observation = await observe();
-  const isComplete = observation.nodes.every(({ member, status }) => member === undefined || status !== undefined);
+  const isComplete = observation.nodes.every(
+    ({ member, status }) => member === undefined || status !== undefined,
+  );
   return isComplete ? observation : observe();
 }
 

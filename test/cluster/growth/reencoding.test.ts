@@ -170,7 +170,7 @@ test(
       code: 0,
       status: {
         reencoding: { state: 'done' },
-        codes: [{ data_shards: 2, parity_shards: 1, objects: OBJECTS }],
+        codes: [{ data_shards: 2, parity_shards: 1, objects: OBJECTS + 1 }],
       },
     });
     await until(async () => (await health()).failures_tolerated === 1);
