@@ -6,7 +6,9 @@
 //   2. A check that hangs on a disk is not started again, so repeated runs cannot use up the thread pool.
 
 import type { NodeSettings } from '../config/node-settings.ts';
+import { messageOf } from '../core/errors.ts';
 import { dataDirectoryOf, type DataDirectory } from '../data-directory/data-directory.ts';
+import { requireMetadataMounted } from '../data-directory/metadata-location.ts';
 import { clusterKeyFileOf } from '../data-directory/node-keys.ts';
 import { certificateFilesIn } from '../pki/certificate-files.ts';
 import { settledWithin, type Clock } from '../platform/clock.ts';
@@ -31,7 +33,7 @@ export interface DoctorRuntime {
 
 export interface CheckedDisk {
   readonly path: string;
-  /** Known only in a running node. */
+  /** `metadata`, or the state that a running node reports for a shard disk. */
   readonly state?: string;
   /** The checks do not touch a disk with a problem, because it may be unmounted. */
   readonly problem?: string | undefined;
@@ -55,11 +57,12 @@ export class MachineChecks {
     this.#runtime = runtime;
   }
 
-  async run({ settings, disks, user, pid }: Subject): Promise<readonly Check[]> {
+  async run({ settings, disks: shardDisks, user, pid }: Subject): Promise<readonly Check[]> {
     const { config, node, basePath } = settings;
     const directory = dataDirectoryOf(basePath, node.id);
+    const disks = [...metadataDisk(directory), ...shardDisks];
     const usable = disks.filter(({ problem }) => problem === undefined).map(({ path }) => path);
-    const paths = [...new Set([directory.path, directory.metadata, ...usable])];
+    const paths = [...new Set([directory.path, ...usable])];
     const usesQuic = config.transport === 'quic' && node.storage !== undefined;
     const file = checkConfigFile(config.file);
     const groups = await Promise.all([
@@ -124,9 +127,21 @@ function neededFiles(
   ];
 }
 
+/** The disk of --metadata-path, if the node has one. */
+function metadataDisk({ path, metadata }: DataDirectory): readonly CheckedDisk[] {
+  if (metadata === path) return [];
+  try {
+    requireMetadataMounted(path);
+    return [{ path: metadata }];
+  } catch (error) {
+    return [{ path: metadata, state: 'metadata', problem: messageOf(error) }];
+  }
+}
+
 function diskProblem({ path, state, problem }: CheckedDisk): readonly Check[] {
   if (problem === undefined) return [];
   const detail = `The disk ${path} has a problem and was not measured: ${problem}`;
+  if (state === 'metadata') return [failed('disks', `The metadata disk ${path} cannot be used.`, problem)];
   if (state === 'draining') return [warning('disks', detail, 'See `predastore disk list`.')];
   return [failed('disks', detail, 'Mount or repair the disk, or replace it with `predastore disk replace`.')];
 }

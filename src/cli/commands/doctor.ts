@@ -54,7 +54,7 @@ export async function doctor(input: Input<'doctor'>): Promise<number> {
   return result === 'failed' ? EXIT.failed : EXIT.ok;
 }
 
-/** Unusable files of an installed node are a result. Any other error here is a mistake in the command line. */
+/** Unusable files of an installed node are a result. Any other error here is a usage error. */
 function locate(input: Input<'doctor'>): {
   access?: ClusterAccess;
   installed: InstalledNode | undefined;

@@ -5,6 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { writePointer } from '../../../src/data-directory/metadata-location.ts';
 import { checkCertificate } from '../../../src/doctor/certificates.ts';
 import { accountOf, checkDirectory, checkFile } from '../../../src/doctor/file-access.ts';
 import { checkFsync } from '../../../src/doctor/fsync-latency.ts';
@@ -177,6 +178,7 @@ describe('fsync', () => {
     const config = { file: await put('c.toml', ''), nodes: [node], nats: { urls: [] }, s3: {}, notices: [] };
     await Promise.all(['node-1', 'unmounted'].map((name) => mkdir(join(folder, name))));
     const unmounted = join(folder, 'unmounted');
+    await writePointer(join(folder, 'node-1'), { path: unmounted, id: 'a'.repeat(32) });
     const before = (await stat(unmounted)).mtimeMs;
     let opens = 0;
     const files = { ...systemFiles, open: () => new Promise(() => (opens += 1)) };
@@ -189,6 +191,7 @@ describe('fsync', () => {
         (await machine.run(subject)).filter(({ check }) => check === 'fsync' || check === 'disks'),
       ).toMatchObject([
         { result: 'failed', detail: expect.stringContaining('does not complete a write') },
+        { result: 'failed', remedy: expect.stringContaining('does not hold the metadata') },
         { result: 'failed', detail: expect.stringContaining('not mounted') },
       ]);
     }

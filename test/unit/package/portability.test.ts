@@ -20,7 +20,8 @@ test.each([
   expect(unmetRequirements(dump)).toEqual(expected);
 });
 
-const hasTools = ['cc', 'readelf'].every((tool) => spawnSync(tool, ['--version']).status === 0);
+const COMPILER = process.env['CC'] ?? 'cc';
+const hasTools = [COMPILER, 'readelf'].every((tool) => spawnSync(tool, ['--version']).status === 0);
 
 (hasTools ? test : test.skip)('a real binary is found whatever its name, with what it needs', () => {
   const folder = mkdtempSync(join(tmpdir(), 'portability-'));
@@ -29,7 +30,7 @@ const hasTools = ['cc', 'readelf'].every((tool) => spawnSync(tool, ['--version']
     writeFileSync(join(folder, 'new.map'), 'GLIBC_2.99 { recent; };');
     writeFileSync(join(folder, 'user.c'), 'int recent(void); int use(void) { return recent(); }');
     const compile = (...args) =>
-      execFileSync('cc', ['-shared', '-fPIC', '-nostdlib', ...args], { cwd: folder });
+      execFileSync(COMPILER, ['-shared', '-fPIC', '-nostdlib', ...args], { cwd: folder });
     compile('new.c', '-Wl,--version-script=new.map', '-o', 'libnew.so');
     compile('user.c', '-L.', '-lnew', '-o', 'user.txt');
     expect(portabilityProblems(folder)).toEqual(['user.txt needs libnew.so', 'user.txt needs GLIBC_2.99']);
