@@ -8,14 +8,12 @@ import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectContext } from '../object-context.ts';
-import { mayLoseShards } from './shard-references.ts';
+import { fateOfShards } from './shard-references.ts';
 
 export class FollowedBlobs {
   readonly #context: ObjectContext;
   readonly #address: ObjectAddress;
   #found: Versioned<ObjectRecord>;
-  /** The object was replaced by other bytes or deleted, so `isReplaced` need not decode its record again. */
-  #isLost = false;
 
   constructor(context: ObjectContext, address: ObjectAddress, found: Versioned<ObjectRecord>) {
     this.#context = context;
@@ -42,8 +40,7 @@ export class FollowedBlobs {
 
   /** Whether the shards may be deleted without a successor. Never throws. */
   isReplaced(): boolean {
-    if (!mayLoseShards(this.#context, this.#address, this.#found)) return false;
-    this.#isLost ||= !this.refresh();
-    return this.#isLost;
+    const fate = fateOfShards(this.#context, this.#address, this.#found);
+    return fate === 'reencoded' ? !this.refresh() : fate === 'lost';
   }
 }

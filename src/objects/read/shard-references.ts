@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { versionName } from '../../metadata/subjects.ts';
+import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { MetadataStore, ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -19,30 +20,42 @@ import type { ObjectContext } from '../object-context.ts';
 const CHECK_LIFETIME_MS = 500;
 const CHECKS_MAX = 4096;
 
+interface Digest {
+  readonly shards: string;
+  readonly writes: string;
+  readonly origins: string;
+}
+
 interface Check {
   readonly revision: number;
-  readonly digest: string;
+  readonly digest: Digest;
   readonly expiresMs: number;
 }
 
 const checksByStore = new WeakMap<MetadataStore, LRUCache<string, Check>>();
-const digests = new WeakMap<readonly BlobRecord[], string>();
+const digests = new WeakMap<readonly BlobRecord[], Digest>();
 
-/** Whether neither the current nor the archived record refers to the shards of `opened`. Never throws. */
-export function mayLoseShards(
+/**
+ * `kept`: the current or the archived record refers to the shards of `opened`. `reencoded`: one of them has
+ * the same bytes in other blobs. `lost`: neither, so the shards may be deleted. Never throws.
+ */
+export function fateOfShards(
   context: ObjectContext,
   address: ObjectAddress,
   opened: Versioned<ObjectRecord>,
-): boolean {
+): 'kept' | 'reencoded' | 'lost' {
   const { record, revision } = opened;
   try {
-    if (context.metadata.objects.isUnchanged(address, revision)) return false;
-    const digest = digestOf(record.blobs);
-    return [versionName(record), undefined].every(
-      (version) => check(context, address, version)?.digest !== digest,
-    );
+    if (context.metadata.objects.isUnchanged(address, revision)) return 'kept';
+    const { shards, writes, origins } = digestOf(record.blobs);
+    for (const version of [versionName(record), undefined]) {
+      const digest = check(context, address, version)?.digest;
+      if (digest?.shards === shards) return 'kept';
+      if (digest?.origins === origins && digest.writes !== writes) return 'reencoded';
+    }
+    return 'lost';
   } catch {
-    return true; // A view that cannot be read does not show that the shards will stay.
+    return 'lost'; // A view that cannot be read does not show that the shards will stay.
   }
 }
 
@@ -76,11 +89,17 @@ function read(
   return found && { revision: found.revision, digest: digestOf(found.record.blobs) };
 }
 
-function digestOf(blobs: readonly BlobRecord[]): string {
+function digestOf(blobs: readonly BlobRecord[]): Digest {
   const known = digests.get(blobs);
   if (known !== undefined) return known;
-  const shards = blobs.map(({ write, nodes }) => `${write} ${nodes.join()}`).join('\n');
-  const digest = createHash('sha256').update(shards).digest('base64');
+  const of = (line: (blob: BlobRecord) => string): string =>
+    createHash('sha256').update(blobs.map(line).join('\n')).digest('base64');
+  const writes = of(({ write }) => write);
+  const digest = {
+    shards: of(({ write, nodes }) => `${write} ${nodes.join()}`),
+    writes,
+    origins: blobs.some(({ origin }) => origin !== undefined) ? of(originOf) : writes,
+  };
   digests.set(blobs, digest);
   return digest;
 }

@@ -324,6 +324,24 @@ describe('transfers', () => {
     expect(bench.shards.openDownloads).toBe(2 * readers.length);
   });
 
+  test('a slow reader turns to the re-encoded blob, and keeps no shard open meanwhile', async () => {
+    const { clock, bench, get } = await downloading({});
+    const body = await get();
+    await clock.advance(1_000);
+    const { held } = bench.metadata;
+    const [[name, { record }]] = held;
+    const { write: origin } = record.blobs[0];
+    await bench.put('a', BYTES);
+    const { record: again, revision } = held.get(name);
+    held.set(name, { record: { ...record, blobs: [{ ...again.blobs[0], origin }] }, revision: revision + 1 });
+    await clock.advance(15_000);
+    expect(bench.shards.openDownloads).toBe(0);
+    held.clear();
+    for (const stored of bench.shards.stored.values())
+      for (const key of stored.keys()) if (key.startsWith(origin)) stored.delete(key);
+    expect((await collect(body.bytes, Infinity)).equals(BYTES)).toBe(true);
+  });
+
   test('a download that is closed or forgotten returns its memory', async () => {
     const { clock, admission, get } = await downloading({});
     const [closed] = [await get(), await get()];
