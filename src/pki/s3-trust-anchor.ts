@@ -1,8 +1,8 @@
 // Derives the key and the certificate fields of the cluster's S3 CA (s3-authority.ts) with node:crypto alone.
 //
-// The published certificate has a deterministic signature, which needs a JavaScript library and a fifth of the
-// CPU time of `predastore status`. TLS does not check the signature of a certificate that it trusts, so a
-// command that only verifies endpoints uses the same certificate with a random signature.
+// The published certificate has a deterministic signature, which needs a JavaScript library and 0.04 s of
+// CPU time. TLS does not check the signature of a certificate that it trusts, so a command that only
+// verifies endpoints uses the same certificate with a random signature.
 
 import { createHash, createPrivateKey, createPublicKey, sign, type KeyObject } from 'node:crypto';
 import { deriveSecret } from '../platform/master-key.ts';
@@ -20,7 +20,7 @@ const KEY_BYTES = 32;
 const SEED_BYTES = 48;
 /** An uncompressed point ends the SubjectPublicKeyInfo. */
 const POINT_BYTES = 65;
-/** PKCS#8 around the key: SEQUENCE { 0, { ecPublicKey, prime256v1 }, OCTET STRING { SEQUENCE { 1, key } } } */
+/** PKCS#8: SEQUENCE { 0, { ecPublicKey, prime256v1 }, OCTET STRING { SEQUENCE { 1, key } } } */
 const PKCS8_PREFIX = Buffer.from(
   '3041020100301306072a8648ce3d020106082a8648ce3d030107042730250201010420',
   'hex',
@@ -54,7 +54,7 @@ export function deriveS3AuthorityKey(clusterKey: Uint8Array): S3AuthorityKey {
   return { pkcs8, scalar, key, fields };
 }
 
-/** For the `ca` option of a TLS client. Its fingerprint changes with every call, so never show or store it. */
+/** For the `ca` option of a TLS client. Its fingerprint changes with every call, so do not store it. */
 export function s3TrustAnchorPem(clusterKey: Uint8Array): string {
   const { pkcs8, key, fields } = deriveS3AuthorityKey(clusterKey);
   pkcs8.fill(0);

@@ -135,6 +135,17 @@ test('an unknown CA is named as the reason for missing rates, and a CA of the sy
   expect((await json('status', trusting)).nodes[0]).not.toHaveProperty('endpoint_problem');
 }, 120_000);
 
+test('a node that starts fenced does not log that it is ready', async () => {
+  expect(await cluster.log(1)).toContain('"msg":"ready"');
+  await cluster.remakeMetadataStream();
+  await until(async () => (await cluster.ask(1, 'AdminStatus')).state === 'Fenced');
+  await cluster.stop(1);
+  await cluster.launch(1);
+  await until(async () => (await cluster.log(1)).includes('started fenced'));
+  expect((await cluster.log(1)).split('"msg":"starting"').at(-1)).not.toContain('"msg":"ready"');
+  expect((await run('status')).stdout).toMatch(/^Unavailable: the metadata is fenced/);
+}, 180_000);
+
 test('a stopped cluster is reported as unavailable, and its metadata can be examined', async () => {
   expect(await json('down')).toEqual({ stopped: 1, problems: [] });
   expect(await run('status')).toMatchObject({ code: 1, stdout: expect.stringMatching(/^Unavailable: /) });

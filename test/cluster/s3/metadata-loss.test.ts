@@ -384,8 +384,6 @@ test('a stream that is lost and remade while nodes run is answered with 503, ala
   });
   expect(await cluster.probe(2, '/-/healthz')).toBe('ok\n');
   expect(await cluster.probe(2, '/-/readyz')).toBe('');
-  await until(async () => (await cluster.log(2)).includes('started fenced'));
-  expect((await cluster.log(2)).split('"msg":"starting"').at(-1)).not.toContain('"msg":"ready"');
 }, 120_000);
 
 test('"Restore from the shards alone" brings back the objects that have bytes of their own', async () => {
