@@ -116,13 +116,17 @@ function redundancyOf(
   const { replicas, servers } = status;
   const shards = shardsOf(sources);
   const hasShards = pending === 0 && shards.shards_missing === 0 && shards.shards_unchecked === undefined;
-  const holders = natsNodes(sources.config).filter((node) => servers?.includes(natsServerName(node)));
+  const members = natsNodes(sources.config);
+  const isChanging = sources.layout.record?.metadata?.change !== undefined;
+  const holders = members.filter((node) => servers?.includes(natsServerName(node)));
   return {
     ...(replicas && {
       metadata_replicas: replicas.configured,
       metadata_replicas_following: replicas.following,
     }),
     ...(servers && { metadata_servers: [...servers].sort(), metadata_nodes: holders.map(({ id }) => id) }),
+    metadata_members: members.map(({ id }) => id),
+    ...(isChanging && { metadata_changing: true }),
     ...(pending !== undefined && { repairs_owed: pending }),
     ...shards,
     caught_up: hasShards && replicas !== undefined && replicas.following >= replicas.configured,

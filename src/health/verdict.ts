@@ -233,15 +233,26 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
   const parity = lowest(nodes.map(({ status }) => status?.parity_shards)) ?? 0;
   const fewer = `The metadata has ${counted(count, 'replica')} and tolerates ${counted(best, 'failure')}`;
   return {
-    margin: following - quorum,
+    margin: Math.min(following - quorum, serverMargin(nodes)),
     best,
-    faults: following < count ? [`Only ${following} of ${count} metadata replicas are up to date.`] : [],
+    faults: [
+      ...(following < count ? [`Only ${following} of ${count} metadata replicas are up to date.`] : []),
+      ...(nodes.some(({ status }) => status?.metadata_changing) ? ['The metadata members are changing.'] : []),
+    ],
     unknowns: [],
     limits: [
       ...(best < parity ? [`${fewer}, although new objects tolerate ${parity}.`] : []),
       ...domainsWithQuorum(replicas.nodes, membership, best),
     ],
   };
+}
+
+/** JetStream also needs a majority of all its servers, including those that hold no replica. */
+function serverMargin(nodes: readonly NodeObservation[]): number {
+  const members = new Set(nodes.flatMap(({ status }) => status?.metadata_members ?? []));
+  if (members.size === 0) return Infinity;
+  const silent = nodes.filter(({ id, status }) => status === undefined && members.has(id));
+  return members.size - silent.length - (Math.floor(members.size / 2) + 1);
 }
 
 function domainsWithQuorum(

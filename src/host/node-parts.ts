@@ -27,6 +27,7 @@ import type { NodeKeys } from '../data-directory/node-keys.ts';
 import type { NodeSettings, Runtime } from '../config/node-settings.ts';
 import type { LocalRole } from '../cluster/members/local-role.ts';
 import { MetadataMembers } from '../cluster/members/metadata-members.ts';
+import { hasPublishedEvents } from './start/start-events.ts';
 import { startIdentities, type Identities, type IdentityPlan } from './start/start-identities.ts';
 import { startKeys } from './start/start-keys.ts';
 import { startMetadata } from './start/start-metadata.ts';
@@ -146,9 +147,10 @@ export class NodeParts {
       (plane) => plane.close(),
     );
     const links = { connection: bus.control, system: system?.control, participant: this.#role.participant };
+    const hasPublished = hasPublishedEvents.bind(undefined, { ...plan, metadata }, runtime);
     this.#members = await this.#parts.start(
       'metadata members',
-      () => MetadataMembers.start({ ...links, layout, metadata, runtime }),
+      () => MetadataMembers.start({ ...links, layout, metadata, hasPublished, runtime }),
       (members) => members.stop(),
     );
     return metadata;

@@ -50,7 +50,8 @@ import { checked, count, fields, flag, text } from '../contracts/stored-fields.t
  */
 const DUPLICATE_WINDOW_MS = 30_000;
 /** Pause between two looks at a stream that is being restored. */
-const RESTORATION_LOOK_MS = 1_000;
+const RESTORATION_LOOK_MS = 200;
+const LOOKS_PER_NOTICE = 50;
 /**
  * An empty stream in the place of the one we know may be about to be replaced by a restore; past this it is a
  * loss.
@@ -60,7 +61,7 @@ const EMPTY_STREAM_MS = 3_000;
 const RECONNECT_WAIT_MS = 3_000;
 const RECONNECT_LOOK_MS = 100;
 /** A restore waits this long for a third server. The stream then starts with two replicas. */
-const THIRD_SERVER_MS = 8_000;
+const THIRD_SERVER_MS = 6_000;
 const JOURNAL_OPEN_WAIT_MS = 100;
 const UNLIMITED = -1;
 
@@ -78,7 +79,7 @@ export interface StreamsOptions {
    * Restores the lost stream from this node's view. An operator requests this for one start. Default false.
    */
   readonly restores?: boolean;
-  /** The restore carries over the metadata of a single server, and one new server may have died. */
+  /** The metadata of a single server is being carried over into a cluster, by this node or by another. */
   readonly isForming?: boolean;
   /** Called during a restore, before any node follows the new stream, which begins after `upTo`. */
   readonly onRestore?: (upTo: number) => Promise<void>;
@@ -170,7 +171,7 @@ async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View):
   try {
     const sinceMs = clock.monotonicMs();
     const emptyUntilMs = sinceMs + EMPTY_STREAM_MS;
-    for (;;) {
+    for (let looks = 0; ; looks += 1) {
       const standing = await withRetries<Standing>(options, async () => {
         const state = await admin.verify(settings);
         const seen = await judge(options, parts, state);
@@ -186,7 +187,7 @@ async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View):
         return state?.messages === 0 && clock.monotonicMs() < emptyUntilMs ? 'underway' : 'unrelated';
       });
       if (standing !== 'underway') return;
-      logger.warn('the metadata stream is being restored: waiting for that');
+      if (looks % LOOKS_PER_NOTICE === 0) logger.warn('the metadata stream is being restored: waiting for that');
       await clock.sleep(RESTORATION_LOOK_MS);
     }
   } finally {
@@ -201,12 +202,18 @@ async function judge(
 ): Promise<Standing | 'lost'> {
   const { view } = parts;
   if (view.stream === '') return begin(options, parts, state);
-  if (state === undefined && options.restores !== true) throw missingStream();
+  if (state === undefined && options.restores !== true) return awaitCarryOver(options);
   const seen = await follow(parts, state);
   const isLost = state?.created !== view.stream || view.fence !== '';
   if (seen === 'followed' || !isLost) return seen;
   // A restoration that was interrupted is gone on with by the node that began it.
   return seen === 'underway' && options.restores !== true ? seen : 'lost';
+}
+
+/** A missing stream is a loss, unless the first node of a forming cluster has yet to create it. */
+function awaitCarryOver({ isForming = false }: StreamsOptions): Standing {
+  if (!isForming) throw missingStream();
+  return 'underway';
 }
 
 /** A node without a view follows an existing stream, or starts a new cluster if no node has data. */

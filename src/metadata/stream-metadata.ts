@@ -359,7 +359,7 @@ export class StreamMetadata {
       safeRevision: view.position.safe,
       lastRevision: state?.lastSequence ?? view.position.applied,
       leader: state?.leader ?? '',
-      ...(state !== undefined && { replicas: state.replicas, servers: state.servers }),
+      ...(state !== undefined && { replicas: votingReplicas(state), servers: state.servers }),
       objects: view.objectCount,
       buckets: view.decoded.buckets.list().length,
       reclaimQueue: view.reclaim.length,
@@ -426,4 +426,9 @@ export class StreamMetadata {
     await feed.reachWritten(await log.extent());
     trust.throwIfFenced();
   }
+}
+
+/** While a replica moves, its old and its new server both count for the quorum. */
+function votingReplicas({ replicas, servers }: StreamState): StreamState['replicas'] {
+  return { configured: Math.max(replicas.configured, servers.length), following: replicas.following };
 }

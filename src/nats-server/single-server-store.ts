@@ -3,7 +3,7 @@
 // A clustered nats-server deletes the streams that it wrote while it ran alone. So before the server joins a
 // cluster it runs alone once more, on a port that no other node knows, until the view of this node has every
 // record. Then the node marks itself for a restore (metadata/recovery/stream-succession.ts) and moves the old
-// store aside. An interrupted start repeats these steps.
+// store aside. An interrupted start repeats these steps. carried-streams.ts takes care of the other streams.
 
 import { existsSync } from 'node:fs';
 import { once } from 'node:events';
@@ -66,6 +66,7 @@ async function completeView(plan: CarryOverPlan, directory: string, runtime: Run
   // An ordinary start loads these modules later, while the NATS servers elect their leaders.
   const { startBus } = await import('./start-bus.ts');
   const { openMetadata } = await import('../metadata/open-metadata.ts');
+  const { saveCarriedStreams } = await import('./carried-streams.ts');
   const cleanups: (() => Promise<void>)[] = [];
   try {
     const server = await plan.startServer(config, node);
@@ -90,6 +91,7 @@ async function completeView(plan: CarryOverPlan, directory: string, runtime: Run
     if (rotten) throw refusal('the view of this node is damaged, so the new nodes could not fetch it');
     // A snapshot waits until every acknowledged commit is written to the view.
     (await plane.snapshot()).close();
+    await saveCarriedStreams({ connection: bus.control, directory: plan.directory }, runtime);
   } finally {
     for (const cleanup of cleanups.reverse()) await cleanup();
   }

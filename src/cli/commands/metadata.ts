@@ -61,7 +61,9 @@ async function untilComplete(calls: NodeCalls, first: Members): Promise<Members>
   while (members.change !== undefined) {
     await systemClock.sleep(POLL_MS);
     try {
-      members = await calls.askAny('AdminMetadata', {});
+      const next = await calls.askAny('AdminMetadata', {});
+      // Any node may answer, also one that has not heard of the change yet.
+      if (next.epoch >= members.epoch) members = next;
       answeredMs = systemClock.monotonicMs();
     } catch (error) {
       const isTemporary = isPredastoreError(error) && error.retryable;

@@ -7,6 +7,7 @@ import { S3Error } from '../../contracts/s3-errors.ts';
 import { present } from '../../core/assert.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { nodeList } from '../../health/phrases.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { invalidRequest } from '../../service/handler.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
@@ -16,13 +17,17 @@ import { PAUSE_DRAIN_MS } from './participant.ts';
 
 /** A node may have to download nats-server. */
 const PREPARE_MS = 60_000;
+/** The publisher of events records its position every four seconds. */
+const EVENTS_MS = 9_000;
+const EVENTS_POLL_MS = 100;
 
 export interface BeginParts {
   readonly layout: ClusterLayout;
   readonly peers: MemberPeers;
   readonly clock: Clock;
-  /** The identity of the metadata stream. */
-  readonly stream: string;
+  readonly metadata: MetadataPlane;
+  /** Whether the events of all commits up to `sequence` are in the event stream. */
+  readonly hasPublished: (sequence: number) => Promise<boolean>;
   /** Whether requests that outlast the pause may be interrupted. */
   readonly mayInterrupt: boolean;
 }
@@ -37,16 +42,16 @@ export class UnfitNodeError extends S3Error {
   }
 }
 
-/** Requests are still running at the end of the pause. */
+/** Work is still under way at the end of the pause. */
 export class BusyError extends S3Error {
-  constructor(nodes: readonly NodeId[]) {
-    const cause = `Long requests are running on ${nodeList(nodes)}, and the step to three members would interrupt them`;
-    super('InvalidRequest', `${cause}. Try again when they have ended.`);
+  constructor(cause: string) {
+    super('InvalidRequest', `${cause}, and the step to three members would interrupt that. Try again later.`);
   }
 }
 
 export async function beginChange(parts: BeginParts, situation: Situation, plan: MemberPlan): Promise<void> {
-  const { layout, peers, clock, stream } = parts;
+  const { layout, peers, clock } = parts;
+  const { stream } = parts.metadata.blobs;
   const ports = new Map(
     await Promise.all(plan.add.map(async (id) => [id, await prepare(parts, id)] as const)),
   );
@@ -62,6 +67,7 @@ export async function beginChange(parts: BeginParts, situation: Situation, plan:
   const nodes = situation.nodes.filter(({ isRunning }) => isRunning).map(({ id }) => id);
   try {
     await pause(parts, nodes, plan);
+    await untilEventsPublished(parts);
     await commit();
   } catch (error) {
     await Promise.all(nodes.map((id) => peers.ask(id, { kind: 'resume' })));
@@ -92,7 +98,18 @@ async function pause(
       throw invalidRequest(`Node ${id} cannot restart its components: ${reply.problem}.`);
   }
   const busy = replies.filter(({ reply }) => reply?.busy === true).map(({ id }) => id);
-  if (busy.length > 0 && !mayInterrupt) throw new BusyError(busy);
+  if (busy.length > 0 && !mayInterrupt) throw new BusyError(`Long requests are running on ${nodeList(busy)}`);
+}
+
+/** The publisher reads the commits from the old stream, so it must be done with them. */
+async function untilEventsPublished({ metadata, hasPublished, clock, mayInterrupt }: BeginParts): Promise<void> {
+  const { lastRevision } = await metadata.status();
+  const deadlineMs = clock.monotonicMs() + EVENTS_MS;
+  while (clock.monotonicMs() < deadlineMs) {
+    if (await hasPublished(lastRevision)) return;
+    await clock.sleep(EVENTS_POLL_MS);
+  }
+  if (!mayInterrupt) throw new BusyError('Bucket events are still being published');
 }
 
 function requireUnchanged(record: ClusterRecord, { nodes, state }: Situation, plan: MemberPlan): void {

@@ -19,6 +19,7 @@ import { nodeList } from '../../health/phrases.ts';
 import { natsServerName } from '../../nats-server/nats-conf.ts';
 import { OWN_STREAMS } from '../../nats-server/nats-permissions.ts';
 import { describeBlockedRoutes } from '../../nats-server/port-probes.ts';
+import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { memberStateOf, withoutMember } from './member-plan.ts';
@@ -26,11 +27,14 @@ import { replicaPlanOf } from './replica-plan.ts';
 
 /** The embedded servers have one account besides the system account. */
 const ACCOUNT = '$G';
+/** Until then a server that does not answer is probably still starting. */
+const SERVER_START_MS = 10_000;
 
 export interface StepParts {
   readonly layout: ClusterLayout;
   readonly streams: StreamAdmin;
   readonly servers: ServerAdmin;
+  readonly clock: Clock;
   readonly log: Logger;
 }
 
@@ -52,7 +56,7 @@ export async function advanceChange(parts: StepParts, change: MemberChange): Pro
   const missing = members.filter((node) => !leaving.includes(node) && !isUp(node));
   if (lost !== undefined && (change.force === true || missing.length === 0))
     return editChange(layout, change, { ...change, evicting: lost.id });
-  if (missing.length > 0) return describeMissing(missing);
+  if (missing.length > 0) return describeMissing(missing, parts.clock.nowMs() - Date.parse(change.since));
   return advanceStreams(parts, change, leaving[0]);
 }
 
@@ -67,8 +71,8 @@ async function advanceStreams(
   return editChange(parts.layout, change, leaving && { ...change, evicting: leaving.id });
 }
 
-async function describeMissing(missing: readonly NatsNode[]): Promise<string> {
-  const blocked = await describeBlockedRoutes(missing);
+async function describeMissing(missing: readonly NatsNode[], waitedMs: number): Promise<string> {
+  const blocked = waitedMs < SERVER_START_MS ? undefined : await describeBlockedRoutes(missing);
   const waiting = `waiting for the NATS server of ${nodeList(missing.map(({ id }) => id))}`;
   return blocked === undefined
     ? waiting

@@ -55,6 +55,10 @@ export function isAutomatic(record: ClusterRecord | undefined): boolean {
   return record?.capacityWeights === true || record?.metadata?.automatic === true;
 }
 
+export function withAutomaticMembers(record: ClusterRecord): ClusterRecord {
+  return isAutomatic(record) ? record : { ...record, metadata: { ...memberStateOf(record), automatic: true } };
+}
+
 /** The next change that the cluster makes by itself: it grows, replaces a draining member, or spreads. */
 export function automaticPlan(situation: Situation): MemberPlan | undefined {
   const members = stayingMembers(situation);

@@ -15,11 +15,12 @@ import { nodeId, type NodeId } from '../../core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { natsServerName } from '../../nats-server/nats-conf.ts';
+import { settledWithin } from '../../platform/clock.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { invalidRequest } from '../../service/handler.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
-import { beginChange, BusyError, UnfitNodeError } from './begin-change.ts';
+import { beginChange, BusyError, UnfitNodeError, type BeginParts } from './begin-change.ts';
 import { advanceChange } from './change-steps.ts';
 import type { PeerReply } from './member-peers.ts';
 import {
@@ -43,6 +44,7 @@ const RETRY_MS = 30_000;
 const PAUSES_MAX = 10;
 /** `node remove` waits this long for the role to move. */
 const RELEASE_MS = 120_000;
+const CATCH_UP_MS = 4_000;
 const WAITING_CHARACTERS_MAX = 1024;
 
 type Report = ReplyOf<'AdminMetadata'>;
@@ -51,6 +53,7 @@ export interface MembersParts {
   readonly layout: ClusterLayout;
   readonly participant: Participant;
   readonly metadata: MetadataPlane;
+  readonly hasPublished: BeginParts['hasPublished'];
   readonly connection: BusConnection;
   /** To the system account. Absent beside a single server. */
   readonly system: BusConnection | undefined;
@@ -116,6 +119,7 @@ export class MetadataMembers {
   async #command(request: RequestOf<'AdminMetadata'>): Promise<void> {
     const obstacle = this.#obstacle();
     if (obstacle !== undefined) throw invalidRequest(obstacle);
+    await this.#catchUp();
     const situation = this.#situation(await this.#askAll());
     await this.#begin(situation, planOf(situation, request));
   }
@@ -140,15 +144,10 @@ export class MetadataMembers {
   }
 
   async #begin(situation: Situation, plan: MemberPlan): Promise<void> {
-    const { layout, participant, metadata, runtime } = this.#parts;
-    const { stream } = metadata.blobs;
+    const { participant, runtime } = this.#parts;
     const mayInterrupt = this.#pauses >= PAUSES_MAX;
     try {
-      await beginChange(
-        { layout, peers: participant.peers, clock: runtime.clock, stream, mayInterrupt },
-        situation,
-        plan,
-      );
+      await beginChange({ ...this.#parts, peers: participant.peers, clock: runtime.clock, mayInterrupt }, situation, plan);
     } catch (error) {
       if (error instanceof BusyError) this.#pauses += 1;
       throw error;
@@ -159,23 +158,31 @@ export class MetadataMembers {
   /** Takes at most one step, and returns the time until the next. */
   async #coordinate(): Promise<number> {
     const { layout, participant, system, runtime } = this.#parts;
-    const { change } = memberStateOf(layout.record);
     if (participant.phase !== 'serving') return STEP_MS;
-    if ((change === undefined && !this.#couldChange()) || !(await this.#isCoordinator())) {
+    if (!this.#hasWork() || !(await this.#isCoordinator())) {
       this.#waitFor(undefined);
       return IDLE_MS;
     }
+    await this.#catchUp();
+    const { change } = memberStateOf(layout.record);
     if (change === undefined) return this.#changeAutomatically();
     if (system === undefined) return IDLE_MS;
-    const parts = { layout, streams: this.#streams, servers: new ServerAdmin(system), log: runtime.log };
+    const parts = { layout, streams: this.#streams, servers: new ServerAdmin(system), ...runtime };
     this.#waitFor(await advanceChange(parts, change));
     return STEP_MS;
   }
 
   /** Whether there would be something to do if every node ran. It sends nothing. */
-  #couldChange(): boolean {
+  #hasWork(): boolean {
+    if (memberStateOf(this.#parts.layout.record).change !== undefined) return true;
     const isAllowed = isAutomatic(this.#parts.layout.record) && this.#obstacle() === undefined;
     return isAllowed && automaticPlan(this.#situation(undefined)) !== undefined;
+  }
+
+  /** Afterwards the layout has every change that was committed before the call. */
+  async #catchUp(): Promise<void> {
+    const stored = await this.#parts.metadata.members.readCluster();
+    if (stored !== undefined) this.#parts.layout.adopt(stored.record);
   }
 
   async #isCoordinator(): Promise<boolean> {
@@ -187,7 +194,7 @@ export class MetadataMembers {
 
   async #changeAutomatically(): Promise<number> {
     const { clock } = this.#parts.runtime;
-    if (clock.monotonicMs() < this.#retryAtMs) return IDLE_MS;
+    if (clock.monotonicMs() < this.#retryAtMs || !isAutomatic(this.#parts.layout.record)) return IDLE_MS;
     const situation = this.#situation(await this.#askAll());
     const isUnfit = (id: NodeId): boolean => clock.monotonicMs() < (this.#unfitUntilMs.get(id) ?? 0);
     const nodes = situation.nodes.map((node) =>
@@ -236,7 +243,9 @@ export class MetadataMembers {
   }
 
   async #report(): Promise<Report> {
-    const { layout } = this.#parts;
+    const { layout, runtime } = this.#parts;
+    // Without a quorum the report is needed most, so it then shows what this node knows.
+    await settledWithin(runtime.clock, CATCH_UP_MS, this.#catchUp());
     const [replies, stream] = await Promise.all([this.#askAll(), this.#streams.look(METADATA_STREAM)]);
     const { nodes, state } = this.#situation(replies);
     const { adding = [], removing = [], since } = state.change ?? {};
@@ -251,6 +260,7 @@ export class MetadataMembers {
     }));
     const waiting = [...replies.values()].find((reply) => reply?.waiting !== undefined)?.waiting;
     return {
+      epoch: layout.record?.epoch ?? 0,
       automatic: isAutomatic(layout.record),
       members,
       ...(since !== undefined && { change: { adding: [...adding], removing: [...removing], since } }),

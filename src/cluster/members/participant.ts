@@ -28,6 +28,8 @@ export const PAUSE_DRAIN_MS = 5_000;
 const PAUSE_MS = 20_000;
 const DIAL_MS = 5_000;
 const HANDOVER_STEP_MS = 10_000;
+/** A node that has not even connected to NATS this long after our own start has died. */
+const PEERS_CONNECT_MS = 3_000;
 const PEERS_RETURN_MS = 15_000;
 
 interface ParticipantParts {
@@ -101,8 +103,9 @@ export class Participant implements PeerHandler {
     this.phase = 'stopping';
     try {
       await restart();
-      if (!this.peers.isClosed)
-        await this.peers.until(paused, (phase) => phase === 'serving', PEERS_RETURN_MS);
+      if (this.peers.isClosed) return;
+      await this.peers.until(paused, (phase) => phase !== undefined, PEERS_CONNECT_MS);
+      await this.peers.until(paused, (phase) => phase === undefined || phase === 'serving', PEERS_RETURN_MS);
     } finally {
       release();
     }

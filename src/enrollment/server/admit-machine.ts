@@ -9,6 +9,7 @@
 import { timingSafeEqual } from 'node:crypto';
 import { listenAddressesOf } from '../../cluster/free-addresses.ts';
 import { isLoopback } from '../../config/address.ts';
+import { withAutomaticMembers } from '../../cluster/members/member-plan.ts';
 import { natsNodes, nodeOf, type Config } from '../../config/config.ts';
 import {
   nodeConfigText,
@@ -54,6 +55,7 @@ export async function admitMachine(
     return { listeners: listenAddressesOf({ config, node: nodeOf(config, draft.id) }), natsServers };
   }
   const node = nodeId(idIn(await tokens.change(claim)));
+  await layout.change(withAutomaticMembers);
   log.warn('a machine has used a join token and receives the keys', { tokenId, member: node, host });
   // Weight and domain go into the ring. In the file they would become outdated by `predastore node set`.
   const own = { ...draft, id: node, weight: undefined, domain: undefined };

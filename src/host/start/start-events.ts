@@ -7,7 +7,8 @@ import type { Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { EventLog } from '../../events/event-log.ts';
 import { EventPublisher } from '../../events/event-publisher.ts';
-import { LeaderLease, leaseSettings } from '../../events/leader-lease.ts';
+import { NotifiedBuckets } from '../../events/event-targets.ts';
+import { LeaderLease, leaseSettings, publishedSequence } from '../../events/leader-lease.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import { streamReplicas } from '../../nats-server/stream-replicas.ts';
@@ -25,6 +26,12 @@ export function leaseBucket(
 ): KvBucket {
   const settings = leaseSettings(streamReplicas(config));
   return new KvBucket({ connection: bus.control, settings, clock, random });
+}
+
+/** Whether the events of all commits up to `sequence` are in the event stream. */
+export async function hasPublishedEvents(plan: EventsPlan, runtime: Runtime, sequence: number): Promise<boolean> {
+  const buckets = (await plan.metadata.buckets.list()).map(({ record }) => record);
+  return new NotifiedBuckets(buckets).size === 0 || (await publishedSequence(leaseBucket(plan, runtime))) >= sequence;
 }
 
 export function startEvents(plan: EventsPlan, runtime: Runtime): Promise<EventPublisher> {

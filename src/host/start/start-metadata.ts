@@ -18,6 +18,7 @@ import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
+import { discardCarriedStreams, restoreCarriedStreams } from '../../nats-server/carried-streams.ts';
 import { storageOfServers, syncsEveryWrite } from '../../nats-server/nats-monitor.ts';
 import { OWN_STREAMS } from '../../nats-server/nats-permissions.ts';
 import type { Runtime } from '../../config/node-settings.ts';
@@ -56,7 +57,10 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     viewReserveBytes: VIEW_RESERVE_BYTES,
     restores,
     isForming: plan.layout.record?.metadata?.change?.forming === true,
-    onRestore: (upTo) => resumePublisherAt(leases, self, upTo),
+    onRestore: async (upTo) => {
+      await restoreCarriedStreams({ connection: bus.control, directory: natsServer }, runtime);
+      await resumePublisherAt(leases, self, upTo);
+    },
     peers: peersOf(config, self),
     holdsShards,
     connection: bus.control,
@@ -91,7 +95,10 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     logger: runtime.log.child({ part: 'metadata' }),
     metrics: runtime.metrics,
   });
-  if (restores) await rm(restoreMarker, { force: true });
+  if (restores) {
+    await discardCarriedStreams(natsServer);
+    await rm(restoreMarker, { force: true });
+  }
   if (streamReplicas(config) > 1)
     supervise(runReplicaKeeper(plan, runtime), runtime.log, 'keeping stream replicas');
   return plane;
