@@ -4,6 +4,7 @@
 // Invariant: a server that has left the cluster never runs on its old store again. Its Raft state describes
 // groups that no longer have it, and the store may hold KMS keys that were deleted since.
 
+import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { natsNodes, type NatsNode } from '../config/config.ts';
@@ -11,7 +12,7 @@ import type { NodeSettings, Runtime } from '../config/node-settings.ts';
 import { ifExists } from '../platform/files.ts';
 import { natsServerName, natsStoreOf } from './nats-conf.ts';
 import { natsConfFile, stopLeftoverServer, type NatsSupervisor } from './nats-supervisor.ts';
-import { isClusteredStore } from './single-server-store.ts';
+import { isSingleServerStore } from './single-server-store.ts';
 import { natsConfOf, startNatsServer } from './start-nats-server.ts';
 
 interface Running {
@@ -65,8 +66,8 @@ export class LocalServer {
     await this.stop();
     await stopLeftoverServer(this.#directory, this.#runtime);
     const store = natsStoreOf(this.#directory);
-    if (!isClusteredStore(store)) return;
-    // The Raft state goes last, so that an interrupted deletion is recognized and repeated.
+    if (!existsSync(store) || isSingleServerStore(store)) return;
+    // The streams go first: without the Raft state they would pass for those of a single server.
     await rm(join(store, 'jetstream', '$G'), { recursive: true, force: true });
     await rm(store, { recursive: true, force: true });
     this.#runtime.log.info('deleted the store of a NATS server that has left the cluster', { store });

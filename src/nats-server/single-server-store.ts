@@ -30,8 +30,9 @@ export interface CarryOverPlan {
   readonly startServer: (config: Config, node: NatsNode) => Promise<NatsSupervisor>;
 }
 
+/** A server that is removed from its cluster deletes its Raft groups, but not their directory. */
 export function isClusteredStore(store: string): boolean {
-  return existsSync(join(store, 'jetstream', '$SYS', '_js_', '_meta_'));
+  return existsSync(join(store, 'jetstream', '$SYS', '_js_'));
 }
 
 /** Whether it holds the metadata of a server that ran alone. */

@@ -23,6 +23,13 @@ test.each([
   expect(leadershipOf(heard(servers))).toEqual(leadership);
 });
 
+test('only the voters of the leader count, while replicas are added and removed', () => {
+  const leader = { ...server('LEADER', 3), id: 'A', peers: { B: { known: true }, D: { known: false } } };
+  const follower = (id) => ({ ...server('FOLLOWER', 3), id });
+  expect(leadershipOf(heard({ a: leader, c: follower('C'), d: follower('D') }))).toBeUndefined();
+  expect(leadershipOf(heard({ a: leader, b: follower('B') }))).toEqual(led('a', 3));
+});
+
 test('a leader that has not carried out all of its log says so', () => {
   const leader = { ...server('LEADER', 3), applied: 8 };
   expect(leadershipOf(heard({ a: leader, b: server('FOLLOWER', 3) }))).toMatchObject({ isApplied: false });

@@ -230,3 +230,18 @@ describe('with several disks', () => {
     expect(capacity).toMatchObject({ usable_bytes: usable, used_bytes: sizes.length });
   });
 });
+
+describe('while the metadata members change', () => {
+  const moving = { metadata_members: [1, 2, 3, 4], metadata_changing: true };
+
+  test('the cluster has not caught up', () => {
+    const health = verdict([1, 2, 3, 4].map((id) => up(id, moving)));
+    expect(brief(health)).toEqual(['degraded', 1, false]);
+    expect(health.reasons).toContain('The metadata members are changing.');
+  });
+
+  test('a stopped server counts for the quorum even if it has neither a replica nor shards', () => {
+    const nodes = [up(1, moving), up(2, moving), up(3, moving), down(4)];
+    expect(verdict(nodes, { outside: [4] }).failures_tolerated).toBe(0);
+  });
+});
