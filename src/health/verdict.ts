@@ -237,7 +237,9 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
     best,
     faults: [
       ...(following < count ? [`Only ${following} of ${count} metadata replicas are up to date.`] : []),
-      ...(nodes.some(({ status }) => status?.metadata_changing) ? ['The metadata members are changing.'] : []),
+      ...(nodes.some(({ status }) => status?.metadata_changing)
+        ? ['The metadata members are changing.']
+        : []),
     ],
     unknowns: [],
     limits: [

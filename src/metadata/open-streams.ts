@@ -187,7 +187,8 @@ async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View):
         return state?.messages === 0 && clock.monotonicMs() < emptyUntilMs ? 'underway' : 'unrelated';
       });
       if (standing !== 'underway') return;
-      if (looks % LOOKS_PER_NOTICE === 0) logger.warn('the metadata stream is being restored: waiting for that');
+      if (looks % LOOKS_PER_NOTICE === 0)
+        logger.warn('the metadata stream is being restored: waiting for that');
       await clock.sleep(RESTORATION_LOOK_MS);
     }
   } finally {

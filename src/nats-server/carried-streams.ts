@@ -31,7 +31,10 @@ interface Place {
   readonly directory: string;
 }
 
-export async function saveCarriedStreams({ connection, directory }: Place, { clock, log }: Runtime): Promise<void> {
+export async function saveCarriedStreams(
+  { connection, directory }: Place,
+  { clock, log }: Runtime,
+): Promise<void> {
   await discardCarriedStreams(directory);
   await mkdir(snapshotsIn(directory), { mode: DIRECTORY_MODE });
   const admin = await StreamAdmin.open(connection);
@@ -52,7 +55,10 @@ export async function saveCarriedStreams({ connection, directory }: Place, { clo
 }
 
 /** Call it after the new metadata stream was created, and before any node follows that. */
-export async function restoreCarriedStreams({ connection, directory }: Place, { log }: Runtime): Promise<void> {
+export async function restoreCarriedStreams(
+  { connection, directory }: Place,
+  { log }: Runtime,
+): Promise<void> {
   const admin = await StreamAdmin.open(connection);
   const removeIncomplete = async (stream: string): Promise<void> => {
     if ((await admin.state(stream)) !== undefined) await admin.remove(stream);
@@ -63,7 +69,11 @@ export async function restoreCarriedStreams({ connection, directory }: Place, { 
     const replicas = (await admin.state(METADATA_STREAM))?.replicas.configured;
     await removeIncomplete(stream);
     try {
-      const { config, state } = checked(headFields, JSON.parse(await readFile(`${path}.json`, 'utf8')), 'snapshot');
+      const { config, state } = checked(
+        headFields,
+        JSON.parse(await readFile(`${path}.json`, 'utf8')),
+        'snapshot',
+      );
       const head = { config: { ...config, num_replicas: replicas }, state };
       await restoreSnapshot(connection, stream, head, createReadStream(`${path}.snapshot`));
     } catch (error) {

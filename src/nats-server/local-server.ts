@@ -61,7 +61,9 @@ export class LocalServer {
     this.#running = { supervisor: await startNatsServer(settings, plan, this.#runtime), name, isSingle };
   }
 
-  /** Stops the server and deletes its store. The store of a single server is kept: it may be the only copy. */
+  /**
+   * Stops the server and deletes its store. The store of a single server is kept: it may be the only copy.
+   */
   async retire(): Promise<void> {
     await this.stop();
     await stopLeftoverServer(this.#directory, this.#runtime);

@@ -29,12 +29,18 @@ export async function takeSnapshot(
   const inbox = createInbox(connection.inboxPrefix);
   const subscription = connection.nats.subscribe(inbox);
   const messages = subscription[Symbol.asyncIterator]();
-  const stalled = (): Error => new PredastoreError('peer-stalled', `the snapshot of stream ${stream} stalled`);
+  const stalled = (): Error =>
+    new PredastoreError('peer-stalled', `the snapshot of stream ${stream} stalled`);
   try {
     const request = JSON.stringify({ deliver_subject: inbox });
     const { config = {}, state = {} } = await ask(connection, `$JS.API.STREAM.SNAPSHOT.${stream}`, request);
     for (;;) {
-      const next: IteratorResult<Msg, unknown> = await within(clock, SILENCE_MAX_MS, messages.next(), stalled);
+      const next: IteratorResult<Msg, unknown> = await within(
+        clock,
+        SILENCE_MAX_MS,
+        messages.next(),
+        stalled,
+      );
       if (next.done === true || (next.value.headers?.code ?? 0) >= FIRST_ERROR_STATUS) throw stalled();
       if (next.value.data.length === 0) return { config, state };
       await write(next.value.data);
@@ -52,13 +58,22 @@ export async function restoreSnapshot(
   head: SnapshotHead,
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<void> {
-  const { deliver_subject: subject } = await ask(connection, `$JS.API.STREAM.RESTORE.${stream}`, JSON.stringify(head));
-  if (subject === undefined) throw new PredastoreError('peer-protocol', `JetStream did not accept stream ${stream}`);
+  const { deliver_subject: subject } = await ask(
+    connection,
+    `$JS.API.STREAM.RESTORE.${stream}`,
+    JSON.stringify(head),
+  );
+  if (subject === undefined)
+    throw new PredastoreError('peer-protocol', `JetStream did not accept stream ${stream}`);
   for await (const chunk of chunks) await ask(connection, subject, chunk);
   await ask(connection, subject, '');
 }
 
-async function ask(connection: BusConnection, subject: string, payload: Uint8Array | string): Promise<ApiReply> {
+async function ask(
+  connection: BusConnection,
+  subject: string,
+  payload: Uint8Array | string,
+): Promise<ApiReply> {
   const answer = await connection.ask(subject, payload, SILENCE_MAX_MS);
   const reply = answer.length === 0 ? {} : (JSON.parse(answer.toString('utf8')) as ApiReply);
   if (reply.error === undefined) return reply;

@@ -102,7 +102,12 @@ async function pause(
 }
 
 /** The publisher reads the commits from the old stream, so it must be done with them. */
-async function untilEventsPublished({ metadata, hasPublished, clock, mayInterrupt }: BeginParts): Promise<void> {
+async function untilEventsPublished({
+  metadata,
+  hasPublished,
+  clock,
+  mayInterrupt,
+}: BeginParts): Promise<void> {
   const { lastRevision } = await metadata.status();
   const deadlineMs = clock.monotonicMs() + EVENTS_MS;
   while (clock.monotonicMs() < deadlineMs) {

@@ -34,7 +34,9 @@ import { ServerKeeper } from './server-keeper.ts';
 
 const LOOK_INTERVAL_MS = 1_000;
 const FORMING_LOOK_MS = 50;
-/** The members call on the first node this often while it is absent, in case it was restored from a backup. */
+/**
+ * The members call on the first node this often while it is absent, in case it was restored from a backup.
+ */
 const CALL_INTERVAL_MS = 250;
 /** So a single server has heard from them after this long. */
 const CALLED_WITHIN_MS = 3 * CALL_INTERVAL_MS;

@@ -56,7 +56,9 @@ export function isAutomatic(record: ClusterRecord | undefined): boolean {
 }
 
 export function withAutomaticMembers(record: ClusterRecord): ClusterRecord {
-  return isAutomatic(record) ? record : { ...record, metadata: { ...memberStateOf(record), automatic: true } };
+  return isAutomatic(record)
+    ? record
+    : { ...record, metadata: { ...memberStateOf(record), automatic: true } };
 }
 
 /** The next change that the cluster makes by itself: it grows, replaces a draining member, or spreads. */

@@ -38,7 +38,9 @@ import { repeat } from './repeat.ts';
 
 const IDLE_MS = 1_000;
 const STEP_MS = 250;
-/** A node that could not prepare a server is passed over for this long, and a refused change waits as long. */
+/**
+ * A node that could not prepare a server is passed over for this long, and a refused change waits as long.
+ */
 const RETRY_MS = 30_000;
 /** After this many pauses that long requests have outlasted, the step to three members interrupts them. */
 const PAUSES_MAX = 10;
@@ -147,7 +149,11 @@ export class MetadataMembers {
     const { participant, runtime } = this.#parts;
     const mayInterrupt = this.#pauses >= PAUSES_MAX;
     try {
-      await beginChange({ ...this.#parts, peers: participant.peers, clock: runtime.clock, mayInterrupt }, situation, plan);
+      await beginChange(
+        { ...this.#parts, peers: participant.peers, clock: runtime.clock, mayInterrupt },
+        situation,
+        plan,
+      );
     } catch (error) {
       if (error instanceof BusyError) this.#pauses += 1;
       throw error;

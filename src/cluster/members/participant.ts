@@ -115,14 +115,7 @@ export class Participant implements PeerHandler {
   async leaveMetadata(): Promise<void> {
     const { metadata } = this;
     this.metadata = undefined;
-    const { connected = false, nats } = this.#link?.connection ?? {};
-    if (
-      this.phase !== 'stopping' ||
-      metadata === undefined ||
-      !connected ||
-      nats?.info?.cluster !== undefined
-    )
-      return;
+    if (this.phase !== 'stopping' || metadata === undefined || !this.#isOnSingleServer()) return;
     const { layout, runtime } = this.#parts;
     this.phase = 'stopped';
     await this.peers.until(
@@ -149,6 +142,11 @@ export class Participant implements PeerHandler {
     const { MaintenanceState, NEXT_STREAM } = await import('../../maintenance/maintenance-state.ts');
     const state = await MaintenanceState.open(directory.maintenanceFile, runtime.log);
     if (state.notes.stream === carried) await state.update({ stream: NEXT_STREAM });
+  }
+
+  #isOnSingleServer(): boolean {
+    const connection = this.#link?.connection;
+    return connection?.connected === true && connection.nats.info?.cluster === undefined;
   }
 
   #others(): readonly NodeId[] {

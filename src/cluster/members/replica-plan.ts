@@ -6,7 +6,9 @@ import { natsServerName } from '../../nats-server/nats-conf.ts';
 import { mostInOneDomain, spreadOf, streamReplicas } from '../../nats-server/stream-replicas.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 
-/** Once members have changed by command or by themselves, each holds a replica unless the file limits them. */
+/**
+ * Once members have changed by command or by themselves, each holds a replica unless the file limits them.
+ */
 export function replicaPlanOf({ config, record }: Pick<ClusterLayout, 'config' | 'record'>): ReplicaPlan {
   if (record?.metadata === undefined) return planOfConfig(config);
   const { change } = record.metadata;

@@ -40,6 +40,8 @@ export class ServerKeeper {
   readonly #keyFile: string;
   readonly #login: string;
   #queue: Promise<unknown> = Promise.resolve();
+  /** The members that the running server was last configured for. */
+  #configured = '';
   #isStopped = false;
 
   constructor(parts: KeeperParts, { clusterKey, clusterKeyFile }: NodeKeys) {
@@ -70,7 +72,10 @@ export class ServerKeeper {
       const own = natsNodes(layout.config).find(({ id }) => id === layout.self);
       if (own === undefined || layout.isRemoved) return this.#retire();
       if (!this.#server.isRunning && !(await this.isClusterUp())) return false;
-      await this.withClusterKey((key) => this.#server.run(own, key));
+      const servers = JSON.stringify(natsNodes(layout.config));
+      if (!this.#server.isRunning || servers !== this.#configured)
+        await this.withClusterKey((key) => this.#server.run(own, key));
+      this.#configured = servers;
       if (layout.record !== undefined || this.#server.isSingle) await exchange.serve(own);
       return true;
     });
@@ -88,7 +93,9 @@ export class ServerKeeper {
     return greetings.some((greeting) => greeting?.isClustered === true);
   }
 
-  /** Checks that this node could run a server on `ports`, and occupies them while `check` connects to them. */
+  /**
+   * Checks that this node could run a server on `ports`, and occupies them while `check` connects to them.
+   */
   prepare(ports: Required<ServerPorts>, check: () => Promise<void>): Promise<void> {
     return this.#inTurn(async () => {
       const { settings, layout, runtime } = this.#parts;

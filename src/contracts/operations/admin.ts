@@ -126,7 +126,11 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     metadata_servers: metadataServers,
     metadata_nodes: metadataNodes,
-    metadata_members: list(65_535, integer([1, 65_535], 'A node id.'), 'Nodes that run an embedded NATS server, also those that are joining or leaving.').optional(),
+    metadata_members: list(
+      65_535,
+      integer([1, 65_535], 'A node id.'),
+      'Nodes that run an embedded NATS server, also those that are joining or leaving.',
+    ).optional(),
     metadata_changing: flag('A change of the metadata members is in progress; absent if none is.').optional(),
     view_problem: text(1024, 'Why the node cannot read from its metadata view; absent if it can.').optional(),
     config_conflicts: list(

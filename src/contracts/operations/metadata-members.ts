@@ -23,7 +23,10 @@ export const adminMetadata = operation('AdminMetadata', {
     force: flag('With `move` and `remove`: the member is permanently lost. Default false.').optional(),
   },
   reply: {
-    epoch: integer(Number.MAX_SAFE_INTEGER, 'Epoch of the cluster record that the reply shows; 0 if there is none.'),
+    epoch: integer(
+      Number.MAX_SAFE_INTEGER,
+      'Epoch of the cluster record that the reply shows; 0 if there is none.',
+    ),
     automatic: flag('The cluster adds members by itself as machines join.'),
     members: list(
       65_535,

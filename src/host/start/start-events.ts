@@ -29,9 +29,16 @@ export function leaseBucket(
 }
 
 /** Whether the events of all commits up to `sequence` are in the event stream. */
-export async function hasPublishedEvents(plan: EventsPlan, runtime: Runtime, sequence: number): Promise<boolean> {
+export async function hasPublishedEvents(
+  plan: EventsPlan,
+  runtime: Runtime,
+  sequence: number,
+): Promise<boolean> {
   const buckets = (await plan.metadata.buckets.list()).map(({ record }) => record);
-  return new NotifiedBuckets(buckets).size === 0 || (await publishedSequence(leaseBucket(plan, runtime))) >= sequence;
+  return (
+    new NotifiedBuckets(buckets).size === 0 ||
+    (await publishedSequence(leaseBucket(plan, runtime))) >= sequence
+  );
 }
 
 export function startEvents(plan: EventsPlan, runtime: Runtime): Promise<EventPublisher> {

@@ -39,8 +39,14 @@ const backup = () => join(first.directory, 'backup');
 async function untilMembers(via: Machine, ids: readonly number[]) {
   await until(async () => {
     const { members, change } = await list(via);
-    const holders = members.filter(({ replica, running }) => running && ['leader', 'current'].includes(replica));
-    return change === undefined && members.length === ids.length && holders.map(({ node }) => node).join() === ids.join();
+    const holders = members.filter(
+      ({ replica, running }) => running && ['leader', 'current'].includes(replica),
+    );
+    return (
+      change === undefined &&
+      members.length === ids.length &&
+      holders.map(({ node }) => node).join() === ids.join()
+    );
   }, 240_000);
   expect({ wrong: client.wrong, failed: client.failed }).toEqual({ wrong: [], failed: [] });
 }
@@ -88,14 +94,19 @@ test('two machines keep one member, and the third makes three without a failed r
   const topic = { TopicArn: 'arn:predastore:nats:::events', Events: ['s3:ObjectCreated:*' as const] };
   await s3.send(new CreateBucketCommand({ Bucket }));
   await s3.send(
-    new PutBucketNotificationConfigurationCommand({ Bucket, NotificationConfiguration: { TopicConfigurations: [topic] } }),
+    new PutBucketNotificationConfigurationCommand({
+      Bucket,
+      NotificationConfiguration: { TopicConfigurations: [topic] },
+    }),
   );
   await s3.send(new PutObjectCommand({ Bucket, Key: 'before', Body: 'one member' }));
   client.start();
   await joinAndServe(second);
   await untilMembers(second, [1]);
   const audit = { durable_name: 'audit', ack_policy: AckPolicy.Explicit };
-  await until(() => withStreams(async ({ manager }) => (await manager.consumers.add('S3_EVENTS', audit)).num_pending > 0));
+  await until(() =>
+    withStreams(async ({ manager }) => (await manager.consumers.add('S3_EVENTS', audit)).num_pending > 0),
+  );
   const before = await pendingEvents();
 
   await joinAndServe(third);

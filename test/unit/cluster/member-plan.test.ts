@@ -96,7 +96,11 @@ describe('the stored form', () => {
   });
 
   test('gives a member that returns a new incarnation, and no longer excludes it', () => {
-    const after = withPlan(withoutMember(record, 1), { add: [1], remove: [2] }, { ports, stream: '', now: '' });
+    const after = withPlan(
+      withoutMember(record, 1),
+      { add: [1], remove: [2] },
+      { ports, stream: '', now: '' },
+    );
     expect(after.machines[0].nats).toEqual({ port: 4222, clusterPort: 6222, incarnation: 2 });
     expect(after.metadata.excluded).toEqual([]);
   });

@@ -12,7 +12,9 @@ test('only the peers whose route port is closed are named', async () => {
   const peer = (id) => ({ id, natsServer: { host: `127.32.250.${id}`, port: 4222, clusterPort: port } });
   try {
     expect(await describeBlockedRoutes([peer(2)])).toBeUndefined();
-    expect(await describeBlockedRoutes([peer(2), peer(3)])).toContain(`on node 3 at 127.32.250.3:${port}. Start`);
+    expect(await describeBlockedRoutes([peer(2), peer(3)])).toContain(
+      `on node 3 at 127.32.250.3:${port}. Start`,
+    );
   } finally {
     listener.close();
   }
