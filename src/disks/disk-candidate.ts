@@ -100,10 +100,10 @@ async function checkContent(
   { owner, directory }: CandidateContext,
 ): Promise<string | undefined> {
   const label = await readLabel(path);
-  const stranger = label && foreignOwner(label, owner);
-  if (stranger !== undefined)
+  const otherOwner = label && foreignOwner(label, owner);
+  if (otherOwner !== undefined)
     throw refusal(
-      `${path} is a disk of ${stranger}`,
+      `${path} is a disk of ${otherOwner}`,
       'Return it, or empty it if its data is no longer needed',
     );
   const store = await storeIdAt(systemFiles, path);

@@ -1,5 +1,5 @@
 // Reads and writes the two files that identify disks: the list in the data directory, and the label on each
-// disk. Both are JSON with a version, and both are replaced atomically.
+// disk. Both are JSON with a version and a checksum, and both are replaced atomically.
 //
 // The list says which disks the node has and which store (by its random id) belongs at each path, so an empty
 // mount point is recognized as a missing disk. The label says whose disk it is, which matters when a disk is
@@ -8,6 +8,7 @@
 import { createHmac } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { flag, integer, list, object, oneOf, text, type Shape } from '../contracts/shape.ts';
 import { validate } from '../contracts/validators.ts';
 import { PredastoreError, messageOf } from '../core/errors.ts';
@@ -95,7 +96,9 @@ export function foreignOwner(label: DiskLabel, owner: DiskOwner): string | undef
 }
 
 function write(file: string, record: object): Promise<void> {
-  return replaceFile(file, `${JSON.stringify({ v: VERSION, ...record }, undefined, 2)}\n`, PRIVATE_MODE);
+  const content = { v: VERSION, ...record };
+  const json = JSON.stringify({ ...content, crc32: crc32(JSON.stringify(content)) }, undefined, 2);
+  return replaceFile(file, `${json}\n`, PRIVATE_MODE);
 }
 
 /** The record, or what is wrong with it. */
@@ -106,7 +109,11 @@ function parse<T extends object>(shape: Shape<T>, content: string): T | string {
   } catch (error) {
     return messageOf(error);
   }
-  const found = typeof value === 'object' && value !== null && 'v' in value ? value.v : undefined;
+  if (typeof value !== 'object' || value === null) return 'it is not a JSON object';
+  const { crc32: checksum, ...record } = value as Record<string, unknown>;
+  const found = record['v'];
   if (typeof found === 'number' && found > VERSION) return `a newer release wrote it (version ${found})`;
-  return validate(shape, value) ?? (value as T);
+  // A flipped bit in the id of a store would otherwise make a working disk look like another one.
+  if (checksum !== crc32(JSON.stringify(record))) return 'it fails its checksum';
+  return validate(shape, record) ?? (record as T);
 }

@@ -69,8 +69,8 @@ async function whyMissing({ entry, owner, isNew, options }: OpenPlan): Promise<s
   const theirs = await files.run(directory, () => readLabel(directory));
   // The cluster key can change. The encryption key still has to open a store that is seen for the first time.
   if (entry.store === undefined && (theirs === undefined || theirs.node === owner.node)) return undefined;
-  const stranger = theirs && foreignOwner(theirs, owner);
-  return `${directory} holds ${stranger === undefined ? 'another disk' : `a disk of ${stranger}`}. ${remedy}.`;
+  const otherOwner = theirs && foreignOwner(theirs, owner);
+  return `${directory} holds ${otherOwner === undefined ? 'another disk' : `a disk of ${otherOwner}`}. ${remedy}.`;
 }
 
 function label({ entry, owner, options: { files, directory } }: OpenPlan): Promise<void> {

@@ -215,11 +215,7 @@ function nodesOfHosts(hosts: Entries['host'], bindHost: string | undefined): Map
     const store = { host, weight: 1, ...(blobs.length > 1 && { domain: `host-${id}` }) };
     const [first, ...further] = blobs;
     const storage = first && { ...store, port: first.port };
-    const metadataDirectory = roles.find(({ role }) => role === 'meta')?.dataDirectory;
-    const locations = {
-      ...paths,
-      ...withoutUndefined({ shardDirectory: first?.dataDirectory, metadataDirectory }),
-    };
+    const locations = { ...paths, ...directoriesOf(roles) };
     const services = servicesOf(roles, host, bindHost ?? bindAddr);
     nodes.set(id, { id: nodeId(id), host, locations, ...(storage && { storage }), ...services });
     for (const blob of further) {
@@ -237,6 +233,12 @@ function nodesOfHosts(hosts: Entries['host'], bindHost: string | undefined): Map
     }
   }
   return nodes;
+}
+
+/** The directories of the first blob node and of the meta node of a host. */
+function directoriesOf(roles: readonly ValueOf<typeof ROLE>[]): Node['locations'] {
+  const of = (name: string): string | undefined => roles.find(({ role }) => role === name)?.dataDirectory;
+  return withoutUndefined({ shardDirectory: of('blob'), metadataDirectory: of('meta') });
 }
 
 /** The gateway and the NATS server of a host, which has at most one of each. */

@@ -240,6 +240,9 @@ test('the golden list and label of version 1 are read and written unchanged; a n
       await readFile(join(GOLDEN, name), 'utf8'),
     );
   await expect(node.start()).rejects.toThrow('lists the disks of node 2');
+  const list = await readFile(node.directory.diskListFile, 'utf8');
+  await writeFile(node.directory.diskListFile, list.replace('5f1d', '5f1e'));
+  await expect(node.start()).rejects.toThrow('fails its checksum');
   await writeFile(node.directory.diskListFile, '{"v":2}');
   await expect(node.start()).rejects.toThrow('a newer release wrote it');
 });
