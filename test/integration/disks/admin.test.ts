@@ -41,6 +41,8 @@ async function expectReadable(keys = KEYS) {
 }
 
 async function snapshot() {
+  // This waits for a write of the list that a failure has started.
+  await node.disks.exchange({});
   const names = (await readdir(node.base, { recursive: true })).filter((name) => !name.endsWith('probe'));
   return {
     names: names.sort(),
@@ -126,6 +128,8 @@ test('a drain keeps every shard readable and apart from its neighbors, and resum
 });
 
 test('a shard that is deleted or replaced while it is being copied does not come back', async () => {
+  // The reads that this test holds must not count as a hang.
+  node.plan.tickMs = 2000;
   await node.start();
   const [deleted, replaced] = [keyOf(1), keyOf(2)];
   for (const key of [deleted, replaced]) await store(node.store, key, 100_000);
