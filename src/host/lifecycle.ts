@@ -23,6 +23,8 @@ export class Lifecycle {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #parts: Part[] = [];
+  /** The stops that were begun, including those that have missed the deadline. */
+  readonly #stops: Promise<void>[] = [];
   #stopping: Promise<void> | undefined;
 
   constructor(clock: Clock, log: Logger) {
@@ -51,6 +53,15 @@ export class Lifecycle {
     return this.#stopping;
   }
 
+  /**
+   * Like `stop`, but also waits for the parts that miss the deadline. Call it before the same process starts
+   * the parts again, because a late one may still have its files open.
+   */
+  async stopCompletely(limitMs: number): Promise<void> {
+    await this.stop(limitMs);
+    await Promise.allSettled(this.#stops);
+  }
+
   async #stopAll(limitMs: number): Promise<void> {
     // The service manager waits in real time, so the lag of the event loop counts here.
     const realTime: TimeoutClock = {
@@ -63,7 +74,9 @@ export class Lifecycle {
       const leftMs = Math.max(1, deadlineMs - begunMs);
       const tooSlow = (): Error => new PredastoreError('cancelled', `${name} did not stop in time`);
       try {
-        await (hasWatchdog ? stop() : within(realTime, leftMs, stop(), tooSlow));
+        const stopped = stop();
+        this.#stops.push(stopped);
+        await (hasWatchdog ? stopped : within(realTime, leftMs, stopped, tooSlow));
         this.#log.debug(`stopped ${name}`);
       } catch (error) {
         this.#log.error(`stopping ${name} failed`, { error });

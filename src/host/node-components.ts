@@ -56,7 +56,7 @@ export class NodeComponents implements Components {
   async stopForRestart(): Promise<void> {
     this.#ground.endpoint.isRestarting = true;
     this.store = undefined;
-    await this.#parts?.stop(DRAIN_LIMIT_MS);
+    await this.#parts?.stopCompletely(DRAIN_LIMIT_MS);
   }
 
   async stop(): Promise<void> {

@@ -54,6 +54,23 @@ test('a part with a watchdog takes the time it needs, without shortening that of
   expect(stopped).toEqual(['slow', 'bottom']);
 });
 
+test('a complete stop waits for a part that has missed the deadline', async () => {
+  const parts = new Lifecycle(systemClock, silentLogger);
+  let isClosed = false;
+  await parts.start(
+    'late',
+    () => {},
+    async () => {
+      await parts.stop(1);
+      await systemClock.sleep(20);
+      isClosed = true;
+    },
+  );
+  await parts.start('first to stop', () => {}, () => Promise.resolve());
+  await parts.stopCompletely(1);
+  expect(isClosed).toBe(true);
+});
+
 test('nothing is started once stopping has begun', async () => {
   const parts = new Lifecycle(systemClock, silentLogger);
   await parts.stop(100);
