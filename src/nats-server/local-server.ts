@@ -56,7 +56,8 @@ export class LocalServer {
       return;
     }
     await this.stop();
-    if (node.natsServer.incarnation !== undefined && (await this.#previousName()) !== name)
+    // A missing nats.conf does not show that the store is that of an earlier server.
+    if (node.natsServer.incarnation !== undefined && ((await this.#previousName()) ?? name) !== name)
       await this.retire();
     this.#running = { supervisor: await startNatsServer(settings, plan, this.#runtime), name, isSingle };
   }

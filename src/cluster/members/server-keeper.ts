@@ -11,7 +11,7 @@ import { existsSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { once } from 'node:events';
 import { deriveNkey } from '../../bus/nkey.ts';
-import { natsNodes } from '../../config/config.ts';
+import { natsNodes, type NatsNode } from '../../config/config.ts';
 import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { DataDirectory } from '../../data-directory/data-directory.ts';
@@ -61,23 +61,19 @@ export class ServerKeeper {
    */
   apply({ isViewClosed }: { readonly isViewClosed: boolean }): Promise<boolean> {
     return this.#inTurn(async () => {
-      const { layout, exchange } = this.#parts;
+      const { layout } = this.#parts;
       if (this.#isStopped) return false;
+      const { record } = layout;
+      const isOutdated = (): boolean => layout.record !== record;
       await layout.saved();
       if (this.#server.isSingle && natsNodes(layout.config).length > 1) {
         if (!isViewClosed) return false;
         await this.#stopServer();
       }
       if (isViewClosed) await this.#setOutdatedStoreAside();
+      if (isOutdated()) return false;
       const own = natsNodes(layout.config).find(({ id }) => id === layout.self);
-      if (own === undefined || layout.isRemoved) return this.#retire();
-      if (!this.#server.isRunning && !(await this.isClusterUp())) return false;
-      const servers = JSON.stringify(natsNodes(layout.config));
-      if (!this.#server.isRunning || servers !== this.#configured)
-        await this.withClusterKey((key) => this.#server.run(own, key));
-      this.#configured = servers;
-      if (layout.record !== undefined || this.#server.isSingle) await exchange.serve(own);
-      return true;
+      return own === undefined || layout.isRemoved ? this.#retire() : this.#runServer(own, isOutdated);
     });
   }
 
@@ -134,6 +130,24 @@ export class ServerKeeper {
   stop(): Promise<void> {
     this.#isStopped = true;
     return this.#inTurn(() => this.#stopServer());
+  }
+
+  /** A record that has arrived meanwhile is neither saved nor checked by `apply`, so it is not acted on. */
+  async #runServer(own: NatsNode, isOutdated: () => boolean): Promise<boolean> {
+    const { layout, exchange } = this.#parts;
+    if (!this.#server.isRunning && !(await this.isClusterUp())) return false;
+    const servers = JSON.stringify(natsNodes(layout.config));
+    if (!this.#server.isRunning || servers !== this.#configured) {
+      const hasRun = await this.withClusterKey(async (key) => {
+        if (isOutdated()) return false;
+        await this.#server.run(own, key);
+        return true;
+      });
+      if (!hasRun) return false;
+    }
+    this.#configured = servers;
+    if (layout.record !== undefined || this.#server.isSingle) await exchange.serve(own);
+    return true;
   }
 
   async #stopServer(): Promise<void> {
