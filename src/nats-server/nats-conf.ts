@@ -55,7 +55,10 @@ export interface NatsTlsFiles {
 }
 
 /** JetStream identifies a server by its name, and for some minutes ignores one that it has removed. */
-export function natsServerName({ id, natsServer }: Pick<NodeConfig, 'id' | 'natsServer'>): string {
+export function natsServerName({
+  id,
+  natsServer,
+}: Pick<NodeConfig, 'id'> & { readonly natsServer?: Pick<NatsNode['natsServer'], 'incarnation'> }): string {
   const incarnation = natsServer?.incarnation;
   return incarnation === undefined ? `predastore-${id}` : `predastore-${id}-${incarnation}`;
 }

@@ -224,9 +224,14 @@ export class ClusterLayout {
 /**
  * A record with a lower epoch is from a view that is behind or was restored. It wins only if it was changed
  * later, that is, after the restore.
+ *
+ * The step from one metadata member to three is never undone. The first node, restored from a backup of its
+ * time alone, can change its record without a quorum. Members that took it would delete their stores.
  */
 export function replaces(record: ClusterRecord, known: ClusterRecord | undefined): boolean {
   if (known === undefined) return true;
+  const hasGrown = record.metadata?.carriedFrom !== undefined;
+  if (hasGrown !== (known.metadata?.carriedFrom !== undefined)) return hasGrown;
   return record.changed === known.changed ? record.epoch > known.epoch : record.changed > known.changed;
 }
 

@@ -35,6 +35,7 @@ import {
 } from './member-plan.ts';
 import type { Participant } from './participant.ts';
 import { repeat } from './repeat.ts';
+import { removeReturnedServer } from './returned-servers.ts';
 
 const IDLE_MS = 1_000;
 const STEP_MS = 250;
@@ -46,6 +47,7 @@ const RETRY_MS = 30_000;
 const PAUSES_MAX = 10;
 /** `node remove` waits this long for the role to move. */
 const RELEASE_MS = 120_000;
+const RETURNED_SERVERS_MS = 15_000;
 const CATCH_UP_MS = 4_000;
 const WAITING_CHARACTERS_MAX = 1024;
 
@@ -87,6 +89,13 @@ export class MetadataMembers {
         repeat(options, () => members.#coordinate()),
         runtime.log,
         'coordinating the metadata members',
+      );
+    const { system } = parts;
+    if (layout.config.nats.urls.length === 0 && system !== undefined)
+      supervise(
+        repeat(options, () => members.#removeReturnedServer(new ServerAdmin(system))),
+        runtime.log,
+        'removing the servers of former metadata members',
       );
     return members;
   }
@@ -176,6 +185,19 @@ export class MetadataMembers {
     const parts = { layout, streams: this.#streams, servers: new ServerAdmin(system), ...runtime };
     this.#waitFor(await advanceChange(parts, change));
     return STEP_MS;
+  }
+
+  /** Returns the time until the next check. A failure is only logged, because no change waits for this. */
+  async #removeReturnedServer(servers: ServerAdmin): Promise<number> {
+    const { layout, runtime } = this.#parts;
+    const { record } = layout;
+    if (record === undefined || memberStateOf(record).departures === 0) return RETURNED_SERVERS_MS;
+    try {
+      if (await this.#isCoordinator()) await removeReturnedServer(record, servers, runtime.log);
+    } catch (error) {
+      runtime.log.debug('cannot check the servers of JetStream', { reason: messageOf(error) });
+    }
+    return RETURNED_SERVERS_MS;
   }
 
   /** Whether there would be something to do if every node ran. It sends nothing. */

@@ -66,7 +66,11 @@ test('a complete stop waits for a part that has missed the deadline', async () =
       isClosed = true;
     },
   );
-  await parts.start('first to stop', () => {}, () => Promise.resolve());
+  await parts.start(
+    'first to stop',
+    () => {},
+    () => Promise.resolve(),
+  );
   await parts.stopCompletely(1);
   expect(isClosed).toBe(true);
 });
