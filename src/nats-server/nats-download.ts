@@ -1,7 +1,7 @@
 // Downloads the distribution's build of nats-server into the cache directory.
 //
-// The stable releases of Debian and Ubuntu have a server that is too old, so it comes from a newer suite of the
-// mirror in the system's apt sources. No other host is asked. The download installs nothing and does not
+// The stable releases of Debian and Ubuntu have a server that is too old, so it comes from a newer suite of
+// the mirror in the system's apt sources. No other host is asked. The download installs nothing and does not
 // change the system: apt runs as the current user with private lists, caches and sources.
 //
 // Invariants:

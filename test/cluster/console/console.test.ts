@@ -102,7 +102,7 @@ account_id = "000000000000"`;
 
   const authority = (): string => join(cluster.directory, 'certs/ca.pem');
 
-  /** SHA-256 of what a stranger gets who has the link alone. */
+  /** SHA-256 of what an anonymous client gets with the link alone. */
   async function digestBehind(link: string): Promise<string> {
     const ca = await readFile(authority());
     return new Promise((resolve, reject) => {

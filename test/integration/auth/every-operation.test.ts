@@ -238,13 +238,13 @@ const BUCKETLESS: ReadonlySet<string> = new Set(['ListBuckets', 'CreateBucket'])
 
 const USER = { accessKeyId: 'AKIAUSER', secretAccessKey: 'u' };
 const ROOT = { accessKeyId: 'AKIAROOT', secretAccessKey: 'r' };
-const STRANGER = { accessKeyId: 'AKIASTRANGER', secretAccessKey: 's' };
+const OTHER_TENANT = { accessKeyId: 'AKIAOTHERTENANT', secretAccessKey: 's' };
 const USER_ARN = principalArnOf(ACCOUNT, USER.accessKeyId);
 const DENIED = { http: 403, nats: 'AccessDenied' };
 
 let nats: TestNats;
 let access: AccessBench;
-let clients: Readonly<Record<'user' | 'root' | 'stranger' | 'anybody', sdk.S3Client>>;
+let clients: Readonly<Record<'user' | 'root' | 'otherTenant' | 'anybody', sdk.S3Client>>;
 let userPolicy: object;
 
 beforeAll(async () => {
@@ -259,7 +259,7 @@ beforeAll(async () => {
     credentials: [
       credential(USER, ACCOUNT),
       credential(ROOT, ACCOUNT),
-      credential(STRANGER, OTHER_ACCOUNT),
+      credential(OTHER_TENANT, OTHER_ACCOUNT),
     ] as never,
     identities: {
       identityOf: (accountId, arn): Identity | undefined => {
@@ -275,7 +275,7 @@ beforeAll(async () => {
   clients = {
     user: access.s3(USER),
     root: access.s3(ROOT),
-    stranger: access.s3(STRANGER),
+    otherTenant: access.s3(OTHER_TENANT),
     anybody: access.anonymous(),
   };
 });
@@ -313,7 +313,7 @@ const allButOne = (action: string): object => ({
 const CALLERS = {
   user: { accountId: ACCOUNT, principalArn: USER_ARN },
   root: { accountId: ACCOUNT },
-  stranger: { accountId: OTHER_ACCOUNT },
+  otherTenant: { accountId: OTHER_ACCOUNT },
   anybody: {},
 };
 
@@ -366,9 +366,9 @@ describe.each(ROWS.map((one) => [one.operation, one.actions.join(' '), one] as c
       }
     });
 
-    test('is nothing for strangers', async () => {
+    test('is nothing for other accounts', async () => {
       expect(await told('anybody', asked)).toEqual(DENIED);
-      if (!BUCKETLESS.has(asked.operation)) expect(await told('stranger', asked)).toEqual(DENIED);
+      if (!BUCKETLESS.has(asked.operation)) expect(await told('otherTenant', asked)).toEqual(DENIED);
     });
   },
 );
@@ -419,10 +419,10 @@ describe('DeleteObjects', () => {
     expect(Errors).toMatchObject([{ Key: 'k', Code: 'AccessDenied' }]);
   });
 
-  test('is nothing for strangers', async () => {
+  test('is nothing for other accounts', async () => {
     const one: Row = { operation: 'DeleteObjects', actions: [], parameters: asked('k') };
     expect(await told('anybody', one)).toEqual(DENIED);
-    expect(await told('stranger', one)).toEqual(DENIED);
+    expect(await told('otherTenant', one)).toEqual(DENIED);
   });
 });
 
@@ -440,11 +440,11 @@ describe('the public', () => {
     await access.bench.ask('PutBucketPolicy', { ...B, Policy: JSON.stringify(allowPublic) });
     expect(await told('anybody', read)).toEqual({ http: 200, nats: 'ok' });
     expect(await told('anybody', list)).toEqual(DENIED);
-    expect(await told('stranger', read)).toEqual({ http: 200, nats: 'ok' });
+    expect(await told('otherTenant', read)).toEqual({ http: 200, nats: 'ok' });
     const PublicAccessBlockConfiguration = { RestrictPublicBuckets: true };
     await access.bench.ask('PutPublicAccessBlock', { ...B, PublicAccessBlockConfiguration });
     expect(await told('anybody', read)).toEqual(DENIED);
-    expect(await told('stranger', read)).toEqual(DENIED);
+    expect(await told('otherTenant', read)).toEqual(DENIED);
     expect(await told('root', read)).toEqual({ http: 200, nats: 'ok' });
   });
 
@@ -481,10 +481,10 @@ describe('a bucket whose requesters pay', () => {
 
   test('serves other accounts that say so, its own in any case, and nobody else', async () => {
     expect((await access.bench.ask('GetBucketRequestPayment', B)).result).toEqual({ Payer: 'Requester' });
-    expect([await told('stranger', get), await told('anybody', payingGet)]).toEqual([DENIED, DENIED]);
-    expect([await told('stranger', payingGet), await told('root', get)]).toEqual([ALLOWED, ALLOWED]);
+    expect([await told('otherTenant', get), await told('anybody', payingGet)]).toEqual([DENIED, DENIED]);
+    expect([await told('otherTenant', payingGet), await told('root', get)]).toEqual([ALLOWED, ALLOWED]);
     await pay('BucketOwner');
-    expect([await told('stranger', get), await told('anybody', get)]).toEqual([ALLOWED, ALLOWED]);
+    expect([await told('otherTenant', get), await told('anybody', get)]).toEqual([ALLOWED, ALLOWED]);
   });
 
   test('tells those who are charged', async () => {
@@ -494,14 +494,17 @@ describe('a bucket whose requesters pay', () => {
       );
       return RequestCharged;
     };
-    expect([await charged(clients.stranger), await charged(clients.root)]).toEqual(['requester', undefined]);
+    expect([await charged(clients.otherTenant), await charged(clients.root)]).toEqual([
+      'requester',
+      undefined,
+    ]);
   });
 
   test('is not read by copying from it', async () => {
     await access.bench.ask('CreateBucket', { Bucket: 'theirs' }, { account: OTHER_ACCOUNT });
     const copy = { Bucket: 'theirs', Key: 'copy', CopySource: 'table/k' };
-    expect(await told('stranger', row('CopyObject', 'PutObject', copy))).toEqual(DENIED);
-    await expectAllowed('stranger', row('CopyObject', 'PutObject', { ...copy, ...payer }));
+    expect(await told('otherTenant', row('CopyObject', 'PutObject', copy))).toEqual(DENIED);
+    await expectAllowed('otherTenant', row('CopyObject', 'PutObject', { ...copy, ...payer }));
   });
 });
 
@@ -510,9 +513,12 @@ test("the policy of a bucket is its own account's, whatever it allows", async ()
   const all = { Effect: 'Allow', Principal: theirs, Action: 's3:*', Resource: 'arn:aws:s3:::table' };
   const Policy = JSON.stringify({ Version: '2012-10-17', Statement: [all] });
   await access.bench.ask('PutBucketPolicy', { ...B, Policy });
-  expect(await told('stranger', row('GetBucketAcl', 'GetBucketAcl', B))).toEqual({ http: 200, nats: 'ok' });
+  expect(await told('otherTenant', row('GetBucketAcl', 'GetBucketAcl', B))).toEqual({
+    http: 200,
+    nats: 'ok',
+  });
   for (const name of ['GetBucketPolicy', 'DeleteBucketPolicy'] as const) {
-    expect(await told('stranger', row(name, name, B))).toEqual({ http: 405, nats: 'MethodNotAllowed' });
+    expect(await told('otherTenant', row(name, name, B))).toEqual({ http: 405, nats: 'MethodNotAllowed' });
   }
 });
 
