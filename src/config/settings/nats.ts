@@ -69,7 +69,7 @@ const SETTINGS = {
   ),
   // JetStream keeps at most five replicas.
   replicas: integer(
-    'Metadata replicas. The default is at most the number of urls or [[db]] entries. Embedded servers keep at least 3, at most one each. Existing streams gain replicas online and never lose any.',
+    'Metadata replicas. The default is at most the number of urls or [[db]] entries. Embedded servers keep at least 3, at most one each. Streams gain replicas online, and lose them only with their members.',
     { min: 1, max: 5, defaultText: '2 × parity + 1, from 3 to 5' },
   ),
   sync_interval_always: flag(

@@ -53,7 +53,7 @@ export interface Node {
 }
 
 export const RS = table(
-  'Reed-Solomon erasure coding. Changes apply to new objects only.',
+  'Reed-Solomon erasure coding. `predastore rs set` overrides it and re-encodes stored objects.',
   {
     data: integer('Data shards per object.', { min: 1, max: SHARDS_MAX, required: true }),
     parity: integer(
