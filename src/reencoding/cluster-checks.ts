@@ -9,6 +9,7 @@ import { counted, nodeList } from '../health/phrases.ts';
 import { isReady } from '../health/shard-state.ts';
 import { shardSlots } from '../shards/placement.ts';
 import { codeName, type Code } from './codes.ts';
+import { hasSharedDomain } from './strict-placement.ts';
 
 const GIB = 1024 ** 3;
 
@@ -52,11 +53,25 @@ export function obstacleOf(observation: Observation, code: Code): string | undef
   const slots = slotsIn(up);
   if (slots < width)
     return `RS ${codeName(code)} needs ${width} machines or disks, but only ${slots} can take shards now. Start the others, or add more.`;
+  const needed = neededNodesDown(observation.nodes, width);
+  if (needed.length > 0)
+    return `The new shards cannot be spread safely without ${nodeList(needed)}. Start every node, or remove a lost one with predastore node remove --force.`;
   const reserve = reserveOf(observation);
   const full = up.filter((node) => isActive(node) && (node.status?.free_fraction ?? 1) < reserve);
   if (full.length === 0) return outdatedNodes(up);
   const cause = `Less than ${percent(reserve)} is free on ${nodeList(full.map(({ id }) => id))}`;
   return `${cause}. Re-encoding continues when the old shards have been reclaimed, or when space is added.`;
+}
+
+/**
+ * The active nodes that are down, unless others can take their shards. Further disks of a machine cannot
+ * (shards/placement.ts), nor can any node if failure domains are shared (strict-placement.ts).
+ */
+function neededNodesDown(nodes: readonly ObservedNode[], width: number): readonly NodeId[] {
+  const active = nodes.filter(isActive);
+  const members = active.flatMap(({ member }) => member ?? []);
+  if (active.filter(isUp).length >= width && !hasSharedDomain(members)) return [];
+  return active.filter((node) => !isUp(node)).map(({ id }) => id);
 }
 
 function outdatedNodes(nodes: readonly ObservedNode[]): string | undefined {

@@ -4,7 +4,7 @@
 // The new shards embed the record of the old ones, so a metadata rebuild finds the same object in either.
 //
 // Invariants:
-//   1. The result has all K + M shards. A degraded write fails.
+//   1. The result has all K + M shards, spread over the failure domains. A degraded write fails.
 //   2. The source is authenticated as it is read, and compared with its MD5 where the embedded record has
 //      one. The result is read back through its parity and compared with the source.
 //   3. Memory use is a few stripes, whatever the size of the blob.
@@ -28,6 +28,7 @@ import {
 import { writeBlob } from '../objects/write/write-blob.ts';
 import { createDigest } from '../platform/digests.ts';
 import type { Code } from './codes.ts';
+import { strictRing } from './strict-placement.ts';
 
 const MD5_PATTERN = /^[0-9a-f]{32}$/;
 
@@ -59,7 +60,8 @@ export async function reencodeBlob(context: BlobContext, work: BlobReencoding): 
     announced: [],
     claims: () => md5Claims(embedded),
   };
-  const complete = { ...context, coding: { ...code, floor: code.k + code.m } };
+  const ring = strictRing(context.ring(), code);
+  const complete = { ...context, ring: () => ring, coding: { ...code, floor: code.k + code.m } };
   const name = { bucket: embedded?.in?.name ?? '', key: embedded?.key ?? origin };
   const write = { ...name, body, signal, writeId, checksum: 'crc32' } as const;
   const { blob, digests } = await writeBlob(complete, write, embed).finally(opened.close);

@@ -142,6 +142,8 @@ export class Reencoder {
   #obstacle({ code }: Job): string | undefined {
     if (!this.#isViewComplete())
       return 'The metadata is fenced or has a record that cannot be read. See the log of this node.';
+    if (this.#parts.metadata.room.isFull)
+      return 'The metadata storage is full. Re-encoding continues when new objects are accepted again.';
     return this.#observed && obstacleOf(this.#observed.observation, code);
   }
 
@@ -172,7 +174,8 @@ export class Reencoder {
     if (isDone) this.#finish(job);
     // A pass keeps the workers that it began with. The next pass takes over what an absent node has left.
     if (isIdle || !isDeepStrictEqual(job, this.#task?.job)) this.#task?.abort.abort();
-    if (isIdle) this.#observed = undefined;
+    // The first count after a start can take hours, and needs no report from the other nodes.
+    if (isIdle || this.#isOnlyCounting()) this.#observed = undefined;
     else await this.#observe();
     const state = this.#stateOf(job);
     const remaining = this.#trackProgress(job, state);
@@ -180,6 +183,11 @@ export class Reencoder {
     if (this.#task !== undefined) return;
     if (this.#isCountDue(state, remaining)) this.#begin(job, () => this.#counter.count());
     else if (state === 'running') this.#beginPassIfDue(job);
+  }
+
+  /** A pass goes on when the view is replaced, although the census is lost. */
+  #isOnlyCounting(): boolean {
+    return this.#counter.census === undefined && this.#observed === undefined;
   }
 
   #beginPassIfDue(job: Job): void {

@@ -47,7 +47,7 @@ const WAIT_POLL_MS = 500;
 
 export interface PassParts {
   readonly objects: BlobContext;
-  readonly metadata: Pick<MetadataPlane, 'blobs' | 'objects' | 'viewProblem'>;
+  readonly metadata: Pick<MetadataPlane, 'blobs' | 'objects' | 'room' | 'viewProblem'>;
 }
 
 export interface PassPlan {
@@ -202,12 +202,13 @@ export class ReencodingPass {
     const [first] = complete;
     if (first === undefined) return;
     try {
-      const { committed, unused } = await metadata.blobs.replace(complete, this.#plan.stopping);
+      const { committed, unused, failure } = await metadata.blobs.replace(complete, this.#plan.stopping);
       dropBlobs(
         objects,
         unused.map(({ blob }) => blob),
       );
       for (const { blob } of committed) this.#plan.onReencoded(blob);
+      if (failure !== undefined) throw failure;
       // The view must show the change before the pass reaches a copy of this object.
       if (committed.size > 0) await metadata.blobs.catchUp();
     } catch (error) {

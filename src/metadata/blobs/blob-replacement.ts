@@ -10,6 +10,7 @@
 //   3. Parts change in one atomic batch, so that a CompleteMultipartUpload loses at most one race.
 
 import type { BlobRecord } from '../../contracts/records.ts';
+import { errorOf } from '../../core/errors.ts';
 import type { WriteId } from '../../core/ids.ts';
 import { runInSlices } from '../../platform/steps.ts';
 import type { Commit, ViewCondition } from '../log/commits.ts';
@@ -34,6 +35,8 @@ export interface ReplacementOutcome {
   readonly committed: ReadonlySet<Replacement>;
   /** Those that no record has named or ever will. Their shards can be deleted. */
   readonly unused: readonly Replacement[];
+  /** What ended the work early. The blobs of a commit with an unknown outcome are in neither list. */
+  readonly failure: Error | undefined;
 }
 
 /** A record that names a new blob, at the revision that made it do so. */
@@ -54,8 +57,14 @@ export class BlobReplacement {
     this.#byOldWrite = new Map(replacements.map((one) => [one.replaces, one]));
   }
 
-  /** If this rejects, any of the new blobs may be named. Contended records stay as they are. */
+  /** Never rejects. Contended records stay as they are. */
   async run(subjects: readonly string[], stopping: AbortSignal): Promise<ReplacementOutcome> {
+    const failure = await this.#commitAll(subjects, stopping).then(() => undefined, errorOf);
+    const unused = [...this.#byOldWrite.values()].filter((one) => !this.#mayBeNamed.has(one));
+    return { committed: this.#committed, unused, failure };
+  }
+
+  async #commitAll(subjects: readonly string[], stopping: AbortSignal): Promise<void> {
     const isPart = (subject: string): boolean => uploadIdOfPart(subject) !== undefined;
     // A part loses its blob when its upload ends, without a new revision. It cannot serve as a holder.
     const batches = [...subjects.filter((one) => !isPart(one)).map((one) => [one]), subjects.filter(isPart)];
@@ -64,8 +73,6 @@ export class BlobReplacement {
       for (let tries = 0; tries < TRIES_MAX && !isSettled && !stopping.aborted; tries += 1)
         isSettled = await this.#tryCommit(batch);
     }
-    const unused = [...this.#byOldWrite.values()].filter((one) => !this.#mayBeNamed.has(one));
-    return { committed: this.#committed, unused };
   }
 
   /** Returns false after a conflict. */
@@ -74,7 +81,12 @@ export class BlobReplacement {
     const [first, ...others] = await this.#commitsFor(subjects, used);
     if (first === undefined) return true;
     const condition = (): boolean => this.#usable([...used]).length === used.size;
-    const outcome = await this.#parts.log.commitAll([{ ...first, condition }, ...others]);
+    const outcome = await this.#parts.log
+      .commitAll([{ ...first, condition }, ...others])
+      .catch((error: unknown) => {
+        for (const one of used) this.#mayBeNamed.add(one);
+        throw error;
+      });
     // A single NATS server that loses power can keep a part of a batch, which is reported as a conflict.
     if (outcome.kind === 'committed' || others.length > 0) for (const one of used) this.#mayBeNamed.add(one);
     if (outcome.kind === 'conflict') return false;

@@ -12,6 +12,7 @@ import { decodeEmbeddedRecord } from '../../../src/objects/write/embedded-record
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
+import { createRing } from '../../../src/shards/ring.ts';
 import { NARROW, NEVER, ReencodingBench, WIDE } from '../../support/reencoding-bench.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
@@ -324,6 +325,44 @@ test.each([
   await bench.reclaim();
   expect(await bench.blobs()).toMatchObject([NARROW]);
   await until(async () => bench.storedWrites().length === 1);
+  await expectBytes('key', body);
+});
+
+test('a failure domain that is down does not make a blob depend on one of the others', async () => {
+  const racks = ['a', 'a', 'a', 'b', 'b', 'c', 'c'];
+  const nodes = racks.map((domain, at) => ({ id: at + 1, weight: 1, domain, state: 'active', since: 1 }));
+  const ring = Object.assign(createRing({ epoch: 1, nodes }), {
+    members: new Map(nodes.map((node) => [node.id, node])),
+  });
+  bench.nodes[0].context.ring = () => ring;
+  await bench.put('key', verifiableBytes(300_000));
+  const code = { k: 3, m: 2 };
+  for (const node of [6, 7]) bench.shards.fault(node, { down: true });
+  expect(await bench.pass(code)).toMatchObject([{ code: 'shards-unavailable' }]);
+  expect(await bench.blobs()).toMatchObject([NARROW]);
+  bench.shards.faults.clear();
+  expect(await bench.pass(code)).toEqual([]);
+  expect(await bench.blobs()).toMatchObject([code]);
+});
+
+test('new shards are deleted if no commit was sent, and kept if its outcome is unknown', async () => {
+  const body = verifiableBytes(100_000);
+  await bench.put('key', body);
+  const lost = new Error('no answer');
+  const spies = [];
+  const failures = await passWith(async () =>
+    spies.push(jest.spyOn(MetadataLog.prototype, 'extent').mockRejectedValue(lost)),
+  ).finally(() => spies.forEach((spy) => spy.mockRestore()));
+  expect(failures).toEqual([lost]);
+  await until(async () => bench.storedWrites().length === 1);
+  const { commitAll } = MetadataLog.prototype;
+  const spy = jest.spyOn(MetadataLog.prototype, 'commitAll').mockImplementation(async function (commits) {
+    await commitAll.call(this, commits);
+    throw lost;
+  });
+  expect(await bench.pass().finally(() => spy.mockRestore())).toEqual([lost]);
+  await bench.reclaim();
+  expect(await bench.codes()).toEqual(['4+2']);
   await expectBytes('key', body);
 });
 

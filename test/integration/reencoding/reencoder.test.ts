@@ -43,14 +43,25 @@ test('the nodes divide the objects, copy each once, and ask for a sweep when all
 
 test('the share of a node is taken over once it stops answering', async () => {
   await startWith(2, 40);
-  bench.setCode(WIDE);
+  // With a wider code, the node that is left would wait for the other.
+  bench.setCode({ k: 1, m: 0 });
   const reencoder = bench.startReencoder();
   await until(async () => reencoder.totals.blobs > 0);
   expect(reencoder.progress.state).toBe('running');
   expect(await bench.codes()).toContain('2+1');
   bench.silent.add(2);
   await untilState([reencoder], 'done');
-  expect(await bench.codes()).toEqual(['4+2']);
+  expect(await bench.codes()).toEqual(['1+0']);
+}, 90_000);
+
+test('nothing is copied while the metadata storage is full', async () => {
+  await startWith(1, 1);
+  bench.plane.room.refused('the test says so');
+  bench.setCode(WIDE);
+  const reencoder = bench.startReencoder();
+  await untilState([reencoder], 'waiting');
+  expect(reencoder.progress.problem).toMatch(/metadata storage is full/);
+  expect(bench.storedWrites()).toHaveLength(1);
 }, 90_000);
 
 test('a paused job changes nothing and reports what is left; a running one has an estimate', async () => {

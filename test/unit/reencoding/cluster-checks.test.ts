@@ -65,6 +65,34 @@ test('growth that fits only into the reserve is refused', () => {
   expect(refusalOf(cluster(node(6)), WIDE, 3.1)).toMatch(/reserve of 10 %/);
 });
 
+test('re-encoding waits for a node that neither further disks nor the nodes of another domain can replace', () => {
+  const withMembers = (count, memberOf) => {
+    const { nodes, watermark } = cluster(node(count, null), count);
+    return {
+      nodes: nodes.map((one) => ({ ...one, member: { ...one.member, ...memberOf(one.id) } })),
+      watermark,
+    };
+  };
+  expect(
+    obstacleOf(
+      withMembers(3, () => ({ disks: 4 })),
+      WIDE,
+    ),
+  ).toMatch(/without node 3/);
+  expect(
+    obstacleOf(
+      withMembers(9, (id) => ({ domain: `rack-${id % 3}` })),
+      WIDE,
+    ),
+  ).toMatch(/without node 9/);
+  expect(
+    obstacleOf(
+      withMembers(9, (id) => ({ domain: `host-${id}` })),
+      WIDE,
+    ),
+  ).toBeUndefined();
+});
+
 test('re-encoding goes on without a spare node, and waits for a needed node, for space and for an upgrade', () => {
   const withoutSpare = cluster(node(7, null), 7);
   expect([obstacleOf(withoutSpare, WIDE), workersOf(withoutSpare)]).toEqual([undefined, [1, 2, 3, 4, 5, 6]]);
