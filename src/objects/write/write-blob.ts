@@ -90,6 +90,8 @@ class BlobWriting {
   readonly #shape: BlobShape;
   /** That of the erasure code with which the write began, which may change while it runs. */
   readonly #floor: number;
+  /** That of the ring which chose the nodes. A later epoch would hide the blob from rebalancing. */
+  readonly #epoch: number;
   readonly #writeId: WriteId;
   readonly #code: ErasureCode;
   readonly #nodes: readonly NodeId[];
@@ -100,6 +102,7 @@ class BlobWriting {
     context: BlobContext;
     shape: BlobShape;
     floor: number;
+    epoch: number;
     writeId: WriteId;
     nodes: readonly NodeId[];
     queues: readonly ShardUploadQueue[];
@@ -108,6 +111,7 @@ class BlobWriting {
     this.#context = parts.context;
     this.#shape = parts.shape;
     this.#floor = parts.floor;
+    this.#epoch = parts.epoch;
     this.#writeId = parts.writeId;
     this.#nodes = parts.nodes;
     this.#queues = parts.queues;
@@ -149,7 +153,8 @@ class BlobWriting {
     };
     const queues = await Promise.all(nodes.map((_, index) => openQueue(index)));
     const opened = queues.filter((queue) => queue !== undefined);
-    return new BlobWriting({ context, shape, floor, writeId, nodes, queues: opened, failures });
+    const { epoch } = ring;
+    return new BlobWriting({ context, shape, floor, epoch, writeId, nodes, queues: opened, failures });
   }
 
   async run(
@@ -293,7 +298,7 @@ class BlobWriting {
       k: this.#shape.k,
       m: this.#shape.m,
       cell: this.#shape.cellBytes,
-      epoch: this.#context.ring().epoch,
+      epoch: this.#epoch,
       nodes: this.#nodes,
       ...(missing.length === 0 ? {} : { missing }),
     };

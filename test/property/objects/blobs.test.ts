@@ -61,6 +61,15 @@ function rangeOf(size: number, [from, span]: [number, number]): ByteRange {
 }
 
 describe('a blob', () => {
+  test('has the epoch of the ring that placed it, also if the ring changed during the write', async () => {
+    const context = contextOf(new MemoryShards(3, 1), 2, 1);
+    let ring = context.ring();
+    const writing = write({ ...context, ring: () => ring }, bodyOf(randomBytes(200_000)));
+    ring = createRing({ epoch: 2, nodes: [1, 2, 4].map((id) => ({ id: nodeId(id), weight: 1 })) });
+    const { blob } = await writing;
+    expect([blob.epoch, [...blob.nodes].sort()]).toEqual([1, [1, 2, 3]]);
+  });
+
   test('reads back any range byte for byte with any M nodes gone', async () => {
     const cases = fc.record({
       coding: codings,
