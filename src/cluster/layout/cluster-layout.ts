@@ -140,7 +140,8 @@ export class ClusterLayout {
       const before = this.#record ?? this.#seed(members);
       const edited = edit(before);
       if (isDeepStrictEqual(edited, stored?.record)) return edited;
-      const next = this.#successor(before, edited);
+      // A copy is written back as it is. With a new time, an outdated copy would replace the newer ones.
+      const next = isDeepStrictEqual(edited, this.#record) ? edited : this.#successor(before, edited);
       if (members.ring === undefined) await members.changeRing(ringOfConfig(this.config), 'absent');
       const expected = stored === undefined ? 'absent' : { revision: stored.revision };
       if ((await members.changeCluster(next, expected)).kind !== 'committed') continue;

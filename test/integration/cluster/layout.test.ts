@@ -76,6 +76,18 @@ test('the record is in metadata backups, and a node writes its copy again if the
   expect(again.metadata.members.cluster.record).toMatchObject({ id, erasure: MIRRORED });
 }, 60_000);
 
+test('after a loss of the metadata, an outdated copy that is written first does not replace a newer one', async () => {
+  const [one, two] = await nodes.startAll(THREE);
+  await one.layout.change((seed) => seed);
+  await two.layout.change((record) => record);
+  await nodes.stop(2);
+  await one.layout.change((record) => ({ ...record, erasure: MIRRORED }));
+  await nodes.loseMetadata();
+  await nodes.start(2, THREE);
+  const again = await nodes.start(1, THREE);
+  expect(again.metadata.members.cluster.record.erasure).toEqual(MIRRORED);
+}, 60_000);
+
 test('a node refuses to start with the data directory of another cluster', async () => {
   const [one] = await nodes.startAll(THREE);
   const record = await one.layout.change((seed) => seed);
