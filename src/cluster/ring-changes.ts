@@ -41,6 +41,12 @@ import type { MetadataMembers } from './members/metadata-members.ts';
 
 const PAUSE_MS = 1;
 const CHANGED_MEANWHILE = 'the ring was changed by a concurrent request; check the nodes and try again';
+/** What to do about a node that still holds shards, by its state. */
+const REMEDIES = {
+  active: 'drain it first',
+  draining: 'it is draining, so wait until they have moved',
+  outside: 'it is not in the ring, so add it and drain it',
+};
 
 export interface RingChangeParts {
   readonly metadata: MetadataPlane;
@@ -53,7 +59,7 @@ export interface RingChangeParts {
 }
 
 type Request = RequestOf<'AdminMembership'>;
-/** Blobs with a shard on each node, as records name them. */
+/** The shards on each node, as records name them. */
 type Counts = ReadonlyMap<NodeId, number>;
 
 export class RingChanges {
@@ -136,8 +142,13 @@ export class RingChanges {
       without(ring.record, this.#departure(id, force));
       await members.release(id, { force });
       await this.#updateFrom(epoch, (record) => without(record, this.#departure(id, force)));
-    } else await members.release(id, { force });
+    } else {
+      // The file of another node, or an earlier ring, may have placed shards on a node outside this ring.
+      if (!force) await this.#requireEmpty(id);
+      await members.release(id, { force });
+    }
     await layout.change((record) => {
+      if (ring.members.has(id)) throw refusal(CHANGED_MEANWHILE);
       this.#requireNoHostedNodes(id);
       if (natsNodes(layout.config).some((node) => node.id === id))
         throw refusal(`node ${id} has just become a metadata member. Try again`);
@@ -175,14 +186,14 @@ export class RingChanges {
 
   async #requireEmpty(id: NodeId): Promise<void> {
     const { record } = this.#parts.ring;
-    const check = memberOf(record, id).state === 'draining' ? new DrainCheck(id, record) : undefined;
+    const state = record.nodes.find((node) => node.id === id)?.state ?? 'outside';
+    const check = state === 'draining' ? new DrainCheck(id, record) : undefined;
     const named = (await this.#count(check)).get(id) ?? 0;
     if (named === 0) return;
     const shards = `${named} shards are on node ${id}`;
     if (check?.obstacle !== undefined)
       throw refusal(`${shards}, and its drain cannot finish: ${check.obstacle}`);
-    const remedy = check === undefined ? 'drain it first' : 'it is draining, so wait until they have moved';
-    throw refusal(`${shards}: ${remedy}, or force the removal if the node is permanently lost`);
+    throw refusal(`${shards}: ${REMEDIES[state]}, or force the removal if the node is permanently lost`);
   }
 
   async #accept(id: NodeId): Promise<void> {
@@ -239,8 +250,7 @@ export class RingChanges {
     }
     const counts = new Map<NodeId, number>();
     const take = (blobs: readonly BlobRecord[]): void => {
-      for (const node of new Set(blobs.flatMap(({ nodes }) => nodes)))
-        counts.set(node, (counts.get(node) ?? 0) + 1);
+      for (const node of holdersOf(blobs)) counts.set(node, (counts.get(node) ?? 0) + 1);
       for (const check of checks) for (const blob of blobs) check.add(blob);
     };
     for (const page of metadata.blobs.pages()) {
@@ -249,6 +259,13 @@ export class RingChanges {
     }
     return counts;
   }
+}
+
+/** Lists a node once for each of its shards. The records that share a blob may place a shard differently. */
+function holdersOf(variants: readonly BlobRecord[]): readonly NodeId[] {
+  return variants.flatMap(({ nodes }, at) =>
+    nodes.filter((node, index) => variants.findIndex((other) => other.nodes[index] === node) === at),
+  );
 }
 
 function requireCoherent(request: Request): void {

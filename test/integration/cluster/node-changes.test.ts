@@ -117,3 +117,11 @@ test('a node that was never added can be removed, and an unknown one changes not
   await nodes.stop(4);
   expect(await one.answer({ action: 'remove', node: 4 })).toMatchObject({ epoch: 1, removed: [4] });
 }, 60_000);
+
+test('a node outside the ring is removed only by force while it holds shards', async () => {
+  const [one] = await nodes.startAll(THREE);
+  await store(await nodes.start(4, FOUR), 'key', { nodes: [1, 2, 4] });
+  await expect(one.answer({ action: 'remove', node: 4 })).rejects.toThrow('shards are on node 4');
+  expect(one.layout.record).toBeUndefined();
+  expect(await one.answer({ action: 'remove', node: 4, force: true })).toMatchObject({ removed: [4] });
+}, 60_000);

@@ -80,3 +80,10 @@ test('an active node is removed if it is empty, and left active if it is not', a
   await remove(2);
   expect([...ring.members.keys()]).toEqual([1, 3]);
 });
+
+test('every shard of a blob counts if a node holds several', async () => {
+  named = [1, 2, 1];
+  const asked = ask({ count: true });
+  await clock.advance(3 * PAGES);
+  expect((await asked).nodes.map(({ shards }) => shards)).toEqual([2 * PAGES, PAGES, 0]);
+});
