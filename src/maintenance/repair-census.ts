@@ -1,6 +1,7 @@
 // Records how well the weakest stored blobs are protected, while a repair sweep walks over all of them.
 
 import type { BlobRecord } from '../contracts/records.ts';
+import type { NodeId } from '../core/ids.ts';
 import { shardBytes } from '../objects/layout.ts';
 import { shapeOf } from '../objects/read/read-plan.ts';
 import type { MoveRing, ShardMove } from '../objects/repair/shard-moves.ts';
@@ -51,11 +52,17 @@ export class ProtectionCensus {
     const parity = Math.max(0, blob.m - unplaced);
     this.#lowestParity = Math.min(this.#lowestParity ?? Infinity, parity);
     // A shard of a removed node counts where it is being rebuilt, because the verdict waits for that anyway.
-    const holders = blob.nodes.flatMap((node, index) => {
-      if (!hasBytes(index)) return [];
-      return ring.members.has(node) ? node : (moves.find((move) => move.index === index)?.to ?? []);
-    });
-    this.#nodeFailures = Math.min(this.#nodeFailures ?? Infinity, nodeFailuresTolerated(holders, parity));
+    // The other moves may put two shards on one node before the next sweep, so their result counts too.
+    const holdersIf = (stays: (node: NodeId) => boolean): readonly NodeId[] =>
+      blob.nodes.flatMap((node, index) => {
+        if (!hasBytes(index)) return [];
+        const target = stays(node) ? node : moves.find((move) => move.index === index)?.to;
+        return target ?? (ring.members.has(node) ? node : []);
+      });
+    const now = holdersIf((node) => ring.members.has(node));
+    const afterwards = moves.length === 0 ? [] : [holdersIf(() => false)];
+    const tolerated = [now, ...afterwards].map((holders) => nodeFailuresTolerated(holders, parity));
+    this.#nodeFailures = Math.min(this.#nodeFailures ?? Infinity, ...tolerated);
     const domains = blob.nodes.flatMap((node, index) => {
       const domain = ring.members.get(node)?.domain;
       return domain !== undefined && hasBytes(index) ? [domain] : [];

@@ -118,7 +118,8 @@ export class RepairJournal {
     const payload = Buffer.from(JSON.stringify(entry));
     const { blob, damaged } = entry;
     for (const node of nodesToRepair(blob, damaged ?? blob.missing)) {
-      const messageId = `${blob.write}.${node}${damaged === undefined ? '' : '.damaged'}`;
+      // A node may hold several shards of the blob, and readers report them one by one.
+      const messageId = `${blob.write}.${node}${damaged === undefined ? '' : `.damaged.${damaged.join('.')}`}`;
       await this.#append({ subject: repairSubject(node), payload, messageId });
     }
   }

@@ -44,6 +44,16 @@ test('a damaged shard is journalled for its node, also when nothing is missing',
   debt!.done();
 });
 
+test('two damaged shards of one blob on one node are both journalled', async () => {
+  const blob = someBlob({ nodes: [1, 2, 1] });
+  for (const index of [0, 2]) {
+    await plane.enqueueRepair({ v: 1, blob, damaged: [index] });
+    const queued = await plane.nextRepair(5_000);
+    expect(queued?.entry.damaged).toEqual([index]);
+    queued!.done();
+  }
+});
+
 test('a debt that arrives while somebody waits is handed out at once', async () => {
   const waiting = plane.nextRepair(20_000);
   await systemClock.sleep(300);
