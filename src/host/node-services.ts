@@ -139,7 +139,7 @@ export class NodeServices {
     const sources = { config, layout, self, metadata, membership, certificate };
     const reports = await this.#startReports(bus, new ClusterRing(config, metadata.members), sources);
     const { admission } = this.#ground.load;
-    const plan = { config, self, bus, identities, admission, metadata, ...reports };
+    const plan = { config, layout, self, bus, identities, admission, metadata, ...reports };
     await this.#parts.start(
       'service',
       () => startFencedService(plan, this.#runtime),
@@ -181,7 +181,8 @@ export class NodeServices {
     );
     const made = { adminKeys, keyService, sites, adminReplication: replication.answer };
     const rateLimits = await this.#startRateLimits({ bus, metadata });
-    const plan = { ...edges, ...tickets, ...admin, ...made, rateLimits, usage: metadata.usage };
+    const { layout } = this.#ground;
+    const plan = { ...edges, ...tickets, ...admin, ...made, layout, rateLimits, usage: metadata.usage };
     const service = await this.#parts.start(
       'service',
       () => startService(plan, this.#runtime),

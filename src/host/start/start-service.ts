@@ -7,6 +7,7 @@ import { SignatureVerifier } from '../../auth/sigv4.ts';
 import type { Bus } from '../../bus/connection.ts';
 import { serveOperations, type OperationServer } from '../../bus/rpc/operation-server.ts';
 import type { TicketRegistry } from '../../bus/body/ticket-registry.ts';
+import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import type { Config } from '../../config/config.ts';
 import type { OperationHandler } from '../../bus/rpc/operation.ts';
 import { operationNames, operations, type ReplyOf } from '../../contracts/operations.ts';
@@ -33,6 +34,7 @@ import type { Stores } from './start-objects.ts';
 
 interface ServerPlan {
   readonly config: Config;
+  readonly layout: Pick<ClusterLayout, 'isRemoved'>;
   readonly self: NodeId;
   readonly bus: Bus;
   readonly metadata: MetadataPlane;
@@ -135,7 +137,8 @@ function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Pr
     version: predastoreVersion(),
     metrics: runtime.metrics,
     admission: plan.admission,
-    cannotServe: () => plan.metadata.viewProblem,
+    cannotServe: () =>
+      plan.layout.isRemoved ? 'it was removed from the cluster' : plan.metadata.viewProblem,
   });
 }
 

@@ -155,6 +155,7 @@ test('a drained node is left by every shard, its disk holds none, and without it
   }, MOVE_LIMIT_MS);
   const { code, text } = await cluster.predastore('node', 'remove', '4');
   expect({ code, text }).toMatchObject({ code: 0 });
+  await until(async () => (await cluster.log(4)).includes('it was removed from the cluster'));
   await cluster.stop(4);
   for (const node of [1, 2, 3]) await readAll(node);
   await cluster.s3(1, 6).send(new DeleteObjectCommand({ Bucket, Key: 'between' }));
