@@ -58,6 +58,10 @@ const ADMIN_REQUESTS = {
   AdminKmsUse: ({ kmsKey }) => ({ key: kmsKey.arn }),
   AdminLimitKey: ({ accessKeyId }) => ({ access_key_id: accessKeyId, expires: '2099-01-01T00:00:00Z' }),
   AdminDisks: () => ({}),
+  AdminErasure: () => ({}),
+  AdminMetadata: () => ({}),
+  AdminCreateJoinToken: () => exampleOf(operations.AdminCreateJoinToken),
+  AdminRevokeJoinToken: () => exampleOf(operations.AdminRevokeJoinToken),
   AdminMaintenance: () => ({}),
   AdminMembership: () => ({ count: true }),
   AdminRemoveSite: ({ site }) => ({ name: site }),
@@ -189,7 +193,9 @@ describe('tenants are refused the admin operation', () => {
         }
         expect(await adminState()).toEqual(before);
 
-        await operator[transport](name, request);
+        // An operator without the cluster key is authorized, but cannot create a join token.
+        const allowed = name === 'AdminCreateJoinToken' ? 'InvalidRequest' : 'ok';
+        expect(await outcomeOf(operator[transport](name, request))).toBe(allowed);
       }
     },
   );
