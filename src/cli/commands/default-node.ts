@@ -4,17 +4,19 @@
 // The installed node is the last default. A CLUSTER argument, PREDASTORE_CONFIG, PREDA_DIR and a running
 // cluster of `predastore up` or `dev` come first, and only `--config-dir` overrides them.
 
-import { existsSync } from 'node:fs';
+import { accessSync, constants, existsSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { readLayoutCopy } from '../../cluster/layout/layout-copy.ts';
 import { overlay } from '../../cluster/layout/machines.ts';
 import { processNodes } from '../../config/config.ts';
 import { loadConfig } from '../../config/load-config.ts';
+import { systemCodeOf } from '../../core/errors.ts';
 import { dataDirectoryOf } from '../../data-directory/data-directory.ts';
 import {
   candidateDirectories,
   findInstalledNode,
   NODE_FILES,
+  NodeAccessError,
   readInstalledNode,
   type InstalledNode,
   type Variables,
@@ -45,7 +47,21 @@ function nodeOfFile(file: string, environment: Variables): InstalledNode | undef
   const isInstalled =
     existsSync(join(directory, NODE_FILES.environment)) ||
     candidateDirectories(undefined, environment).includes(directory);
-  return isInstalled ? { ...readInstalledNode(directory), configFile: file } : undefined;
+  const node = isInstalled ? readableNode(directory) : undefined;
+  return node && { ...node, configFile: file };
+}
+
+/** A user who names the file and has a key needs neither the environment file nor the data directory. */
+function readableNode(directory: string): InstalledNode | undefined {
+  try {
+    const node = readInstalledNode(directory);
+    accessSync(node.basePath, constants.X_OK);
+    return node;
+  } catch (error) {
+    if (error instanceof NodeAccessError || systemCodeOf(error) === 'EACCES') return undefined;
+    if (systemCodeOf(error) === 'ENOENT') return readInstalledNode(directory);
+    throw error;
+  }
 }
 
 /** The cluster of an installed node, with the machines that the node has last seen. */

@@ -7,15 +7,19 @@ import type { Config } from '../../config/config.ts';
 import { withoutUndefined } from '../../config/schema.ts';
 import { loginOf } from '../../nats-server/start-bus.ts';
 import { silentLogger } from '../../platform/log.ts';
-import { accessOfNode, type ClusterAccess } from '../commands/cluster-access.ts';
+import { accessOfNode, variable, type ClusterAccess } from '../commands/cluster-access.ts';
 import { defaultNode } from '../commands/default-node.ts';
 
-/** Undefined if no node is installed. The caller's flags and variables override each option. */
+/**
+ * Undefined if no node is installed, or if the environment names another cluster. The caller's flags and
+ * variables override each option.
+ */
 export async function nodeStoreOptions(
   configDir: string | undefined,
   environment: Environment,
 ): Promise<FoundOptions | undefined> {
-  const node = defaultNode({ configDir, cluster: undefined, environment });
+  if (configDir === undefined && variable('nats', environment) !== undefined) return undefined;
+  const node = defaultNode({ configDir, cluster: variable('config', environment), environment });
   const access = node && accessOfNode(node);
   if (access?.config === undefined) return undefined;
   const { credentials, nats, region } = access.config;
