@@ -4,6 +4,7 @@
 import { isLoopback } from '../../config/address.ts';
 import { JOIN_TOKEN_TTL_MS_MAX } from '../../contracts/join-tokens.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { isPredastoreError } from '../../core/errors.ts';
 import { draftToken } from '../../enrollment/tokens/draft-token.ts';
 import { decodeToken, encodeToken } from '../../enrollment/tokens/join-token.ts';
 import { timeText } from '../../enrollment/tokens/token-rules.ts';
@@ -11,8 +12,11 @@ import { DAY_MS, systemClock } from '../../platform/clock.ts';
 import { systemRandom } from '../../platform/random.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
+import { clusterAccess } from './cluster-access.ts';
 import { withCalls } from './node-calls.ts';
 
+const UNAVAILABLE_MS_MAX = 20_000;
+const RETRY_PAUSE_MS = 1_000;
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS };
 
 type TokenReport = ReplyOf<'AdminJoinTokens'>['tokens'][number];
@@ -27,30 +31,48 @@ export function token(input: Input<'token'>): Promise<number> {
   });
 }
 
-function create(input: Input<'token'>): Promise<number> {
+async function create(input: Input<'token'>): Promise<number> {
   const ttlMs = ttlOf(input.flags.ttl ?? '1h');
-  return withCalls(input, async (calls, access) => {
-    if (access.nkeyFile !== undefined && access.config === undefined)
-      throw misuse(
-        'a token gives access to the keys, so an operator key cannot create one. Run this on a node.',
-      );
-    const { token: draft, request } = await access.withClusterKey((key) =>
-      draftToken(key, systemClock.nowMs() + ttlMs, systemRandom),
+  const access = clusterAccess(input);
+  if (access.nkeyFile !== undefined && access.config === undefined)
+    throw misuse(
+      'a token gives access to the keys, so an operator key cannot create one. Run this on a node.',
     );
-    const { id, expiresMs } = draft;
-    const reply = await calls.askAny('AdminCreateJoinToken', request);
-    const text = encodeToken({ ...draft, endpoints: reply.endpoints });
-    // `echo` is built into the shell, so the token does not appear in the list of processes.
-    const command = `echo ${text} | predastore join -`;
-    const expires = timeText(expiresMs);
-    report(input.flags, { id, token: text, command, expires }, [command]);
-    if (input.flags.json === true) return EXIT.ok;
-    const where = reply.endpoints.every(({ host }) => isLoopback(host))
-      ? 'The cluster has loopback addresses, so only a node on this machine can use this line.'
-      : 'Run this line as root on the new machine.';
-    process.stderr.write(`${where} Token ${id} works once, until ${expires}. Keep it secret.\n`);
-    return EXIT.ok;
-  });
+  const { token: draft, request } = await access.withClusterKey((key) =>
+    draftToken(key, systemClock.nowMs() + ttlMs, systemRandom),
+  );
+  const { id, expiresMs } = draft;
+  // A repeated request has the same digest, so it creates no second token.
+  const register = (): Promise<number> =>
+    withCalls(input, async (calls) => {
+      const reply = await calls.askAny('AdminCreateJoinToken', request);
+      const text = encodeToken({ ...draft, endpoints: reply.endpoints });
+      // `echo` is built into the shell, so the token does not appear in the list of processes.
+      const command = `echo ${text} | predastore join -`;
+      const expires = timeText(expiresMs);
+      report(input.flags, { id, token: text, command, expires }, [command]);
+      if (input.flags.json === true) return EXIT.ok;
+      const where = reply.endpoints.every(({ host }) => isLoopback(host))
+        ? 'The cluster has loopback addresses, so only a node on this machine can use this line.'
+        : 'Run this line as root on the new machine.';
+      process.stderr.write(`${where} Token ${id} works once, until ${expires}. Keep it secret.\n`);
+      return EXIT.ok;
+    });
+  return retryWhileUnavailable(register);
+}
+
+/** The cluster does not answer for some seconds while its metadata members change, as after the third join. */
+async function retryWhileUnavailable(attempt: () => Promise<number>): Promise<number> {
+  const endMs = systemClock.monotonicMs() + UNAVAILABLE_MS_MAX;
+  for (let tries = 0; ; tries += 1) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isPredastoreError(error) || !error.retryable || systemClock.monotonicMs() >= endMs) throw error;
+      if (tries === 0) process.stderr.write('predastore: waiting for the cluster to answer\n');
+      await systemClock.sleep(RETRY_PAUSE_MS);
+    }
+  }
 }
 
 function revoke(input: Input<'token'>): Promise<number> {

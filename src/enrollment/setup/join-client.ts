@@ -33,6 +33,8 @@ const CONNECT_TIMEOUT_MS = 10_000;
 const REPLY_TIMEOUT_MS = 60_000;
 const ENDORSEMENT_BYTES_MAX = 16 * 1024;
 const ROUNDS_MAX = 3;
+/** Nodes answer 503 for some seconds while the metadata members change, as after the third join. */
+const BUSY_ROUNDS_MAX = 20;
 const ROUND_PAUSE_MS = 1_000;
 const messageFields = fields({ message: text }, {});
 
@@ -75,7 +77,8 @@ export class JoinClient {
   /** A refusal by a verified node is final. After any other failure the next endpoint is tried. */
   async #atAnyEndpoint<T>(use: (verified: VerifiedEndpoint) => Promise<T>): Promise<T> {
     const failures = new Map<Endpoint, PredastoreError>();
-    for (let round = 0; round < ROUNDS_MAX; round += 1) {
+    let rounds = ROUNDS_MAX;
+    for (let round = 0; round < rounds; round += 1) {
       if (round > 0) await this.#clock.sleep(ROUND_PAUSE_MS);
       for (const endpoint of this.#token.endpoints) {
         try {
@@ -83,6 +86,7 @@ export class JoinClient {
         } catch (error) {
           if (!isPredastoreError(error) || error.code === 'invalid-config') throw error;
           failures.set(endpoint, error);
+          if (error.code === 'overloaded') rounds = BUSY_ROUNDS_MAX;
         }
       }
       if ([...failures.values()].every(({ retryable }) => !retryable)) break;
@@ -198,7 +202,8 @@ function isPinned(pem: string, caSha256: string): boolean {
 function documentOf<T>(name: string, { status, text: body }: TextResponse, check: Check<T>): T {
   const unexpected = (what: string): PredastoreError =>
     new PredastoreError('peer-protocol', `${name}: ${what}`);
-  if (status === 503) throw unexpected('the node is overloaded or cannot reach the metadata');
+  if (status === 503)
+    throw new PredastoreError('overloaded', `${name}: the node is overloaded or cannot reach the metadata`);
   if (status !== 200) throw unexpected(`HTTP status ${status}`);
   let value: unknown;
   try {
