@@ -21,6 +21,7 @@ import {
   type TypeOf,
 } from '../contracts/stored-fields.ts';
 import { NODE_ID_MAX, type NodeId } from '../core/ids.ts';
+import { NODE_FILES } from './installed-node.ts';
 
 export const JOIN_PATH = '/-/join/';
 export const JOIN_REQUEST_BYTES_MAX = 4096;
@@ -36,6 +37,9 @@ const nodeId: Check<NodeId> = is(
   (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= NODE_ID_MAX,
 );
 const weight: Check<number> = is((value) => typeof value === 'number');
+/** The machine writes these itself. An environment file would let a node choose the programs that it runs. */
+const LOCAL_FILES: readonly string[] = [NODE_FILES.environment, NODE_FILES.setup, NODE_FILES.nodeKey];
+const fileName = that(text, (name) => /^\w[\w.-]{0,99}$/.test(name) && !LOCAL_FILES.includes(name));
 
 export const endorsementFields = fields({ v: version, ca: text, signature: text }, {});
 
@@ -65,7 +69,7 @@ export const joinReplyFields = fields(
   {
     node: nodeId,
     /** For the configuration directory. `content` is base64. */
-    files: list(fields({ name: that(text, (name) => /^\w[\w.-]{0,99}$/.test(name)), content: text }, {})),
+    files: list(fields({ name: fileName, content: text }, {})),
     cluster: clusterFields,
     /** What the operator should know about the new node. */
     notices: list(text),

@@ -2,7 +2,7 @@
 // it serves S3 and is in the ring.
 
 import { spawn } from 'node:child_process';
-import { open, readFile } from 'node:fs/promises';
+import { constants, open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { runningNode, type DataDirectory } from '../../data-directory/data-directory.ts';
@@ -23,6 +23,8 @@ const NOTICE_INTERVAL_MS = 15_000;
 /** A node that joins a large cluster first copies the metadata view of another one. */
 const WAIT_MS_MAX = 15 * 60_000;
 const S3D = fileURLToPath(new URL('../../bin/s3d.js', import.meta.url));
+/** The service user owns the directory of the log, so root must not follow a link there. */
+const LOG_FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NOFOLLOW;
 
 export interface StartPlan extends SystemService {
   readonly node: InstalledNode;
@@ -77,7 +79,7 @@ async function startDetached(plan: StartPlan): Promise<Started> {
   const logTail = (): Promise<string> => tailOf(logOf(plan));
   const isClaimed = async (): Promise<boolean> => (await runningNode(directory)) !== undefined;
   if (await isClaimed()) return { isRunning: isClaimed, logTail };
-  const log = await open(logOf(plan), 'a', PRIVATE_MODE);
+  const log = await open(logOf(plan), LOG_FLAGS, PRIVATE_MODE);
   try {
     if (owner !== undefined) await log.chown(owner.uid, owner.gid);
     const child = spawn(process.execPath, [...NODE_PROCESS_FLAGS, S3D, '--config-dir', node.directory], {

@@ -32,6 +32,9 @@ const HARMLESS_ENTRY = /^(lost\+found|cache|\..*)$/;
 const NODE_DIRECTORY = /^node-\d+$/;
 /** What a setup writes into the directory of a node, including temporary files. */
 const SETUP_ENTRY = /^(node\.key|cluster\.json|joining\.json)/;
+/** The variables of `s3d` that say where a node has its configuration, its keys and its data. */
+const LOCATION_VARIABLE =
+  /^((SPINIFEX_)?PREDASTORE_)?(CONFIG(_PATH)?|BASE_PATH|DATA_DIR|(ENCRYPTION|CLUSTER)_KEY(_FILE)?)$/;
 
 const stateFields = fields({ command: text, options: mapOf(text), isWritten: flag }, {});
 type SetupState = TypeOf<typeof stateFields>;
@@ -87,6 +90,7 @@ export class NodeSetup {
     const isOurs = earlier !== undefined && !earlier.isWritten;
     const foreign = entries.find((name) => name !== NODE_FILES.environment && !HARMLESS_ENTRY.test(name));
     if (!isOurs && foreign !== undefined) throw notEmpty(configDirectory, foreign, '--config-dir');
+    if (!isOurs) requireNoOtherLocations(plan);
     for (const name of await entriesOf(dataDirectory, configDirectory, '--data-dir')) {
       const isLeftOver = isOurs && (await isUnstartedNode(dataDirectory, name));
       if (!isLeftOver && !HARMLESS_ENTRY.test(name)) throw notEmpty(dataDirectory, name, '--data-dir');
@@ -102,6 +106,9 @@ export class NodeSetup {
   /** Creates both directories and records that a setup is in progress. */
   async begin(): Promise<void> {
     const { configDirectory, dataDirectory, owner } = this.plan;
+    // `join` may have waited for the network since `open`, while another run has begun or even finished.
+    await readState(this.path(NODE_FILES.setup));
+    if (!this.isWritten && existsSync(this.path(NODE_FILES.config))) throw hasNode(configDirectory);
     await createDirectory(configDirectory, OPEN_DIRECTORY_MODE, '--config-dir');
     if (!this.isWritten) {
       await createDirectory(dataDirectory, PRIVATE_DIRECTORY_MODE, '--data-dir');
@@ -197,15 +204,31 @@ function requireSameRequest(
   { command, options, configDirectory }: SetupPlan,
   earlier: SetupState | undefined,
 ): void {
-  if (earlier === undefined) {
-    const remedy = 'See `predastore status`, or use --config-dir and --data-dir for a second node';
-    throw refusal(`this machine already has a node, in ${configDirectory}`, remedy);
-  }
+  if (earlier === undefined) throw hasNode(configDirectory);
   const isSame = Object.entries(options).every(([name, value]) => earlier.options[name] === value);
   if (isSame && earlier.command === command) return;
   const flags = Object.entries(earlier.options).map(([name, value]) => ` --${name} ${value}`);
   const problem = `an interrupted \`predastore ${earlier.command}${flags.join('')}\` has written a node to ${configDirectory}`;
   throw refusal(problem, 'Repeat that command to start it');
+}
+
+/**
+ * Such an environment file may belong to a node that keeps its files elsewhere. It would also make the new node
+ * use another key than the one that the operator is told to back up.
+ */
+function requireNoOtherLocations({ configDirectory, dataDirectory }: SetupPlan): void {
+  const own: Readonly<Record<string, string>> = {
+    PREDASTORE_CONFIG: join(configDirectory, NODE_FILES.config),
+    PREDASTORE_ENCRYPTION_KEY_FILE: join(configDirectory, NODE_FILES.encryptionKey),
+    PREDASTORE_BASE_PATH: dataDirectory,
+  };
+  for (const [name, value] of Object.entries(parseEnvironment(readEnvironment(configDirectory)))) {
+    if (!LOCATION_VARIABLE.test(name) || value === own[name]) continue;
+    throw refusal(
+      `${join(configDirectory, NODE_FILES.environment)} sets ${name}, so it may belong to another node`,
+      'Remove that line if it does not, or choose another directory with --config-dir',
+    );
+  }
 }
 
 async function isUnstartedNode(dataDirectory: string, name: string): Promise<boolean> {
@@ -236,6 +259,11 @@ async function createDirectory(path: string, mode: number, option: string): Prom
 function unusable(path: string, option: string, error: unknown): PredastoreError {
   const remedy = `Check its permissions, or choose another directory with ${option}`;
   return refusal(`${path} cannot be used (${messageOf(error)})`, remedy, error);
+}
+
+function hasNode(configDirectory: string): PredastoreError {
+  const remedy = 'See `predastore status`, or use --config-dir and --data-dir for a second node';
+  return refusal(`this machine already has a node, in ${configDirectory}`, remedy);
 }
 
 function notEmpty(directory: string, entry: string, option: string): PredastoreError {

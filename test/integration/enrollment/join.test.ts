@@ -164,6 +164,33 @@ port = 9991`,
     await expectRefusal(expired, /^the token expired at .*token create/);
   });
 
+  test('a machine waits while the nodes answer 503', async () => {
+    const token = await bench.token();
+    let refusals = 0;
+    bench.intercept = (serve) => (incoming, response) => {
+      if ((refusals += 1) <= 10) response.writeHead(503).end();
+      else serve(incoming, response);
+    };
+    await bench.join(next(), token);
+    expect(await bench.stateOf(token)).toBe('used');
+  });
+
+  test.each(['environment', 'setup.json', '../outside'])('a reply cannot name the file %s', async (name) => {
+    const [token, machine] = [await bench.token(), next()];
+    bench.intercept = (serve) => (incoming, response) => {
+      const end = response.end.bind(response);
+      // The same length keeps Content-Length valid.
+      const renamed = `"${name}"`.padEnd('"encryption.key"'.length);
+      response.end = ((text: string) => end(text.replace('"encryption.key"', renamed))) as never;
+      serve(incoming, response);
+    };
+    await expect(bench.join(machine, token)).rejects.toThrow(/the reply is malformed/);
+    expect((await readdir(bench.directoriesOf(machine).configDirectory)).sort()).toEqual([
+      'node.key',
+      'setup.json',
+    ]);
+  });
+
   test('without the cluster key no token can be created', async () => {
     await expect(bench.token(randomBytes(32))).rejects.toThrow(/another cluster key/);
   });

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { clusterOfNode, defaultNode } from '../../../src/cli/commands/default-node.ts';
 import { resolveSettings } from '../../../src/cli/s3d-settings.ts';
+import { nodeStoreOptions } from '../../../src/cli/store/node-store-options.ts';
 import { natsEncrypted, natsUrls } from '../../../src/config/config.ts';
 import { FILE_KEY } from '../../../src/config/node-config-file.ts';
 import { Section, type Settings } from '../../../src/config/schema.ts';
@@ -84,6 +85,25 @@ describe('the directories of a new node', () => {
       basePath: plan.dataDirectory,
       variables: { PREDASTORE_LOG_LEVEL: 'debug' },
     });
+  });
+
+  test.each([
+    'PREDASTORE_CONFIG',
+    'PREDASTORE_BASE_PATH',
+    'PREDASTORE_ENCRYPTION_KEY_FILE',
+    'CLUSTER_KEY_FILE',
+  ])('are refused if the environment file points elsewhere with %s', async (name) => {
+    await put(join(plan.configDirectory, 'environment'), `${name}=/srv/other\n`);
+    await expect(NodeSetup.open(plan)).rejects.toThrow(`sets ${name}, so it may belong to another node`);
+  });
+
+  test('keep the key of a setup that has finished while another one was waiting', async () => {
+    const waiting = await NodeSetup.open(plan);
+    await (await written()).finish();
+    const key = await readFile(waiting.path('encryption.key'));
+    await expect(setUpFirstNode(waiting, NODE, runtime)).rejects.toThrow(/already has a node/);
+    expect(await readFile(waiting.path('encryption.key'))).toEqual(key);
+    expect(existsSync(waiting.path('setup.json'))).toBe(false);
   });
 
   test('are written again after an interruption before the configuration existed', async () => {
@@ -184,6 +204,18 @@ describe('an installed node', () => {
     const withUp = { ...choice, environment: { ...environment, PREDA_DIR: directory } };
     expect(defaultNode(withUp)).toBeUndefined();
     expect(defaultNode({ ...withUp, configDir: plan.configDirectory })).toMatchObject({ id: 1 });
+  });
+
+  test('is not used by object commands when the environment names another cluster', async () => {
+    const optionsWith = (more: Record<string, string>) =>
+      nodeStoreOptions(undefined, { ...environment, ...more });
+    const own = { servers: [`nats://${host}:4222`] };
+    expect(await optionsWith({})).toMatchObject(own);
+    expect(
+      await optionsWith({ PREDASTORE_CONFIG: join(plan.configDirectory, 'cluster.toml') }),
+    ).toMatchObject(own);
+    expect(await optionsWith({ PREDASTORE_CONFIG: join(directory, 'other.toml') })).toBeUndefined();
+    expect(await optionsWith({ PREDASTORE_NATS: `tls://${host}:4223` })).toBeUndefined();
   });
 
   test('enters the ring once, and tries again after a conflict', async () => {
