@@ -2,9 +2,10 @@
 // its node id, and returns its files.
 //
 // Invariants:
-//   1. Using up the token is the last step that can fail, so a refused request leaves the token usable.
-//   2. Only the record of the tokens changes. The new node enters the cluster record and the ring when it
-//      starts, so a machine that never starts does not count as a node that is down.
+//   1. Every check comes before the token is used up, so a refused request leaves the token usable. After a
+//      later failure the same machine can repeat its request.
+//   2. The new node enters the cluster record and the ring only when it starts, so a machine that never
+//      starts does not count as a node that is down.
 
 import { timingSafeEqual } from 'node:crypto';
 import { listenAddressesOf } from '../../cluster/free-addresses.ts';
@@ -55,12 +56,12 @@ export async function admitMachine(
     return { listeners: listenAddressesOf({ config, node: nodeOf(config, draft.id) }), natsServers };
   }
   const node = nodeId(idIn(await tokens.change(claim)));
-  await layout.change(withAutomaticMembers);
+  const current = await layout.change(withAutomaticMembers);
   log.warn('a machine has used a join token and receives the keys', { tokenId, member: node, host });
   // Weight and domain go into the ring. In the file they would become outdated by `predastore node set`.
   const own = { ...draft, id: node, weight: undefined, domain: undefined };
   const configFile = encodedFile(NODE_FILES.config, nodeConfigText(shared.settings, own));
-  return { node, files: [...files, configFile], cluster, notices: noticesOf(parts) };
+  return { node, files: [...files, configFile], cluster: current, notices: noticesOf(parts) };
 }
 
 /** Uses only the local view, so that a request without the secret costs the cluster nothing. */
