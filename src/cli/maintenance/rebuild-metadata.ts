@@ -7,11 +7,12 @@ import { withStoreKeys, type StoreKeyFiles } from '../../data-directory/node-key
 import { systemClock } from '../../platform/clock.ts';
 import type { NodeSettings } from '../../config/node-settings.ts';
 import type { S3dFlags } from '../s3d-flags.ts';
-import { misuse } from '../command.ts';
+import { EXIT, misuse } from '../command.ts';
 import {
   copiesOf,
   describeCopies,
   describeShardMetadata,
+  lacksDisk,
   metadataFromShards,
   rebuildModeOf,
   shardsOf,
@@ -67,12 +68,15 @@ export function exportRecords(settings: NodeSettings, flags: S3dFlags<'export-re
   const directory = dataDirectoryOf(basePath, node.id);
   return whileClaimed(directory, async () => {
     let damagedBytes = 0;
+    const isPartial = await lacksDisk({ id: node.id, directory });
     const count = await withStoreKeys(settings, (keys) => {
       const shards = shardsOf({ id: node.id, directory }, keys, (bytes) => (damagedBytes += bytes));
-      return writeRecordFile(node.id, shards, process.stdout);
+      return writeRecordFile(node.id, shards, process.stdout, isPartial);
     });
     const text = `${count} shards; ${damagedBytes} bytes of sidecars are damaged`;
     process.stderr.write(`${flags.json === true ? JSON.stringify({ shards: count, damagedBytes }) : text}\n`);
-    return 0;
+    if (!isPartial) return EXIT.ok;
+    process.stderr.write('A disk was not read. Mount it and export again, or use this file if it is lost.\n');
+    return EXIT.failed;
   });
 }

@@ -1,7 +1,7 @@
 // Reads and writes the file of `s3d export-records`, which carries a node's shard records to another machine.
 //
 // The format is gzipped JSON lines: `{ "v": 1, "node": 2 }`, then `{ "write", "index", "seal" }` for each
-// shard, then `{ "shards": <count> }`.
+// shard, then `{ "shards": <count> }`. The first line also has `"partial": true` if a disk was not read.
 //
 // Invariants:
 //   1. A truncated or malformed file is rejected as a whole, because the rebuild would treat the missing
@@ -22,10 +22,11 @@ export async function writeRecordFile(
   node: NodeId,
   shards: AsyncIterable<FoundShard>,
   to: Writable,
+  isPartial = false,
 ): Promise<number> {
   let count = 0;
   async function* lines(): AsyncGenerator<string> {
-    yield `${JSON.stringify({ v: 1, node })}\n`;
+    yield `${JSON.stringify({ v: 1, node, ...(isPartial && { partial: true }) })}\n`;
     for await (const { write, index, seal } of shards) {
       count += 1;
       yield `${JSON.stringify({ write, index, seal: Buffer.from(seal).toString('utf8') })}\n`;
@@ -37,7 +38,7 @@ export async function writeRecordFile(
 }
 
 export interface RecordFileHandlers {
-  readonly node: (node: NodeId) => void;
+  readonly node: (node: NodeId, isPartial: boolean) => void;
   readonly shard: (shard: FoundShard) => void;
 }
 
@@ -53,7 +54,7 @@ export async function readRecordFile(path: string, handlers: RecordFileHandlers)
       if (node === undefined) {
         if (fields['v'] !== 1) throw new Error('it is of an unknown version');
         node = nodeId(Number(fields['node']));
-        handlers.node(node);
+        handlers.node(node, fields['partial'] === true);
       } else if (fields['write'] === undefined) {
         isWhole = fields['shards'] === shards;
       } else {

@@ -31,6 +31,7 @@ import { View } from '../../metadata/view/view.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { createLogger } from '../../platform/json-logger.ts';
+import { storedDisks } from '../../disks/stored-disks.ts';
 import { presentDisks } from './present-disks.ts';
 import { liveRows } from '../../segments/store-inspection.ts';
 import { openLmdbTables } from '../../segments/index/lmdb-tables.ts';
@@ -59,6 +60,8 @@ export interface ShardMetadataPlan {
 export interface ShardMetadataReport extends RebuildReport {
   /** Nodes whose shards were looked at. */
   readonly nodes: readonly NodeId[];
+  /** Those of them that had a disk that could not be read. A shard that they lack may still exist. */
+  readonly partialNodes: readonly NodeId[];
   readonly shards: number;
   /** Sealed records that cannot be understood. */
   readonly unreadableSeals: number;
@@ -81,6 +84,12 @@ export async function metadataFromShards(plan: ShardMetadataPlan): Promise<Shard
   } finally {
     for (const { directory } of plan.nodes) await releaseDataDirectory(directory);
   }
+}
+
+/** Whether `shardsOf` leaves out a disk. Without a list of disks, an unmounted one shows as no disk at all. */
+export async function lacksDisk({ directory }: StoppedNode): Promise<boolean> {
+  const disks = await storedDisks(directory);
+  return disks.length === 0 || disks.some(({ problem }) => problem !== undefined);
 }
 
 /** Every shard of a stopped node. `damage` is told of bytes in which no record can be read. */
@@ -110,7 +119,7 @@ async function rebuild(plan: ShardMetadataPlan): Promise<ShardMetadataReport> {
   try {
     const { copy, refused } = plan.fromCopies ? await chooseCopy(plan) : { copy: undefined, refused: [] };
     const gathered = await gather(plan, seals);
-    const nodes = new Set(gathered.nodes);
+    const nodes = new Set(gathered.nodes.filter((id) => !gathered.partialNodes.includes(id)));
     const { completesUploads } = plan;
     const report = await rebuildMetadata({ seals, view, nodes, completesUploads, ...(copy && { copy }) });
     await view.adopt(
@@ -181,17 +190,20 @@ async function gather({ nodes, target, keys }: ShardMetadataPlan, seals: Embedde
     found.shards += 1;
     if (seals.add(shard) === 'unreadable') found.unreadableSeals += 1;
   };
+  const partialNodes: NodeId[] = [];
   for (const node of nodes) {
+    if (await lacksDisk(node)) partialNodes.push(node.id);
     for await (const shard of shardsOf(node, keys, (bytes) => (found.damagedBytes += bytes))) add(shard);
   }
   for (const file of await recordFilesOf(target)) {
-    const isNew = (id: NodeId): void => {
+    const isNew = (id: NodeId, isPartial: boolean): void => {
       if (found.nodes.includes(id)) throw misuse(`${file} is of node ${id}, which was read already`);
       found.nodes.push(id);
+      if (isPartial) partialNodes.push(id);
     };
     await readRecordFile(file, { node: isNew, shard: add });
   }
-  return found;
+  return { ...found, partialNodes };
 }
 
 async function recordFilesOf({ directory }: StoppedNode): Promise<readonly string[]> {
@@ -229,6 +241,10 @@ export function describeShardMetadata(report: ShardMetadataReport): string {
   return [
     `${shards} shards of node${nodes.length === 1 ? '' : 's'} ${nodes.join(', ')}: ` +
       `${buckets} buckets, ${objects} objects, ${versions} older versions, ${uploads} open uploads with ${parts} parts.`,
+    ...report.partialNodes.map(
+      (id) =>
+        `A disk of node ${id} was not read, so objects that are only on it may be missing. Mount it if you can, and run this command again.`,
+    ),
     ...left.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}.`),
     ...(report.copied === undefined ? [] : describeCopied(report.copied)),
     ...report.refusedCopies.map(({ path, reason }) => `Passed over: ${path}: ${reason}`),

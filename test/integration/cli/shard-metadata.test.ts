@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { RECORD_FILE_END, writeRecordFile } from '../../../src/cli/maintenance/record-file.ts';
 import {
+  lacksDisk,
   metadataFromShards,
   shardsOf,
   type StoppedNode,
@@ -13,6 +14,7 @@ import {
 import type { BlobRecord, ObjectRecord } from '../../../src/contracts/records.ts';
 import { composeWriteId, nodeId } from '../../../src/core/ids.ts';
 import { dataDirectoryOf } from '../../../src/data-directory/data-directory.ts';
+import { newEntry, writeDiskList } from '../../../src/disks/disk-records.ts';
 import { encodeEmbeddedRecord, embeddedBucketOf } from '../../../src/objects/write/embedded-record.ts';
 import { parseSubject } from '../../../src/metadata/subjects.ts';
 import { View } from '../../../src/metadata/view/view.ts';
@@ -81,6 +83,7 @@ async function exported(node: StoppedNode): Promise<string> {
     node.id,
     shardsOf(node, KEYS, () => undefined),
     createWriteStream(file),
+    await lacksDisk(node),
   );
   return file;
 }
@@ -125,4 +128,20 @@ test('a file that was cut off, or given twice, is refused: its shards would be t
   await writeFile(file, whole);
   await writeFile(file.replace('node-2', 'again'), whole);
   await expect(metadataFromShards(plan(false))).rejects.toThrow('which was read already');
+});
+
+test('shards on a disk that is not mounted do not count as deleted', async () => {
+  await fill(first, 0, ['a', 'b'], '');
+  await fill(second, 1, ['a'], '');
+  const third = { id: nodeId(3), directory: dataDirectoryOf(base, nodeId(3)) };
+  await mkdir(third.directory.path);
+  await fill(third, 2, [], '');
+  await exported(third);
+  const both = { ...plan(false), nodes: [first, second] };
+  expect(await metadataFromShards(both)).toMatchObject({ partialNodes: [], objects: 1, unreadable: 1 });
+  const disks = [newEntry(1, undefined), newEntry(2, join(base, 'unmounted'))];
+  await writeDiskList(second.directory, { node: 2, nextId: 3, disks });
+  expect(await metadataFromShards(both)).toMatchObject({ partialNodes: [2], objects: 2, unreadable: 0 });
+  await exported(second);
+  expect(await metadataFromShards(plan(false))).toMatchObject({ partialNodes: [2], objects: 2 });
 });
