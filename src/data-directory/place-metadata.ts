@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path';
 import type { NodeSettings } from '../config/node-settings.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
+import { systemFiles } from '../platform/files.ts';
 import type { Random } from '../platform/random.ts';
 import {
   dataDirectoryOf,
@@ -39,6 +40,7 @@ export async function placeMetadata(
       throw refusal(`${target} holds the metadata of node ${label.node}`, 'Choose another --metadata-path');
     if (pointer === undefined) checkFirstUse(directory, target);
     else if (label?.id !== pointer.id) throw notMoved(directory, target);
+    else await rejectCopy(directory, target, pointer.id);
     const id = label?.id ?? random.bytes(16).toString('hex');
     for (const path of [directory.path, target]) await ensurePrivateDirectory(path);
     await writeMetadataLabel(target, { node, id });
@@ -50,6 +52,8 @@ export async function placeMetadata(
 function checkFirstUse(directory: DataDirectory, target: string): void {
   const left = [directory.nats, directory.view].filter((path) => existsSync(path));
   if (left.length > 0) {
+    if (['nats', 'view'].some((name) => existsSync(join(target, name))))
+      throw inBothPlaces(directory, target);
     const remedy = `Run \`mkdir ${target} && mv ${left.join(' ')} ${target}\` as the user of the node`;
     throw refusal(`the metadata of this node is still in ${directory.path}`, remedy);
   }
@@ -58,6 +62,24 @@ function checkFirstUse(directory: DataDirectory, target: string): void {
   const needed = hasRun ? target : join(target, '..');
   if (!existsSync(needed))
     throw refusal(`${needed} does not exist`, 'Mount the disk, or create the directory');
+}
+
+/**
+ * A copy has the same label as the original. While the original exists, the copy may be incomplete or out of
+ * date, and a start from it would lose the changes that it lacks.
+ */
+async function rejectCopy(directory: DataDirectory, target: string, id: string): Promise<void> {
+  if (readMetadataLabel(directory.metadata)?.id !== id) return;
+  // A link or a bind mount gives one directory two names.
+  if ((await systemFiles.identityOf(directory.metadata)) !== (await systemFiles.identityOf(target)))
+    throw inBothPlaces(directory, target);
+}
+
+function inBothPlaces({ metadata }: DataDirectory, target: string): PredastoreError {
+  return refusal(
+    `both ${metadata} and ${target} hold metadata of this node, and one may be incomplete or out of date`,
+    'Finish the move, or move the outdated copy aside. Delete neither until the node runs again',
+  );
 }
 
 function notMoved(directory: DataDirectory, target: string): PredastoreError {

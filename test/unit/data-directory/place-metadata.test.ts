@@ -1,6 +1,6 @@
 // --metadata-path: a node does not lose its metadata to a forgotten flag or an unmounted disk.
 
-import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
@@ -60,4 +60,21 @@ test('the golden pointer and label of version 1 are read and written unchanged',
   await writeMetadataLabel(base, readMetadataLabel(GOLDEN)!);
   for (const name of ['metadata-path.json', 'metadata-label.json'])
     expect(await readFile(at(name), 'utf8')).toBe(await readFile(join(GOLDEN, name), 'utf8'));
+});
+
+test('a copy of the metadata is refused while the original exists, but a second name for it is not', async () => {
+  await start('fast');
+  await cp(at('fast'), at('copy'), { recursive: true });
+  await expect(start('copy')).rejects.toThrow('incomplete or out of date');
+  expect(directory().metadata).toBe(at('fast/node-1'));
+  await symlink(at('fast'), at('link'));
+  await start('link');
+  await rename(at('fast'), at('aside'));
+  await start('copy');
+  expect(directory().metadata).toBe(at('copy/node-1'));
+});
+
+test('after an interrupted first move, the operator is not told to move the rest over the copy', async () => {
+  for (const name of ['node-1/nats', 'fast/node-1/nats']) await mkdir(at(name), { recursive: true });
+  await expect(start('fast')).rejects.toThrow('Delete neither');
 });
