@@ -53,10 +53,12 @@ async function firstList({ directory, owner, configuredPath }: InitialPlan): Pro
 /**
  * Recognizes an unmounted `segments` at the first start after an upgrade, when there is no list yet. The node
  * has had a store (maintenance has run), and `segments` is a dangling link or an empty directory on the file
- * system of the data directory.
+ * system of the data directory or on the root file system.
  */
 async function isBareMountPoint({ path, segments, maintenanceFile }: DataDirectory): Promise<boolean> {
   if (!existsSync(maintenanceFile) || !(await systemFiles.readdir(path)).includes('segments')) return false;
   const identity = await ifExists(systemFiles.identityOf(segments));
-  return identity === undefined || deviceOf(identity) === deviceOf(await systemFiles.identityOf(path));
+  if (identity === undefined) return true;
+  const parents = await Promise.all([path, '/'].map((one) => systemFiles.identityOf(one)));
+  return parents.some((parent) => deviceOf(parent) === deviceOf(identity));
 }
