@@ -78,7 +78,16 @@ export class DiskAllocator {
     // A replacement on the same disk takes the place of the old shard in one transaction.
     const holder = replaces && separate.find((disk) => disk.lookUp((store) => store.holds(key)));
     const prompt = separate.filter((disk) => !disk.isSlow);
-    return holder ?? this.#byFreeSpace(prompt.length > 0 ? prompt : separate);
+    const usable = prompt.length > 0 ? prompt : separate;
+    const apart = usable.filter((disk) => !this.#sharesFileSystem(disk, key));
+    return holder ?? this.#byFreeSpace(apart.length > 0 ? apart : usable);
+  }
+
+  /** Whether another shard of the write is on another disk of the same file system. They fail together. */
+  #sharesFileSystem(disk: Disk, key: ShardKey): boolean {
+    const { device } = disk;
+    const sharers = this.#parts.disks().filter((other) => other !== disk && other.device === device);
+    return sharers.some((other) => this.#indicesOn(other, key.writeId)?.some((index) => index !== key.index));
   }
 
   #byFreeSpace(disks: readonly Disk[]): Disk | undefined {

@@ -1,5 +1,6 @@
 // Moves shards between the disks of a node. It empties draining disks, copies the shards of read-only disks
-// (which cannot be opened after a restart), and removes the duplicates that a returning disk brings back.
+// (which cannot be opened after a restart), and removes the duplicates that a returning disk brings back. It
+// also separates the shards of one write that a node stored while it had only one disk.
 //
 // It keeps no position. What remains on a disk is the work that remains, so a drain resumes after a crash.
 //
@@ -169,14 +170,28 @@ export class DiskMover {
 
   async #settle(disk: Disk, key: ShardKey, progress: MoveProgress, signal: AbortSignal): Promise<void> {
     if (this.#otherHolder(disk, key) === undefined) {
-      if (!isLeaving(disk)) return;
+      if (!isLeaving(disk) && !this.#canSeparate(disk, key)) return;
       const bytes = await this.#copy(disk, key, signal);
       progress.shards += 1;
       progress.bytes += bytes;
       this.#movedBytes.add(bytes);
     }
-    const verifiedBytes = await this.#parts.locks.run([key], () => this.#dropOneCopy(disk, key));
+    const verifiedBytes = await this.#parts.locks.run([key], () => this.#dropOneCopy(this.#worseHolder(disk, key), key));
     if (!isLeaving(disk)) await this.#throttle.take(verifiedBytes, signal);
+  }
+
+  /** Whether the shard shares its disk with another one of its write, and some disk has none of them. */
+  #canSeparate(disk: Disk, key: ShardKey): boolean {
+    // The shard with the lowest index stays.
+    if (!neighborsOn(disk, key).some((index) => index < key.index)) return false;
+    return this.#parts.disks().some((other) => other.takesShards && neighborsOn(other, key).length === 0);
+  }
+
+  /** The disk that gives up its copy: `disk`, unless only its copy is apart from the write's other shards. */
+  #worseHolder(disk: Disk, key: ShardKey): Disk {
+    if (isLeaving(disk) || neighborsOn(disk, key).length > 0) return disk;
+    const other = this.#otherHolder(disk, key);
+    return other !== undefined && neighborsOn(other, key).length > 0 ? other : disk;
   }
 
   #otherHolder(disk: Disk, key: ShardKey): Disk | undefined {
@@ -228,6 +243,11 @@ export class DiskMover {
       throw new PredastoreError('store-failed', `disk ${other.id} damaged the copy of a shard`);
     return 0;
   }
+}
+
+/** The indices of the other shards of the same write. */
+function neighborsOn(disk: Disk, { writeId, index }: ShardKey): readonly number[] {
+  return (disk.lookUp((store) => store.indicesOf(writeId)) ?? []).filter((other) => other !== index);
 }
 
 function isLeaving(disk: Disk): boolean {

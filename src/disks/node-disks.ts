@@ -161,6 +161,7 @@ export class NodeDisks {
       const kept = this.#all.filter((disk) => disk !== removed);
       const all = [...kept, ...(added ? [added] : [])].sort((one, other) => one.id - other.id);
       const fields = { ...this.#fields, ...change.fields };
+      if (added !== undefined) markForSeparation(kept);
       measureCapacity(all);
       await this.#write(fields, all);
       this.#all = all;
@@ -283,6 +284,15 @@ export class NodeDisks {
     await Promise.all([moverStopped, ...this.#all.map((disk) => disk.stop())]);
     await this.#listWrites.run(() => Promise.resolve());
   }
+}
+
+/**
+ * A disk that was alone may hold several shards of one write. The mover's next pass over it separates those
+ * for which the added disk has room.
+ */
+function markForSeparation(disks: readonly Disk[]): void {
+  for (const disk of disks.filter(({ totals }) => totals?.shards !== 0))
+    disk.entry = { ...disk.entry, hasDuplicates: true };
 }
 
 /** Divides each file system among the active disks on it. An unavailable disk keeps its last figure. */
