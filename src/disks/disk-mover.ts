@@ -176,7 +176,9 @@ export class DiskMover {
       progress.bytes += bytes;
       this.#movedBytes.add(bytes);
     }
-    const verifiedBytes = await this.#parts.locks.run([key], () => this.#dropOneCopy(this.#worseHolder(disk, key), key));
+    const verifiedBytes = await this.#parts.locks.run([key], () =>
+      this.#dropOneCopy(this.#worseHolder(disk, key), key),
+    );
     if (!isLeaving(disk)) await this.#throttle.take(verifiedBytes, signal);
   }
 

@@ -344,7 +344,8 @@ export class Disk {
 
   #fail(problem: string, retryTicks: number): void {
     // Nothing takes the place of the only disk, so one transient error must not stop the node for minutes.
-    this.#nextOpenTick = this.#tick + (this.#parts.isAlone() ? Math.min(retryTicks, REOPEN_TICKS) : retryTicks);
+    this.#nextOpenTick =
+      this.#tick + (this.#parts.isAlone() ? Math.min(retryTicks, REOPEN_TICKS) : retryTicks);
     this.#become('failed', problem);
     void this.#closeStore();
   }

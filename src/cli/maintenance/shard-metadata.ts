@@ -86,7 +86,7 @@ export async function metadataFromShards(plan: ShardMetadataPlan): Promise<Shard
   }
 }
 
-/** Whether `shardsOf` leaves out a disk. Without a list of disks, an unmounted one shows as no disk at all. */
+/** Whether `shardsOf` leaves out a disk. Without a list, an unmounted disk shows as no disk at all. */
 export async function lacksDisk({ directory }: StoppedNode): Promise<boolean> {
   const disks = await storedDisks(directory);
   return disks.length === 0 || disks.some(({ problem }) => problem !== undefined);
