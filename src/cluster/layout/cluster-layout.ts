@@ -21,7 +21,14 @@ import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Timer } from '../../platform/clock.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import { layoutCopyFile, readLayoutCopy, writeLayoutCopy } from './layout-copy.ts';
-import { machineOf, newClusterRecord, overlay, seededMachines, withMachine } from './machines.ts';
+import {
+  machineOf,
+  newClusterRecord,
+  overlay,
+  seededMachines,
+  withFixedErasure,
+  withMachine,
+} from './machines.ts';
 
 const CHANGE_TRIES_MAX = 20;
 const SAVE_RETRY_MS = 5_000;
@@ -137,8 +144,10 @@ export class ClusterLayout {
     for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
       const stored = await members.readCluster();
       this.#take(stored?.record);
-      const before = this.#record ?? this.#seed(members);
-      const edited = edit(before);
+      const before = { ...(this.#record ?? this.#seed(members)), erasure: this.config.erasure };
+      const result = edit(before);
+      const setsCode = result.reencoding !== undefined || !isDeepStrictEqual(result.erasure, before.erasure);
+      const edited = setsCode ? withFixedErasure(result) : result;
       if (isDeepStrictEqual(edited, stored?.record)) return edited;
       // A copy is written back as it is. With a new time, an outdated copy would replace the newer ones.
       const next = isDeepStrictEqual(edited, this.#record) ? edited : this.#successor(before, edited);
@@ -181,7 +190,8 @@ export class ClusterLayout {
       members.list(),
       members.ring?.record ?? ringOfConfig(this.file),
     );
-    return { ...newClusterRecord({ machines, erasure: this.file.erasure }, this.#runtime), epoch: 0 };
+    const first = newClusterRecord({ machines, erasure: this.file.erasure }, this.#runtime);
+    return { ...first, epoch: 0, erasureFromFiles: true };
   }
 
   #successor(before: ClusterRecord, edited: ClusterRecord): ClusterRecord {

@@ -13,7 +13,7 @@ import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Logger } from '../../platform/log.ts';
 import { deriveSecret } from '../../platform/master-key.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
-import { machineOf } from './machines.ts';
+import { fileDecidesErasure, machineOf } from './machines.ts';
 
 /** The limits of the status reply. */
 const CONFLICTS_MAX = 100;
@@ -83,7 +83,7 @@ function codeText({ dataShards, parityShards, writeFloor }: Config['erasure']): 
 
 function erasureConflicts(file: Config, record: ClusterRecord): readonly string[] {
   const [ours, theirs] = [codeText(file.erasure), codeText(record.erasure)];
-  if (!file.namesErasure || ours === theirs) return [];
+  if (!file.namesErasure || fileDecidesErasure(file, record) || ours === theirs) return [];
   return [
     `The file sets [rs] to ${ours}, but the cluster uses ${theirs}. Change the code with "predastore rs set", or correct the file.`,
   ];
@@ -148,7 +148,7 @@ function ringConflicts(file: Config, ring: RingRecord): readonly string[] {
 function settingConflicts({ self, record }: Layout, members: readonly NodeRecord[]): readonly string[] {
   const own = members.find(({ id }) => id === self)?.settings ?? {};
   return Object.entries(own).flatMap(([name, value]) => {
-    if (name === ERASURE && record !== undefined) return [];
+    if (name === ERASURE && record !== undefined && record.erasureFromFiles !== true) return [];
     const others = members.filter(({ settings }) => (settings?.[name] ?? value) !== value);
     if (others.length === 0) return [];
     const ids = others.map(({ id }) => id).join(', ');

@@ -78,7 +78,19 @@ export function overlay(file: Config, record: ClusterRecord, self?: NodeId): Con
       : relocated(machine, own);
   });
   const unlisted = file.nodes.filter(({ id }) => id === self && !nodes.some((node) => node.id === id));
-  return { ...file, nodes: byId([...nodes, ...unlisted]), erasure: record.erasure, clusterId: record.id };
+  const { erasure } = fileDecidesErasure(file, record) ? file : record;
+  return { ...file, nodes: byId([...nodes, ...unlisted]), erasure, clusterId: record.id };
+}
+
+/** Adding or removing a node does not end the effect of `[rs]`. A file that names its cluster follows it. */
+export function fileDecidesErasure(file: Config, record: ClusterRecord): boolean {
+  return record.erasureFromFiles === true && file.namesErasure && file.clusterId === undefined;
+}
+
+/** Makes the erasure code of the record rule on every node from now on. */
+export function withFixedErasure(record: ClusterRecord): ClusterRecord {
+  const { erasureFromFiles: _, ...fixed } = record;
+  return fixed;
 }
 
 function nodeOfMachine({ id, host, runBy, shardPort, s3Port, nats }: Machine): NodeConfig {

@@ -1,5 +1,6 @@
 // Handles the admin operations on join tokens, and refuses to create a token that no machine could use.
 
+import { withFixedErasure } from '../../cluster/layout/machines.ts';
 import { isLoopback, isWildcard } from '../../config/address.ts';
 import type { Config } from '../../config/config.ts';
 import { JOIN_ENDPOINTS_MAX, type StoredJoinToken } from '../../contracts/join-tokens.ts';
@@ -31,8 +32,8 @@ export async function createToken(
     throw refusal(
       'this command has another cluster key than the nodes. Pass theirs with --cluster-key-file.',
     );
-  // A joining node needs the cluster record, and a ring that does not depend on its own file.
-  await layout.change((record) => record);
+  // A joining node needs the cluster record, and a ring and a code that do not depend on a file.
+  await layout.change(withFixedErasure);
   await tokens.change((record) => withToken(record, { id, digest, expiresMs, createdMs: clock.nowMs() }));
   log.warn('a join token was created', { tokenId: id, expires: timeText(expiresMs) });
   return { endpoints };

@@ -61,27 +61,6 @@ async function shardsOf(asked: number): Promise<ReadonlyMap<number, number>> {
   return new Map(reply.nodes.map(({ node, shards = 0 }) => [node, shards]));
 }
 
-test('another K and M in the file is for new objects; the old ones are read at theirs', async () => {
-  for (const name of ['cluster.toml', 'later.toml']) {
-    const file = join(cluster.directory, name);
-    await writeFile(
-      file,
-      (await readFile(file, 'utf8')).replace('data = 2\nparity = 1', 'data = 1\nparity = 2'),
-    );
-  }
-  await Promise.all([1, 2, 3].map((node) => cluster.stop(node)));
-  await Promise.all([1, 2, 3].map((node) => cluster.restart(node)));
-  await put(cluster.s3(1, 6), 'mirrored', 300_000);
-  // 1 + 2 shards of 300 kB, where 2 + 1 would be of 150 kB.
-  await readAll(3);
-  await cluster.s3(2, 6).send(new DeleteObjectCommand({ Bucket, Key: 'mirrored' }));
-  objects.delete('mirrored');
-  await until(async () => {
-    const { reasons } = await cluster.ask<ReplyOf<'AdminHealth'>>(1, 'AdminHealth');
-    return reasons.some((reason) => reason.includes('have 1 parity shard, although new ones get 2'));
-  });
-}, 120_000);
-
 test('a node that starts takes nothing until it is added; then it gets its part of what was there before', async () => {
   await cluster.restart(4);
   await put(cluster.s3(1, 6), 'between', 100_000);
@@ -168,4 +147,25 @@ test('the removed node does not start again, and a file that still lists it does
   const { code, text } = await cluster.shell(4, 's3d');
   expect({ code, text }).toEqual({ code: 2, text: expect.stringContaining('node 4 was removed') });
   await until(async () => (await cluster.predastore('status')).code === 0);
+}, 120_000);
+
+test('another K and M in the file is for new objects; the old ones are read at theirs', async () => {
+  for (const name of ['cluster.toml', 'later.toml']) {
+    const file = join(cluster.directory, name);
+    await writeFile(
+      file,
+      (await readFile(file, 'utf8')).replace('data = 2\nparity = 1', 'data = 1\nparity = 2'),
+    );
+  }
+  await Promise.all([1, 2, 3].map((node) => cluster.stop(node)));
+  await Promise.all([1, 2, 3].map((node) => cluster.restart(node)));
+  await put(cluster.s3(1, 6), 'mirrored', 300_000);
+  // 1 + 2 shards of 300 kB, where 2 + 1 would be of 150 kB.
+  await readAll(3);
+  await cluster.s3(2, 6).send(new DeleteObjectCommand({ Bucket, Key: 'mirrored' }));
+  objects.delete('mirrored');
+  await until(async () => {
+    const { reasons } = await cluster.ask<ReplyOf<'AdminHealth'>>(1, 'AdminHealth');
+    return reasons.some((reason) => reason.includes('have 1 parity shard, although new ones get 2'));
+  });
 }, 120_000);

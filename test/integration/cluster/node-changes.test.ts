@@ -1,6 +1,7 @@
 // Adding, changing, draining and removing nodes, and weights that follow capacity.
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { withFixedErasure } from '../../../src/cluster/layout/machines.ts';
 import { fileOf, LayoutNodes } from '../../support/layout-nodes.ts';
 import { someBlob, someObject } from '../../support/metadata-planes.ts';
 
@@ -124,4 +125,18 @@ test('a node outside the ring is removed only by force while it holds shards', a
   await expect(one.answer({ action: 'remove', node: 4 })).rejects.toThrow('shards are on node 4');
   expect(one.layout.record).toBeUndefined();
   expect(await one.answer({ action: 'remove', node: 4, force: true })).toMatchObject({ removed: [4] });
+}, 60_000);
+
+test('[rs] of a file still rules after a removal, until the code in use is fixed in the record', async () => {
+  const [one] = await nodes.startAll(FOUR);
+  await one.answer({ action: 'remove', node: 4 });
+  await nodes.stop(2);
+  const two = await nodes.start(2, fileOf([1, 2, 3], { rs: [1, 1] }));
+  await one.catchUp();
+  const dataShards = () => [one, two].map(({ layout }) => layout.config.erasure.dataShards);
+  expect(dataShards()).toEqual([2, 1]);
+  expect(two.conflicts()).toEqual([expect.stringContaining('differs in [rs]')]);
+  await two.layout.change(withFixedErasure);
+  await one.layout.change((record) => record);
+  expect(dataShards()).toEqual([1, 1]);
 }, 60_000);
