@@ -61,7 +61,7 @@ async function create(input: Input<'token'>): Promise<number> {
   return retryWhileUnavailable(register);
 }
 
-/** The cluster does not answer for some seconds while its metadata members change, as after the third join. */
+/** The cluster is unavailable for some seconds while its metadata members change. */
 async function retryWhileUnavailable(attempt: () => Promise<number>): Promise<number> {
   const endMs = systemClock.monotonicMs() + UNAVAILABLE_MS_MAX;
   for (let tries = 0; ; tries += 1) {

@@ -213,8 +213,8 @@ function requireSameRequest(
 }
 
 /**
- * Such an environment file may belong to a node that keeps its files elsewhere. It would also make the new node
- * use another key than the one that the operator is told to back up.
+ * Such an environment file may belong to a node that keeps its files elsewhere. It would also make the
+ * new node use another key than the one that the operator is told to back up.
  */
 function requireNoOtherLocations({ configDirectory, dataDirectory }: SetupPlan): void {
   const own: Readonly<Record<string, string>> = {
