@@ -155,16 +155,26 @@ function assessShards(
     unknowns: [...unlisted, ...sentencesOf(states, 'unknowns')],
     limits: [
       ...parityLimits(parity, statuses),
-      ...sharedNodeLimits(parity, nodes),
+      ...sharedNodeLimits(holders, parity, nodes),
       ...writeLimits(nodes, statuses),
     ],
   };
 }
 
-function sharedNodeLimits(parity = 0, nodes = 0): readonly string[] {
+function sharedNodeLimits(holders: readonly NodeObservation[], parity = 0, nodes = 0): readonly string[] {
   if (nodes >= parity) return [];
+  const sharing = holders.filter(({ status }) => status !== undefined && hasSharedFileSystem(status));
+  if (sharing.length > 0) {
+    const where = nodeList(sharing.map(({ id }) => id));
+    return [`Disks of ${where} share a file system, so its failure can cost several shards of an object.`];
+  }
   const survived = `${counted(parity, 'failed disk')} but ${counted(nodes, 'failed node')}`;
   return [`Some nodes hold several shards of an object on separate disks, so objects survive ${survived}.`];
+}
+
+/** A node counts each file system once in its capacity. */
+function hasSharedFileSystem({ disks = [], capacity_bytes: capacity = Infinity }: Status): boolean {
+  return disks.reduce((sum, { capacity_bytes: bytes }) => sum + bytes, 0) > capacity;
 }
 
 function writeLimits(reads: number | undefined, statuses: readonly Status[]): readonly string[] {

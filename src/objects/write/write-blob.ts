@@ -126,6 +126,7 @@ class BlobWriting {
     const writeId =
       write.writeId ?? composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
     const ring = context.ring();
+    const { epoch } = ring;
     const order = withRepeats(ring.order(objectHash), k + m, ring.members);
     const spared = sparedNodes(context, order);
     const placement = place(
@@ -153,7 +154,6 @@ class BlobWriting {
     };
     const queues = await Promise.all(nodes.map((_, index) => openQueue(index)));
     const opened = queues.filter((queue) => queue !== undefined);
-    const { epoch } = ring;
     return new BlobWriting({ context, shape, floor, epoch, writeId, nodes, queues: opened, failures });
   }
 

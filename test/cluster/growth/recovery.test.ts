@@ -54,7 +54,7 @@ test('one machine at RS(2,1) on three disks serves without one of them, and refi
     await first.json('disk', 'add', path);
   }
   await until(async () => (await first.predastore('rs', 'set', '2+1', '--wait')).code === 0, WAIT_MS);
-  const health = await untilHealth(({ reasons }) => reasons.join().includes('1 failed disk but 0 failed nodes'));
+  const health = await untilHealth(({ reasons }) => reasons.join().includes('share a file system'));
   expect(health.failures_tolerated).toBe(0);
 
   for (const disk of [2, 3]) {

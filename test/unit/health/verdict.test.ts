@@ -207,6 +207,14 @@ describe('with several disks', () => {
     expect(health.reasons).toContainEqual(expect.stringContaining('2 failed disks but 0 failed nodes'));
   });
 
+  test('directories on one file system are not said to survive the failure of a disk', () => {
+    const disks = [{ capacity_bytes: 100 }, { capacity_bytes: 100 }];
+    const status = { ...alone, node_failures_tolerated: 0, capacity_bytes: 100, disks };
+    const reasons = verdict([up(1, status)]).reasons.join(' ');
+    expect(reasons).toContain('Disks of node 1 share a file system');
+    expect(reasons).not.toContain('survive');
+  });
+
   test('a failed disk is reported after its shards were rebuilt, and delays no restart', () => {
     const health = verdict([up(1), up(2), up(3, { disks: [{ disk: 2, state: 'failed' }] })]);
     expect(brief(health)).toEqual(['degraded', 1, true]);
