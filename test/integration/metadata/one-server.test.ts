@@ -234,10 +234,11 @@ describe('members', () => {
     await one.members.register(node('key-a'));
     await one.members.register(node('key-a', 7001));
     await keysOf(two, 'x');
-    expect(two.members.list()).toEqual([node('key-a', 7001)]);
+    const moved = { ...node('key-a', 7001), formerAddresses: ['127.0.0.1:7000'] };
+    expect(two.members.list()).toEqual([moved]);
     expect(changes).toBeGreaterThan(0);
     await expect(two.members.register(node('key-b'))).rejects.toMatchObject({ code: 'peer-rejected' });
-    expect(one.members.list()).toEqual([node('key-a', 7001)]);
+    expect(one.members.list()).toEqual([moved]);
   });
 });
 
