@@ -171,7 +171,8 @@ export class TestCluster {
       forcePathStyle: true,
       maxAttempts,
       requestHandler: {
-        httpsAgent: new Agent({ ca: this.#ca, keepAlive: true, maxSockets: 64 }),
+        // The agent drops an idle connection before the node does, or a request could meet the node's close.
+        httpsAgent: new Agent({ ca: this.#ca, keepAlive: true, maxSockets: 64, timeout: 60_000 }),
         requestTimeout: 60_000,
       },
     });
