@@ -73,23 +73,25 @@ export function listenAddressesOf(
   const places: ListenerAddress[] = [];
   if (gateway !== undefined) places.push({ ...gateway, protocol: 'tcp', what: 'S3' });
   if (plain !== undefined) places.push({ ...plain, protocol: 'tcp', what: 'plain S3' });
-  const server = isNatsLeft ? undefined : natsNodes(config).find(({ id }) => id === node.id)?.natsServer;
-  if (server !== undefined) {
-    const { host, port, clusterPort, monitorPort } = server;
-    places.push({ host, port, protocol: 'tcp', what: 'NATS' });
-    if (natsNodes(config).length > 1) {
-      places.push({ host, port: clusterPort, protocol: 'tcp', what: 'NATS routes' });
-    }
-    if (monitorPort !== undefined) {
-      places.push({ host, port: monitorPort, protocol: 'tcp', what: 'NATS monitoring' });
-    }
-  }
+  if (!isNatsLeft) places.push(...natsAddressesOf({ config, node }));
   if (storage === undefined) return places;
   const { host, port } = storage;
   places.push({ host, port, protocol: config.transport === 'quic' ? 'udp' : 'tcp', what: 'shards' });
   if (config.quicTickets !== undefined) {
     places.push({ host: node.host, port: config.quicTickets.port, protocol: 'udp', what: 'QUIC tickets' });
   }
+  return places;
+}
+
+function natsAddressesOf({ config, node }: ListeningNode): readonly ListenerAddress[] {
+  const servers = natsNodes(config);
+  const own = servers.find(({ id }) => id === node.id)?.natsServer;
+  if (own === undefined) return [];
+  const { host, port, clusterPort, monitorPort } = own;
+  const places: ListenerAddress[] = [{ host, port, protocol: 'tcp', what: 'NATS' }];
+  if (servers.length > 1) places.push({ host, port: clusterPort, protocol: 'tcp', what: 'NATS routes' });
+  if (monitorPort !== undefined)
+    places.push({ host, port: monitorPort, protocol: 'tcp', what: 'NATS monitoring' });
   return places;
 }
 

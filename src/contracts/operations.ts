@@ -4,6 +4,7 @@ import { assert } from '../core/assert.ts';
 import type { NodeId } from '../core/ids.ts';
 import * as acl from './operations/acl.ts';
 import * as admin from './operations/admin.ts';
+import * as adminKeys from './operations/admin-keys.ts';
 import { adminMetadata } from './operations/metadata-members.ts';
 import * as buckets from './operations/buckets.ts';
 import * as cors from './operations/cors.ts';
@@ -36,6 +37,7 @@ import type { DescribedOperation } from './declaration.ts';
 const declared = [
   ...Object.values(acl),
   ...Object.values(admin),
+  ...Object.values(adminKeys),
   adminMetadata,
   ...Object.values(buckets),
   ...Object.values(cors),

@@ -180,7 +180,10 @@ export class Reencoder {
     const state = this.#stateOf(job);
     const remaining = this.#trackProgress(job, state);
     if (state !== 'running') this.#lastPass = undefined;
-    if (this.#task !== undefined) return;
+    if (this.#task === undefined) this.#beginDueTask(job, state, remaining);
+  }
+
+  #beginDueTask(job: Job, state: ReencodingState, remaining: Amount | undefined): void {
     if (this.#isCountDue(state, remaining)) this.#begin(job, () => this.#counter.count());
     else if (state === 'running') this.#beginPassIfDue(job);
   }

@@ -170,7 +170,10 @@ export class Machine {
   /** A client of this node's endpoint, in the network namespace of the test. It is closed with the machine. */
   s3(maxAttempts = 1): S3Client {
     const { region, ca, ...credentials } = this.access;
-    const requestHandler = { httpsAgent: new Agent({ ca, keepAlive: true, timeout: 60_000 }), requestTimeout: 60_000 };
+    const requestHandler = {
+      httpsAgent: new Agent({ ca, keepAlive: true, timeout: 60_000 }),
+      requestTimeout: 60_000,
+    };
     const { endpoint } = this;
     const client = new S3Client({
       endpoint,

@@ -51,7 +51,7 @@ export class VerifyingClient {
   }
 
   async removeGateway(s3: S3Client): Promise<void> {
-    const running = this.#gateways.get(s3) ?? [];
+    const running = this.#gateways.get(s3) ?? new Set<Promise<unknown>>();
     this.#gateways.delete(s3);
     await Promise.allSettled(running);
   }

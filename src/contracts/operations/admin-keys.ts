@@ -1,0 +1,177 @@
+// Declares the admin operations for access keys and KMS keys.
+
+import { ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX, KEY_BUCKETS_MAX } from '../../core/limits.ts';
+import { operation } from '../declaration.ts';
+import { text, oneOf, integer, flag, list, object } from '../shape.ts';
+
+const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
+
+const accessKeyId = text([3, 128], 'The id of the key.', '^[A-Za-z0-9._@+-]+$');
+const keyPolicy = text(
+  BUCKET_POLICY_BYTES_MAX,
+  'IAM user policy of the key, as JSON. Empty: all permissions of its account.',
+);
+const keyEnd = text(64, 'Key expiry, ISO 8601. Empty: never.');
+const keyBuckets = list(
+  1000,
+  text([1, 255]),
+  'The key may use only these buckets. Empty: all buckets of its account.',
+);
+const keyReadOnly = flag('The key may only read.');
+const keyReplication = flag('The key may write replicas for another site.');
+const keyScope = {
+  buckets: keyBuckets.optional(),
+  read_only: keyReadOnly.optional(),
+  replication: keyReplication.optional(),
+};
+const accessKey = {
+  access_key_id: accessKeyId,
+  account: text([12, 12], 'Twelve digits.'),
+  name: text(128, 'Display name; may be empty.'),
+  created: text(64, 'ISO 8601.'),
+  expires: keyEnd,
+  limited: flag('It has a policy.'),
+  scope: object(
+    { buckets: keyBuckets, read_only: keyReadOnly, replication: keyReplication },
+    'What its policy was built from. Absent for a custom policy or none. In a list of all keys, also absent if the policy names many buckets.',
+  ).optional(),
+};
+
+export const adminCreateKey = operation('AdminCreateKey', {
+  about: 'Creates an S3 access key, valid on every node at once.',
+  subject: 's3.admin.createkey',
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
+  request: {
+    account: text([12, 12], 'Owner: twelve digits.', '^[0-9]{12}$'),
+    name: text(128, 'Display name.').optional(),
+    policy: keyPolicy.optional(),
+    ...keyScope,
+    expires: keyEnd.optional(),
+    access_key_id: accessKeyId.optional(),
+    secret_access_key: text([8, 128], 'An existing secret to import. Absent: one is generated.').optional(),
+  },
+  reply: {
+    ...accessKey,
+    secret_access_key: text(128, 'Returned only in this reply.'),
+  },
+});
+
+export const adminKms = operation('AdminKms', {
+  about: 'Lists or changes the KMS keys that encrypt objects (SSE-KMS).',
+  subject: 's3.admin.kms',
+  errors: ['InsufficientStorage', 'InvalidRequest', 'NotImplemented', 'ServiceUnavailable'],
+  request: {
+    action: oneOf(
+      ['create', 'rotate', 'disable', 'enable', 'delete', 'restore'],
+      '`rotate`: new objects use a new secret; existing ones keep theirs. `delete`: after `days`, all data under the key is permanently unreadable; `restore` cancels that. Absent: only list.',
+    ).optional(),
+    key: text(
+      [1, 2048],
+      'Id, ARN or alias; every action but `create` needs it. Absent: all keys.',
+    ).optional(),
+    account: text([12, 12], 'Account that owns the key: twelve digits.', '^[0-9]{12}$').optional(),
+    alias: text([1, 250], 'With `create`: another name of the key.', '^[A-Za-z0-9/_-]+$').optional(),
+    description: text(8192, 'With `create`: a description.').optional(),
+    guard: text(
+      [1, 250],
+      'With `create`: the transit key in Vault that wraps it.',
+      '^[A-Za-z0-9._-]+$',
+    ).optional(),
+    days: integer([7, 30], 'With `delete`: waiting period. Default 30.').optional(),
+    after: text(64, 'Page cursor: `next` of the previous page.').optional(),
+  },
+  reply: {
+    keys: list(
+      ACCESS_KEYS_PER_PAGE_MAX,
+      object({
+        key_id: text(64, 'A UUID.'),
+        arn: text(2048, 'ARN of the key.'),
+        account: text([12, 12], 'Twelve digits.'),
+        alias: text(256, 'Another name, as `alias/NAME`; empty: none.'),
+        description: text(8192, 'Free-form description.'),
+        created: text(64, 'ISO 8601.'),
+        state: oneOf(['enabled', 'disabled', 'deleting', 'deleted'], 'Whether it encrypts and decrypts.'),
+        deletes: text(64, 'Time of deletion, ISO 8601; empty: never.'),
+        guard: text(
+          250,
+          'The transit key in Vault that wraps it; absent if the cluster key does.',
+        ).optional(),
+        rotations: counter('Number of rotations.'),
+        erasure: object(
+          {
+            pending: list(16, text(1024), 'Where its secrets may still be; empty if the node found none.'),
+            other_nats_servers: flag(
+              'Some NATS servers are not part of a storage node, so no node checks their files.',
+            ),
+          },
+          'For a deleted key: its erasure from the files of the node that answers. Ask every storage node.',
+        ).optional(),
+      }),
+      'By id.',
+    ),
+    next: text(64, 'Cursor of the next page; empty on the last page.'),
+  },
+});
+
+export const adminKmsUse = operation('AdminKmsUse', {
+  about:
+    'Counts the data encrypted under a KMS key, which would be lost with the key. Scans all records in pages; add up their counts.',
+  subject: 's3.admin.kmsuse',
+  readOnly: true,
+  errors: ['InvalidRequest', 'NotImplemented', 'ServiceUnavailable'],
+  request: {
+    key: text([1, 2048], 'Id, ARN or alias.'),
+    account: text([12, 12], 'Account of the alias: twelve digits.', '^[0-9]{12}$').optional(),
+    after: text(4096, 'Page cursor: `next` of the previous page.').optional(),
+  },
+  reply: {
+    arn: text(2048, 'ARN of the key.'),
+    objects: counter('Current objects.'),
+    bytes: counter('Current object bytes.'),
+    versions: counter('Noncurrent versions.'),
+    version_bytes: counter('Noncurrent bytes.'),
+    uploads: counter('Open uploads.'),
+    buckets: list(
+      KEY_BUCKETS_MAX,
+      text([1, 255]),
+      'Buckets that use the key by default and reject writes without it. First page only; the list may be truncated.',
+    ),
+    next: text(4096, 'Cursor of the next page; empty on the last page.'),
+  },
+});
+
+export const adminListKeys = operation('AdminListKeys', {
+  about: 'Lists access keys without their secrets. Keys of the configuration file are omitted.',
+  subject: 's3.admin.listkeys',
+  readOnly: true,
+  errors: ['ServiceUnavailable'],
+  request: {
+    access_key_id: text(128, 'Only this key, and its policy too.').optional(),
+    after: text(128, 'Page cursor: `next` of the previous page.').optional(),
+  },
+  reply: {
+    keys: list(ACCESS_KEYS_PER_PAGE_MAX, object({ ...accessKey, policy: keyPolicy.optional() }), 'By id.'),
+    next: text(128, 'Cursor of the next page; empty on the last page.'),
+  },
+});
+
+export const adminLimitKey = operation('AdminLimitKey', {
+  about: 'Changes the permissions or expiry of an access key. Omitted fields are kept.',
+  subject: 's3.admin.limitkey',
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
+  request: {
+    access_key_id: accessKeyId,
+    policy: keyPolicy.optional(),
+    ...keyScope,
+    expires: keyEnd.optional(),
+  },
+  reply: accessKey,
+});
+
+export const adminRevokeKey = operation('AdminRevokeKey', {
+  about: 'Permanently revokes an access key on every node at once.',
+  subject: 's3.admin.revokekey',
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
+  request: { access_key_id: accessKeyId },
+  reply: accessKey,
+});
