@@ -144,7 +144,7 @@ test('a machine that was replaced has another key: refused until an operator acc
     return repair.rebuilt_shards >= 3 && repair.sweep_completed !== '' && repair.sweep_lost === 0;
   });
   expect(await readAll(2)).toBe(0);
-  expect(await cluster.predastore('node', 'accept', '9')).toMatchObject({ code: 2 });
+  expect(await cluster.predastore('node', 'accept', '9')).toMatchObject({ code: 3 });
 }, 180_000);
 
 /** A whole pass: one that is under way goes on from where it is. */
