@@ -2,7 +2,7 @@
 // write the files that root would create there.
 
 import { readFile } from 'node:fs/promises';
-import { ifExists } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 
 /** One line that names the owner of `path` and how to run a command as that user. */
 export async function runAsOwnerText(path: string, uid: number): Promise<string> {

@@ -7,7 +7,7 @@ import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { PredastoreError } from '../core/errors.ts';
 import { isUsed, type DataDirectory } from './data-directory.ts';
-import { ifExists } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 
 const NODE_DIRECTORY = /^node-\d+$/;
 /** Where versions before the `[[host]]` entries kept their nodes. */

@@ -9,7 +9,7 @@ import { dirname } from 'node:path';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
 import { PUBLIC_MODE, replaceFile } from '../platform/atomic-file.ts';
 import type { Clock } from '../platform/clock.ts';
-import { ifExists } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 
 export interface ProcessRecord {
   readonly pid: number;

@@ -15,7 +15,8 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../core/errors.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
-import { ifExists, type Files } from '../platform/files.ts';
+import type { Files } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import type { Logger } from '../platform/log.ts';
 import { supervise } from '../platform/supervise.ts';
 

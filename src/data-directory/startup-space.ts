@@ -4,7 +4,8 @@
 import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { PredastoreError } from '../core/errors.ts';
-import { ifExists, type Files } from '../platform/files.ts';
+import type { Files } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 
 const KIB = 1024;
 /** A start was seen to take 200 KiB. */

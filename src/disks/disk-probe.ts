@@ -2,7 +2,8 @@
 
 import { join } from 'node:path';
 import { PredastoreError, systemCodeOf } from '../core/errors.ts';
-import { ifExists, PAGE_BYTES, type Files } from '../platform/files.ts';
+import { PAGE_BYTES, type Files } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import { StateFile } from '../segments/format/state-file.ts';
 import { holdsSegments, SEGMENTS_DIRECTORY } from '../segments/store-directory.ts';
 

@@ -14,7 +14,7 @@ import { validate } from '../contracts/validators.ts';
 import { PredastoreError, messageOf } from '../core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
 import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
-import { ifExists } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 
 export const DISKS_MAX = 64;
 export const DISK_ID_MAX = 65_535;

@@ -16,7 +16,8 @@
 import { PredastoreError, errorCodeOf, errorOf, messageOf, systemCodeOf } from '../core/errors.ts';
 import type { SpaceReserve } from '../data-directory/space-reserve.ts';
 import { settledWithin, type Clock } from '../platform/clock.ts';
-import { ifExists, type Files, type SpaceStat } from '../platform/files.ts';
+import type { Files, SpaceStat } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import type { Logger } from '../platform/log.ts';
 import { supervise } from '../platform/supervise.ts';
 import type { DiskStore, StoreTotals } from '../segments/shard-store.ts';

@@ -6,7 +6,8 @@
 import { existsSync } from 'node:fs';
 import { PredastoreError } from '../core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
-import { ifExists, systemFiles } from '../platform/files.ts';
+import { systemFiles } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import { deviceOf } from './disk-probe.ts';
 import { newEntry, readDiskList, type DiskList, type DiskOwner } from './disk-records.ts';
 import { storedDisks, wasDeleted } from './stored-disks.ts';

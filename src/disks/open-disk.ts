@@ -8,7 +8,7 @@ import { isPredastoreError, messageOf } from '../core/errors.ts';
 import { SpaceReserve } from '../data-directory/space-reserve.ts';
 import { requireStartupSpace } from '../data-directory/startup-space.ts';
 import type { Clock } from '../platform/clock.ts';
-import { ifExists } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import type { Logger } from '../platform/log.ts';
 import { openLmdbTables } from '../segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../segments/index/rebuild-index.ts';

@@ -8,7 +8,7 @@ import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { messageOf } from '../core/errors.ts';
 import { DAY_MS } from '../platform/clock.ts';
-import { ifExists } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import { failed, ok, unknown, warning, type Check } from './check.ts';
 
 /** A node renews its own certificate 30 days before the end, as ACME clients usually do. */

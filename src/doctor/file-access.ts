@@ -6,7 +6,7 @@
 import type { Stats } from 'node:fs';
 import { access, constants, lstat, opendir, readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { ifExists } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import { failed, ok, quoted, warning, type Check } from './check.ts';
 import { PROBE_FILE_PREFIX } from './fsync-latency.ts';
 

@@ -2,7 +2,7 @@
 
 import { readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ifExists } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import { failed, ok, unknown, warning, type Check } from './check.ts';
 
 /** With less, QUIC loses packets under load. */

@@ -9,7 +9,7 @@ import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { natsNodes, type NatsNode } from '../config/config.ts';
 import type { NodeSettings, Runtime } from '../config/node-settings.ts';
-import { ifExists } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import { natsServerName, natsStoreOf } from './nats-conf.ts';
 import { natsConfFile, stopLeftoverServer, type NatsSupervisor } from './nats-supervisor.ts';
 import { isSingleServerStore } from './single-server-store.ts';

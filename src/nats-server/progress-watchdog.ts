@@ -12,7 +12,7 @@
 
 import { readFile, readdir } from 'node:fs/promises';
 import type { Clock } from '../platform/clock.ts';
-import { ifExists } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 
 /** A process that does nothing for this long will not go on by itself. */
 export const SILENCE_MAX_MS = 60_000;

@@ -23,7 +23,7 @@ import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../platform/atomic-file.
 import type { Random } from '../platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from './certificate-files.ts';
 import { S3_ALGORITHM, isClusterAuthority, pemOf, type S3Authority } from './s3-authority.ts';
-import { ifExists } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 
 /** Browsers and Apple's TLS refuse server certificates that last longer. */
 const SERVER_DAYS = 397;

@@ -7,25 +7,11 @@
 import * as fs from 'node:fs';
 import * as promises from 'node:fs/promises';
 import { getSystemErrorName } from 'node:util';
-import { errorOf, systemCodeOf } from '../core/errors.ts';
+import { errorOf } from '../core/errors.ts';
 import { nativeCore, type NativeCore } from '../native/addon.ts';
 import { Limiter } from './limiter.ts';
 
 export const PAGE_BYTES = 4096;
-
-/** Resolves with undefined if `work` fails with ENOENT or one of `otherCodes`. Other errors propagate. */
-export async function ifExists<T>(
-  work: Promise<T>,
-  otherCodes: readonly string[] = [],
-): Promise<T | undefined> {
-  try {
-    return await work;
-  } catch (error) {
-    const code = systemCodeOf(error) ?? '';
-    if (code === 'ENOENT' || otherCodes.includes(code)) return undefined;
-    throw error;
-  }
-}
 
 /** Of a file that is written past the page cache: in whole pages, from memory that begins with one. */
 export interface DirectWrites {

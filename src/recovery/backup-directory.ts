@@ -11,7 +11,8 @@
 //      backup.
 
 import { join } from 'node:path';
-import { ifExists, type Files } from '../platform/files.ts';
+import type { Files } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import { writeBackup, type BackupJob } from './backup-format.ts';
 
 export interface BackupFile {

@@ -5,7 +5,8 @@
 // snapshot.
 
 import { isPredastoreError } from '../core/errors.ts';
-import { ifExists, type Files } from '../platform/files.ts';
+import type { Files } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import { FILE_HEADER_BYTES, extentBytes, storedBytes } from './format/extent.ts';
 import { decodeFileHeader } from './format/file-header.ts';
 import { isLive, StoreInspection, type InspectionOptions } from './store-inspection.ts';

@@ -3,7 +3,8 @@
 
 import { join } from 'node:path';
 import { PredastoreError, isPredastoreError } from '../core/errors.ts';
-import { ifExists, type Files } from '../platform/files.ts';
+import type { Files } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import { parseSegmentFileName } from './write/segment.ts';
 import { onDisk } from './disk-errors.ts';
 import { FILE_HEADER_BYTES } from './format/extent.ts';

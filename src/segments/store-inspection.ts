@@ -4,7 +4,8 @@
 import { join } from 'node:path';
 import { PredastoreError, isPredastoreError } from '../core/errors.ts';
 import type { ShardKey } from '../core/shard-key.ts';
-import { type Files, ifExists } from '../platform/files.ts';
+import type { Files } from '../platform/files.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import { unwrapWith, type KeyRing } from './format/data-key.ts';
 import { onDisk } from './disk-errors.ts';
 import type { OpenIndexTables } from './index/index-tables.ts';

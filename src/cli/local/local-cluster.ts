@@ -17,7 +17,7 @@ import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { createMasterKey, loadMasterKey } from '../../platform/master-key.ts';
-import { ifExists, systemFiles } from '../../platform/files.ts';
+import { ifExists } from '../../platform/if-exists.ts';
 import { PRIVATE_MODE } from '../../platform/atomic-file.ts';
 import type { Random } from '../../platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from '../../pki/certificate-files.ts';
@@ -115,6 +115,8 @@ export class LocalCluster {
     for (const node of this.nodes) {
       if ((await this.pidOf(node.id)) !== undefined) continue;
       const data = dataDirectoryOf(directory, node.id);
+      // The module loads the native core, which other commands of a cluster do not need.
+      const { systemFiles } = await import('../../platform/files.ts');
       // A node that has been here before may have a reserve to start with.
       if (!existsSync(data.path)) await requireStartupSpace(systemFiles, [data.path]);
       const obstacle = await findListenProblem({ config, node }, data);

@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os';
-import { ifExists } from '../../platform/files.ts';
+import { ifExists } from '../../platform/if-exists.ts';
 
 const LINK_LOCAL = /^(169\.254\.|fe[89ab])/i;
 /** The columns of /proc/net/route. */

@@ -20,7 +20,8 @@ import { dataDirectoryOf } from '../../data-directory/data-directory.ts';
 import { recordOf, runningProcess } from '../../data-directory/process-record.ts';
 import { requireStartupSpace } from '../../data-directory/startup-space.ts';
 import { createFile, PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../platform/atomic-file.ts';
-import { ifExists, systemFiles } from '../../platform/files.ts';
+import { systemFiles } from '../../platform/files.ts';
+import { ifExists } from '../../platform/if-exists.ts';
 import { writeActivationMarker, type Placement } from '../activation.ts';
 import { environmentLine, NODE_FILES, parseEnvironment, readEnvironment } from '../installed-node.ts';
 

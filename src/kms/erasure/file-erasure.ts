@@ -10,7 +10,8 @@ import { BackupDirectory } from '../../recovery/backup-directory.ts';
 import { rewriteBackupFile } from '../../recovery/backup-rewrite.ts';
 import { withoutSecrets, type DeletedKeys, type KeyErasureSteps } from '../../metadata/space/key-erasure.ts';
 import { kmsKeySubject } from '../../metadata/subjects.ts';
-import { ifExists, systemFiles } from '../../platform/files.ts';
+import { systemFiles } from '../../platform/files.ts';
+import { ifExists } from '../../platform/if-exists.ts';
 import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
 import { filesBelow, KeySearch, versionOfFile } from './key-search.ts';
 

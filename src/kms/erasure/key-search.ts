@@ -5,7 +5,7 @@ import { createReadStream } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DeletedKeys } from '../../metadata/space/key-erasure.ts';
-import { ifExists } from '../../platform/files.ts';
+import { ifExists } from '../../platform/if-exists.ts';
 
 const CHUNK_BYTES = 256 * 1024;
 /** Longer than any match, so that none is lost between two chunks. */

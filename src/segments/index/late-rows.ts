@@ -3,7 +3,8 @@
 // index has recorded for it.
 
 import { join } from 'node:path';
-import { ifExists, type Files } from '../../platform/files.ts';
+import type { Files } from '../../platform/files.ts';
+import { ifExists } from '../../platform/if-exists.ts';
 import { diskError } from '../disk-errors.ts';
 import { IndexPlan } from './index-plan.ts';
 import { totalsIn, type ShardIndex, entryOf, type IndexEntry } from './shard-index.ts';

@@ -14,7 +14,8 @@
 //       segments dead.
 
 import { join } from 'node:path';
-import { ifExists, type Files } from '../../platform/files.ts';
+import type { Files } from '../../platform/files.ts';
+import { ifExists } from '../../platform/if-exists.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { KeyRing } from '../format/data-key.ts';
 import { onDisk } from '../disk-errors.ts';

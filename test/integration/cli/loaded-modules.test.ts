@@ -79,7 +79,7 @@ test.each([
   60_000,
 );
 
-test('the modules of `status` include no library for certificates or curves', () => {
+test('the modules of `status` include neither the native core nor a library for certificates or curves', () => {
   const modules = ['cli/commands/status.js', 'pki/nats-certificates.js', 'pki/s3-trust-anchor.js'];
   const imports = modules.map(
     (path) => `await import('${new URL(`../${path}`, pathToFileURL(PREDASTORE))}')`,
@@ -88,6 +88,7 @@ test('the modules of `status` include no library for certificates or curves', ()
   const command = ['--no-warnings', '--import', preload, '--input-type=module', '-e', imports.join(';')];
   const { stderr } = spawnSync(process.execPath, command, { encoding: 'utf8' });
   expect(stderr).toContain('s3-trust-anchor.js');
+  expect(stderr).not.toContain('native/addon.js');
   expect(stderr).not.toMatch(/node_modules\/(@peculiar|@noble|reflect-metadata|ajv|lmdb|express|pino)/);
 }, 60_000);
 
