@@ -137,7 +137,7 @@ export class BusConnection {
     }
   }
 
-  /** Connects anew, to the first server of the list that answers. Messages in flight are lost. */
+  /** Reconnects to the first server of the list that answers. Messages in flight are lost. */
   async reconnect(limitMs: number): Promise<void> {
     await this.nats.reconnect();
     this.#connected = false;

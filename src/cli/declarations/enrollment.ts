@@ -41,7 +41,7 @@ export const TOKEN = {
     revoke: { args: 'ID', summary: 'revoke a token' },
   },
   options: JSON_OPTION,
-  details: "Whoever has a token can fetch the cluster's keys once. Creating one requires the cluster key.",
+  details: "The holder of a token can fetch the cluster's keys once. Creating one requires the cluster key.",
   load: async () => (await import('../commands/token.ts')).token,
 } as const;
 

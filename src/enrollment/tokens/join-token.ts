@@ -51,8 +51,8 @@ export function tokenKeyOf(clusterKey: Uint8Array): Buffer {
 }
 
 /**
- * What the metadata stores. A token is exchanged for the cluster's keys, so the digest is keyed: whoever can
- * only call the admin API or write metadata cannot create a token or extend its life.
+ * What the metadata stores. A token is exchanged for the cluster's keys, so the digest is keyed: a client
+ * that can only call the admin API or write metadata cannot create a token or extend its life.
  */
 export function digestOf({ id, secret, expiresMs }: TokenSecret, tokenKey: Uint8Array): string {
   return createHmac('sha256', tokenKey).update(`${id}\n${secret}\n${expiresMs}`).digest('hex');

@@ -138,7 +138,7 @@ account_id = "000000000000"`;
     async () => {
       const fox = await Firefox.open(firefox ?? '');
       try {
-        // Whoever types the address of the endpoint gets there.
+        // A browser that opens the endpoint is redirected to the console.
         await fox.go(cluster.endpoint(2));
         await fox.type('Access key', TEST_CREDENTIALS.accessKeyId);
         await fox.type('Secret', TEST_CREDENTIALS.secretAccessKey);
@@ -455,7 +455,7 @@ account_id = "000000000000"`;
   test(
     'runs no script but its own',
     async () => {
-      // Whoever types the address of the endpoint gets there.
+      // A browser that opens the endpoint is redirected to the console.
       const reply = await page.goto(cluster.endpoint(1));
       expect(page.url()).toMatch(/\/-\/console$/);
       const headers = reply?.headers() ?? {};

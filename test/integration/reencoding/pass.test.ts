@@ -280,7 +280,7 @@ test('a slow download finishes with the right bytes after its shards were replac
   const parts = [verifiableBytes(PART_BYTES), verifiableBytes(300_000)];
   const more = { customerKey, bucket: bench.versioned };
   await bench.multipart.complete(bench.request('key', await bench.upload('key', parts, more)));
-  // A memory budget without room for read-ahead makes the download open its shards anew for every cell.
+  // A memory budget without room for read-ahead makes the download reopen its shards for every cell.
   const reservation = { tryGrow: () => false, shrink: () => undefined, release: () => undefined };
   const admission = {
     reserveDownload: () => Promise.resolve(reservation),
