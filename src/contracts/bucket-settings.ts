@@ -198,11 +198,18 @@ const perSecond = that(count, (value) => value > 0);
 export const rateLimit = fields({}, { requests: perSecond, bytes: perSecond });
 export type RateLimit = TypeOf<typeof rateLimit>;
 
+/** `keys` is a pattern with the wildcards of policies. A key gets the options of every rule that matches. */
+const fastReadRule = fields({ keys: text }, { writeOnce: flag, fullCopy: flag });
+/** Options that shorten reads. `leaseMs` is how long one read barrier covers reads of write-once keys. */
+export const fastReads = fields({ rules: list(fastReadRule), leaseMs: count }, {});
+export type FastReads = TypeOf<typeof fastReads>;
+
 export const settings = fields(
   {},
   {
     quota,
     rateLimit,
+    fastReads,
     logging,
     cors: fields({ CORSRules: list(corsRule) }, {}),
     tags: list(tag),

@@ -8,7 +8,7 @@
 
 import { aclGrants } from '../../auth/acl.ts';
 import { compileBucketAccess } from '../../auth/bucket-access.ts';
-import { matchesWildcard } from '../../auth/wildcard.ts';
+import { matchesWildcard } from '../../core/wildcard.ts';
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { destinationOf } from '../../contracts/replica.ts';

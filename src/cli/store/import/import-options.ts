@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { matchesUnits, patternUnits } from '../../../auth/wildcard.ts';
+import { matchesUnits, patternUnits } from '../../../core/wildcard.ts';
 import type { ConnectOptions } from '../../../client/connect-client.ts';
 import type { Config } from '../../../config/config.ts';
 import { loadConfig } from '../../../config/load-config.ts';

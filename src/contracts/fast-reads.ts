@@ -1,0 +1,25 @@
+// Decides which fast-read options of a bucket apply to a key.
+
+import { matchesUnits, patternUnits, type PatternUnits } from '../core/wildcard.ts';
+import type { BucketSettings, FastReads } from './bucket-settings.ts';
+
+export type FastReadOption = 'writeOnce' | 'fullCopy';
+
+/** Decoded bucket records are immutable, so their patterns are compiled once. */
+const compiled = new WeakMap<FastReads, readonly PatternUnits[]>();
+
+/** Returns whether a rule of the bucket turns `option` on for `key`. */
+export function hasFastReadOption(
+  settings: BucketSettings | undefined,
+  option: FastReadOption,
+  key: string,
+): boolean {
+  const fastReads = settings?.fastReads;
+  if (fastReads === undefined) return false;
+  let patterns = compiled.get(fastReads);
+  if (patterns === undefined) {
+    patterns = fastReads.rules.map(({ keys }) => patternUnits(keys, true));
+    compiled.set(fastReads, patterns);
+  }
+  return patterns.some((pattern, at) => fastReads.rules[at]?.[option] === true && matchesUnits(pattern, key));
+}
