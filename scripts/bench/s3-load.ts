@@ -2,16 +2,18 @@
 //
 //   node dist/scripts/bench/s3-load.js --endpoint http://127.11.12.1:8080 --operation get --size 1m --connections 16
 //     --duration 10 [--warm-up 2] [--range 64k] [--objects 500] [--read-share 0.7] [--bucket bench] [--signed-payload]
-//     [--ca FILE] [--csv FILE] [--chart FILE.svg] [--json]
+//     [--order random|once|sequential] [--ca FILE] [--csv FILE] [--chart FILE.svg] [--json]
 // Several endpoints, separated by commas, share the connections. Credentials come from AWS_ACCESS_KEY_ID,
 // AWS_SECRET_ACCESS_KEY and AWS_DEFAULT_REGION.
 
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { chart, csvHeader, csvRow, line, summarise } from './load/report.ts';
+import type { RangeOrder } from './load/unread-ranges.ts';
 import { runLoad, type LoadOperation, type LoadOptions } from './load/workload.ts';
 
 const OPERATIONS: readonly LoadOperation[] = ['put', 'get', 'list', 'mixed'];
+const ORDERS: readonly RangeOrder[] = ['random', 'once', 'sequential'];
 
 const { values } = parseArgs({
   options: {
@@ -19,6 +21,7 @@ const { values } = parseArgs({
     operation: { type: 'string', default: 'get' },
     size: { type: 'string', default: '64k' },
     range: { type: 'string', default: '0' },
+    order: { type: 'string', default: 'random' },
     connections: { type: 'string', default: '16' },
     duration: { type: 'string', default: '10' },
     'warm-up': { type: 'string', default: '2' },
@@ -52,10 +55,10 @@ function endpointsOf(text: string | undefined): URL[] {
   return endpoints;
 }
 
-function operationOf(text: string): LoadOperation {
-  const operation = OPERATIONS.find((name) => name === text);
-  if (operation === undefined) throw new Error(`--operation is one of ${OPERATIONS.join(', ')}`);
-  return operation;
+function oneOf<Name extends string>(flag: string, names: readonly Name[], text: string): Name {
+  const found = names.find((name) => name === text);
+  if (found === undefined) throw new Error(`${flag} is one of ${names.join(', ')}`);
+  return found;
 }
 
 const options: LoadOptions = {
@@ -67,7 +70,8 @@ const options: LoadOptions = {
     region: process.env['AWS_DEFAULT_REGION'] ?? 'ap-southeast-2',
   },
   bucket: values.bucket,
-  operation: operationOf(values.operation),
+  operation: oneOf('--operation', OPERATIONS, values.operation),
+  order: oneOf('--order', ORDERS, values.order),
   sizeBytes: bytesOf(values.size),
   rangeBytes: bytesOf(values.range),
   connections: Number(values.connections),

@@ -17,6 +17,7 @@ const LARGE_PUTS: Work = { operation: 'put', sizeBytes: 4 * MIB, objects: 60 };
 const LARGE_GETS: Work = { operation: 'get', sizeBytes: 4 * MIB, objects: 60 };
 const RANGES: Work = { ...LARGE_GETS, rangeBytes: 64 * KIB };
 const GUEST: Work = { ...RANGES, connections: 1 };
+const BLOCKS: Work = { ...GUEST, rangeBytes: 4 * KIB };
 
 const ROWS: Readonly<Record<string, Work>> = {
   'PUT 4 KiB': SMALL_PUTS,
@@ -26,6 +27,12 @@ const ROWS: Readonly<Record<string, Work>> = {
   'list 1000 keys': { operation: 'list', sizeBytes: KIB, objects: 1000 },
   '64 KiB of 4 MiB': RANGES,
   '64 KiB of 4 MiB, alone': GUEST,
+  '64 KiB of 4 MiB, uncached': { ...RANGES, order: 'once' },
+  '64 KiB in sequence': { ...RANGES, order: 'sequential' },
+  '64 KiB in sequence, alone': { ...GUEST, order: 'sequential' },
+  '4 KiB of 4 MiB, alone': BLOCKS,
+  '4 KiB of 4 MiB, uncached, alone': { ...BLOCKS, order: 'once' },
+  '4 KiB in sequence, alone': { ...BLOCKS, order: 'sequential' },
   '64 KiB beside small PUTs': { ...GUEST, beside: { ...SMALL_PUTS, connections: 1 } },
   '64 KiB beside large PUTs': { ...GUEST, beside: { ...LARGE_PUTS, connections: 16 } },
   '64 KiB beside large GETs': { ...GUEST, beside: { ...LARGE_GETS, connections: 16 } },

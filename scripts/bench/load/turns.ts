@@ -14,7 +14,7 @@ const WARM_UP_MS = 400;
 const TICK_MS = 10;
 
 export type Work = Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects'> &
-  Partial<Pick<LoadOptions, 'rangeBytes' | 'connections'>> & {
+  Partial<Pick<LoadOptions, 'rangeBytes' | 'order' | 'connections'>> & {
     /** What goes on meanwhile. */
     readonly beside?: Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects' | 'connections'>;
   };

@@ -1,12 +1,12 @@
 // What the load generator does on every connection: prepare keys, then one request after another until the time is over.
 
 import { createHash, randomBytes } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Histogram } from './histogram.ts';
 import { LoadConnection } from './connection.ts';
 import type { SigningIdentity } from '../../../src/auth/signer.ts';
 import { pathOf } from '../../../src/outbound/s3-client.ts';
 import { signedHead } from './signer.ts';
+import { UnreadRanges, type RangeOrder } from './unread-ranges.ts';
 
 export type LoadOperation = 'put' | 'get' | 'head' | 'list' | 'mixed';
 
@@ -19,6 +19,8 @@ export interface LoadOptions {
   readonly sizeBytes: number;
   /** Length of ranged reads; 0 reads whole objects. */
   readonly rangeBytes: number;
+  /** Default `random`. With another order, a run ends early when it has read the whole data set. */
+  readonly order?: RangeOrder;
   readonly connections: number;
   readonly durationMs: number;
   readonly warmUpMs: number;
@@ -62,7 +64,17 @@ export async function prepareLoad(options: LoadOptions): Promise<(warmUpMs: numb
   const first = new LoadRun(options, prefix);
   await first.createBucket();
   if (options.operation !== 'put' && options.keyOf === undefined) await first.prepare();
-  return (warmUpMs) => new LoadRun({ ...options, warmUpMs }, prefix).measure();
+  const { order = 'random' } = options;
+  if (order === 'random') return (warmUpMs) => new LoadRun({ ...options, warmUpMs }, prefix).measure();
+  if (options.operation !== 'get') throw new Error(`the order "${order}" applies only to GET`);
+  let unread = new UnreadRanges(options, order);
+  return async (warmUpMs) => {
+    if (unread.isHalfRead) {
+      await new LoadRun(options, prefix).prepare();
+      unread = new UnreadRanges(options, order);
+    }
+    return new LoadRun({ ...options, warmUpMs }, prefix).measure(unread);
+  };
 }
 
 class LoadRun {
@@ -108,23 +120,34 @@ class LoadRun {
     });
   }
 
-  async measure(): Promise<LoadResult> {
+  async measure(unread?: UnreadRanges): Promise<LoadResult> {
     const begin = performance.now() + this.#options.warmUpMs;
-    const end = begin + this.#options.durationMs;
+    let end = begin + this.#options.durationMs;
     setTimeout(() => this.#options.onBegin?.(), this.#options.warmUpMs);
-    const ended = sleep(end - performance.now()).then(this.#options.onEnd);
-    await this.#everyConnection(async (connection) => {
+    let hasEnded = false;
+    const finish = (): void => {
+      if (!hasEnded) this.#options.onEnd?.();
+      hasEnded = true;
+    };
+    const timer = setTimeout(finish, end - performance.now());
+    await this.#everyConnection(async (connection, number) => {
       for (let now = performance.now(); now < end; now = performance.now()) {
-        const step = await this.#choose();
+        const step = await (unread ? this.#getUnread(unread, number, now < begin) : this.#choose());
+        if (step === undefined) {
+          end = now;
+          finish();
+          break;
+        }
         const answer = await connection.request(step.head, step.body);
         this.#record({ answer, step, sentMs: now, begin, end });
       }
     });
-    await ended;
+    clearTimeout(timer);
+    finish();
     return {
       requests: this.#requests,
       errors: this.#errors,
-      seconds: this.#options.durationMs / 1000,
+      seconds: (end - begin) / 1000,
       bytes: this.#bytes,
       latency: this.#latency,
       perSecond: this.#perSecond,
@@ -192,11 +215,17 @@ class LoadRun {
     return { head, body: this.#body, bodyBytes: this.#body.length };
   }
 
-  async #get(number: number): Promise<Step> {
+  #getUnread(unread: UnreadRanges, connection: number, isWarmUp: boolean): Promise<Step> | undefined {
+    if (isWarmUp) return this.#get(Math.floor(Math.random() * unread.warmUpObjects));
+    const position = unread.next(connection);
+    return position && this.#get(position.object, position.start);
+  }
+
+  async #get(number: number, at?: number): Promise<Step> {
     const { rangeBytes, sizeBytes } = this.#options;
     const head = await this.#cached(`get${number}`, () => this.#head('GET', `${this.#prefix}${number}`, []));
     if (rangeBytes === 0) return { head: `${head}\r\n`, body: undefined, bodyBytes: sizeBytes };
-    const start = Math.floor(Math.random() * Math.max(1, sizeBytes - rangeBytes));
+    const start = at ?? Math.floor(Math.random() * Math.max(1, sizeBytes - rangeBytes));
     return {
       head: `${head}Range: bytes=${start}-${start + rangeBytes - 1}\r\n\r\n`,
       body: undefined,
@@ -241,7 +270,7 @@ class LoadRun {
     return new LoadConnection(endpoint, ca);
   }
 
-  async #everyConnection(work: (connection: LoadConnection) => Promise<void>): Promise<void> {
+  async #everyConnection(work: (connection: LoadConnection, number: number) => Promise<void>): Promise<void> {
     const connections = Array.from({ length: this.#options.connections }, (_, number) =>
       this.#connect(number),
     );
