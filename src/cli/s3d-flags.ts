@@ -141,6 +141,9 @@ export function sourcesOf(flags: Flags, environment: Environment): readonly Sour
 const OTHER_VARIABLE =
   /^PREDASTORE_(NATIVE|ACCOUNT|CA|NATS|NKEY|QUIC|SIGN|(\w+_)?(SERVICE_HOST|SERVICE_PORT\w*|PORT|PORT_\d\w*))$/;
 
+/** Spinifex's units also set `BASE_PATH`, which has no flag of its own. */
+const SETTING_VARIABLE = /^(PREDASTORE_|SPINIFEX_PREDASTORE_(?!BASE_PATH$))/;
+
 /** The names of all variables that stand for a flag. */
 export function settingVariables(): readonly string[] {
   return (namesOf(S3D_OPTIONS) as Flag[]).flatMap(variablesOf);
@@ -150,7 +153,7 @@ export function settingVariables(): readonly string[] {
 export function unknownVariables(environment: Environment): readonly string[] {
   const known = settingVariables();
   return Object.keys(environment)
-    .filter((name) => name.startsWith('PREDASTORE_') && !known.includes(name) && !OTHER_VARIABLE.test(name))
+    .filter((name) => SETTING_VARIABLE.test(name) && !known.includes(name) && !OTHER_VARIABLE.test(name))
     .map((name) => {
       const meant = nearestWord(name, known);
       return `${name} has no effect: ${meant === undefined ? 'see s3d --help' : `did you mean ${meant}?`}`;

@@ -8,6 +8,7 @@ import { parse, TomlError } from 'smol-toml';
 import { isLoopback } from './address.ts';
 import { checkTopology } from './check-topology.ts';
 import { type Config, natsNodes, type SiteConfig } from './config.ts';
+import { adaptHostFile, isHostFile } from './host-file.ts';
 import {
   type ConfigOverrides,
   type ConfigSource,
@@ -61,7 +62,8 @@ function isForeignInCommentsOnly(bytes: Buffer): boolean {
 /** The part of `loadConfig` that needs no disk. */
 export function parseConfig(text: string, source: ConfigSource): Config {
   const root = new Section(source, parseToml(text, source.file));
-  refuseUnknownKeys(root, SETTINGS);
+  if (isHostFile(root)) adaptHostFile(root);
+  else refuseUnknownKeys(root, SETTINGS);
   if (!root.has('version')) root.refuse('version', 'is missing', 'Write version = 1.');
   const config = CONFIG_FILE.read(root);
   checkTopology(config);

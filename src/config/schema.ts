@@ -126,7 +126,11 @@ export class Section {
 
   /** Existing files contain settings without effect, so those cause a warning instead of an error. */
   noEffect(key: string, reason: string): void {
-    if (this.has(key)) this.notices.push(`${this.#path} ${key} has no effect: ${reason}`.trimStart());
+    if (this.has(key)) this.warn(key, `has no effect: ${reason}`);
+  }
+
+  warn(key: string, statement: string): void {
+    this.notices.push(`${this.#path} ${key} ${statement}`.trimStart());
   }
 }
 
@@ -285,6 +289,9 @@ export function optional<T>(setting: Setting<T>): Setting<T> {
   return { ...setting, options: {} };
 }
 
+/** Replaces an entry of `[[key]]` that is not to be read, so that messages still count the entries right. */
+export const SKIPPED_ENTRY: TomlTable = Object.freeze({});
+
 /** The entries of `[[key]]`, or an array of inline tables. No two may have the same value for `unique`. */
 export function repeated<T>(
   entry: Setting<T> & { read(section: Section): T },
@@ -294,35 +301,49 @@ export function repeated<T>(
     if (!Array.isArray(value))
       parent.refuse(key, `must be an array of tables, got ${describe(value)}`, `Write it as [[${key}]].`);
     const seen = new Set<unknown>();
-    return value.map((item: unknown, index) => {
+    return value.flatMap((item: unknown, index) => {
+      if (item === SKIPPED_ENTRY) return [];
       if (!isTable(item))
         parent.refuse(key, `must hold tables only, got ${describe(item)}`, `Write each as [[${key}]].`);
       const section = parent.child(key, index);
       const parsed = entry.read(section);
-      if (unique === undefined) return parsed;
+      if (unique === undefined) return [parsed];
       const remedy = unique === 'id' ? `Give every [[${key}]] a unique id.` : `Remove one [[${key}]] entry.`;
       if (seen.has(item[unique])) section.refuse(unique, `${describe(item[unique])} is used twice`, remedy);
       seen.add(item[unique]);
-      return parsed;
+      return [parsed];
     });
   };
   return { ...entry, options: { default: [] }, repeated: true, parse };
+}
+
+/** A key of the file that no declaration has. */
+export interface UnknownKey {
+  readonly section: Section;
+  readonly key: string;
+  /** The settings of its table. */
+  readonly known: Settings;
+}
+
+/** Lists the unknown keys of a table and of the known tables within it. */
+export function* unknownKeys(section: Section, known: Settings): Generator<UnknownKey> {
+  for (const [key, value] of Object.entries(section.table)) {
+    const setting = Object.hasOwn(known, key) ? known[key] : known['*'];
+    if (setting === undefined) yield { section, key, known };
+    if (setting?.settings === undefined) continue;
+    // The parser reports type errors, such as a value in place of a table.
+    for (const index of Array.isArray(value) ? value.keys() : [undefined])
+      yield* unknownKeys(section.child(key, index), setting.settings);
+  }
 }
 
 /**
  * Refuses the first unknown key, so that a typing error does not become a silent default. This covers the
  * whole file before any value is parsed: `regoin` is reported rather than the missing `region`.
  */
-export function refuseUnknownKeys(section: Section, known: Settings, top: Settings = known): void {
-  for (const [key, value] of Object.entries(section.table)) {
-    const setting = Object.hasOwn(known, key) ? known[key] : known['*'];
-    if (setting === undefined)
-      section.refuse(key, 'is not a setting of Predastore', suggestionFor(key, known, top));
-    if (setting.settings === undefined) continue;
-    // The parser reports type errors, such as a value in place of a table.
-    for (const index of Array.isArray(value) ? value.keys() : [undefined])
-      refuseUnknownKeys(section.child(key, index), setting.settings, top);
-  }
+export function refuseUnknownKeys(root: Section, top: Settings): void {
+  for (const { section, key, known } of unknownKeys(root, top))
+    section.refuse(key, 'is not a setting of Predastore', suggestionFor(key, known, top));
 }
 
 function suggestionFor(key: string, known: Settings, top: Settings): string {

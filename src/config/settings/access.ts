@@ -29,6 +29,7 @@ const ACCESS_KEY_ID = {
   check: matching(/^[A-Za-z0-9._@+-]{3,128}$/, '3 to 128 letters, digits or "._@+-"'),
 } as const;
 const BUCKET_PATTERN = /^[a-z0-9.*?-]{1,63}$/;
+export const S3_ACTION = /^(\*|s3:[A-Za-z*?]+)$/;
 const VAULT_ADDRESS = /^https?:\/\/[^\s/@?#]+(?:\/[^\s?#]*)?$/;
 const HOURS = /^([01]\d|2[0-3]):([0-5]\d)-([01]\d|2[0-3]):([0-5]\d)$/;
 /** The account under which Spinifex's services keep their state. */
@@ -61,7 +62,7 @@ const GRANT = table('Permissions of the key. Without a policy, it has those of i
   }),
   actions: list('Allowed actions, such as "s3:GetObject", "s3:Get*" or "*".', {
     default: [],
-    check: each(/^(\*|s3:[A-Za-z*?]+)$/, 'an S3 action', 'Write it like "s3:GetObject".'),
+    check: each(S3_ACTION, 'an S3 action', 'Write it like "s3:GetObject".'),
   }),
 });
 

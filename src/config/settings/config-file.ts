@@ -23,14 +23,13 @@ import { NATS } from './nats.ts';
 import { DB, HOST, resolveNodes, RS, STORAGE } from './topology.ts';
 
 /** Files for the Go version say 1, older ones "1.0". */
+export const KNOWN_VERSIONS: readonly unknown[] = [1, '1', '1.0'];
+
 const VERSION: Setting<unknown, { required: true }> = {
   about: 'Format version of this file: 1.',
   options: { required: true },
   parse: (value, section, key) =>
-    value === 1 ||
-    value === '1' ||
-    value === '1.0' ||
-    section.refuse(key, 'is not supported', 'Write version = 1.'),
+    KNOWN_VERSIONS.includes(value) || section.refuse(key, 'is not supported', 'Write version = 1.'),
 };
 
 /** A file that names its cluster needs no [rs]. The cluster record replaces this value before it is used. */
@@ -98,7 +97,11 @@ export const CONFIG_FILE = table('The configuration file.', SETTINGS, (fields, r
   const { region, website } = rest;
   const nodes = resolveNodes({ db, storage, host }, { host: s3Host, port }, root);
   if (website !== undefined) checkWebsite(website, { s3, nodes }, root.child('website'));
-  if (root.has('meta')) root.notices.push('[meta] has no effect in this version');
+  if (root.has('meta'))
+    root.warn(
+      '[meta]',
+      'has no effect: NATS manages its own Raft log, and [nats] stream_messages limits the history',
+    );
   return {
     ...rest,
     /** The path of the file, for messages. */

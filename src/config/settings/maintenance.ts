@@ -12,6 +12,41 @@ const FRACTION = { min: 0, max: 0.9 };
 const UNBOUNDED = { min: 0, max: Number.MAX_SAFE_INTEGER };
 const GO_ONLY = 'Go version only: validated and ignored.';
 
+const COMPACTION = table(
+  'Compaction rewrites segments that are less than 70 % live. Its limits are lifted while disk space is low.',
+  {
+    interval_seconds: number('Time between checks. 0 compacts only when disk space is low.', {
+      ...INTERVAL,
+      min: 0,
+      max: 30 * DAY_S,
+      default: 300,
+    }),
+    // The default moves a terabyte of live data in five hours.
+    rate_mib_per_second: number('Throughput limit.', { ...THROUGHPUT, min: 1, default: 64, as: 'bytesPerS' }),
+    max_bytes_per_sec: integer('The same limit in bytes.', { ...UNBOUNDED, min: 1 }),
+    yield_latency_ms: integer('Pause while disk reads or syncs for clients take longer than this.', {
+      ...UNBOUNDED,
+      min: 1,
+    }),
+    max_yield_seconds: integer('Total of those pauses in one pass.', {
+      ...SECONDS,
+      default: 60,
+      as: 'yieldMsMax',
+    }),
+  },
+  ({ maxBytesPerSec, bytesPerS, yieldLatencyMs, yieldMsMax, ...rest }, section) => {
+    if (section.has('rate_mib_per_second') && (maxBytesPerSec ?? bytesPerS) !== bytesPerS)
+      section.refuse('max_bytes_per_sec', 'conflicts with rate_mib_per_second', 'Keep one of the two.');
+    if (yieldLatencyMs === undefined) section.noEffect('max_yield_seconds', 'yield_latency_ms is not set');
+    return {
+      ...rest,
+      bytesPerS: maxBytesPerSec ?? bytesPerS,
+      yielding:
+        yieldLatencyMs === undefined ? undefined : { latencyMs: yieldLatencyMs, totalMsMax: yieldMsMax },
+    };
+  },
+);
+
 export const MAINTENANCE = {
   watermark: table(
     'Free disk space thresholds, as fractions of capacity.',
@@ -34,16 +69,7 @@ export const MAINTENANCE = {
       default: 600,
     }),
   }),
-  compaction: table('Compaction rewrites segments that are less than 70 % live.', {
-    interval_seconds: number('Time between checks. 0 compacts only when disk space is low.', {
-      ...INTERVAL,
-      min: 0,
-      max: 30 * DAY_S,
-      default: 300,
-    }),
-    // The default moves a terabyte of live data in five hours.
-    rate_mib_per_second: number('Throughput limit.', { ...THROUGHPUT, min: 1, default: 64, as: 'bytesPerS' }),
-  }),
+  compaction: COMPACTION,
   segments: table('Writing of shards.', {
     seal_workers: integer('Has no effect; accepted for existing files.', {
       min: 0,
@@ -126,6 +152,7 @@ export const MAINTENANCE = {
     max_mib_per_second: number('Read throughput limit.', { ...THROUGHPUT, default: 8 }),
   }),
   meta: table(GO_ONLY, {
+    snapshot_interval_seconds: number(GO_ONLY, UNBOUNDED),
     snapshot_threshold: number(GO_ONLY, UNBOUNDED),
     trailing_logs: number(GO_ONLY, UNBOUNDED),
   }),

@@ -44,8 +44,12 @@ export interface Node {
   readonly natsServer?: Omit<ValueOf<typeof DB>, 'id'> & { readonly incarnation?: number };
   /** Where this node serves S3; absent: no gateway. */
   readonly gateway?: { readonly host: string; readonly port: number };
+  /** The `admin_port` of a `[[host]]`: health probes over plain HTTP. */
+  readonly adminListener?: { readonly host: string; readonly port: number };
+  /** The `endpoint_port` of a gate, for Spinifex's VPC endpoints. It listens on the gateway's address. */
+  readonly endpointPort?: number;
   /** The paths of a `[[host]]`. Flags override them. */
-  readonly locations: Omit<ValueOf<typeof HOST>, 'id' | 'addr' | 'bindAddr' | 'node'> & {
+  readonly locations: Omit<ValueOf<typeof HOST>, 'id' | 'addr' | 'bindAddr' | 'adminPort' | 'node'> & {
     /** The `data_dir` of its blob node and of its meta node. */
     readonly shardDirectory?: string;
     readonly metadataDirectory?: string;
@@ -62,6 +66,9 @@ export const RS = table(
     ),
     degraded_writes: flag('Accept writes while nodes are down, and repair the missing shards later.', {
       default: true,
+    }),
+    hinted_handoff: flag('Go version only: validated and ignored.', {
+      ignored: 'a shard whose node is down always goes to the next free node, and its record says where',
     }),
     // Its range depends on the other three settings.
     write_floor: {
@@ -133,15 +140,18 @@ export const STORAGE = table('Storage nodes, one entry each.', {
 const absolute: Check = (file) =>
   file.startsWith('/') ? undefined : [`"${file}" is not an absolute path`, 'Start it with "/".'];
 
+export const ROLES = ['gate', 'meta', 'blob'] as const;
+
 const ROLE = table(
   'The roles of the host, one entry each.',
   {
     id: integer('Unique ID.', ID),
-    role: choice('"gate" (S3), "meta" (NATS) or "blob" (shards).', ['gate', 'meta', 'blob'], {
+    role: choice('"gate" (S3), "meta" (NATS) or "blob" (shards).', ROLES, {
       required: true,
     }),
     port: integer('Listen port.', { ...PORT, required: true }),
     bind_addr: text('Listen address of a gate.', { check: listenHost, defaultText: "the host's bind_addr" }),
+    endpoint_port: integer("A gate's port for Spinifex's VPC endpoints. It needs `tls_ca`.", PORT),
     data_dir: text('Absolute path for the shards of a blob node, or the metadata of a meta node.', {
       check: absolute,
       as: 'dataDirectory',
@@ -149,10 +159,12 @@ const ROLE = table(
     }),
   },
   (fields, section) => {
-    if (fields.role !== 'gate' && section.has('bind_addr'))
-      section.refuse('bind_addr', 'has no effect here', 'Remove it.');
-    if (fields.role === 'gate' && section.has('data_dir'))
-      section.refuse('data_dir', 'has no effect here', 'Remove it.');
+    for (const key of fields.role === 'gate' ? ['data_dir'] : ['bind_addr', 'endpoint_port'])
+      section.noEffect(key, `a ${fields.role} node does not use it`);
+    if (fields.role === 'gate' && section.has('endpoint_port')) {
+      const problem = 'asks for the VPC endpoint listener, whose policies this version cannot enforce';
+      section.refuse('endpoint_port', problem, 'Remove it; guests then reach S3 on the port of the gate.');
+    }
     return { ...fields, section };
   },
 );
@@ -166,8 +178,25 @@ export const HOST = table(
     data_dir: text('Data directory, as an absolute path.', { check: absolute, as: 'dataDirectory' }),
     tls_cert: text('Certificate chain of the S3 endpoint.', { check: absolute, as: 'tlsCertFile' }),
     tls_key: text('Private key for `tls_cert`.', { check: absolute, as: 'tlsKeyFile' }),
+    tls_ca: text('CA of the client certificates on `endpoint_port`.', { check: absolute, as: 'tlsCaFile' }),
     encryption_key: text('Encryption key file.', { check: absolute, as: 'encryptionKeyFile' }),
+    admin_port: integer('HTTP port on `bind_addr` for `/healthz`, `/readyz` and `/repair`.', PORT),
     node: repeated(ROLE),
+  },
+  (fields, section) => {
+    const gate = fields.node.find(({ role }) => role === 'gate');
+    if (gate?.endpointPort === undefined) section.noEffect('tls_ca', 'only endpoint_port uses it');
+    else if (fields.tlsCaFile === undefined)
+      section.refuse('tls_ca', 'is missing', 'Add it: endpoint_port accepts only certificates of that CA.');
+    const ports = fields.node.flatMap(({ role, port }) =>
+      role === 'meta' ? [port, port + CLUSTER_PORT_OFFSET] : port,
+    );
+    const remedy = `Choose another port. A meta node also uses its port + ${CLUSTER_PORT_OFFSET}.`;
+    if (gate?.endpointPort !== undefined && ports.includes(gate.endpointPort))
+      gate.section.refuse('endpoint_port', `${gate.endpointPort} is used twice on this host`, remedy);
+    if (fields.adminPort !== undefined && [...ports, gate?.endpointPort].includes(fields.adminPort))
+      section.refuse('admin_port', `${fields.adminPort} is used twice on this host`, remedy);
+    return fields;
   },
 );
 
@@ -209,14 +238,14 @@ function nodesOfHosts(hosts: Entries['host'], bindHost: string | undefined): Map
   }
   const nodes = new Map<number, Node>();
   const hostIds = new Set(hosts.map(({ id }) => id));
-  for (const { id, addr: host, bindAddr = host, node: roles, ...paths } of hosts) {
+  for (const { id, addr: host, bindAddr = host, adminPort, node: roles, ...paths } of hosts) {
     const blobs = roles.filter(({ role }) => role === 'blob');
     // The blob nodes of a host fail together, so the shards of one object go to other hosts first.
     const store = { host, weight: 1, ...(blobs.length > 1 && { domain: `host-${id}` }) };
     const [first, ...further] = blobs;
     const storage = first && { ...store, port: first.port };
     const locations = { ...paths, ...directoriesOf(roles) };
-    const services = servicesOf(roles, host, bindHost ?? bindAddr);
+    const services = servicesOf(roles, { host, bindHost: bindHost ?? bindAddr, adminPort });
     nodes.set(id, { id: nodeId(id), host, locations, ...(storage && { storage }), ...services });
     for (const blob of further) {
       const own = FURTHER_BLOB_IDS + blob.id;
@@ -241,12 +270,11 @@ function directoriesOf(roles: readonly ValueOf<typeof ROLE>[]): Node['locations'
   return withoutUndefined({ shardDirectory: of('blob'), metadataDirectory: of('meta') });
 }
 
-/** The gateway and the NATS server of a host, which has at most one of each. */
+/** The listeners of a host, which has at most one gateway and one NATS server. */
 function servicesOf(
   roles: readonly ValueOf<typeof ROLE>[],
-  host: string,
-  bindHost: string,
-): Pick<Node, 'gateway' | 'natsServer'> {
+  { host, bindHost, adminPort }: { host: string; bindHost: string; adminPort: number | undefined },
+): Pick<Node, 'gateway' | 'natsServer' | 'adminListener' | 'endpointPort'> {
   const [gate, meta] = ['gate', 'meta'].map((name) => {
     const [first, second] = roles.filter(({ role }) => role === name);
     const remedy = 'Give the second one a [[host]] of its own.';
@@ -255,6 +283,8 @@ function servicesOf(
   });
   return withoutUndefined({
     gateway: gate && { host: gate.bindAddr ?? bindHost, port: gate.port },
+    endpointPort: gate?.endpointPort,
+    adminListener: adminPort === undefined ? undefined : { host: bindHost, port: adminPort },
     natsServer: meta && { host, port: meta.port, clusterPort: clusterPortFor(meta.port, meta.section) },
   });
 }

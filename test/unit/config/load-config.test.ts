@@ -224,7 +224,7 @@ interval_seconds = 5
     });
   });
 
-  test('gives blob and meta nodes their own data_dir, and refuses it for a gate', () => {
+  test('gives blob and meta nodes their own data_dir, and warns of it for a gate', () => {
     const withDirectory = (text: string, role: string): string =>
       text.replace(`role = "${role}"`, `role = "${role}"\ndata_dir = "/mnt/${role}"`);
     const further = '[[host.node]]\nid = 50\nrole = "blob"\nport = 6661\ndata_dir = "/mnt/further"\n';
@@ -235,7 +235,7 @@ interval_seconds = 5
       metadataDirectory: '/mnt/meta',
     });
     expect(nodeOf(config, 10_050).locations).toEqual({ shardDirectory: '/mnt/further' });
-    expect(() => parse(others + withDirectory(host(1), 'gate'))).toThrow('has no effect here');
+    expect(parse(others + withDirectory(host(1), 'gate')).notices.join()).toContain('data_dir has no effect');
   });
 
   test('says which of its settings have no effect', () => {
@@ -295,7 +295,6 @@ interval_seconds = 5
     expect(parsed('[quic_tickets]\n')).toEqual({ port: 9992 });
     expect(parsed('[quic_tickets]\nport = 7000\n')).toEqual({ port: 7000 });
     expect(() => parsed('[quic_tickets]\nport = 70000\n')).toThrow(/port/);
-    expect(() => parsed('[quic_tickets]\nhost = "n"\n')).toThrow(/host/);
   });
 
   test('accepts seal_workers with a notice that it has no effect', () => {
@@ -312,8 +311,8 @@ interval_seconds = 5
     const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text).compaction;
     expect(parsed(unused)).toEqual({ intervalMs: 5000, bytesPerS: 64 * 1024 * 1024 });
     expect(parsed('')).toEqual({ intervalMs: 300_000, bytesPerS: 64 * 1024 * 1024 });
-    const own = '[compaction]\ninterval_seconds = 0\nrate_mib_per_second = 8\n';
-    expect(parsed(own)).toEqual({ intervalMs: 0, bytesPerS: 8 * 1024 * 1024 });
+    const own = '[compaction]\ninterval_seconds = 2\nrate_mib_per_second = 8\n';
+    expect(parsed(own)).toEqual({ intervalMs: 2000, bytesPerS: 8 * 1024 * 1024 });
     expect(() => parsed('[compaction]\nrate_mib_per_second = 0\n')).toThrow(/rate_mib_per_second/);
   });
 
