@@ -92,6 +92,12 @@ export class Admission {
     return this.#budget.reservedBytes;
   }
 
+  /** Whether requests are waiting or being refused, so that optional work should not start. */
+  readonly isCongested = (): boolean =>
+    this.#slots.isLimited ||
+    this.#slots.waiting + this.#budget.waiting > 0 ||
+    this.#options.pressure() !== undefined;
+
   /** Why a request was refused in the last few seconds, if one was. */
   get recentRefusal(): string | undefined {
     const last = this.#lastRefusal;

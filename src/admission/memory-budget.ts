@@ -18,6 +18,9 @@ const BUDGET_SHARE = 0.55;
 const BUDGET_BYTES_MIN = 64 * MIB;
 /** Enough for 256 transfers at full speed. More of them only lengthen the turns of the event loop. */
 const DERIVED_BUDGET_BYTES_MAX = 2048 * MIB;
+const READ_CACHE_SHARE = 1 / 16;
+/** A node without a memory limit often shares its machine with guests. */
+const DERIVED_READ_CACHE_BYTES_MAX = 512 * MIB;
 
 /** The fraction of the budget that may be reserved after a reservation for each use. */
 const CEILINGS: Readonly<Record<MemoryUse, number>> = {
@@ -37,7 +40,13 @@ const UPLOAD_WAIT_MAX_MS = 20_000;
 /** After this a resumed upload goes on for a little with the memory that it has. */
 const RESUMED_WAIT_MAX_MS = 10_000;
 
-/** The default budget of a node whose control group or machine has `limitBytes`. */
+/** The default size of the read cache of a node whose control group or machine has `limitBytes`. */
+export function readCacheBytesFor(limitBytes: number): number {
+  const bytes = Math.min((limitBytes - IDLE_NODE_BYTES) * READ_CACHE_SHARE, DERIVED_READ_CACHE_BYTES_MAX);
+  return Math.max(0, Math.floor(bytes / MIB) * MIB);
+}
+
+/** The default budget of a node that has `limitBytes` besides its read cache. */
 export function budgetBytesFor(limitBytes: number): number {
   const bytes = Math.min(
     limitBytes / 2,

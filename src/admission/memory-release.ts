@@ -10,8 +10,8 @@ export interface MemoryReleaseOptions {
   readonly reservedBytes: () => number;
   /** The fraction of the time since its last call in which the event loop was busy. */
   readonly utilization: () => number;
-  /** Empties the buffer pool and collects garbage. */
-  readonly collect: () => void;
+  /** Empties the buffer pool, near the limit also the read cache, and collects garbage. */
+  readonly collect: (isNearLimit: boolean) => void;
   /** Returns malloc's free memory to the system. */
   readonly trim: () => void;
 }
@@ -47,17 +47,21 @@ export class MemoryRelease {
     this.#lowestBytes = Math.min(this.#lowestBytes, reading.memoryBytes);
     this.#reservedPeakBytes = Math.max(this.#reservedPeakBytes, reservedBytes());
     if (this.#readingsSinceRelease < READINGS_BETWEEN_MIN || !this.#isDue(reading)) return;
-    collect();
+    collect(isNearLimit(reading));
     this.#readingsSinceRelease = 0;
     this.#lowestBytes = Infinity;
     this.#reservedPeakBytes = 0;
   }
 
-  #isDue({ memoryBytes, memoryLimitBytes }: ProcessReading): boolean {
-    if (memoryLimitBytes > 0 && memoryBytes >= memoryLimitBytes * NEAR_LIMIT) return true;
+  #isDue(reading: ProcessReading): boolean {
+    if (isNearLimit(reading)) return true;
     if (this.#calmReadings < CALM_READINGS) return false;
-    const hasGrown = memoryBytes > this.#lowestBytes * GROWTH_FACTOR + WORTHWHILE_BYTES;
+    const hasGrown = reading.memoryBytes > this.#lowestBytes * GROWTH_FACTOR + WORTHWHILE_BYTES;
     const peakBytes = this.#reservedPeakBytes;
     return hasGrown || (peakBytes >= WORTHWHILE_BYTES && this.#options.reservedBytes() < peakBytes / 4);
   }
+}
+
+function isNearLimit({ memoryBytes, memoryLimitBytes }: ProcessReading): boolean {
+  return memoryLimitBytes > 0 && memoryBytes >= memoryLimitBytes * NEAR_LIMIT;
 }

@@ -1,14 +1,13 @@
 // Builds the ObjectStore by binding each operation to the module that implements it.
 
 import { listPage } from './read/find-record.ts';
-import { EarlyReads, getObject, headObject } from './read/get-object.ts';
+import { EarlyReads, getObject, headObject, type ReadContext } from './read/get-object.ts';
 import { putObject } from './write/put-object.ts';
 import { removeObject } from './commit/remove-object.ts';
 import { reviseObject } from './commit/revise-object.ts';
-import type { ObjectContext } from './object-context.ts';
 import type { ObjectStore } from './object-store.ts';
 
-export function createObjectStore(context: ObjectContext): ObjectStore {
+export function createObjectStore(context: ReadContext): ObjectStore {
   const early = new EarlyReads();
   return {
     put: (request, body, signal) => putObject(context, request, body, signal),

@@ -50,6 +50,9 @@ export const TEST_KEYS = {
   AWS_DEFAULT_REGION: TEST_REGION,
 };
 
+/** For `[s3]` in tests whose reads must prove what the shards hold. */
+export const NO_READ_CACHE = 'read_cache_mib = 0';
+
 export interface TestClusterOptions {
   readonly nodes: number;
   readonly dataShards: number;

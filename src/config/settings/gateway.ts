@@ -114,6 +114,13 @@ const SETTINGS = {
     as: 'transferMemoryBytes',
     defaultText: 'derived from the memory limit',
   }),
+  read_cache_mib: integer('Memory per node that caches reads of up to 256 KiB. 0 also ends read-ahead.', {
+    min: 0,
+    max: 16_384,
+    unit: 1024 ** 2,
+    as: 'readCacheBytes',
+    defaultText: 'derived from the memory limit',
+  }),
   direct_calls: flag('Pass GET, HEAD, PUT and listings to the local node in-process, bypassing NATS.', {
     default: true,
   }),

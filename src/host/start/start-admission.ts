@@ -1,13 +1,15 @@
 // Starts this node's admission control and the monitoring of resource pressure on its process.
 
 import { Admission } from '../../admission/admission.ts';
-import { budgetBytesFor } from '../../admission/memory-budget.ts';
+import { budgetBytesFor, readCacheBytesFor } from '../../admission/memory-budget.ts';
 import { MemoryRelease } from '../../admission/memory-release.ts';
 import type { Config } from '../../config/config.ts';
 import { bodyBuffers } from '../../core/buffer-pool.ts';
+import { PredastoreError } from '../../core/errors.ts';
 import { SHARD_OPERATIONS_PER_NODE_MAX, TRANSPORT_SOCKETS_MAX } from '../../core/limits.ts';
 import type { Readiness } from '../../gateway/node-routes.ts';
 import { nativeCore } from '../../native/addon.ts';
+import { FragmentCache } from '../../objects/read/cache/fragment-cache.ts';
 import { PressureWatch } from '../../platform/pressure.ts';
 import {
   collectGarbage,
@@ -19,6 +21,7 @@ import type { Runtime } from '../../config/node-settings.ts';
 
 export interface RunningAdmission {
   readonly admission: Admission;
+  readonly readCache: FragmentCache;
   /** Adds the load of this node to what `others` says about its readiness. */
   readiness(others: () => Promise<Readiness>): Promise<Readiness>;
   stop(): Promise<void>;
@@ -28,10 +31,13 @@ export interface RunningAdmission {
 const UPLOAD_STREAM_SHARE = 0.6;
 
 export function startAdmission(config: Config, { clock, log, metrics }: Runtime): RunningAdmission {
+  const capacityBytes = readCacheBytesOf(config);
+  const readCache = new FragmentCache({ capacityBytes, metrics, logger: log.child({ part: 'read cache' }) });
   const release = new MemoryRelease({
     reservedBytes: (): number => admission.reservedBytes,
     utilization: loopUtilizationMeter(),
-    collect: () => {
+    collect: (isNearLimit) => {
+      if (isNearLimit) readCache.clear();
       bodyBuffers.clear();
       collectGarbage();
     },
@@ -48,7 +54,7 @@ export function startAdmission(config: Config, { clock, log, metrics }: Runtime)
   const admission = new Admission({
     clock,
     metrics,
-    budgetBytes: config.s3.transferMemoryBytes ?? budgetBytesFor(memoryLimitBytes()),
+    budgetBytes: config.s3.transferMemoryBytes ?? budgetBytesFor(memoryLimitBytes() - capacityBytes),
     uploadsMax: Math.min(SHARD_OPERATIONS_PER_NODE_MAX, socketsMax) * UPLOAD_STREAM_SHARE,
     utilizationMeter: loopUtilizationMeter,
     pressure: watch.reason,
@@ -56,6 +62,7 @@ export function startAdmission(config: Config, { clock, log, metrics }: Runtime)
   watch.start();
   return {
     admission,
+    readCache,
     readiness: async (others) => {
       const pressure = watch.reason();
       if (pressure !== undefined) return { ready: false, reason: `under pressure: ${pressure}` };
@@ -66,6 +73,17 @@ export function startAdmission(config: Config, { clock, log, metrics }: Runtime)
       return Promise.resolve();
     },
   };
+}
+
+function readCacheBytesOf({ s3 }: Config): number {
+  const limitBytes = memoryLimitBytes();
+  const bytes = s3.readCacheBytes ?? readCacheBytesFor(limitBytes);
+  if (bytes <= limitBytes / 2) return bytes;
+  const halfMib = Math.floor(limitBytes / 2 / 1024 ** 2);
+  throw new PredastoreError(
+    'invalid-config',
+    `[s3] read_cache_mib is more than half of this node's memory limit. Set it to ${halfMib} or less.`,
+  );
 }
 
 /** A node that refuses some requests still serves the others, so it stays ready. */

@@ -14,6 +14,10 @@ import type { MultipartStore } from '../../objects/multipart/multipart-store.ts'
 import type { ObjectStore } from '../../objects/object-store.ts';
 import { createObjectStore } from '../../objects/stored-objects.ts';
 import { createMultipartStore } from '../../objects/multipart/stored-uploads.ts';
+import { CachedReads } from '../../objects/read/cache/cached-reads.ts';
+import type { ReadContext } from '../../objects/read/get-object.ts';
+import type { Lifecycle } from '../lifecycle.ts';
+import type { RunningAdmission } from './start-admission.ts';
 import type { LocalView } from '../../service/handler.ts';
 import { createErasureCode } from '../../shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../../shards/shard-client.ts';
@@ -36,8 +40,25 @@ export interface Stores {
   readonly view: LocalView;
 }
 
-/** What operations on objects are done with; maintenance uses the same. */
-export function createObjectContext(
+/** Returns what operations on objects are done with; maintenance uses the same. */
+export async function startObjects(
+  parts: Lifecycle,
+  plan: ObjectsPlan & { readonly load: RunningAdmission },
+  runtime: Runtime,
+): Promise<ReadContext> {
+  const context = createObjectContext(plan, runtime);
+  const { readCache: cache, admission } = plan.load;
+  if (cache.capacityBytes === 0) return context;
+  const cachedReads = await parts.start(
+    'read-ahead',
+    () => new CachedReads(context, { cache, metrics: runtime.metrics, isCongested: admission.isCongested }),
+    (started) => started.stop(),
+  );
+  // A spread would evaluate the getter of the erasure code once.
+  return Object.assign(context, { cachedReads });
+}
+
+function createObjectContext(
   { config, self, metadata, shards, ring, kmsSecrets }: ObjectsPlan,
   runtime: Runtime,
 ): ObjectContext {
@@ -63,7 +84,7 @@ export function createObjectContext(
   };
 }
 
-export function createStores(context: ObjectContext): Stores {
+export function createStores(context: ReadContext): Stores {
   const { metadata, clock, random } = context;
   return {
     objects: createObjectStore(context),

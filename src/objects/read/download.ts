@@ -23,7 +23,8 @@ import {
   SEND_WINDOWS_BYTES,
 } from '../transfer-memory.ts';
 import type { FollowedBlobs } from './followed-blobs.ts';
-import { openRange, type FillingBody, type OpenRange } from './open-range.ts';
+import type { CachedReads } from './cache/cached-reads.ts';
+import { openRange, openRangeWith, type FillingBody, type OpenRange } from './open-range.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
@@ -35,6 +36,8 @@ export interface DownloadPlan {
   readonly followed?: FollowedBlobs;
   /** Absent for the node's own reads, whose number is limited where they are made. */
   readonly admission: BodyAdmission | undefined;
+  /** Absent if the read must come from shards. */
+  readonly cache?: { readonly reads: CachedReads; readonly account: string } | undefined;
   /** Whether the shards may be deleted. Never throws. */
   readonly isReplaced: () => boolean;
 }
@@ -51,20 +54,18 @@ const ABANDONED_MS = 3 * STREAM_PROGRESS_TIMEOUT_MS;
 
 /** Like `openRange`, within the memory budget. Throws `overloaded` when the budget has no room. */
 export async function openDownload(context: BlobContext, plan: DownloadPlan): Promise<OpenRange> {
-  const { blobs, range, admission, followed } = plan;
+  const { range, admission } = plan;
   const lengthBytes = range.end - range.start;
   // So short a body takes no more memory than its connection.
-  if (admission === undefined || lengthBytes <= CELL_BYTES) return openRange(context, blobs, range, followed);
+  if (admission === undefined || lengthBytes <= CELL_BYTES) return openFirst(context, plan, range.end);
   const reservation = await admission.reserveDownload(ON_DEMAND_BYTES, lengthBytes);
   const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'download' : 'speculative';
   const readsAhead = reservation.tryGrow(readAheadBytes(lengthBytes), use);
   const end = readsAhead ? range.end : cellEndAfter(range.start);
-  const opened = await openRange(context, blobs, { start: range.start, end }, followed).catch(
-    (error: unknown) => {
-      reservation.release();
-      throw error;
-    },
-  );
+  const opened = await openFirst(context, plan, end).catch((error: unknown) => {
+    reservation.release();
+    throw error;
+  });
   if (opened.kind === 'gone') {
     reservation.release();
     return opened;
@@ -81,6 +82,20 @@ export async function openDownload(context: BlobContext, plan: DownloadPlan): Pr
       reservation.release();
     },
   };
+}
+
+/** Opens the range up to `end`. Long ranges bypass the cache, so that they do not empty it. */
+function openFirst(context: BlobContext, plan: DownloadPlan, end: number): Promise<OpenRange> {
+  const { blobs, range, followed, cache } = plan;
+  if (cache === undefined || end < range.end || range.end - range.start > SHORT_BODY_BYTES_MAX)
+    return openRange(context, blobs, { start: range.start, end }, followed);
+  const { reads, account } = cache;
+  return openRangeWith(
+    (blob, part, findSuccessor) => reads.open({ blob, range: part, account, findSuccessor }),
+    blobs,
+    range,
+    followed,
+  );
 }
 
 interface DownloadParts {

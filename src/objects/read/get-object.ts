@@ -20,6 +20,7 @@ import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlock, unlockObject } from '../customer-key.ts';
 import { addressOf, findRecord } from './find-record.ts';
 import { isLive } from '../commit/next-version.ts';
+import type { CachedReads } from './cache/cached-reads.ts';
 import { openDownload } from './download.ts';
 import type { OpenRange } from './open-range.ts';
 import { applyRange, rangeOfPart } from './range-header.ts';
@@ -32,17 +33,22 @@ import type { FoundObject, GetOutcome, GetRequest, HeadOutcome, ReadRefusal } fr
 import { EARLY_READS_MAX } from '../../core/limits.ts';
 import { settled } from '../../platform/supervise.ts';
 
+export interface ReadContext extends ObjectContext {
+  /** Absent if the read cache is turned off. */
+  readonly cachedReads?: CachedReads;
+}
+
 /** How often a read starts again because the object was replaced under it. */
 export const READ_TRIES_MAX = 8;
 
-export async function headObject(context: ObjectContext, request: GetRequest): Promise<HeadOutcome> {
+export async function headObject(context: ReadContext, request: GetRequest): Promise<HeadOutcome> {
   const found = await findRecord(context, request);
   return 'kind' in found ? found : judge(request, found);
 }
 
 /** `mayBeginEarly`: the shards of what the local view has may be opened while the leader is asked. */
 export async function getObject(
-  context: ObjectContext,
+  context: ReadContext,
   request: GetRequest,
   mayBeginEarly: boolean,
 ): Promise<GetOutcome> {
@@ -55,7 +61,7 @@ export async function getObject(
 }
 
 /** Opens the shards of what the local view has, while the leader is asked what there is. */
-function beginEarly(context: ObjectContext, request: GetRequest): EarlyRead | undefined {
+function beginEarly(context: ReadContext, request: GetRequest): EarlyRead | undefined {
   const guess = context.metadata.objects.peek(addressOf(request));
   if (guess === undefined || !isAskedFor(request, guess.record)) return undefined;
   const verdict = judge(request, guess);
@@ -67,7 +73,7 @@ function isAskedFor({ versionId }: GetRequest, record: ObjectRecord): boolean {
 }
 
 async function readFound(
-  context: ObjectContext,
+  context: ReadContext,
   request: GetRequest,
   early: EarlyRead | undefined,
 ): Promise<GetOutcome> {
@@ -88,14 +94,17 @@ async function readFound(
   throw new PredastoreError('shards-unavailable', 'the shards of the object cannot be found');
 }
 
-function open(context: ObjectContext, request: GetRequest, found: FoundObject): Promise<OpenRange> {
+function open(context: ReadContext, request: GetRequest, found: FoundObject): Promise<OpenRange> {
   const { record, range = { start: 0, end: record.size } } = found;
   const followed = new FollowedBlobs(context, addressOf(request), found);
   const isReplaced = (): boolean => followed.isReplaced();
+  // The node's own reads have no admission. They must see what the shards hold.
+  const reads = request.admission && context.cachedReads;
   return openDownload(context, {
     blobs: record.blobs,
     range,
     admission: request.admission,
+    cache: reads && { reads, account: request.bucket.account },
     followed,
     isReplaced,
   });

@@ -3,7 +3,7 @@
 import type { Cipher } from 'node:crypto';
 import { PredastoreError } from '../../core/errors.ts';
 import { BorrowedBufferBody, once, releasing, type ByteRange, type OutgoingBody } from '../../core/body.ts';
-import { openBlob, type OpenOutcome } from './read-blob.ts';
+import { openBlob, type FindSuccessor, type OpenOutcome } from './read-blob.ts';
 import type { FollowedBlobs } from './followed-blobs.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
@@ -29,21 +29,33 @@ export type OpenRange = OpenShards | { readonly kind: 'gone' };
  * Opens the shards of the first blob; those of the later ones are opened when their turn comes. With
  * `followed`, the read survives a re-encoding of the blobs.
  */
-export async function openRange(
+export function openRange(
   context: BlobContext,
   blobs: readonly BlobRecord[],
   range: ByteRange,
   followed?: FollowedBlobs,
 ): Promise<OpenRange> {
+  return openRangeWith((...read) => openBlob(context, ...read), blobs, range, followed);
+}
+
+type BlobOpener = (blob: BlobRecord, range: ByteRange, findSuccessor?: FindSuccessor) => Promise<OpenOutcome>;
+
+/** Like `openRange`, with another source of the blobs' bytes. */
+export async function openRangeWith(
+  open: BlobOpener,
+  blobs: readonly BlobRecord[],
+  range: ByteRange,
+  followed: FollowedBlobs | undefined,
+): Promise<OpenRange> {
   const lengthBytes = range.end - range.start;
   const [first, ...others] = partsOf(blobs, range);
   if (first === undefined) return openEmpty();
-  const opened = await openPart(context, first, followed);
+  const opened = await openPart(open, first, followed);
   if (opened.kind === 'gone') return opened;
   const { close, degradedShards } = opened;
   const read = (cipher: ObjectCipher | undefined): FillingBody => {
     const plain = deciphered(opened.bytes, first, cipher);
-    const all = others.length === 0 ? plain : chain(context, plain, { others, cipher, followed });
+    const all = others.length === 0 ? plain : chain(open, plain, { others, cipher, followed });
     return new BorrowedBufferBody(lengthBytes, releasing(all, close));
   };
   return { kind: 'open', degradedShards, read, close };
@@ -76,12 +88,12 @@ function partsOf(blobs: readonly BlobRecord[], range: ByteRange): BlobPart[] {
 }
 
 function openPart(
-  context: BlobContext,
+  open: BlobOpener,
   { blob, index, range }: BlobPart,
   followed: FollowedBlobs | undefined,
 ): Promise<OpenOutcome> {
-  if (followed === undefined) return openBlob(context, blob, range);
-  return openBlob(context, followed.blobs[index] ?? blob, range, () => {
+  if (followed === undefined) return open(blob, range);
+  return open(followed.blobs[index] ?? blob, range, () => {
     followed.refresh();
     return followed.blobs[index];
   });
@@ -94,13 +106,13 @@ interface LaterParts {
 }
 
 async function* chain(
-  context: BlobContext,
+  open: BlobOpener,
   first: AsyncIterable<Uint8Array>,
   { others, cipher, followed }: LaterParts,
 ): AsyncGenerator<Uint8Array> {
   yield* first;
   for (const part of others) {
-    const opened = await openPart(context, part, followed);
+    const opened = await openPart(open, part, followed);
     if (opened.kind === 'gone')
       throw new PredastoreError('shards-unavailable', 'a part of the object is gone');
     yield* deciphered(opened.bytes, part, cipher);

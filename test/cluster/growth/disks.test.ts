@@ -9,7 +9,7 @@ import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { placeMetadata } from '../../../src/data-directory/place-metadata.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -35,7 +35,7 @@ async function put(count: number): Promise<void> {
 
 beforeAll(async () => {
   const config = '[repair]\nmax_mib_per_second = 2\n';
-  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config });
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config, s3: NO_READ_CACHE });
   await cluster.s3(1, 6).send(new CreateBucketCommand({ Bucket }));
   await put(20);
   for (const name of ['second', 'third']) await mkdir(pathOf(name));

@@ -15,7 +15,7 @@ import {
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import { EVENT_STREAM } from '../../../src/events/event-log.ts';
-import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
+import { NO_READ_CACHE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -80,7 +80,7 @@ access_key_id = "${TEST_CREDENTIALS.accessKeyId}"
 secret_access_key = "${TEST_CREDENTIALS.secretAccessKey}"
 ca_file = "${join(centre.directory, 'certs', 'ca.pem')}"
 `;
-  cluster = await TestCluster.start({ nodes: 3, dataShards: 1, parityShards: 0, config });
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 1, parityShards: 0, config, s3: NO_READ_CACHE });
   await createBuckets();
   const client = cluster.s3(1, 6);
   for (const { request, Body } of objects) await client.send(new PutObjectCommand({ ...request, Body }));

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
 import { decodeBucket, decodeObject, encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { bucketSubject, METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 
 const body = randomBytes(200_000);
@@ -15,7 +15,7 @@ let cluster;
 let wire;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1 });
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, s3: NO_READ_CACHE });
   wire = cluster.wire(1, { silenceMs: 30_000 });
   await wire.send({ method: 'PUT', path: '/kept' });
 }, 120_000);

@@ -12,7 +12,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
-import { PREDASTORE, TestCluster } from '../../support/cluster.ts';
+import { NO_READ_CACHE, PREDASTORE, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -33,7 +33,14 @@ interval_seconds = 2
 [reclaim]
 grace_seconds = 10
 `;
-  cluster = await TestCluster.start({ nodes: 3, later: 1, dataShards: 2, parityShards: 1, config });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    later: 1,
+    dataShards: 2,
+    parityShards: 1,
+    config,
+    s3: NO_READ_CACHE,
+  });
   await cluster.s3(1).send(new CreateBucketCommand({ Bucket }));
   for (let n = 0; n < OBJECTS; n += 1) await put(cluster.s3(1, 6), `before/${n}`, 1 + n * 9_000);
 }, 180_000);

@@ -23,7 +23,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
-import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
+import { NO_READ_CACHE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
@@ -39,7 +39,14 @@ let older: string | undefined;
 let olderBody: Buffer;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 1, later: 2, dataShards: 1, parityShards: 0, config: CONFIG });
+  cluster = await TestCluster.start({
+    nodes: 1,
+    later: 2,
+    dataShards: 1,
+    parityShards: 0,
+    config: CONFIG,
+    s3: NO_READ_CACHE,
+  });
 }, 120_000);
 afterAll(async () => {
   await cluster.close();
@@ -130,7 +137,7 @@ test('one server grows to three by the configuration alone, also after a crash',
   // The view had not written the last commit yet.
   await rm(pathOf(1, 'view'), { recursive: true });
   await rename(pathOf(1, 'view.before'), pathOf(1, 'view'));
-  await cluster.reconfigure({ nodes: 3, dataShards: 2, parityShards: 1, config: CONFIG });
+  await cluster.reconfigure({ nodes: 3, dataShards: 2, parityShards: 1, config: CONFIG, s3: NO_READ_CACHE });
   await startAll();
   for (const node of NODES) await expectObjectsAt(node);
   expect(await readdir(pathOf(1, 'nats'))).toContainEqual(expect.stringMatching(/^store\.aside-/));

@@ -10,7 +10,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { TestCluster } from '../../support/cluster.ts';
+import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
 import { isVerifiable, verifiableBytes } from '../../support/verifiable-bytes.ts';
 
 const Bucket = 'objects';
@@ -18,7 +18,7 @@ let cluster: TestCluster;
 const acknowledged = new Map<string, Buffer>();
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1 });
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, s3: NO_READ_CACHE });
   await cluster.s3(1).send(new CreateBucketCommand({ Bucket }));
 }, 120_000);
 afterAll(async () => {

@@ -15,7 +15,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -32,7 +32,7 @@ max_mib_per_second = 1000
 [scrub]
 max_mib_per_second = 1000
 `;
-  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config });
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config, s3: NO_READ_CACHE });
   await cluster.s3(1).send(new CreateBucketCommand({ Bucket }));
 }, 120_000);
 afterAll(async () => {

@@ -24,7 +24,7 @@ import { ensureNatsServer } from '../../../src/nats-server/nats-binary.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
-import { ENTRY, nodeBusOf, TEST_CREDENTIALS, TEST_REGION } from '../cluster.ts';
+import { ENTRY, NO_READ_CACHE, nodeBusOf, TEST_CREDENTIALS, TEST_REGION } from '../cluster.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { until } from '../until.ts';
 import { Links } from './links.ts';
@@ -54,6 +54,8 @@ export interface FaultClusterOptions {
   readonly diskBytes?: number;
   /** More tables for the configuration. */
   readonly config?: string;
+  /** Default: off, because a cache would hide the loss of shards from the checks. */
+  readonly hasReadCache?: boolean;
   /** How `node` is started for an s3d. Default: as in production. */
   readonly processFlags?: readonly string[];
   /** The built `s3d.js` that the nodes run at first. Default: that of this checkout. */
@@ -389,6 +391,7 @@ secret_access_key = "${TEST_CREDENTIALS.secretAccessKey}"
 account_id = "${TEST_CREDENTIALS.accountId}"
 [s3]
 port = ${PORTS.s3}
+${options.hasReadCache === true ? '' : NO_READ_CACHE}
 ${entries.join('')}
 ${config}
 `;

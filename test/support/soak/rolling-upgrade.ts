@@ -38,6 +38,8 @@ const chance = new SeededChance(seed);
 tell(`seed ${seed}`);
 const shape = { nodes: 3, dataShards: 2, parityShards: 1, transport: 'quic' } as const;
 const cluster = await FaultCluster.start({
+  // The earlier release does not know the setting that turns it off.
+  hasReadCache: true,
   ...shape,
   entry,
   config: SHORTEST_GRACES,

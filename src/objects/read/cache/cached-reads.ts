@@ -1,0 +1,169 @@
+// Serves the short reads of clients from the fragment cache, fills it on a miss, and reads ahead into it.
+//
+// Only `openDownload` uses this module. Repair, scrubbing, re-encoding, copies and replication read shards.
+//
+// Invariants:
+//   C1. Only bytes from `openBlob` are stored. It delivers authenticated fragments, or cells computed from
+//       them.
+//   C2. A client never waits for read-ahead and never sees its failure.
+
+import type { BlobRecord } from '../../../contracts/records.ts';
+import { assert } from '../../../core/assert.ts';
+import type { ByteRange } from '../../../core/body.ts';
+import { bodyBuffers } from '../../../core/buffer-pool.ts';
+import { FRAGMENT_BODY_BYTES } from '../../../core/limits.ts';
+import { nextTurn } from '../../../platform/clock.ts';
+import type { CounterMetric, Metrics } from '../../../platform/metrics.ts';
+import { messageOf } from '../../../core/errors.ts';
+import type { BlobContext } from '../../object-context.ts';
+import { openBlob, type FindSuccessor, type OpenOutcome } from '../read-blob.ts';
+import { fragmentsOf, type FragmentCache, type Span } from './fragment-cache.ts';
+import { SequentialRanges } from './sequential-ranges.ts';
+
+const WINDOW_BYTES_MAX = 1024 * 1024;
+/** A window is at most this part of the cache, so that a small cache does not evict it before it is used. */
+const WINDOW_SHARE_MAX = 1 / 16;
+/** Bounds the buffers and the shard streams that read-ahead takes. */
+const READS_AHEAD_MAX = 16;
+
+export interface CachedReadsOptions {
+  readonly cache: FragmentCache;
+  readonly metrics: Metrics;
+  /** Nothing is read ahead while this is true. */
+  readonly isCongested: () => boolean;
+}
+
+export interface CachedRead {
+  readonly blob: BlobRecord;
+  readonly range: ByteRange;
+  /** The account whose share of the cache the fragments count against. */
+  readonly account: string;
+  readonly findSuccessor: FindSuccessor | undefined;
+}
+
+/** The number of degraded shards that a read met, or that its blob no longer exists. */
+type Fetched = number | 'gone';
+
+export class CachedReads {
+  readonly #context: BlobContext;
+  readonly #cache: FragmentCache;
+  readonly #isCongested: () => boolean;
+  readonly #sequences: SequentialRanges;
+  readonly #counters: Readonly<Record<'hits' | 'misses' | 'hitBytes' | 'aheadBytes', CounterMetric>>;
+  /** The shard reads that clients wait for, by blob and range. */
+  readonly #misses = new Map<string, Promise<Fetched>>();
+  readonly #readsAhead = new Set<Promise<void>>();
+  #isStopped = false;
+
+  constructor(context: BlobContext, { cache, metrics, isCongested }: CachedReadsOptions) {
+    this.#context = context;
+    this.#cache = cache;
+    this.#isCongested = isCongested;
+    this.#sequences = new SequentialRanges(
+      Math.min(WINDOW_BYTES_MAX, cache.capacityBytes * WINDOW_SHARE_MAX),
+    );
+    this.#counters = {
+      hits: metrics.counter('predastore_read_cache_hits_total', 'Short reads that needed no shard'),
+      misses: metrics.counter('predastore_read_cache_misses_total', 'Short reads that needed shards'),
+      hitBytes: metrics.counter('predastore_read_cache_hit_bytes_total', 'Bytes served by cache hits'),
+      aheadBytes: metrics.counter('predastore_read_ahead_bytes_total', 'Bytes read ahead into the cache'),
+    };
+  }
+
+  /** Like `openBlob`, but the whole range is in memory when it resolves. */
+  async open(read: CachedRead): Promise<OpenOutcome> {
+    const { blob, range } = read;
+    const { start, end } = fragmentsOf(range, blob.size);
+    const span = { write: blob.write, start, bytes: bodyBuffers.take(end - start) };
+    // Large transfers must yield to short reads that open no shard, too.
+    this.#context.bodyTurns.begin(range.end - range.start);
+    const missing = this.#cache.copyTo(span, range);
+    this.#readAhead(read);
+    if (missing === undefined) {
+      this.#counters.hits.add(1);
+      this.#counters.hitBytes.add(range.end - range.start);
+    } else this.#counters.misses.add(1);
+    const fetched = missing === undefined ? 0 : await this.#fetchOnce(read, span, missing);
+    if (fetched === 'gone') return { kind: 'gone' };
+    const bytes = lend(span.bytes.subarray(range.start - start, range.end - start));
+    return { kind: 'open', bytes, degradedShards: fetched, close: () => undefined };
+  }
+
+  /** Starts no more read-ahead, and waits for that which is running. Its shard reads have timeouts. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all(this.#readsAhead);
+  }
+
+  /** Concurrent misses of the same fragments share one shard read. If it fails, each tries for itself. */
+  async #fetchOnce(read: CachedRead, span: Span, missing: ByteRange): Promise<Fetched> {
+    const name = `${span.write}@${missing.start}-${missing.end}`;
+    const part = partOf(span, missing);
+    const running = this.#misses.get(name);
+    if (running !== undefined) {
+      const [shared] = await Promise.allSettled([running]);
+      const isShared = shared.status === 'fulfilled' && shared.value !== 'gone';
+      if (isShared && this.#cache.copyTo(part, read.range) === undefined) return shared.value;
+      return this.#fetch(read, part, read.range.end);
+    }
+    const fetching = this.#fetch(read, part, read.range.end);
+    this.#misses.set(name, fetching);
+    try {
+      return await fetching;
+    } finally {
+      this.#misses.delete(name);
+    }
+  }
+
+  /** Fills the span from shards and stores it. */
+  async #fetch({ blob, account, findSuccessor }: CachedRead, span: Span, readEnd: number): Promise<Fetched> {
+    const range = { start: span.start, end: span.start + span.bytes.length };
+    const opened = await openBlob(this.#context, blob, range, findSuccessor);
+    if (opened.kind === 'gone') return 'gone';
+    let filled = 0;
+    for await (const portion of opened.bytes) {
+      span.bytes.set(portion, filled);
+      filled += portion.length;
+    }
+    assert(filled === span.bytes.length, 'a blob delivers the whole range');
+    this.#cache.store(span, account, readEnd);
+    return opened.degradedShards;
+  }
+
+  readonly #mayReadAhead = (): boolean =>
+    !this.#isStopped && this.#readsAhead.size < READS_AHEAD_MAX && !this.#isCongested();
+
+  #readAhead(read: CachedRead): void {
+    const { write } = read.blob;
+    const ahead = this.#sequences.observe(read.blob, read.range, this.#mayReadAhead);
+    if (ahead === undefined) return;
+    let { start } = ahead;
+    while (start < ahead.end && this.#cache.has(write, start)) start += FRAGMENT_BODY_BYTES;
+    if (start >= ahead.end) return;
+    const running: Promise<void> = this.#fetchAhead(read, { start, end: ahead.end })
+      .catch((error: unknown) =>
+        this.#context.logger.debug('read-ahead failed', { write, reason: messageOf(error) }),
+      )
+      .finally(() => this.#readsAhead.delete(running));
+    this.#readsAhead.add(running);
+  }
+
+  async #fetchAhead(read: CachedRead, { start, end }: ByteRange): Promise<void> {
+    // The client's own request goes out first.
+    await nextTurn();
+    if (this.#isStopped) return;
+    const span = { write: read.blob.write, start, bytes: bodyBuffers.take(end - start) };
+    if ((await this.#fetch(read, span, 0)) !== 'gone') this.#counters.aheadBytes.add(end - start);
+    bodyBuffers.give(span.bytes);
+  }
+}
+
+function partOf({ write, start, bytes }: Span, range: ByteRange): Span {
+  return { write, start: range.start, bytes: bytes.subarray(range.start - start, range.end - start) };
+}
+
+/** Yields a pooled buffer, and returns it to the pool when the reader asks for more. */
+async function* lend(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield await Promise.resolve(bytes);
+  bodyBuffers.give(bytes);
+}
