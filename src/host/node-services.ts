@@ -37,7 +37,7 @@ import type { Identities } from './start/start-identities.ts';
 import type { ClusterKeys } from './start/start-keys.ts';
 import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
 import { RingChanges } from '../cluster/ring-changes.ts';
-import { createObjectContext, createStores, declareBuckets } from './start/start-objects.ts';
+import { createStores, declareBuckets, startObjects } from './start/start-objects.ts';
 import { startReencoding, type Reencoding, type ReencodingPlan } from './start/start-reencoding.ts';
 import { startRateLimits, withGatewayLimit } from './start/start-rate-limits.ts';
 import { startStorageConfig } from './start/start-storage-config.ts';
@@ -157,10 +157,8 @@ export class NodeServices {
     const { config, node } = this.#settings;
     const self = node.id;
     const ring = new ClusterRing(config, metadata.members);
-    const objects = createObjectContext(
-      { config, self, metadata, shards, ring, kmsSecrets: keyService },
-      this.#runtime,
-    );
+    const stored = { config, self, metadata, shards, ring, kmsSecrets: keyService, load: this.#ground.load };
+    const objects = await startObjects(this.#parts, stored, this.#runtime);
     const stores = createStores(objects);
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
     const accessLog = await this.#startAccessLog({ bus, metadata });
