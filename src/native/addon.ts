@@ -232,7 +232,7 @@ export interface NativeCore {
   frontEnd(front: Front, now: 0 | 1): void;
   /**
    * Binds a socket; throws with the system's reason. Members show a certificate (DER) with its key, hosts a
-   * chain (PEM); of a visitor `certificate` has the authorities that it trusts (PEM).
+   * chain (PEM); of a visitor `certificate` has the authorities that it trusts (PEM). Members ignore `alpn`.
    */
   quicOpen(
     listener: QuicListener,
@@ -242,6 +242,7 @@ export interface NativeCore {
     ip: string,
     port: number,
     role: number,
+    alpn: string,
   ): QuicEndpoint;
   quicPort(endpoint: QuicEndpoint): number;
   /**

@@ -14,6 +14,7 @@ import type { QuicLimits } from './quic-library.ts';
 import { openPipeWithin } from '../framing/raw-pipe.ts';
 import { QuicSocket } from './quic-socket.ts';
 
+const ALPN = 'predastore-http/1.1';
 const MIB = 1024 * 1024;
 const LIMITS: QuicLimits = {
   handshakeTimeoutMs: 10_000,
@@ -72,7 +73,7 @@ export class HttpQuicServer {
   static async open(core: NativeCore, options: HttpQuicServerOptions): Promise<HttpQuicServer> {
     const { host, port } = options;
     const ip = await addressOf(host);
-    const at = { ip, port, role: QuicRole.HOST };
+    const at = { ip, port, role: QuicRole.HOST, alpn: ALPN };
     // The endpoint derives its stateless reset tokens from the key.
     const keyOnly = { ...chainOf(options), certificate: NO_CERTIFICATE };
     const opened = new HttpQuicServer(new CoreEndpoint(core, keyOnly, numbersOf(LIMITS), at), options);
@@ -167,7 +168,7 @@ export class HttpQuicClient {
       firstWindowBytes: LIMITS.connectionWindowBytes,
       keepAliveMs: KEEP_ALIVE_MS,
     });
-    const at = { ip: isIP(ip) === 6 ? '::' : '0.0.0.0', role: QuicRole.VISITOR };
+    const at = { ip: isIP(ip) === 6 ? '::' : '0.0.0.0', role: QuicRole.VISITOR, alpn: ALPN };
     return new HttpQuicClient(new CoreEndpoint(core, trust, numbers, at), ip, options);
   }
 

@@ -80,9 +80,10 @@ export function numbersOf(limits: QuicLimits): Buffer {
   const { idleTimeoutMs, keepAliveMs, streams, streamWindowBytes, connectionWindowBytes } = limits;
   const { socketBufferBytes, firstWindowBytes = connectionWindowBytes, isLossy = false } = limits;
   const windows = [streamWindowBytes, connectionWindowBytes, socketBufferBytes, firstWindowBytes];
-  const numbers = Buffer.alloc(32);
-  for (const [at, number] of [idleTimeoutMs, keepAliveMs, streams, ...windows, Number(isLossy)].entries())
-    numbers.writeUInt32BE(number, 4 * at);
+  const { connections = 0xffff_ffff } = limits;
+  const values = [idleTimeoutMs, keepAliveMs, streams, ...windows, Number(isLossy), connections];
+  const numbers = Buffer.alloc(4 * values.length);
+  for (const [at, value] of values.entries()) numbers.writeUInt32BE(value, 4 * at);
   return numbers;
 }
 
@@ -92,6 +93,8 @@ interface EndpointPlace {
   readonly port?: number;
   /** One of QuicRole. */
   readonly role: number;
+  /** The application protocol of a host or a visitor. */
+  readonly alpn?: string;
 }
 
 export class CoreEndpoint implements QuicServer {
@@ -113,11 +116,11 @@ export class CoreEndpoint implements QuicServer {
     core: NativeCore,
     { certificate, key }: QuicCertificate,
     numbers: Buffer,
-    { ip, port = 0, role }: EndpointPlace,
+    { ip, port = 0, role, alpn = '' }: EndpointPlace,
   ) {
     this.#core = core;
     this.#closed = new Promise((resolve) => (this.#settleClosed = resolve));
-    this.#handle = core.quicOpen(this.#onEvent, certificate, key, numbers, ip, port, role);
+    this.#handle = core.quicOpen(this.#onEvent, certificate, key, numbers, ip, port, role, alpn);
   }
 
   get port(): number {

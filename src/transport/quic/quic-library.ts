@@ -35,6 +35,8 @@ export interface QuicLimits {
   readonly idleTimeoutMs: number;
   readonly keepAliveMs: number;
   readonly streams: number;
+  /** Inbound connections, including unfinished handshakes. Only the native core has this limit. */
+  readonly connections?: number;
   readonly streamWindowBytes: number;
   readonly connectionWindowBytes: number;
   /** What a connection may have under way until as much of it was read; default: the window. */

@@ -220,6 +220,8 @@ pub struct Settings {
     pub window: VarInt,
     /// The most streams that a peer may have open.
     pub streams: u32,
+    /// The most connections, including unfinished handshakes. Further ones are refused.
+    pub connections: usize,
     pub transport: TransportConfigMaker,
 }
 
@@ -536,7 +538,14 @@ impl Driver {
     }
 
     fn accept(&mut self, now: Instant, incoming: Incoming, answer: &mut Vec<u8>) {
-        if self.peers.len() >= UNPROVEN_MAX && !incoming.remote_address_validated() {
+        if self.peers.len() >= self.settings.connections {
+            let transmit = self.endpoint.refuse(incoming, answer);
+            self.send(&transmit, answer);
+            return;
+        }
+        // Packets with forged source addresses can occupy only half of the connections.
+        let unproven_max = UNPROVEN_MAX.min(self.settings.connections / 2);
+        if self.peers.len() >= unproven_max && !incoming.remote_address_validated() {
             if let Ok(transmit) = self.endpoint.retry(incoming, answer) {
                 self.send(&transmit, answer);
             }

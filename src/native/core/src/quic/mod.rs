@@ -32,6 +32,7 @@ pub struct QuicEndpoint {
     shared: Arc<Shared>,
     turns: Arc<Turns>,
     port: u16,
+    alpn: String,
     dialled: AtomicU32,
 }
 
@@ -41,17 +42,18 @@ impl QuicEndpoint {
     }
 }
 
-/// `quicOpen(listener, certificate, key, settings, ip, port, role)`
+/// `quicOpen(listener, certificate, key, settings, ip, port, role, alpn)`
 pub fn open(call: &mut Call) -> Answer {
     let certificate = call.memory(1)?.to_vec();
     let key = call.memory(2)?.to_vec();
-    let numbers = call.copy::<32>(3)?;
+    let numbers = call.copy::<36>(3)?;
     let address = SocketAddr::new(ip(call, 4)?, call.number(5)? as u16);
     let number = |at: usize| u32::from_be_bytes(numbers[4 * at..4 * at + 4].try_into().expect("4 bytes"));
     let (idle, keep_alive) = (number(0), number(1));
     let (streams, stream_window, window) = (number(2), number(3), number(4));
     let (first_window, is_lossy) = (number(6), number(7) == 1);
-    let Role { client, server, mut config } = role(call.number(6)?, certificate, key)?;
+    let alpn = call.text(7)?;
+    let Role { client, server, mut config } = role(call.number(6)?, certificate, key, &alpn)?;
     let socket = UdpSocket::bind(address).map_err(|error| error.to_string())?;
     let state = UdpSocketState::new((&socket).into()).map_err(|error| error.to_string())?;
     enlarge_buffers(&socket, number(5));
@@ -64,6 +66,7 @@ pub fn open(call: &mut Call) -> Answer {
         first_window: first_window.into(),
         window: VarInt::from_u32(window),
         streams,
+        connections: number(8) as usize,
         transport: Box::new(move || {
             let mut config = TransportConfig::default();
             let mut acks = AckFrequencyConfig::default();
@@ -92,7 +95,7 @@ pub fn open(call: &mut Call) -> Answer {
     })?;
     let turns = made.ok_or("no thread")?;
     Home::settle(call, Box::new(turns.clone())).inspect_err(|_| shared.stop())?;
-    call.wrap(QuicEndpoint { shared, turns, port, dialled: AtomicU32::new(0) })
+    call.wrap(QuicEndpoint { shared, turns, port, alpn, dialled: AtomicU32::new(0) })
 }
 
 struct Role {
@@ -102,11 +105,11 @@ struct Role {
 }
 
 /// 0 and 1: a member of the cluster, which others may (1) dial. 2: dials whoever the authorities in `certificate` vouch for.
-/// 3: shows a certificate to anybody. PEM for the last two, else DER.
-fn role(number: u32, certificate: Vec<u8>, key: Vec<u8>) -> Result<Role, Refusal> {
+/// 3: shows a certificate to anybody. PEM for the last two, else DER. Members ignore `alpn`.
+fn role(number: u32, certificate: Vec<u8>, key: Vec<u8>, alpn: &str) -> Result<Role, Refusal> {
     let mut config = EndpointConfig::default();
     if number == 2 {
-        let client = ClientConfig::new(Arc::new(tls::visitor(&certificate)?));
+        let client = ClientConfig::new(Arc::new(tls::visitor(&certificate, alpn)?));
         return Ok(Role { client: Some(client), server: None, config });
     }
     if number == 3 {
@@ -116,7 +119,7 @@ fn role(number: u32, certificate: Vec<u8>, key: Vec<u8>) -> Result<Role, Refusal
         let seed = u64::from_be_bytes(seed.as_ref()[..8].try_into().expect("8 bytes"));
         config.reset_key(Arc::new(secret));
         config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(seed)));
-        let server = ServerConfig::with_crypto(Arc::new(tls::host(certificate, key)?));
+        let server = ServerConfig::with_crypto(Arc::new(tls::host(certificate, key, alpn)?));
         return Ok(Role { client: None, server: Some(server), config });
     }
     let (client, server) = tls::configs(certificate, key).map_err(|error| error.to_string())?;
@@ -126,7 +129,8 @@ fn role(number: u32, certificate: Vec<u8>, key: Vec<u8>) -> Result<Role, Refusal
 
 /// `quicSecure(endpoint, certificates, key)`: what new connections are shown; PEM.
 pub fn secure(call: &mut Call) -> Answer {
-    let server = tls::host(call.memory(1)?.to_vec(), call.memory(2)?.to_vec())?;
+    let alpn = &QuicEndpoint::of(call, 0)?.alpn;
+    let server = tls::host(call.memory(1)?.to_vec(), call.memory(2)?.to_vec(), alpn)?;
     let server = ServerConfig::with_crypto(Arc::new(server));
     QuicEndpoint::of(call, 0)?.shared.order(Order::Secure(Box::new(server)));
     QuicEndpoint::of(call, 0)?.turns.flush(true);

@@ -23,8 +23,6 @@ use crate::node::Refusal;
 
 /// The protocol name of libp2p, whose identities the nodes use.
 const ALPN: &[u8] = b"libp2p";
-/// HTTP/1.1, a connection in each stream.
-const HTTP_ALPN: &[u8] = b"predastore-http/1.1";
 
 // Warns that it lacks post-quantum key exchange, which ring does not have.
 #[allow(deprecated)]
@@ -41,14 +39,14 @@ fn provider() -> Arc<CryptoProvider> {
 }
 
 /// Shows a certificate of HTTPS, and asks for none.
-pub fn host(certificates: Vec<u8>, key: Vec<u8>) -> Result<QuicServerConfig, Refusal> {
+pub fn host(certificates: Vec<u8>, key: Vec<u8>, alpn: &str) -> Result<QuicServerConfig, Refusal> {
     let mut config = (*front::config(certificates, key, 13)?).clone();
-    config.alpn_protocols = vec![HTTP_ALPN.to_vec()];
+    config.alpn_protocols = vec![alpn.into()];
     config.try_into().map_err(no_suite)
 }
 
 /// Trusts whom HTTPS would trust.
-pub fn visitor(authorities: &[u8]) -> Result<QuicClientConfig, Refusal> {
+pub fn visitor(authorities: &[u8], alpn: &str) -> Result<QuicClientConfig, Refusal> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authorities).flatten());
     let mut config = rustls::ClientConfig::builder_with_provider(provider())
@@ -56,7 +54,7 @@ pub fn visitor(authorities: &[u8]) -> Result<QuicClientConfig, Refusal> {
         .map_err(|error| error.to_string())?
         .with_root_certificates(roots)
         .with_no_client_auth();
-    config.alpn_protocols = vec![HTTP_ALPN.to_vec()];
+    config.alpn_protocols = vec![alpn.into()];
     config.try_into().map_err(no_suite)
 }
 

@@ -1,0 +1,11 @@
+module node-status-client
+
+go 1.26
+
+require github.com/quic-go/quic-go v0.61.0
+
+require (
+	golang.org/x/crypto v0.54.0 // indirect
+	golang.org/x/net v0.56.0 // indirect
+	golang.org/x/sys v0.47.0 // indirect
+)
