@@ -38,6 +38,15 @@ fetch_from_conda vault vault
 fetch_from_conda minio minio-server
 fetch_from_conda garage garage
 
+# The Go client for the NodeStatus tests. Its modules are fetched here, because tests talk only to loopback.
+build_node_status_client() {
+  local source=test/support/node-status-client program=$PWD/.cache/node-status-client
+  [ -x "$program" ] && [ -z "$(find "$source" -type f -newer "$program")" ] && return
+  GOFIPS140=v1.0.0 timeout 300 go -C "$source" build -buildvcs=false -o "$program" . >/dev/null 2>&1 && touch "$program" ||
+    echo 'tests skip what could not be built: the NodeStatus client (needs Go 1.26)' >&2
+}
+build_node_status_client
+
 [ ${#missing[@]} -eq 0 ] && exit 0
 if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
   echo "tests skip what is not installed: apt-get install ${missing[*]}" >&2

@@ -43,6 +43,8 @@ export interface StatusSources {
   readonly vault?: { readonly problem: string | undefined } | undefined;
   /** Of the S3 endpoint; absent: it has none. */
   readonly certificate: Pick<ServedCertificate, 'expiresMs'> | undefined;
+  /** Absent unless the node is a `[[host]]` with a meta node. */
+  readonly statusPort?: { readonly problem: string | undefined } | undefined;
 }
 
 export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'AdminStatus'>> {
@@ -80,6 +82,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     supports_reencoding: true,
     ...sources.reencoding?.(),
     ...vaultOf(sources),
+    ...statusPortOf(sources),
     ...conflictsOf(sources),
     ...(viewProblem !== undefined && { view_problem: viewProblem }),
     ...(certificate === undefined
@@ -98,6 +101,11 @@ const NATIVE_CORE: StatusFields = {
 function conflictsOf({ layout, metadata }: StatusSources): StatusFields {
   const conflicts = configConflicts(layout, metadata.members);
   return conflicts.length === 0 ? {} : { config_conflicts: conflicts };
+}
+
+function statusPortOf({ statusPort }: StatusSources): StatusFields {
+  const problem = statusPort?.problem;
+  return problem === undefined ? {} : { node_status_problem: problem.slice(0, 1024) };
 }
 
 function vaultOf({ vault }: StatusSources): StatusFields {

@@ -94,6 +94,7 @@ function mixedVersions({ version }: Status, all: ReadonlySet<string>): Check {
 
 function checkStatus(status: Status, isSelfChecked: boolean, nowMs: number): readonly Check[] {
   const { native_core_problem: coreProblem, certificate_expires: expires } = status;
+  const { node_status_problem: probeProblem } = status;
   const served =
     expires === undefined ? [] : [checkExpiry('The served certificate', Date.parse(expires), nowMs)];
   return [
@@ -102,6 +103,9 @@ function checkStatus(status: Status, isSelfChecked: boolean, nowMs: number): rea
     ...(coreProblem === undefined
       ? []
       : [warning('versions', 'The native core is not loaded, so the node is slower.', coreProblem)]),
+    ...(probeProblem === undefined
+      ? []
+      : [warning('ports', 'Spinifex cannot probe the node, and will not move VMs to its host.', probeProblem)]),
     ...served,
   ];
 }

@@ -141,15 +141,21 @@ export async function startServedCertificate(
 ): Promise<ServedCertificate | undefined> {
   const { config, node, tls } = settings;
   if (!config.s3.tls || node.gateway === undefined) return undefined;
-  if (tls !== undefined) {
-    const given = { locate: () => Promise.resolve(tls), intervalMs: FILES_INTERVAL_MS };
-    return ServedCertificate.start(given, runtime);
-  }
+  if (tls !== undefined) return watchCertificateFiles(tls, runtime);
   const authority = await openS3Authority(clusterKey);
   const hosts = endpointNames(config, [node]);
   const locate = (): Promise<CertificateFiles> =>
     ensureCertificates({ directory, hosts, authority, ...runtime });
   return ServedCertificate.start({ locate, intervalMs: OWN_INTERVAL_MS }, runtime);
+}
+
+/** Serves the operator's files, and reloads them when they change. */
+export function watchCertificateFiles(
+  files: NonNullable<NodeSettings['tls']>,
+  runtime: Runtime,
+): Promise<ServedCertificate> {
+  const source = { locate: () => Promise.resolve(files), intervalMs: FILES_INTERVAL_MS };
+  return ServedCertificate.start(source, runtime);
 }
 
 async function load(source: CertificateSource): Promise<TlsMaterial> {

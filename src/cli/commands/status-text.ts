@@ -34,6 +34,7 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     '',
     ...uncheckedOf(findings),
     ...nativeCoresOf(nodes),
+    ...statusPortsOf(nodes),
     ...vaultOf(nodes),
     ...layoutOf(health),
   ];
@@ -172,6 +173,14 @@ function nativeCoresOf(nodes: readonly NodeState[]): readonly string[] {
         : [`Node ${id} runs without the native core: ${reply.native_core_problem}.`],
     ),
   ];
+}
+
+function statusPortsOf(nodes: readonly NodeState[]): readonly string[] {
+  return nodes.flatMap(({ id, status: reply }) =>
+    reply?.node_status_problem === undefined
+      ? []
+      : [`Spinifex cannot probe node ${id}: ${reply.node_status_problem}.`],
+  );
 }
 
 function vaultOf(nodes: readonly NodeState[]): readonly string[] {

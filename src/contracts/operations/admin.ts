@@ -135,6 +135,10 @@ export const adminStatus = operation('AdminStatus', {
       'Whether it last found Vault reachable and unsealed; absent without `[vault]`.',
     ).optional(),
     vault_problem: text(1024, 'Why it cannot use Vault; absent if it can.').optional(),
+    node_status_problem: text(
+      1024,
+      "Why it cannot answer Spinifex's NodeStatus probe, and the remedy; absent if it can or need not.",
+    ).optional(),
     ring_epoch: counter(
       'Epoch of the ring in its view; absent while the ring comes from the configuration.',
     ).optional(),
