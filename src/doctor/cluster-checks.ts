@@ -105,7 +105,13 @@ function checkStatus(status: Status, isSelfChecked: boolean, nowMs: number): rea
       : [warning('versions', 'The native core is not loaded, so the node is slower.', coreProblem)]),
     ...(probeProblem === undefined
       ? []
-      : [warning('ports', 'Spinifex cannot probe the node, and will not move VMs to its host.', probeProblem)]),
+      : [
+          warning(
+            'ports',
+            'Spinifex cannot probe the node, and will not move VMs to its host.',
+            probeProblem,
+          ),
+        ]),
     ...served,
   ];
 }

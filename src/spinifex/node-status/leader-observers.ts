@@ -32,7 +32,11 @@ export function observeThroughPeers(config: Config, bus: Bus): LeaderObserver {
       storageNodes(config).map(async ({ id }) => {
         const status = await ask(id, 'AdminStatus');
         if (status === undefined || !isReady(status) || status.leader === '') return undefined;
-        return { server: status.leader, commitIndex: status.commit_index, appliedIndex: status.applied_index };
+        return {
+          server: status.leader,
+          commitIndex: status.commit_index,
+          appliedIndex: status.applied_index,
+        };
       }),
     );
 }

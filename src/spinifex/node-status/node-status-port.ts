@@ -103,7 +103,11 @@ export class NodeStatusPort {
         return 'done';
       }
       const place = { ip: await addressOf(host), port, certificate: certificate.current };
-      const server = new StatusServer(nativeCore, { ...this.#runtime, ...place, answer: () => this.#reply() });
+      const server = new StatusServer(nativeCore, {
+        ...this.#runtime,
+        ...place,
+        answer: () => this.#reply(),
+      });
       this.#server = server;
       this.#follow(server, certificate);
       return 'done';
@@ -137,7 +141,9 @@ export class NodeStatusPort {
 
   #report(problem: string): void {
     if (problem !== this.problem)
-      this.#runtime.log.warn('Spinifex cannot probe this node and will not move VMs to this host', { problem });
+      this.#runtime.log.warn('Spinifex cannot probe this node and will not move VMs to this host', {
+        problem,
+      });
     this.problem = problem;
   }
 
