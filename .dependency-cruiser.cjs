@@ -61,6 +61,10 @@ const MAY_IMPORT = {
     ...['config', 'transport', 'metadata', 'service', 'outbound', 'pki', 'data-directory', 'cluster'],
   ],
   observability: [...GROUND, 'config', 'bus', 'segments', 'shards', 'metadata', 'maintenance', 'gateway'],
+  spinifex: [
+    ...GROUND,
+    ...['native', 'config', 'bus', 'transport', 'metadata', 'health', 'pki', 'nats-server'],
+  ],
   // The console runs in browsers, and imports only types from other modules.
   console: ['contracts'],
 };

@@ -39,6 +39,8 @@ import { tracedShards } from '../observability/tracing/traced-parts.ts';
 import { startSites } from './start/start-replication.ts';
 import { mayHoldShards } from '../disks/stored-disks.ts';
 import { startUsageGauges } from '../observability/usage-gauges.ts';
+import type { LeaderObserver } from '../spinifex/node-status/leader-check.ts';
+import { observeThroughPeers, observeThroughView } from '../spinifex/node-status/leader-observers.ts';
 import { NodeServices, type Ground, type Planes } from './node-services.ts';
 
 export class NodeParts {
@@ -70,7 +72,7 @@ export class NodeParts {
   /** Resolves when the node answers requests: with its store, if it has opened one. */
   async start(keys: NodeKeys): Promise<ShardStore | undefined> {
     const { storage, gateway } = this.#settings.node;
-    if (storage === undefined && gateway === undefined) return undefined;
+    if ((storage ?? gateway ?? this.#ground.statusPort) === undefined) return undefined;
     const bus = await this.#withClusterKeyCheck(keys, () => this.#connectBus(keys.clusterKey));
     const traffic = await this.#parts.start(
       'traffic',
@@ -82,7 +84,12 @@ export class NodeParts {
       traffic,
     });
     if (storage === undefined) {
-      await services.startGatewayOnly(bus, await this.#startIdentities({ bus, clusterKey: keys.clusterKey }));
+      if (gateway !== undefined)
+        await services.startGatewayOnly(
+          bus,
+          await this.#startIdentities({ bus, clusterKey: keys.clusterKey }),
+        );
+      await this.#reportLeader(observeThroughPeers(this.#settings.config, bus));
       return undefined;
     }
     const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
@@ -124,7 +131,16 @@ export class NodeParts {
     );
     const members = present(this.#members, 'the metadata members');
     await services.start({ ...planes, members }, { ...made, identities, sites, enrollment });
+    await this.#reportLeader(observeThroughView(metadata, this.#layout));
     return planes.disks.store;
+  }
+
+  async #reportLeader(observer: LeaderObserver): Promise<void> {
+    await this.#parts.start(
+      'leader reports',
+      () => this.#ground.statusPort?.observe(observer),
+      (end) => Promise.resolve().then(end),
+    );
   }
 
   #withClusterKeyCheck<T>(keys: NodeKeys, work: () => Promise<T>): Promise<T> {

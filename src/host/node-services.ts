@@ -48,6 +48,7 @@ import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
 import type { TrafficExchange } from '../observability/traffic/traffic-exchange.ts';
 import { startReplication } from './start/start-replication.ts';
 import type { Sites } from '../replication/sites/replication-sites.ts';
+import type { NodeStatusPort } from '../spinifex/node-status/node-status-port.ts';
 
 /** Operations under way may take this long to end. */
 const SERVICE_DRAIN_MS = 10_000;
@@ -86,6 +87,7 @@ export interface Ground {
   readonly directory: DataDirectory;
   readonly load: RunningAdmission;
   readonly certificate: ServedCertificate | undefined;
+  readonly statusPort: NodeStatusPort | undefined;
   readonly layout: ClusterLayout;
   readonly role: LocalRole;
   readonly endpoint: S3Endpoint;
@@ -135,8 +137,8 @@ export class NodeServices {
     const { log } = this.#runtime;
     log.error('metadata is fenced: this node serves nothing until the stream is restored (docs/operate.md)');
     const membership = new ClusterMembership(config, metadata.members);
-    const { layout, certificate } = this.#ground;
-    const sources = { config, layout, self, metadata, membership, certificate };
+    const { layout, certificate, statusPort } = this.#ground;
+    const sources = { config, layout, self, metadata, membership, certificate, statusPort };
     const reports = await this.#startReports(bus, new ClusterRing(config, metadata.members), sources);
     const { admission } = this.#ground.load;
     const plan = { config, layout, self, bus, identities, admission, metadata, ...reports };
@@ -220,14 +222,14 @@ export class NodeServices {
     data: Pick<MaintenanceParts, 'objects' | 'stores'> & { readonly ring: ClusterRing },
   ): Promise<{ admin: AdminHandlers; readiness: () => Promise<Readiness> }> {
     const { config, node } = this.#settings;
-    const { layout, certificate } = this.#ground;
+    const { layout, certificate, statusPort } = this.#ground;
     const { clock, log } = this.#runtime;
     const { ring } = data;
     const self = node.id;
     const upkeep = { ...data, metadata, store: disks.store };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
     disks.connect({ config, self, metadata, ring, coverage: sweeps.coverage });
-    const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate };
+    const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
     const reencoding = await this.#startReencoding({ bus, maintenance, ...upkeep });
     const reports = await this.#startReports(bus, ring, { ...sources, vault, reencoding: reencoding.status });
     const logger = log.child({ part: 'ring' });

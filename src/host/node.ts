@@ -24,6 +24,7 @@ import { startAdmission } from './start/start-admission.ts';
 import { requireStartupSpace } from '../data-directory/startup-space.ts';
 import { LocalRole } from '../cluster/members/local-role.ts';
 import { RequestGate } from '../gateway/request-gate.ts';
+import { NodeStatusPort } from '../spinifex/node-status/node-status-port.ts';
 import type { NodeComponents } from './node-components.ts';
 
 export interface RunningNode {
@@ -119,6 +120,12 @@ class NodeBuilder {
       (started) => started.stop(),
     );
     const [settings, runtime] = [this.#settings, this.#runtime];
+    const probed = { settings, file: this.#layout.file, certificate: this.#certificate };
+    const statusPort = await this.#parts.start(
+      'NodeStatus port',
+      () => NodeStatusPort.start(probed, runtime),
+      async (started) => started?.stop(),
+    );
     const base = { directory: this.#directory, layout: this.#layout, gate: new RequestGate(runtime.clock) };
     const role = await this.#parts.start(
       'nats-server',
@@ -129,7 +136,7 @@ class NodeBuilder {
     // Loading the rest of the program takes a second, and the NATS servers need longer to elect their
     // leaders.
     const { NodeComponents } = await import('./node-components.ts');
-    const ground = { ...base, load, certificate: this.#certificate, role };
+    const ground = { ...base, load, certificate: this.#certificate, statusPort, role };
     this.#components = await this.#parts.start(
       'components',
       () => new NodeComponents(settings, runtime, ground, keys),

@@ -48,6 +48,8 @@ export interface Node {
   readonly adminListener?: { readonly host: string; readonly port: number };
   /** The `endpoint_port` of a gate, for Spinifex's VPC endpoints. It listens on the gateway's address. */
   readonly endpointPort?: number;
+  /** The meta node of a `[[host]]`, whose UDP port answers Spinifex's NodeStatus probe. */
+  readonly metaRole?: { readonly id: number; readonly bindHost: string; readonly port: number };
   /** The paths of a `[[host]]`. Flags override them. */
   readonly locations: Omit<ValueOf<typeof HOST>, 'id' | 'addr' | 'bindAddr' | 'adminPort' | 'node'> & {
     /** The `data_dir` of its blob node and of its meta node. */
@@ -274,7 +276,7 @@ function directoriesOf(roles: readonly ValueOf<typeof ROLE>[]): Node['locations'
 function servicesOf(
   roles: readonly ValueOf<typeof ROLE>[],
   { host, bindHost, adminPort }: { host: string; bindHost: string; adminPort: number | undefined },
-): Pick<Node, 'gateway' | 'natsServer' | 'adminListener' | 'endpointPort'> {
+): Pick<Node, 'gateway' | 'natsServer' | 'adminListener' | 'endpointPort' | 'metaRole'> {
   const [gate, meta] = ['gate', 'meta'].map((name) => {
     const [first, second] = roles.filter(({ role }) => role === name);
     const remedy = 'Give the second one a [[host]] of its own.';
@@ -286,5 +288,6 @@ function servicesOf(
     endpointPort: gate?.endpointPort,
     adminListener: adminPort === undefined ? undefined : { host: bindHost, port: adminPort },
     natsServer: meta && { host, port: meta.port, clusterPort: clusterPortFor(meta.port, meta.section) },
+    metaRole: meta && { id: meta.id, bindHost, port: meta.port },
   });
 }
