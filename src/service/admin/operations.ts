@@ -15,6 +15,7 @@ const CLUSTER_OPERATIONS = [
   'AdminHealth',
   'AdminDisks',
   'AdminErasure',
+  'AdminFastReads',
   'AdminMetadata',
   'AdminDoctor',
   'AdminCreateJoinToken',

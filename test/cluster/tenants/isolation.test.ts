@@ -59,6 +59,7 @@ const ADMIN_REQUESTS = {
   AdminLimitKey: ({ accessKeyId }) => ({ access_key_id: accessKeyId, expires: '2099-01-01T00:00:00Z' }),
   AdminDisks: () => ({}),
   AdminErasure: () => ({}),
+  AdminFastReads: ({ Bucket }) => ({ bucket: Bucket, rules: [{ keys: '*', full_copy: true }] }),
   AdminMetadata: () => ({}),
   AdminCreateJoinToken: () => exampleOf(operations.AdminCreateJoinToken),
   AdminRevokeJoinToken: () => exampleOf(operations.AdminRevokeJoinToken),
