@@ -55,6 +55,7 @@ const MAY_IMPORT = {
     ...['maintenance', 'health', 'gateway', 'pki', 'data-directory', 'nats-server'],
   ],
   reencoding: [...GROUND, 'config', 'shards', 'metadata', 'objects', 'maintenance', 'health', 'cluster'],
+  'fast-reads': [...GROUND, 'buckets', 'service', 'health'],
   doctor: [...GROUND, 'config', 'bus', 'metadata', 'pki', 'data-directory'],
   enrollment: [
     ...GROUND,

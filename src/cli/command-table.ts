@@ -11,6 +11,7 @@ import { EXIT, report, type Command, type FlagsOf } from './command.ts';
 import { DISK } from './declarations/disk.ts';
 import { DOCTOR } from './declarations/doctor.ts';
 import { INIT, JOIN, TOKEN } from './declarations/enrollment.ts';
+import { FAST_READS } from './declarations/fast-reads.ts';
 import { METADATA } from './declarations/metadata.ts';
 import { NODE } from './declarations/node.ts';
 import { RS } from './declarations/rs.ts';
@@ -224,6 +225,7 @@ New transfers under the same limit are then rejected until the average rate is b
 Without --requests, --bytes and --lift the command lists the limits.`,
     load: async () => (await import('./commands/rate-limit.ts')).rateLimit,
   },
+  'fast-reads': FAST_READS,
   repair: {
     ...TASK,
     summary: 'show or start the repair of lost shards',

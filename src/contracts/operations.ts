@@ -12,6 +12,7 @@ import * as disks from './operations/disks.ts';
 import * as doctor from './operations/doctor.ts';
 import * as encryption from './operations/encryption.ts';
 import * as erasure from './operations/erasure.ts';
+import * as fastReads from './operations/fast-reads.ts';
 import * as joinTokens from './operations/join-tokens.ts';
 import * as lifecycle from './operations/lifecycle.ts';
 import * as listing from './operations/listing.ts';
@@ -45,6 +46,7 @@ const declared = [
   ...Object.values(doctor),
   ...Object.values(encryption),
   ...Object.values(erasure),
+  ...Object.values(fastReads),
   ...Object.values(joinTokens),
   ...Object.values(lifecycle),
   ...Object.values(listing),

@@ -11,6 +11,7 @@ import { present } from '../core/assert.ts';
 import type { NodeId } from '../core/ids.ts';
 import { doctorHandler } from '../doctor/node-doctor.ts';
 import type { Enrollment } from '../enrollment/server/start-enrollment.ts';
+import { answerFastReads } from '../fast-reads/fast-reads-admin.ts';
 import type { Readiness } from '../gateway/node-routes.ts';
 import type { Maintenance } from '../maintenance/maintenance.ts';
 import { startReclaimer } from '../maintenance/reclaimer.ts';
@@ -31,13 +32,14 @@ import type { ServedCertificate } from '../pki/served-certificate.ts';
 import type { LocalRole } from '../cluster/members/local-role.ts';
 import type { MetadataMembers } from '../cluster/members/metadata-members.ts';
 import { startEvents } from './start/start-events.ts';
+import { fastReadsParts } from './start/start-fast-reads.ts';
 import type { GatewayPlan, S3Endpoint } from './start/start-gateway.ts';
 import { startHealthMonitor, startSweepCoverage } from './start/start-health.ts';
 import type { Identities } from './start/start-identities.ts';
 import type { ClusterKeys } from './start/start-keys.ts';
 import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
 import { RingChanges } from '../cluster/ring-changes.ts';
-import { createStores, declareBuckets, startObjects } from './start/start-objects.ts';
+import { createStores, declareBuckets, startObjects, type Stores } from './start/start-objects.ts';
 import { startReencoding, type Reencoding, type ReencodingPlan } from './start/start-reencoding.ts';
 import { startRateLimits, withGatewayLimit } from './start/start-rate-limits.ts';
 import { startStorageConfig } from './start/start-storage-config.ts';
@@ -219,7 +221,7 @@ export class NodeServices {
   async #startAdministration(
     { bus, metadata, membership, disks, members }: Planes,
     { vault, enrollment }: Authorities,
-    data: Pick<MaintenanceParts, 'objects' | 'stores'> & { readonly ring: ClusterRing },
+    data: Pick<MaintenanceParts, 'objects'> & { readonly stores: Stores; readonly ring: ClusterRing },
   ): Promise<{ admin: AdminHandlers; readiness: () => Promise<Readiness> }> {
     const { config, node } = this.#settings;
     const { layout, certificate, statusPort } = this.#ground;
@@ -236,6 +238,7 @@ export class NodeServices {
     const changes = new RingChanges({ members, metadata, ring, layout, ask: askOverBus(bus), clock, logger });
     this.#traffic.repairs = () => maintenance.report.repair;
     const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
+    const fastReads = fastReadsParts({ config, bus, metadata, ring, ...data.stores }, this.#runtime);
     const admin: AdminHandlers = {
       ...reports,
       adminMaintenance: maintenanceHandler(self, maintenance),
@@ -246,6 +249,7 @@ export class NodeServices {
         AdminDisks: disks.answer,
         AdminMetadata: members.answer,
         AdminErasure: reencoding.answer,
+        AdminFastReads: (request) => answerFastReads(fastReads, request),
         AdminDoctor: doctorHandler(examined, this.#runtime),
       },
     };
