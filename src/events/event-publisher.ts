@@ -20,7 +20,7 @@ import { createHash } from 'node:crypto';
 import { decodeNote } from '../metadata/log/event-note.ts';
 import { decodeBucket, decodeObject } from '../metadata/records/record-codec.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS, parseSubject } from '../metadata/subjects.ts';
-import type { BucketTable } from '../metadata/metadata-store.ts';
+import type { BucketTable, ChangeHolds } from '../metadata/metadata-store.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { BusConnection } from '../bus/connection.ts';
 import type { TailMessage } from '../bus/jetstream/stream-session.ts';
@@ -45,6 +45,8 @@ export interface EventPublisherParts {
   readonly connection: BusConnection;
   readonly admin: () => Promise<StreamAdmin>;
   readonly buckets: Pick<BucketTable, 'list'>;
+  /** An event reveals its change, so it waits for the read leases of other nodes as a reply does. */
+  readonly holds: Pick<ChangeHolds, 'noted' | 'wait'>;
   readonly lease: LeaderLease;
   readonly events: EventLog;
   readonly clock: Clock;
@@ -56,6 +58,7 @@ export interface EventPublisherParts {
 /** Changes of one key leave one after the other. */
 interface OrderedEvent extends OutgoingEvent {
   readonly orderedBy: string;
+  readonly change: ObjectChange;
 }
 
 export class EventPublisher {
@@ -237,7 +240,8 @@ class Following {
 
   /** Different keys at once, the events of one key after each other. */
   async #publish(waiting: readonly OrderedEvent[]): Promise<void> {
-    const { events } = this.#parts;
+    const { events, holds } = this.#parts;
+    await holds.noted(waiting.at(-1)?.change.sequence ?? 0);
     const lines = new Map<string, OrderedEvent[]>();
     for (const event of waiting) {
       const line = lines.get(event.orderedBy) ?? [];
@@ -246,6 +250,8 @@ class Following {
     }
     await Promise.all(
       [...lines.values()].map(async (line) => {
+        const change = line[0]?.change;
+        if (change !== undefined) await holds.wait({ bucket: change.bucket.name, keys: [change.key] });
         for (const event of line) await events.publish(event);
       }),
     );
@@ -297,6 +303,7 @@ function outgoing(change: ObjectChange): OrderedEvent[] {
   return deliveriesOf(bucket.settings, name, key).map(({ id, name: delivered }) => ({
     subject,
     orderedBy,
+    change,
     // The same from every publisher and at every try: the stream drops repetitions.
     messageId: createHash('sha256')
       .update(JSON.stringify([bucket.id, id, sequence]))

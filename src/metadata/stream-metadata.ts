@@ -20,6 +20,8 @@ import { supervise } from '../platform/supervise.ts';
 import { BlobLedger } from './blobs/blob-ledger.ts';
 import { ReclaimClock, releasedAt, type ReclaimEntry } from './blobs/reclaim-queue.ts';
 import type { QueuedRepair, RepairEntry, RepairJournal } from './blobs/repair-journal.ts';
+import { ChangeHolds } from './leases/change-holds.ts';
+import { LeasedRecords } from './leases/leased-records.ts';
 import type { Versioned } from './log/commits.ts';
 import type { MetadataLog } from './log/metadata-log.ts';
 import type { StreamTrust } from './log/stream-trust.ts';
@@ -138,6 +140,7 @@ export class StreamMetadata {
   readonly rateLimits: RateLimitTable;
   readonly sites: SiteTable;
   readonly blobs: BlobLedger;
+  readonly leases: { readonly records: LeasedRecords; readonly holds: ChangeHolds };
   /** Whether there is room for more metadata: asked before a body is taken. */
   readonly room: MetadataCapacity;
   readonly #parts: PlaneParts;
@@ -178,11 +181,13 @@ export class StreamMetadata {
     };
     this.objects = objectTable(tables);
     this.versions = versionTable(tables);
-    this.buckets = bucketTable({ log, view, catchUp: () => this.#catchUp() });
+    this.leases = this.#openLeases();
+    const { holds } = this.leases;
+    this.buckets = bucketTable({ log, view, holds, catchUp: () => this.#catchUp() });
     this.uploads = uploadTable(tables);
     this.members = memberTable(tables);
     this.joinTokens = joinTokenTable(tables);
-    this.accessKeys = accessKeyTable(tables);
+    this.accessKeys = accessKeyTable(tables, holds);
     this.kmsKeys = kmsKeyTable(tables, admin);
     this.keyErasure = new KeyErasureSteps(parts);
     this.lifecycle = lifecycleTable(tables);
@@ -194,6 +199,7 @@ export class StreamMetadata {
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
     const following = {
       ...parts,
+      holds,
       signal: this.#closing.signal,
       onMembers: () => this.members.notify(),
       onFetched: (bytes: number) => void (this.#fetchedBytes += bytes),
@@ -213,6 +219,16 @@ export class StreamMetadata {
     };
     this.#tail = new StreamTail({ ...tailing, start: view.position, preferLocalConsumer: true });
     this.#running = this.#run({ ...tailing, tail: this.#tail, sender: this.#sender });
+  }
+
+  #openLeases(): StreamMetadata['leases'] {
+    const records = new LeasedRecords({
+      ...this.#parts,
+      objects: this.objects,
+      barrier: () => this.#catchUp(),
+      isViewSound: () => this.viewProblem === undefined && !this.#follower.isReplacing,
+    });
+    return { records, holds: new ChangeHolds(this.#parts) };
   }
 
   /** Feeds the view, keeps it whole, and keeps the stream small. */
@@ -401,6 +417,7 @@ export class StreamMetadata {
   async close(): Promise<void> {
     const { log, disks, comparison, deletions, feed, view } = this.#parts;
     log.close();
+    this.leases.records.close();
     this.#closing.abort();
     feed.release();
     await this.#tail.stop();
@@ -413,11 +430,13 @@ export class StreamMetadata {
     await view.close();
   }
 
-  /** Waits until the view was delivered every commit acknowledged before now, anywhere. */
-  async #catchUp(): Promise<void> {
+  /** Waits until the view was delivered every commit acknowledged before now, anywhere, up to the result. */
+  async #catchUp(): Promise<number> {
     const { trust, log, feed } = this.#parts;
-    await feed.reach(await log.extent());
+    const extent = await log.extent();
+    await feed.reach(extent);
     trust.throwIfFenced();
+    return extent;
   }
 
   /** The same for what is listed. */

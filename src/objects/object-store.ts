@@ -9,7 +9,7 @@ import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
 import type { EventNote } from '../metadata/log/event-note.ts';
-import type { ListPage, ListQuery, VersionPage, VersionQuery } from '../metadata/metadata-store.ts';
+import type { ListPage, ListQuery, Versioned, VersionPage, VersionQuery } from '../metadata/metadata-store.ts';
 
 export type {
   ListEntry,
@@ -40,6 +40,8 @@ export interface ObjectLocator {
 export interface VersionLocator extends ObjectLocator {
   /** An id or `null`; absent: the current version. */
   readonly versionId?: string;
+  /** The current record, where a read lease covers it. It is used without a read barrier. */
+  readonly leased?: Versioned<ObjectRecord> | undefined;
 }
 
 export type NotFound =

@@ -48,6 +48,7 @@ export async function copyVersion(
 ): Promise<CopyEnding> {
   const version = await addressed(parts, given);
   if (version === undefined) return SKIPPED;
+  await parts.outlastLeases?.(version.bucket, version.key);
   const { record, destination, arns, newerCopies } = version;
   const isForwarded = record.replication === 'REPLICA' && version.isRefill !== true;
   const isOrigin = isForwarded ? cameFrom(record, destination) : 'no';

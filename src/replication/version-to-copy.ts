@@ -15,6 +15,8 @@ import type { TransferGate } from './transfer-gate.ts';
 export interface CopyParts {
   readonly objects: Pick<ObjectStore, 'get' | 'head' | 'revise'>;
   readonly metadata: Pick<MetadataStore, 'versions'>;
+  /** Resolves when no node can serve an earlier state of the key under a read lease. Absent: none can. */
+  readonly outlastLeases?: (bucket: BucketRecord, key: string) => Promise<void>;
   readonly newRequestId: () => string;
   readonly site: RemoteSite;
   /** Whether ARNs without a site name mean this site. */

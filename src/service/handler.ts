@@ -8,6 +8,7 @@ import type { UsageTable } from '../contracts/usage.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { AccountDirectory, IdentitySource } from '../auth/identity.ts';
 import type { BucketStore } from '../buckets/bucket-store.ts';
+import type { ChangeHolds, LeasedRecords } from '../metadata/metadata-store.ts';
 import type { CustomerKey } from '../objects/customer-key.ts';
 import type { MultipartStore } from '../objects/multipart/multipart-store.ts';
 import type { ObjectStore } from '../objects/object-store.ts';
@@ -91,6 +92,11 @@ export interface ServiceParts {
   readonly buckets: BucketStore;
   /** Absent: `buckets` and `identities` never lag. */
   readonly view?: LocalView;
+  /** Reads of write-once keys without a barrier, and the waits that they need. Absent: there are none. */
+  readonly leases?: {
+    readonly records: Pick<LeasedRecords, 'find'>;
+    readonly holds: Pick<ChangeHolds, 'isHolding' | 'wait' | 'noted'>;
+  };
   readonly identities: IdentitySource;
   readonly accounts: AccountDirectory;
   /** The time, for conditions of policies. */
@@ -187,6 +193,11 @@ export function resultHandlers<Names extends OperationName>(handlers: {
   return mapHandlers<Names, unknown>(handlers, (_, name) =>
     untyped<Names>(async (request, call) => ({ result: await handlers[name](request, call) })),
   );
+}
+
+/** Releases the body of a reply that will not be sent. */
+export async function discardReply({ body }: OperationReply): Promise<void> {
+  await body?.bytes[Symbol.asyncIterator]().return?.();
 }
 
 /** An object without the fields that are undefined. */

@@ -9,7 +9,7 @@ import { EventLog } from '../../events/event-log.ts';
 import { EventPublisher } from '../../events/event-publisher.ts';
 import { NotifiedBuckets } from '../../events/event-targets.ts';
 import { LeaderLease, leaseSettings, publishedSequence } from '../../events/leader-lease.ts';
-import type { MetadataStore } from '../../metadata/metadata-store.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import { streamReplicas } from '../../nats-server/stream-replicas.ts';
 
@@ -17,7 +17,7 @@ export interface EventsPlan {
   readonly config: Config;
   readonly self: NodeId;
   readonly bus: Bus;
-  readonly metadata: Pick<MetadataStore, 'buckets'>;
+  readonly metadata: Pick<MetadataPlane, 'buckets' | 'leases'>;
 }
 
 export function leaseBucket(
@@ -51,6 +51,7 @@ export function startEvents(plan: EventsPlan, runtime: Runtime): Promise<EventPu
     connection,
     admin: () => StreamAdmin.open(connection),
     buckets: plan.metadata.buckets,
+    holds: plan.metadata.leases.holds,
     lease: new LeaderLease({ values, clock, holder }),
     events: new EventLog(connection, replicas),
     clock,

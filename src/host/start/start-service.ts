@@ -64,6 +64,7 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
   const { config, stores } = plan;
   const parts: ServiceParts & ClusterSource = {
     ...stores,
+    leases: plan.metadata.leases,
     identities: plan.identities.identities,
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),

@@ -68,6 +68,7 @@ export class MetadataLog {
   /** Message ids are this and a number: unique to this process, whatever a caller uses for request ids. */
   readonly #instance: string;
   #commits = 0;
+  #committedTo = 0;
 
   constructor(options: LogOptions) {
     this.#options = options;
@@ -85,6 +86,11 @@ export class MetadataLog {
       'Metadata requests sent again because they were not answered',
       ['operation'],
     );
+  }
+
+  /** The last message of this process that the stream has acknowledged. */
+  get committedTo(): number {
+    return this.#committedTo;
   }
 
   /**
@@ -248,6 +254,7 @@ export class MetadataLog {
     if (outcome.kind !== 'stored') return outcome;
     if (!outcome.duplicate) await trust.check(outcome.sequence, appliedBefore);
     this.#answers.stored(outcome.sequence, messages.length);
+    this.#committedTo = Math.max(this.#committedTo, outcome.sequence + messages.length - 1);
     return { kind: 'committed', revision: outcome.sequence };
   }
 

@@ -15,6 +15,7 @@ import type { NodeId } from '../../core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
+import type { ChangeHolds } from '../leases/change-holds.ts';
 import { decodeFloor, decodeTruncation } from '../records/record-codec.ts';
 import { fetchOnce, type ViewTransport } from '../recovery/view-transfer.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
@@ -40,6 +41,7 @@ export interface FollowerParts {
   readonly feed: ViewFeed;
   readonly log: MetadataLog;
   readonly trust: StreamTrust;
+  readonly holds: Pick<ChangeHolds, 'noteBatch' | 'noteNewView'>;
   readonly admin: StreamAdmin;
   readonly room: Pick<MetadataCapacity, 'grown'>;
   readonly connection: BusConnection;
@@ -60,6 +62,8 @@ export class ViewFollower implements TailFollower {
    * donor.
    */
   fetch: 'running' | 'retrying' | undefined;
+  /** While this is true, the records and the decoded tables may be those of different views. */
+  isReplacing = false;
 
   constructor(parts: FollowerParts) {
     this.#parts = parts;
@@ -178,9 +182,15 @@ export class ViewFollower implements TailFollower {
 
   /** Only while the tail delivers nothing. */
   async replaceView(replace: () => Promise<void>): Promise<TailPosition> {
-    const position = await this.#parts.feed.replace(replace);
-    this.#parts.onMembers();
-    return position;
+    const { feed, holds, onMembers } = this.#parts;
+    this.isReplacing = true;
+    try {
+      const position = await feed.replace(() => replace().finally(() => holds.noteNewView()));
+      onMembers();
+      return position;
+    } finally {
+      this.isReplacing = false;
+    }
   }
 
   /** What the view has missed and cannot get by continuing in the stream; undefined if nothing. */
@@ -210,8 +220,9 @@ export class ViewFollower implements TailFollower {
   }
 
   async apply(batch: TailBatch): Promise<void> {
-    const { view, feed, room, onMembers } = this.#parts;
+    const { view, feed, holds, room, onMembers } = this.#parts;
     const membersChanged = view.decoded.anticipate(batch);
+    holds.noteBatch(batch);
     // Callers that wait for the batch find its records already decoded.
     const applied = feed.apply(batch);
     if (membersChanged) onMembers();

@@ -2,6 +2,8 @@
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
+import { leaseMsOf, type ChangeHolds } from '../leases/change-holds.ts';
+import { endLeases } from '../leases/lease-shortening.ts';
 import type { CommitOutcome, Expectation, RequestBarrier, Versioned } from '../log/commits.ts';
 import { encodeRecord } from '../records/record-codec.ts';
 import { bucketSubject } from '../subjects.ts';
@@ -9,8 +11,14 @@ import type { TableParts } from './table-parts.ts';
 
 export type BucketTable = ReturnType<typeof bucketTable>;
 
-/** `catchUp`: with what was delivered. */
-export function bucketTable({ log, view, catchUp }: Pick<TableParts, 'log' | 'view' | 'catchUp'>) {
+interface BucketTableParts extends Pick<TableParts, 'log' | 'view'> {
+  readonly holds: ChangeHolds;
+  /** With what was delivered. */
+  readonly catchUp: () => Promise<unknown>;
+}
+
+export function bucketTable(parts: BucketTableParts) {
+  const { log, view, catchUp } = parts;
   /** With every commit acknowledged before the call. */
   const get = async (name: string): Promise<Versioned<BucketRecord> | undefined> => {
     await catchUp();
@@ -39,11 +47,11 @@ export function bucketTable({ log, view, catchUp }: Pick<TableParts, 'log' | 'vi
     enforce: (revision: number): Promise<void> => log.revokeGuards(revision),
 
     put: (record: BucketRecord, expected: Expectation): Promise<CommitOutcome> =>
-      log.commit({ subject: bucketSubject(record.name), record: encodeRecord(record), expected }),
+      commitBucket(parts, record.name, record, expected),
 
     remove: (name: string, expected: Expectation): Promise<CommitOutcome> => {
       assert(expected !== 'absent', 'what is absent cannot be removed');
-      return log.commit({ subject: bucketSubject(name), record: undefined, expected });
+      return commitBucket(parts, name, undefined, expected);
     },
 
     /** Every bucket in name order, after a barrier. */
@@ -52,4 +60,21 @@ export function bucketTable({ log, view, catchUp }: Pick<TableParts, 'log' | 'vi
       return view.decoded.buckets.list();
     },
   };
+}
+
+async function commitBucket(
+  { log, view, holds }: BucketTableParts,
+  name: string,
+  record: BucketRecord | undefined,
+  expected: Expectation,
+): Promise<CommitOutcome> {
+  const commit = (next: BucketRecord | undefined, over: Expectation): Promise<CommitOutcome> =>
+    log.commit({ subject: bucketSubject(name), record: next && encodeRecord(next), expected: over });
+  const current = view.decoded.buckets.get(name);
+  if (current === undefined || expected === 'absent' || leaseMsOf(record) >= leaseMsOf(current.record))
+    return commit(record, expected);
+  // The caller has read the record that it expects from the view, so another one there is newer.
+  if (expected !== 'any' && expected.revision !== current.revision) return { kind: 'conflict' };
+  const ended = await endLeases(holds, current, (unleased) => commit(unleased, { revision: current.revision }));
+  return ended.kind === 'conflict' ? ended : commit(record, { revision: ended.revision });
 }

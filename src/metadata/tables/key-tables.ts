@@ -6,6 +6,7 @@
 import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
 import type { AccessKeyRecord, KmsKeyRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../core/errors.ts';
+import type { ChangeHolds } from '../leases/change-holds.ts';
 import type { Expectation } from '../log/commits.ts';
 import { decodeAccessKey, decoded, decodeKmsKey, encodeRecord } from '../records/record-codec.ts';
 import { accessKeySubject, kmsKeySubject, METADATA_STREAM, PADDING_SUBJECT } from '../subjects.ts';
@@ -19,10 +20,17 @@ const CHANGE_TRIES_MAX = 5;
 export type AccessKeyTable = ReturnType<typeof accessKeyTable>;
 export type KmsKeyTable = ReturnType<typeof kmsKeyTable>;
 
-export function accessKeyTable(parts: TableParts) {
+export function accessKeyTable(parts: TableParts, holds: Pick<ChangeHolds, 'wait'>) {
   const { accessKeys } = parts.view.decoded;
+  const records = writtenRecords(parts, accessKeySubject, decodeAccessKey);
   return {
-    ...writtenRecords(parts, accessKeySubject, decodeAccessKey),
+    ...records,
+    /** As of now. The gateway refuses a revoked key itself, so the wait for read leases is here. */
+    current: async (id: string): Promise<AccessKeyRecord | undefined> => {
+      const record = await records.current(id);
+      if (record === undefined) await holds.wait({ accessKeyId: id });
+      return record;
+    },
     /** As of the local view, without waiting. */
     get: (id: string): AccessKeyRecord | undefined => accessKeys.get(id)?.record,
     /** Whether the view has a key of this account. */

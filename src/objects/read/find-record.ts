@@ -33,6 +33,8 @@ export async function findRecord(
   context: ObjectContext,
   object: VersionLocator,
 ): Promise<FoundRecord | NotFound> {
+  const { leased } = object;
+  if (leased !== undefined) return { isCurrent: true, record: leased.record, revision: leased.revision };
   const found = await findVersion(context, object);
   if ('kind' in found || isLive(found.record)) return found;
   return { kind: 'delete-marker', marker: found.record, isNamed: object.versionId !== undefined };

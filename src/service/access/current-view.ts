@@ -5,23 +5,27 @@
 //   - A write passes it first.
 //   - A read is answered first, because reading a record passes a barrier anyway. If its bucket or its access
 //     key changed meanwhile, the answer is discarded and the read is repeated.
+//   - A read of a write-once key may rely on a recent barrier instead (../fast-reads/leased-reads.ts).
 //   - A small PutObject passes it between storing and committing the body, or with its commit
 //     (../objects/put-object.ts).
 
 import type { OperationCall, OperationHandler, OperationReply } from '../../bus/rpc/operation.ts';
 import { operations } from '../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
-import { type LocalView, type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
+import { leasing } from '../fast-reads/leased-reads.ts';
+import { discardReply, type LocalView, type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
 import { isOperator } from './operators.ts';
 
 /** With a larger body the cost of a barrier is negligible, and a refusal should come before the upload. */
 const SMALL_PUT_BYTES_MAX = 512 * 1024;
 
 export function withCurrentView(parts: ServiceParts, table: OperationTable): OperationTable {
-  const { view } = parts;
+  const { view, leases } = parts;
   if (view === undefined) return table;
   return mapHandlers(table, (handler, name) => {
     const { readOnly, queueGroup } = operations[name];
+    if (leases !== undefined && (name === 'GetObject' || name === 'HeadObject'))
+      return leasing(leases.records, handler, reading(view, handler));
     if (!name.startsWith('Admin')) return readOnly ? reading(view, handler) : writing(view, handler);
     // Reports, and what is asked of every node, must also work while the metadata is unavailable.
     return readOnly || queueGroup === undefined ? handler : operating(parts, view, handler);
@@ -76,21 +80,20 @@ function reading(view: LocalView, handler: OperationHandler): OperationHandler {
       await barrier.pass();
       if (accessStateOf(view, call) === before) return reply;
     } catch (error) {
-      await discard(reply);
+      await discardReply(reply);
       throw error;
     }
-    await discard(reply);
+    await discardReply(reply);
     return handler(call);
   };
 }
 
-function accessStateOf(view: LocalView, { parameters, context }: OperationCall): string {
-  const { Bucket: bucket } = parameters;
-  const { principalArn = '' } = context;
-  const accessKeyId = principalArn.slice(principalArn.lastIndexOf('/') + 1);
-  return view.accessState(typeof bucket === 'string' ? bucket : '', accessKeyId);
+function accessStateOf(view: LocalView, call: OperationCall): string {
+  const { Bucket: bucket } = call.parameters;
+  return view.accessState(typeof bucket === 'string' ? bucket : '', accessKeyIdOf(call));
 }
 
-async function discard({ body }: OperationReply): Promise<void> {
-  await body?.bytes[Symbol.asyncIterator]().return?.();
+/** The last part of the caller's ARN. For an access key that was created at run time, that is its id. */
+export function accessKeyIdOf({ context: { principalArn = '' } }: OperationCall): string {
+  return principalArn.slice(principalArn.lastIndexOf('/') + 1);
 }

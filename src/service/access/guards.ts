@@ -7,13 +7,15 @@ import { parseCopySource } from '../../contracts/copy-source.ts';
 import { type OperationName, operations } from '../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import { isBucketName } from '../../core/bucket-name.ts';
+import { withHeldReplies } from '../fast-reads/held-replies.ts';
 import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
 import { concealed, type Hidden } from './access.ts';
 import { withCurrentView } from './current-view.ts';
 
 /** Applies all guards. The outermost one runs first. */
 export function guarded(parts: ServiceParts, table: OperationTable): OperationTable {
-  return requireCallers(withCurrentView(parts, requirePayers(parts, concealKeys(parts, table))));
+  const current = withCurrentView(parts, requirePayers(parts, concealKeys(parts, table)));
+  return requireCallers(withHeldReplies(parts, current));
 }
 
 const NO_API = 'Anonymous users cannot invoke this API. Please authenticate.';

@@ -16,6 +16,7 @@ import type {
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { customerKeyOf, encryptionOf, keyErrorOf } from '../encryption/customer-key.ts';
 import { kmsPermit, mayDecrypt } from '../encryption/kms.ts';
+import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
 import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { requirePartNumber } from '../multipart/upload-locator.ts';
@@ -39,7 +40,8 @@ async function authorizeRead(
   const key = customerKeyOf(request);
   const version = versionOf(request.VersionId);
   const shown = { ...key, ...kmsPermit(parts, call, { bucketName: bucket.name, key: request.Key }) };
-  const question = { bucket, key: request.Key, ...version, conditions: conditionsOf(request), ...shown };
+  const leased = leasedRecordOf(call);
+  const question = { bucket, key: request.Key, leased, ...version, conditions: conditionsOf(request), ...shown };
   const { Range: range, PartNumber: partNumber } = request;
   if (partNumber === undefined) return range === undefined ? question : { range, ...question };
   requirePartNumber(partNumber);

@@ -53,6 +53,7 @@ function publisher(holder: string, events = new EventLog(bus.control, 1)): Event
     ...parts,
     admin: () => StreamAdmin.open(connection),
     buckets: plane.buckets,
+    holds: plane.leases.holds,
     // The lease of a dead holder ends in a second instead of sixteen.
     lease: new LeaderLease({ values, clock: fastClock(16), holder }),
     events,

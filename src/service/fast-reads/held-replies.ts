@@ -1,0 +1,99 @@
+// Delays every reply that may reveal a change, until no node can serve the old state under its read lease.
+//
+// That includes refusals, and the replies of other nodes than the writer: once any client knows of a change,
+// no later read may contradict it. A reply waits once, after its handler has returned, so it holds no commit
+// queue. It also gives up its admission slot.
+
+import type { OperationCall, OperationHandler, OperationReply } from '../../bus/rpc/operation.ts';
+import { parseCopySource } from '../../contracts/copy-source.ts';
+import { type OperationName, operations, type RequestOf } from '../../contracts/operations.ts';
+import { isS3Error } from '../../contracts/s3-errors.ts';
+import type { Revealed } from '../../metadata/metadata-store.ts';
+import { accessKeyIdOf, isRefusal } from '../access/current-view.ts';
+import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
+
+type ReplyHolds = NonNullable<ServiceParts['leases']>['holds'];
+
+const LISTINGS: ReadonlySet<string> = new Set<OperationName>([
+  'ListObjects',
+  'ListObjectsV2',
+  'ListObjectVersions',
+]);
+/**
+ * These writes need not wait until the view has the commits of this node, which may include later ones of
+ * other requests. PutObject has waited for its own (objects/commit/bucket-condition.ts), and UploadPart
+ * changes no object.
+ */
+const ALREADY_NOTED: ReadonlySet<string> = new Set<OperationName>(['PutObject', 'UploadPart']);
+
+export function withHeldReplies({ leases }: Pick<ServiceParts, 'leases'>, table: OperationTable): OperationTable {
+  if (leases === undefined) return table;
+  return mapHandlers(table, (handler, name) => {
+    const { readOnly, queueGroup } = operations[name];
+    // What is asked of every node is about the node itself.
+    if (queueGroup === undefined) return handler;
+    return holding(leases.holds, handler, !readOnly && !ALREADY_NOTED.has(name));
+  });
+}
+
+function holding(holds: ReplyHolds, handler: OperationHandler, mayCommit: boolean): OperationHandler {
+  return async (call) => {
+    let reply: OperationReply;
+    try {
+      reply = await handler(call);
+    } catch (error) {
+      if (isRefusal(error) && holds.isHolding) await waitFor(holds, call, isAboutKmsKey(error));
+      throw error;
+    }
+    const noting = mayCommit ? holds.noted() : undefined;
+    if (noting !== undefined) await noting;
+    if (holds.isHolding) await waitFor(holds, call, false);
+    return reply;
+  };
+}
+
+async function waitFor(holds: ReplyHolds, call: OperationCall, kmsKeys: boolean): Promise<void> {
+  const waits = revealedBy(call, kmsKeys).flatMap((revealed) => holds.wait(revealed) ?? []);
+  if (waits.length === 0) return;
+  call.admission?.yieldSlot();
+  await Promise.all(waits);
+}
+
+/** A change of a KMS key shows only in the requests that it refuses. */
+function isAboutKmsKey(error: unknown): boolean {
+  return isS3Error(error) && (error.code.startsWith('KMS.') || error.code === 'AccessDenied');
+}
+
+function revealedBy(call: OperationCall, kmsKeys: boolean): readonly Revealed[] {
+  const { operation, parameters } = call;
+  if (operation.startsWith('Admin')) return [{ settings: true }];
+  const target = {
+    accessKeyId: accessKeyIdOf(call),
+    kmsKeys,
+    bucket: textOf(parameters['Bucket']),
+    keys: keysOf(call),
+    prefix: LISTINGS.has(operation) ? (textOf(parameters['Prefix']) ?? '') : undefined,
+  };
+  const source = textOf(parameters['CopySource']);
+  return source === undefined ? [target] : [target, revealedOfSource(source)];
+}
+
+function revealedOfSource(source: string): Revealed {
+  try {
+    const { bucketName, key } = parseCopySource(source);
+    return { bucket: bucketName, keys: [key] };
+  } catch {
+    return {}; // the handler has refused the request, and has read no source
+  }
+}
+
+function keysOf({ operation, parameters }: OperationCall): readonly string[] {
+  if (operation === 'DeleteObjects')
+    return (parameters['Delete'] as RequestOf<'DeleteObjects'>['Delete']).Objects.map(({ Key }) => Key);
+  const key = textOf(parameters['Key']);
+  return key === undefined ? [] : [key];
+}
+
+function textOf(value: unknown): string | undefined {
+  return typeof value === 'string' ? value : undefined;
+}
