@@ -9,7 +9,13 @@ import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
 import type { EventNote } from '../metadata/log/event-note.ts';
-import type { ListPage, ListQuery, Versioned, VersionPage, VersionQuery } from '../metadata/metadata-store.ts';
+import type {
+  ListPage,
+  ListQuery,
+  Versioned,
+  VersionPage,
+  VersionQuery,
+} from '../metadata/metadata-store.ts';
 
 export type {
   ListEntry,

@@ -75,6 +75,8 @@ async function commitBucket(
     return commit(record, expected);
   // The caller has read the record that it expects from the view, so another one there is newer.
   if (expected !== 'any' && expected.revision !== current.revision) return { kind: 'conflict' };
-  const ended = await endLeases(holds, current, (unleased) => commit(unleased, { revision: current.revision }));
+  const ended = await endLeases(holds, current, (unleased) =>
+    commit(unleased, { revision: current.revision }),
+  );
   return ended.kind === 'conflict' ? ended : commit(record, { revision: ended.revision });
 }

@@ -13,7 +13,13 @@ import type { OperationCall, OperationHandler, OperationReply } from '../../bus/
 import { operations } from '../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import { leasing } from '../fast-reads/leased-reads.ts';
-import { discardReply, type LocalView, type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
+import {
+  discardReply,
+  type LocalView,
+  type ServiceParts,
+  mapHandlers,
+  type OperationTable,
+} from '../handler.ts';
 import { isOperator } from './operators.ts';
 
 /** With a larger body the cost of a barrier is negligible, and a refusal should come before the upload. */

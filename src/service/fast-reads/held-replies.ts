@@ -26,7 +26,10 @@ const LISTINGS: ReadonlySet<string> = new Set<OperationName>([
  */
 const ALREADY_NOTED: ReadonlySet<string> = new Set<OperationName>(['PutObject', 'UploadPart']);
 
-export function withHeldReplies({ leases }: Pick<ServiceParts, 'leases'>, table: OperationTable): OperationTable {
+export function withHeldReplies(
+  { leases }: Pick<ServiceParts, 'leases'>,
+  table: OperationTable,
+): OperationTable {
   if (leases === undefined) return table;
   return mapHandlers(table, (handler, name) => {
     const { readOnly, queueGroup } = operations[name];

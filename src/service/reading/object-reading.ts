@@ -41,7 +41,14 @@ async function authorizeRead(
   const version = versionOf(request.VersionId);
   const shown = { ...key, ...kmsPermit(parts, call, { bucketName: bucket.name, key: request.Key }) };
   const leased = leasedRecordOf(call);
-  const question = { bucket, key: request.Key, leased, ...version, conditions: conditionsOf(request), ...shown };
+  const question = {
+    bucket,
+    key: request.Key,
+    leased,
+    ...version,
+    conditions: conditionsOf(request),
+    ...shown,
+  };
   const { Range: range, PartNumber: partNumber } = request;
   if (partNumber === undefined) return range === undefined ? question : { range, ...question };
   requirePartNumber(partNumber);
