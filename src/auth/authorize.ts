@@ -7,6 +7,7 @@
 // An explicit Deny in any policy wins. Otherwise a caller of the owning account needs an Allow from its
 // identity or from the bucket policy. A caller of another account needs one from its identity and one from
 // the bucket (policy or ACL). An anonymous caller needs one from the bucket.
+// A request through a VPC endpoint also needs an Allow from the endpoint's policy, whoever sends it.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/how-s3-evaluates-access-control.html.
 //
 // Invariants:
@@ -14,6 +15,7 @@
 //   2. If the caller supplies no owner, the bucket is treated as nonexistent: only creating and listing
 //      buckets can be allowed.
 //   3. The owning account itself can always read, replace and delete its bucket's policy, whatever it says.
+//      Only an endpoint policy can prevent that.
 
 import type { AclPermission, AclRecord } from '../contracts/acl-record.ts';
 import { aclGrants, bucketPermissionFor, objectPermissionFor } from './acl.ts';
@@ -52,6 +54,15 @@ export interface AccessRequest {
   /** `new`: the request is about to make it. `unknown`: ask again with the object when the answer says so. */
   readonly object?: StoredObject | 'new' | 'unknown' | undefined;
   readonly values: RequestValues;
+  /** Set if the request came through a VPC endpoint that has a policy. */
+  readonly endpoint?: EndpointCheck | undefined;
+}
+
+/** An endpoint policy judges the signer of a request, even one that acts as the owner of every bucket. */
+export interface EndpointCheck {
+  readonly policy: Policy;
+  readonly caller: Caller;
+  readonly values: RequestValues;
 }
 
 /** `ask-object`: depends on the stored object. */
@@ -87,6 +98,23 @@ const POLICY_ACTIONS: ReadonlySet<string> = new Set([
 
 /** Decides; pure, so that both planes decide alike. */
 export function authorize(question: AccessRequest): AccessVerdict {
+  if (question.endpoint === undefined) return authorizeCaller(question);
+  const isOfObject =
+    question.object === 'unknown' && levelOfAction(question.action.toLowerCase()) === 'object';
+  if (isOfObject && question.endpoint.policy.needsStoredObject) return 'ask-object';
+  return endpointVerdict(question) === 'allow' ? authorizeCaller(question) : 'deny';
+}
+
+/** What the policy of the request's VPC endpoint says; `allow` if there is none. */
+export function endpointVerdict(question: AccessRequest): PolicyVerdict {
+  const { endpoint, bucket } = question;
+  if (endpoint === undefined) return 'allow';
+  const action = question.action.toLowerCase();
+  const resource = bucket === undefined ? 'arn:aws:s3:::*' : resourceOf(question, action);
+  return evaluate(endpoint.policy, { action, resource, caller: endpoint.caller, values: endpoint.values });
+}
+
+function authorizeCaller(question: AccessRequest): AccessVerdict {
   const { bucket, access, caller, identity } = question;
   const owned = bucket !== undefined && 'account' in bucket ? bucket : undefined;
   // The path of nearly every request: the own bucket, no policy, no lists.
@@ -98,15 +126,18 @@ export function authorize(question: AccessRequest): AccessVerdict {
 }
 
 /**
- * Why the answer is no: a policy says so, on either side, or none of the identity's says yes. `ungranted`:
+ * Why the answer is no: a policy says so, or no policy of the identity or the endpoint says yes. `ungranted`:
  * anything else.
  */
-export type Denial = 'identity-deny' | 'resource-deny' | 'identity-silent' | 'ungranted';
+export type Denial =
+  `${'identity' | 'resource' | 'endpoint'}-deny` | `${'identity' | 'endpoint'}-silent` | 'ungranted';
 
 /** The reason of a `deny`, for people; asked after the decision, never in its place. */
 export function denialOf(question: AccessRequest): Denial {
   const { access } = question;
   const action = question.action.toLowerCase();
+  const endpoint = endpointVerdict(question);
+  if (endpoint === 'deny') return 'endpoint-deny';
   const identity = identityVerdict(question, action);
   if (identity === 'deny') return 'identity-deny';
   const policy = access?.policy;
@@ -114,6 +145,7 @@ export function denialOf(question: AccessRequest): Denial {
   const resource = resourceOf(question, action);
   if (policy !== undefined && evaluate(policy, { ...question, action, resource }) === 'deny')
     return 'resource-deny';
+  if (endpoint !== 'allow') return 'endpoint-silent';
   return identity === 'allow' ? 'ungranted' : 'identity-silent';
 }
 

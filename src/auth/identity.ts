@@ -13,6 +13,8 @@ export interface Identity {
   /** Of a user; sessions have none. */
   readonly userName?: string;
   readonly userId?: string;
+  /** The identity that signed the request, if it acts here as another account. */
+  readonly signer?: Identity;
 }
 
 /** `suspended`: its account may do nothing now. */

@@ -26,4 +26,16 @@ export interface RequestOrigin {
   readonly logAtNode?: true;
   /** The node itself delivers the access log of the bucket with this name. No rate limit counts the call. */
   readonly logSource?: string;
+  /** It came through this VPC endpoint, and `sourceIp` is the private address of the guest. */
+  readonly endpoint?: VpcEndpoint;
+}
+
+export interface VpcEndpoint {
+  /** `vpce-…` */
+  readonly id: string;
+  readonly vpcId: string;
+  /** The account that owns the endpoint. */
+  readonly accountId: string;
+  /** The JSON of the endpoint policy. Absent: the endpoint allows everything. */
+  readonly policy?: string;
 }

@@ -83,6 +83,8 @@ const RULES: ReadonlyMap<string, KeyRule> = new Map([
   ...known(true, undefined, 'aws:sourcearn', 'aws:sourceaccount', 'aws:principalisawsservice'),
   ...known(true, undefined, 'aws:principalservicename', 'aws:principalservicenameslist'),
   ['aws:sourceip', { supported: true, addresses: true }],
+  // Without `addresses`: a stored policy with a malformed address here must stay readable.
+  ...known(true, undefined, 'aws:sourcevpc', 'aws:sourcevpce', 'aws:vpcsourceip'),
   ...known(true, LISTINGS, 's3:prefix', 's3:delimiter', 's3:max-keys'),
   ...known(
     true,
@@ -133,8 +135,7 @@ const RULES: ReadonlyMap<string, KeyRule> = new Map([
     'aws:tokenissuetime',
     'aws:tagkeys',
   ),
-  ...known(false, undefined, 'aws:sourcevpc', 'aws:sourcevpce', 'aws:sourcevpcarn', 'aws:vpcsourceip'),
-  ...known(false, undefined, 'aws:sourceowner', 'aws:sourceorgid', 'aws:sourceorgpaths'),
+  ...known(false, undefined, 'aws:sourcevpcarn', 'aws:sourceowner', 'aws:sourceorgid', 'aws:sourceorgpaths'),
   ...known(false, undefined, 'aws:principalorgid', 'aws:principalorgpaths', 'aws:calledvia'),
   ...known(false, undefined, 'aws:calledviafirst'),
   ...known(

@@ -85,6 +85,32 @@ export function parseIdentityPolicy(text: string): Policy {
   );
 }
 
+/**
+ * Reads the policy of a VPC endpoint. It may name any resource and the actions of any service, like that of
+ * an identity. Throws PolicyProblem unless every statement can be enforced as it is written.
+ */
+export function parseEndpointPolicy(text: string): Policy {
+  const { version, statements } = openDocument(text);
+  return policyOf(
+    statements.map((statement) => endpointStatement(statement, version === VERSION_WITH_VARIABLES)),
+  );
+}
+
+function endpointStatement(statement: Json, variables: boolean): Statement {
+  checkFields(statement);
+  strictEffect(statement);
+  oneOf(statement, 'Action', 'NotAction');
+  oneOf(statement, 'Resource', 'NotResource');
+  const { Principal: principal, ...rest } = statement;
+  const list = Principals.parse(principal);
+  if (list?.namesOnlyAccounts !== true)
+    throw new PolicyProblem('Principal must be "*" or accounts. Name users and roles with aws:PrincipalArn.');
+  const compiled = identityStatement(rest, variables);
+  if (compiled.unsupported || compiled.conditions.some(({ wanted }) => wanted.length === 0))
+    throw new PolicyProblem('A statement has an unsupported element, condition, variable or value.');
+  return { ...compiled, principals: { inverted: false, list } };
+}
+
 function policyOf(statements: readonly Statement[]): Policy {
   const conditions = statements.flatMap((statement) => statement.conditions);
   return { statements, needsStoredObject: conditions.some(({ key }) => needsStoredObject(key)) };

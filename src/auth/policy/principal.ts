@@ -72,6 +72,11 @@ export class Principals {
     return this.#wanted.some(({ kind }) => kind === 'everyone');
   }
 
+  /** Whether it names nothing but whole accounts, or everyone. */
+  get namesOnlyAccounts(): boolean {
+    return this.#wanted.every(({ kind }) => kind === 'everyone' || kind === 'account');
+  }
+
   namesService(name: string): boolean {
     return this.#wanted.some((wanted) => wanted.kind === 'service' && wanted.name === name);
   }

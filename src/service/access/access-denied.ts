@@ -27,6 +27,10 @@ function reasonOf(denial: Denial, action: string): string | undefined {
       return 'with an explicit deny in a resource-based policy';
     case 'identity-silent':
       return `because no identity-based policy allows the ${action} action`;
+    case 'endpoint-deny':
+      return 'with an explicit deny in a VPC endpoint policy';
+    case 'endpoint-silent':
+      return `because no VPC endpoint policy allows the ${action} action`;
     case 'ungranted':
       return undefined;
   }

@@ -7,6 +7,7 @@
 //  2. If an identity source fails, the request fails with 503. It is neither allowed nor denied.
 //  3. An `every_account` credential acts as the account that owns the bucket, and as no other.
 //  4. As on AWS, only callers who may list the bucket learn whether a key exists.
+//  5. The policy of a VPC endpoint applies to every S3 action. It does not apply to the use of KMS keys.
 
 import type { CallContext, OperationCall } from '../../bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
@@ -15,12 +16,15 @@ import { isBucketName } from '../../core/bucket-name.ts';
 import {
   authorize,
   denialOf,
+  endpointVerdict,
   type AccessRequest,
+  type EndpointCheck,
   type OwnedBucket,
   type StoredObject,
 } from '../../auth/authorize.ts';
 import { compileBucketAccess, type BucketAccess } from '../../auth/bucket-access.ts';
 import { accountOfArn, isRootArn, type Identity } from '../../auth/identity.ts';
+import { endpointPolicyOf } from '../../auth/policy/endpoint-policy.ts';
 import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../auth/policy/principal.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { accessDenied } from './access-denied.ts';
@@ -93,8 +97,9 @@ export async function requireAccount(
   const identity = await identityOf(parts, context);
   const bucket = bucketName === undefined ? {} : { bucket: { name: bucketName } };
   for (const needed of requiredActions(action, call.parameters)) {
-    const values = valuesOf(parts, call, { identity, request: call.parameters });
-    const question = { action: needed, ...whoIs(identity), ...bucket, values };
+    const sources = { identity, request: call.parameters };
+    const [values, endpoint] = [valuesOf(parts, call, sources), endpointCheckOf(parts, call, sources)];
+    const question = { action: needed, ...whoIs(identity), ...bucket, values, endpoint };
     if (authorize(question) !== 'allow') throw accessDenied(question);
   }
   if (account === undefined) throw new S3Error('AccessDenied');
@@ -194,7 +199,7 @@ async function refusalOnKey(
   { action, ...request }: KeyRequest & { readonly action: string },
 ): Promise<AccessRequest | undefined> {
   const identity = effectiveIdentity(parts, call.context, await identityOf(parts, call.context), bucket);
-  if (isPlainlyOwn(parts, identity, bucket)) return undefined;
+  if (isPlainlyOwn(parts, call.context, identity, bucket)) return undefined;
   return refusalOf(parts, call, { identity, bucket, action, request: definedFields({ ...request }) });
 }
 
@@ -266,7 +271,7 @@ async function admit(parts: ServiceParts, call: OperationCall, entrance: Entranc
   const found = identityOf(parts, call.context);
   const known = found instanceof Promise ? await found : found;
   const identity = effectiveIdentity(parts, call.context, known, bucket);
-  if (!isPlainlyOwn(parts, identity, bucket)) {
+  if (!isPlainlyOwn(parts, call.context, identity, bucket)) {
     const fields: Readonly<Record<string, unknown>> = { ...request };
     const refusal = await refusalOf(parts, call, { identity, bucket, action, request: fields });
     if (refusal !== undefined) throw accessDenied(refusal);
@@ -310,12 +315,18 @@ export function effectiveIdentity(
   bucket: BucketRecord,
 ): Identity | undefined {
   if (identity === undefined || !isOfEveryAccount(parts, context)) return identity;
-  return { ...identity, caller: accountCaller(bucket.account, identity.caller.arns) };
+  return { ...identity, caller: accountCaller(bucket.account, identity.caller.arns), signer: identity };
 }
 
 /** The fast path: an account in its own bucket, with no setting that could change the decision. */
-function isPlainlyOwn(parts: ServiceParts, identity: Identity | undefined, bucket: BucketRecord): boolean {
+function isPlainlyOwn(
+  parts: ServiceParts,
+  { origin }: CallContext,
+  identity: Identity | undefined,
+  bucket: BucketRecord,
+): boolean {
   return (
+    origin?.endpoint?.policy === undefined &&
     identity !== undefined &&
     identity.policies === undefined &&
     identity.caller.accountId === bucket.account &&
@@ -377,7 +388,7 @@ async function refusalOfObject(
   const object = await storedObject(parts, question);
   const asked = questionOf(parts, call, question, object);
   if (authorize(asked) === 'allow') return undefined;
-  if (object !== undefined) return asked;
+  if (object !== undefined || endpointVerdict(asked) !== 'allow') return asked;
   const request = { ...question.request, Prefix: question.request['Key'] };
   const listing = questionOf(parts, call, { ...question, action: 's3:ListBucket', request }, undefined);
   return authorize(listing) === 'allow' ? undefined : listing;
@@ -402,6 +413,7 @@ function questionOf(
 ): AccessRequest {
   const stored = typeof object === 'object' ? object : undefined;
   const key = request['Key'];
+  const sources = { identity, request, bucket, object: stored };
   return {
     action,
     ...whoIs(identity),
@@ -409,7 +421,24 @@ function questionOf(
     access: accessOf(parts, bucket),
     key: typeof key === 'string' ? key : undefined,
     object: object satisfies StoredObject | 'new' | 'unknown' | undefined,
-    values: valuesOf(parts, call, { identity, request, bucket, object: stored }),
+    values: valuesOf(parts, call, sources),
+    endpoint: endpointCheckOf(parts, call, sources),
+  };
+}
+
+/** Undefined if no endpoint policy applies. None applies to the gateway's own lookup of a host name. */
+export function endpointCheckOf(
+  parts: ServiceParts,
+  call: OperationCall,
+  sources: KnownValues,
+): EndpointCheck | undefined {
+  const { origin } = call.context;
+  if (origin?.endpoint?.policy === undefined || origin.hostLookup === true) return undefined;
+  const identity = sources.identity?.signer ?? sources.identity;
+  return {
+    policy: endpointPolicyOf(origin.endpoint.policy),
+    caller: identity?.caller ?? ANONYMOUS,
+    values: valuesOf(parts, call, { ...sources, identity }),
   };
 }
 

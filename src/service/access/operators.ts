@@ -1,8 +1,8 @@
 // Decides whether an access key may call admin operations over HTTP. For NATS callers, NATS permissions
 // decide.
 //
-// Invariant: the check fails closed. It denies tenant accounts, unknown principals, and policies that do not
-// allow the action.
+// Invariant: the check fails closed. It denies tenant accounts, unknown principals, policies that do not
+// allow the action, and every request through a VPC endpoint.
 
 import type { CallContext } from '../../bus/rpc/operation.ts';
 import { evaluate } from '../../auth/policy/document.ts';
@@ -24,6 +24,7 @@ export async function isOperator(
   context: CallContext,
   operation: string,
 ): Promise<boolean> {
+  if (context.origin?.endpoint !== undefined) return false;
   const identity = await identityOf(parts, context);
   if (identity === undefined) return false;
   const { caller, policies } = identity;

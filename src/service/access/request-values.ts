@@ -70,7 +70,10 @@ const CREATIONS: ReadonlyMap<string, boolean> = new Map([
 ]);
 
 const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
-  ['aws:sourceip', ({ context }) => context.origin?.sourceIp],
+  ['aws:sourceip', ({ context: { origin } }) => (origin?.endpoint ? undefined : origin?.sourceIp)],
+  ['aws:vpcsourceip', ({ context: { origin } }) => origin?.endpoint && origin.sourceIp],
+  ['aws:sourcevpce', ({ context }) => context.origin?.endpoint?.id],
+  ['aws:sourcevpc', ({ context }) => context.origin?.endpoint?.vpcId],
   ['aws:securetransport', ({ context }) => flag(context.origin?.secure)],
   ['aws:useragent', ({ context }) => context.origin?.userAgent],
   ['aws:referer', ({ context }) => context.origin?.referer],

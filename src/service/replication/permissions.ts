@@ -4,7 +4,7 @@
 // must therefore be able to read and decrypt everything that the rule can ever copy, including objects and
 // KMS keys that are created later.
 
-import { authorize, type AccessRequest } from '../../auth/authorize.ts';
+import { authorize, type AccessRequest, type EndpointCheck } from '../../auth/authorize.ts';
 import { accountOfArn, type Identity } from '../../auth/identity.ts';
 import { evaluate, type Policy } from '../../auth/policy/document.ts';
 import type { RequestValues } from '../../auth/policy/pattern.ts';
@@ -18,6 +18,7 @@ import {
   accessOf,
   identityOf,
   effectiveIdentity,
+  endpointCheckOf,
   authorizeBucket,
   type BucketRequest,
   type KeyRequest,
@@ -35,6 +36,7 @@ interface Installer {
   readonly identity: Identity;
   readonly values: RequestValues;
   readonly bucket: BucketRecord;
+  readonly endpoint: EndpointCheck | undefined;
 }
 
 /**
@@ -48,7 +50,8 @@ export async function requireInstaller(
   { Role: role, Rules: rules }: { readonly Role: string; readonly Rules: readonly ReplicationRule[] },
 ): Promise<string> {
   const { identity, account, values } = await callerIn(parts, call, bucket, 'configure replication');
-  const installer = { identity, values, bucket };
+  const endpoint = endpointCheckOf(parts, call, { identity, bucket, request: call.parameters });
+  const installer = { identity, values, bucket, endpoint };
   requireRole(installer, role);
   const enabled = rules.filter(({ Status }) => Status === 'Enabled');
   for (const rule of enabled) requireRead(parts, installer, rule);
@@ -81,7 +84,8 @@ function requireRead(parts: ServiceParts, installer: Installer, rule: Replicatio
   };
   const access = accessOf(parts, bucket);
   const policy = typeof access.policy === 'object' ? policyForPrefix(access.policy, scope) : access.policy;
-  const question = { ...callerOver(installer, scope), bucket, key, access: { ...access, policy } };
+  const endpoint = installer.endpoint && endpointOver(installer.endpoint, scope, tags);
+  const question = { ...callerOver(installer, scope), bucket, key, access: { ...access, policy }, endpoint };
   const refused = READ_ACTIONS.find((action) => authorize({ ...question, action }) !== 'allow');
   if (refused !== undefined)
     throw new S3Error(
@@ -89,6 +93,15 @@ function requireRead(parts: ServiceParts, installer: Installer, rule: Replicatio
       `A replication rule needs ${refused} on every object that it can copy (${scope.prefix}*). ` +
         "Narrow the rule's filter, or use a key that can read all of them.",
     );
+}
+
+function endpointOver(
+  endpoint: EndpointCheck,
+  scope: ResourcePrefix,
+  tags: ReadonlyMap<string, string>,
+): EndpointCheck {
+  const values: RequestValues = (name) => tags.get(name) ?? endpoint.values(name);
+  return { policy: policyForPrefix(endpoint.policy, { ...scope, values }), caller: endpoint.caller, values };
 }
 
 /** By condition key. Every object that the rule copies has these tags. */

@@ -169,7 +169,7 @@ describe('what a user may do', () => {
     ],
     [
       'an unknown key',
-      statement('Allow', 's3:*', { Condition: { StringNotEquals: { 'aws:SourceVpc': 'v' } } }),
+      statement('Allow', 's3:*', { Condition: { StringNotEquals: { 'aws:PrincipalOrgID': 'v' } } }),
       DENIED,
     ],
     [

@@ -34,7 +34,7 @@ test.each([
     'unknown condition key "aws:sourceipp", so it allows nothing',
   ],
   [{ Condition: { Equals: { 'aws:UserAgent': 'a' } }, Effect: 'Deny' }, 'operator "Equals", so it denies'],
-  [{ Condition: { StringEquals: { 'aws:SourceVpc': 'a' } } }, 'which Predastore does not support'],
+  [{ Condition: { StringEquals: { 'aws:PrincipalOrgID': 'a' } } }, 'which Predastore does not support'],
   [{ Condition: { IpAddress: { 'aws:SourceIp': 'home' } } }, 'a value that IpAddress cannot use'],
   [{ Conditions: {} }, 'statement 2 has an unknown or malformed element'],
 ])('%j gets a warning', (more, warning) => {

@@ -76,7 +76,7 @@ const condition = fc.constantFrom<unknown>(
   { IpAddress: { 'aws:SourceIp': '192.0.2.0/24' } },
   { NotIpAddress: { 'aws:SourceIp': '192.0.2.0/24' } },
   { Bool: { 'aws:SecureTransport': 'true' } },
-  { StringEquals: { 'aws:SourceVpce': 'vpce-1' } },
+  { StringEquals: { 'aws:PrincipalOrgID': 'vpce-1' } },
 );
 const statement = fc
   .record({
@@ -130,7 +130,7 @@ describe('policies', () => {
       fc.property(statements, question, (list, asked) => {
         const doubtful = list.map((one) => ({
           ...one,
-          Condition: { StringEquals: { 'aws:SourceVpce': 'vpce-1' } },
+          Condition: { StringEquals: { 'aws:PrincipalOrgID': 'vpce-1' } },
         }));
         const verdict = evaluate(bucketPolicy(doubtful), asked);
         expect(verdict === 'none' || verdict === 'deny').toBe(true);

@@ -61,7 +61,7 @@ test.each([
   ['notification-target', queue('arn:aws:sqs:us-east-1:123456789012:q', 's3:ObjectCreated:*'), created],
   ['notification-target', notification({ EventBridgeConfiguration: {} }), notification({})],
   ['notification-event', queue(NATS, 's3:ObjectTagging:*'), queue(NATS, 's3:ObjectCreated:Post')],
-  ['policy-condition', policy({ StringNotEquals: { 'aws:SourceVpc': 'vpc-1' } }), policy(INSECURE)],
+  ['policy-condition', policy({ StringNotEquals: { 'aws:PrincipalOrgID': 'vpc-1' } }), policy(INSECURE)],
   ['remove-self-access', policy(INSECURE, { ConfirmRemoveSelfBucketAccess: true }), policy(INSECURE)],
   ['document-checksum', policy(INSECURE, { ContentMD5: 'x' }), policy(INSECURE)],
   ['log-event-time', logging('EventTime'), logging('DeliveryTime')],

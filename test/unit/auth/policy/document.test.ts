@@ -175,8 +175,8 @@ describe('conditions', () => {
     ],
     [{ StringEquals: { 's3:prefix': "${aws:username, 'any'}" } }, { 's3:prefix': 'any' }, 'allow'],
     [{ StringEquals: { 's3:prefix': 'a${$}${*}' } }, { 's3:prefix': 'a$*' }, 'allow'],
-    [{ StringEquals: { 'aws:SourceVpce': 'x' } }, {}, 'none'],
-    [{ StringNotEquals: { 'aws:SourceVpce': 'x' } }, {}, 'none'],
+    [{ StringEquals: { 'aws:PrincipalOrgID': 'x' } }, {}, 'none'],
+    [{ StringNotEquals: { 'aws:PrincipalOrgID': 'x' } }, {}, 'none'],
     [{ SomeNewOperator: { 's3:prefix': 'x' } }, { 's3:prefix': 'x' }, 'none'],
     [{ Bool: { 'aws:SecureTransport': 'yes' } }, { 'aws:securetransport': 'yes' }, 'none'],
   ])('Allow if %j, of %j: %s', (condition, values, expected) => {
@@ -184,9 +184,9 @@ describe('conditions', () => {
   });
 
   test.each<[object, string]>([
-    [{ StringEquals: { 'aws:SourceVpce': 'x' } }, 'deny'],
+    [{ StringEquals: { 'aws:PrincipalOrgID': 'x' } }, 'deny'],
     [{ SomeNewOperator: { 's3:prefix': 'x' } }, 'deny'],
-    [{ StringEquals: { 's3:prefix': 'x', 'aws:SourceVpce': 'x' } }, 'none'],
+    [{ StringEquals: { 's3:prefix': 'x', 'aws:PrincipalOrgID': 'x' } }, 'none'],
     [{ Bool: { 'aws:SecureTransport': 'false' } }, 'deny'],
   ])('Deny if %j: %s', (condition, expected) => {
     expect(asked(condition, { 'aws:securetransport': 'false' }, 'Deny')).toBe(expected);
