@@ -17,13 +17,20 @@ import type { NodeId } from '../core/ids.ts';
 import { CALL_ALIVE_INTERVAL_MS, CALL_SILENCE_TIMEOUT_MS } from '../core/limits.ts';
 import { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
-import { HEADER, PROTOCOL_VERSION, contextHeaders, headerJson } from '../bus/rpc/envelope.ts';
+import {
+  HEADER,
+  MALFORMED_ACCOUNT,
+  PROTOCOL_VERSION,
+  contextHeaders,
+  headerJson,
+} from '../bus/rpc/envelope.ts';
 import type { AcceptHeader } from '../contracts/messages.ts';
 import type { DirectCalls } from '../bus/rpc/direct-call.ts';
 import type { OriginSigner } from '../bus/rpc/origin-signature.ts';
 import { ReplyInbox } from '../bus/rpc/reply-inbox.ts';
 import { operations, subjectAtNode, type OperationName } from '../contracts/operations.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
+import { S3Error } from '../contracts/s3-errors.ts';
 import type { CallOptions, CallReply, ClientParts } from './call.ts';
 import { PendingExchange } from './pending-exchange.ts';
 import type { QuicBodyClient } from './quic-body-client.ts';
@@ -97,7 +104,11 @@ export class Client {
     try {
       return (await this.#call(operation, parameters, options)) as CallReply<Result>;
     } catch (error) {
-      throw s3ErrorOf(error);
+      const failure = s3ErrorOf(error);
+      if (options.context.origin?.endpoint === undefined || failure.message !== MALFORMED_ACCOUNT)
+        throw failure;
+      // A retry may reach an upgraded node.
+      throw new S3Error('ServiceUnavailable', 'The node is too old to serve VPC endpoints. Upgrade it.');
     }
   }
 

@@ -81,17 +81,35 @@ export const SIGNED_HEADERS: readonly string[] = [
 
 const REQUEST_ID_PATTERN = /^[\w.-]{1,128}$/;
 const ACCOUNT_PATTERN = /^\d{12}$/;
+/**
+ * Precedes the account, which may be empty, in a request through a VPC endpoint. A node that would ignore the
+ * endpoint's policy refuses such an account as malformed.
+ */
+const ENDPOINT_MARK = 'vpce:';
+/** Earlier releases send this very text. */
+export const MALFORMED_ACCOUNT = `${HEADER.accountId} must be 12 digits`;
+
+/** Whether the request must be refused unless its origin is verified and names a VPC endpoint. */
+export function requiresEndpoint(headers: HeaderMap): boolean {
+  return headers.get(NAME.accountId)?.startsWith(ENDPOINT_MARK) === true;
+}
+
+function accountIn(headers: HeaderMap): string | undefined {
+  const value = optional(headers, NAME.accountId);
+  if (value === ENDPOINT_MARK) return undefined;
+  return requiresEndpoint(headers) ? value?.slice(ENDPOINT_MARK.length) : value;
+}
 
 /** Who asks. A malformed account is refused; a malformed or missing request id is replaced. */
 export function readContext(headers: HeaderMap, newRequestId: () => string): CallContext {
   const requestId = headers.get(NAME.requestId);
-  const accountId = optional(headers, NAME.accountId);
+  const accountId = accountIn(headers);
   const principalArn = optional(headers, NAME.principalArn);
   const idempotencyKey = optional(headers, NAME.idempotencyKey);
   const traceparent = optional(headers, NAME.traceparent);
   const tracestate = optional(headers, NAME.tracestate);
   if (accountId !== undefined && !ACCOUNT_PATTERN.test(accountId)) {
-    throw new S3Error('ValidationError', `${HEADER.accountId} must be 12 digits`);
+    throw new S3Error('ValidationError', MALFORMED_ACCOUNT);
   }
   return {
     requestId: requestId !== undefined && REQUEST_ID_PATTERN.test(requestId) ? requestId : newRequestId(),
@@ -115,7 +133,9 @@ function optional(headers: HeaderMap, name: string): string | undefined {
 export function contextHeaders(context: CallContext): MsgHdrs {
   const headers = newHeaders();
   headers.append(HEADER.requestId, context.requestId);
-  if (context.accountId !== undefined) headers.append(HEADER.accountId, context.accountId);
+  if (context.origin?.endpoint !== undefined)
+    headers.append(HEADER.accountId, ENDPOINT_MARK + (context.accountId ?? ''));
+  else if (context.accountId !== undefined) headers.append(HEADER.accountId, context.accountId);
   if (context.principalArn !== undefined) headers.append(HEADER.principalArn, context.principalArn);
   if (context.idempotencyKey !== undefined) headers.append(HEADER.idempotencyKey, context.idempotencyKey);
   if (context.traceparent !== undefined) headers.append(HEADER.traceparent, context.traceparent);

@@ -26,6 +26,7 @@ import {
   headerJson,
   headerMap,
   readContext,
+  requiresEndpoint,
   singleHeader,
   type HeaderMap,
 } from './envelope.ts';
@@ -82,6 +83,8 @@ export class OperationExchange {
       this.#readHeaders();
       const { operators, callerChecks } = this.#parts;
       await (isAdminOperation(this.#operation) ? operators : callerChecks).run(() => this.#checkCaller());
+      if (requiresEndpoint(this.#headers) && this.#context.origin?.endpoint === undefined)
+        throw new S3Error('AccessDenied', 'The VPC endpoint of the request cannot be verified.');
       const permit = await permitFor(this.#parts, this.#operation, this.#context);
       try {
         await this.#reply(await this.#operation.handler(await this.#readCall(permit)));

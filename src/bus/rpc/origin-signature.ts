@@ -5,7 +5,8 @@
 // signature is bound to the operation, the request id and the caller, and is valid for SIGNATURE_LIFE_MS.
 //
 // Format: base64url(JSON {v, at, origin}) "." base64url(HMAC-SHA256 over operation, request id, account,
-// principal and the encoded JSON).
+// principal and the encoded JSON). The policy of a VPC endpoint follows as "." base64url(text), and the HMAC
+// covers it too. Inside the JSON its escapes could double its size.
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Clock } from '../../platform/clock.ts';
@@ -18,8 +19,8 @@ const SIGNATURE_VERSION = 1;
 const SIGNATURE_LIFE_MS = 300_000;
 /** What a browser or an attacker writes into these goes over the bus with every request. */
 const TEXT_CHARACTERS_MAX = 1024;
-/** Two such texts of three bytes a character, in base64. */
-const HEADER_CHARACTERS_MAX = 16 * 1024;
+/** Two such texts of three bytes a character and an endpoint policy of 20 KiB, in base64. */
+const HEADER_CHARACTERS_MAX = 44 * 1024;
 const TEXTS = ['sourceIp', 'tlsVersion', 'userAgent', 'referer', 'authType', 'contentSha256'] as const;
 
 export class OriginSigner {
@@ -36,7 +37,10 @@ export class OriginSigner {
   sign(operation: string, context: CallContext, origin: RequestOrigin): string {
     const body = JSON.stringify({ v: SIGNATURE_VERSION, at: this.#clock.nowMs(), origin: shortened(origin) });
     const encoded = Buffer.from(body).toString('base64url');
-    return `${encoded}.${this.#mac(operation, context, encoded).toString('base64url')}`;
+    const text = origin.endpoint?.policy;
+    const policy = text === undefined ? [] : [Buffer.from(text).toString('base64url')];
+    const mac = this.#mac(operation, context, [encoded, ...policy]);
+    return [encoded, mac.toString('base64url'), ...policy].join('.');
   }
 
   /**
@@ -45,20 +49,34 @@ export class OriginSigner {
    */
   verify(header: string, operation: string, context: CallContext): RequestOrigin | undefined {
     if (header.length > HEADER_CHARACTERS_MAX) return undefined;
-    const [encoded, mac, more] = header.split('.');
-    if (encoded === undefined || mac === undefined || more !== undefined) return undefined;
+    const [encoded, mac, ...policy] = header.split('.', 4);
+    if (encoded === undefined || mac === undefined) return undefined;
     const given = Buffer.from(mac, 'base64url');
-    const expected = this.#mac(operation, context, encoded);
+    const expected = this.#mac(operation, context, [encoded, ...policy]);
     if (given.length !== expected.length || !timingSafeEqual(given, expected)) return undefined;
     const { v, at, origin } = parseObject(Buffer.from(encoded, 'base64url').toString('utf8')) ?? {};
     if (v !== SIGNATURE_VERSION || typeof at !== 'number' || !isObject(origin)) return undefined;
-    return Math.abs(this.#clock.nowMs() - at) <= SIGNATURE_LIFE_MS ? origin : undefined;
+    return Math.abs(this.#clock.nowMs() - at) <= SIGNATURE_LIFE_MS
+      ? withPolicy(origin, policy[0])
+      : undefined;
   }
 
-  #mac(operation: string, { requestId, accountId, principalArn }: CallContext, encoded: string): Buffer {
-    const bound = [operation, requestId, accountId ?? '', principalArn ?? '', encoded];
+  #mac(
+    operation: string,
+    { requestId, accountId, principalArn }: CallContext,
+    parts: readonly string[],
+  ): Buffer {
+    const bound = [operation, requestId, accountId ?? '', principalArn ?? '', ...parts];
     return createHmac('sha256', this.#key).update(JSON.stringify(bound)).digest();
   }
+}
+
+function withPolicy(origin: RequestOrigin, encoded: string | undefined): RequestOrigin {
+  if (encoded === undefined || origin.endpoint === undefined) return origin;
+  return {
+    ...origin,
+    endpoint: { ...origin.endpoint, policy: Buffer.from(encoded, 'base64url').toString() },
+  };
 }
 
 function shortened(origin: RequestOrigin): RequestOrigin {
@@ -68,5 +86,6 @@ function shortened(origin: RequestOrigin): RequestOrigin {
     if (text !== undefined && text.length > TEXT_CHARACTERS_MAX)
       short[name] = text.slice(0, TEXT_CHARACTERS_MAX);
   }
+  if (origin.endpoint !== undefined) short['endpoint'] = { ...origin.endpoint, policy: undefined };
   return short;
 }
