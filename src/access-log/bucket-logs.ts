@@ -14,7 +14,7 @@ export function bucketLogWriter(
   const addRequest = (record: AccessRecord): void => {
     const bucket = record.bucket === '' ? undefined : bucketOf(record.bucket);
     const logging = bucket?.settings?.logging;
-    if (bucket === undefined || logging === undefined) return;
+    if (bucket === undefined || logging === undefined || isWithheld(record, bucket)) return;
     queues.add(bucket, logging, requestLineOf(record, requestAccessOf(record), bucket));
     for (const access of batchDeletionsOf(record) ?? [errorDocumentOf(record)]) {
       if (access !== undefined) queues.add(bucket, logging, objectLineOf(record, access, bucket));
@@ -26,7 +26,18 @@ export function bucketLogWriter(
     if (source === undefined) return;
     const bucket = bucketOf(source.bucket);
     const logging = bucket?.settings?.logging;
-    if (bucket !== undefined && logging !== undefined)
+    if (bucket !== undefined && logging !== undefined && !isWithheld(record, bucket))
       queues.add(bucket, logging, objectLineOf(record, source, bucket));
   };
+}
+
+/**
+ * A guest could pass data to another account in the keys and headers of requests that its endpoint policy
+ * refuses. The logs of such an account therefore get only the requests that the policy is known to allow.
+ */
+function isWithheld(record: AccessRecord, bucket: BucketRecord): boolean {
+  const { endpoint, status, method } = record;
+  if (endpoint?.policy === undefined || endpoint.accountId === bucket.account) return false;
+  if (status >= 400 || method === 'OPTIONS') return true;
+  return batchDeletionsOf(record)?.every(({ error }) => error !== '') === true;
 }

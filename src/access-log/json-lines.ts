@@ -117,6 +117,8 @@ function lineOf(record: AccessRecord): string {
     time: new Date(record.endedMs).toISOString(),
     request_id: record.requestId,
     remote: record.remote,
+    vpc_endpoint: record.endpoint?.id,
+    vpc: record.endpoint?.vpcId,
     account: record.account,
     principal: optional(record.principal),
     method: record.method,

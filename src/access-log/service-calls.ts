@@ -104,9 +104,11 @@ function lengthOf(body: { readonly lengthBytes: number } | undefined): number {
   return body?.lengthBytes ?? 0;
 }
 
-function clientOf({ sourceIp = '', referer = '', userAgent = '' }: AccessRecord['origin'] = {}): Pick<
-  AccessRecord,
-  'remote' | 'referer' | 'userAgent'
-> {
-  return { remote: sourceIp, referer, userAgent };
+function clientOf({
+  sourceIp = '',
+  referer = '',
+  userAgent = '',
+  endpoint,
+}: AccessRecord['origin'] = {}): Pick<AccessRecord, 'remote' | 'endpoint' | 'referer' | 'userAgent'> {
+  return { remote: sourceIp, endpoint, referer, userAgent };
 }

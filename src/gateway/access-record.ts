@@ -1,6 +1,6 @@
 // Describes a finished request for the access logs.
 
-import type { RequestOrigin } from '../core/request-origin.ts';
+import type { RequestOrigin, VpcEndpoint } from '../core/request-origin.ts';
 import type { HttpExchange } from './http-exchange.ts';
 import type { InFlight, StoreCall } from './running-requests.ts';
 
@@ -12,6 +12,8 @@ export interface AccessRecord {
   readonly elapsedMs: number;
   readonly requestId: string;
   readonly remote: string;
+  /** If it is set, `remote` is the address of the guest. */
+  readonly endpoint?: VpcEndpoint | undefined;
   /** Empty for an anonymous request. */
   readonly account: string;
   readonly principal: string;
@@ -65,6 +67,7 @@ export function accessRecordOf(
     elapsedMs: ended.elapsedMs,
     requestId: entry.requestId,
     remote: entry.from,
+    endpoint: sender.endpoint,
     account: accountId,
     principal: principalArn,
     method: entry.method,

@@ -149,11 +149,12 @@ class RequestHandler {
 
   async handle(request: IncomingMessage, response: ServerResponse, site?: Site): Promise<void> {
     const hostBucket = this.#hosts.bucketOf(request.headers.host);
-    const mayBeForNode = site === undefined && this.#nodeRoutes.mayAnswer(request);
+    const sender = this.#senderOf(request);
+    const mayBeForNode =
+      site === undefined && sender.endpoint === undefined && this.#nodeRoutes.mayAnswer(request);
     if (mayBeForNode && (await this.#nodeRoutes.answer(request, response, hostBucket))) return;
     const { clock } = this.#options;
     const requestId = this.#requestIds.next();
-    const sender = this.#senderOf(request);
     const entry = this.#watch.start(requestId, request.method ?? 'GET', sender.address);
     this.#metrics.running(this.#watch.size);
     const traffic = site ? this.#options.traffic : this.#trafficOf(request, hostBucket);

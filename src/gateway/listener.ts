@@ -43,7 +43,12 @@ export interface ListenOptions {
   /** Absent: plain HTTP, for loopback and behind proxies that terminate TLS. */
   readonly tls?: TlsOptions;
   readonly connectionsMax?: number;
+  /** Listens and terminates TLS in place of the usual front. It needs `tls`. */
+  readonly openFront?: (options: FrontOptions) => Promise<ListenerFront>;
 }
+
+/** Accepts connections, terminates their TLS and passes them to the HTTP server. */
+export type ListenerFront = Pick<TlsFront, 'port' | 'onSocket' | 'secure' | 'end' | 'closed'>;
 
 export interface ListenerContext {
   readonly clock: Clock;
@@ -68,14 +73,14 @@ export const CONNECTIONS_MAX = 10_000;
 export class Listener {
   readonly #server: Server;
   /** Ends TLS before the server, where the native core can. */
-  readonly #front: TlsFront | undefined;
+  readonly #front: ListenerFront | undefined;
   readonly #sockets: OpenSockets;
   readonly #clock: Clock;
   readonly port: number;
 
   private constructor(
     server: Server,
-    front: TlsFront | undefined,
+    front: ListenerFront | undefined,
     { sockets, clock }: { readonly sockets: OpenSockets; readonly clock: Clock },
   ) {
     this.#server = server;
@@ -204,18 +209,27 @@ function connectionEventOf(server: Server): 'secureConnection' | 'connection' {
 
 /** Undefined where the server has to end TLS itself. */
 async function frontFor(
-  { tls, host, port }: ListenOptions,
+  { tls, host, port, openFront }: ListenOptions,
   connectionsMax: number,
   logger: Logger,
   onRefused: FrontOptions['onRefused'],
-): Promise<TlsFront | undefined> {
+): Promise<ListenerFront | undefined> {
+  assert(tls !== undefined || openFront === undefined, 'a front has a certificate');
   if (tls === undefined) return undefined;
   const refusal = Buffer.from(PLAIN_REFUSAL);
-  return openTlsFront({ ...withVersion(tls), host, port, connectionsMax, refusal, logger, onRefused });
+  return (openFront ?? openTlsFront)({
+    ...withVersion(tls),
+    host,
+    port,
+    connectionsMax,
+    refusal,
+    logger,
+    onRefused,
+  });
 }
 
 /** The server gets its connections from the front and listens nowhere itself. */
-function serveBehind(front: TlsFront, server: Server): void {
+function serveBehind(front: ListenerFront, server: Server): void {
   front.onSocket = (socket) => server.emit('connection', socket);
   // Only then it watches over clients that never send their headers.
   server.emit('listening');

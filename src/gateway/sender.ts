@@ -2,7 +2,7 @@
 //
 // Both come from the socket or, behind a reverse proxy, from X-Forwarded-For and X-Forwarded-Proto or
 // Forwarded (RFC 7239). Clients can forge these headers, so only values from configured trusted proxies
-// count.
+// count. On a connection from a VPC endpoint they never count.
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
@@ -10,7 +10,7 @@ import { TLSSocket } from 'node:tls';
 import type { Authentication } from '../auth/sigv4.ts';
 import { trimmed } from '../core/text.ts';
 import { parseIpRange, plainAddress, type IpRange } from '../core/ip-range.ts';
-import type { RequestOrigin } from '../core/request-origin.ts';
+import type { RequestOrigin, VpcEndpoint } from '../core/request-origin.ts';
 import { receivedText } from './header-text.ts';
 
 export interface Sender {
@@ -19,6 +19,7 @@ export interface Sender {
   readonly secure: boolean;
   /** `1.3`; absent behind a proxy, which does not tell. */
   readonly tlsVersion?: string;
+  readonly endpoint?: VpcEndpoint;
 }
 
 /** What a proxy says of the request as it came to it. */
@@ -35,7 +36,7 @@ export function senderResolver(trusted: readonly string[]): SenderResolver {
   if (ranges.length === 0) return ({ socket }) => neighbour(socket);
   return ({ socket, headers }) => {
     const nearest = neighbour(socket);
-    if (!isIn(ranges, nearest.address)) return nearest;
+    if (nearest.endpoint !== undefined || !isIn(ranges, nearest.address)) return nearest;
     const reported = [hopsOfList(headers, nearest.address), hopsOfForwarded(headers.forwarded)]
       .filter((hops) => hops.length > 0)
       .map((hops) => furthestOf(hops, ranges, nearest));
@@ -47,6 +48,11 @@ export function senderResolver(trusted: readonly string[]): SenderResolver {
 
 /** What a socket says of its other end stays the same for all of its requests. */
 const neighbours = new WeakMap<IncomingMessage['socket'], Sender>();
+
+/** Records that every request on a socket comes from the guest at `address`, through a VPC endpoint. */
+export function recordEndpoint(socket: TLSSocket, address: string, endpoint: VpcEndpoint): void {
+  neighbours.set(socket, { ...senderAt(socket), address, endpoint });
+}
 
 function neighbour(socket: IncomingMessage['socket']): Sender {
   const known = neighbours.get(socket);
@@ -130,7 +136,7 @@ function addressOf(text: string): string | undefined {
  */
 export function originOf(
   { headers }: IncomingMessage,
-  { address, secure, tlsVersion }: Sender,
+  { address, secure, tlsVersion, endpoint }: Sender,
   authentication: Authentication,
   nowMs: number,
 ): RequestOrigin {
@@ -141,6 +147,7 @@ export function originOf(
     contentSha256: authentication.payload,
     ...(address === undefined ? {} : { sourceIp: address }),
     ...(tlsVersion === undefined ? {} : { tlsVersion }),
+    ...(endpoint === undefined ? {} : { endpoint }),
     ...(userAgent === undefined ? {} : { userAgent: receivedText(userAgent) }),
     ...(referer === undefined ? {} : { referer: receivedText(referer) }),
     ...(authentication.kind === 'signed'

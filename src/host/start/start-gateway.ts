@@ -1,5 +1,5 @@
 // Starts the S3 gateway of this node and its listeners: the S3 endpoint and, where enabled, plain HTTP,
-// websites, and QUIC for replication from other sites.
+// websites, VPC endpoints, and QUIC for replication from other sites.
 
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
 import type { BucketStore } from '../../buckets/bucket-store.ts';
 import { plainListenerOf, type Config, type NodeConfig } from '../../config/config.ts';
 import { operationNames, operations } from '../../contracts/operations.ts';
+import { present } from '../../core/assert.ts';
 import { messageOf, PredastoreError, systemCodeOf } from '../../core/errors.ts';
 import { ConsolePages } from '../../gateway/console-pages.ts';
 import { createGateway, type Gateway, type GatewayOptions } from '../../gateway/gateway.ts';
@@ -23,6 +24,7 @@ import type { PressureGauge } from '../../platform/pressure.ts';
 import { descriptorsLimit } from '../../platform/process-usage.ts';
 import { admitAnonymousDocument } from '../../service/access/anonymous-documents.ts';
 import { isOperator } from '../../service/access/operators.ts';
+import { EndpointFront } from '../../spinifex/vpc-endpoint/endpoint-front.ts';
 import { HttpQuicServer } from '../../transport/quic/http-over-quic.ts';
 import { createWebsite } from '../../website/website.ts';
 import type { Runtime } from '../../config/node-settings.ts';
@@ -144,7 +146,11 @@ async function openListeners(gateway: Gateway, plan: GatewayPlan, runtime: Runti
     await quic?.close();
   };
   const plain = plainListenerOf(config, plan.node);
-  const connectionsMax = connectionsFor(plan, plain !== undefined, descriptorsLimit());
+  const connectionsMax = connectionsFor(
+    plan,
+    [plain, plan.node.endpointPort].filter(Boolean).length,
+    descriptorsLimit(),
+  );
   try {
     const listener = await listen(gateway, '[s3] port', { ...at, ...secured, connectionsMax });
     listeners.push(listener);
@@ -159,6 +165,7 @@ async function openListeners(gateway: Gateway, plan: GatewayPlan, runtime: Runti
       log.info('serving S3 without encryption', plain);
     }
     listeners.push(...(await listenForWebsites(gateway, plan, { connectionsMax, log })));
+    listeners.push(...(await listenForVpcEndpoints(gateway, plan, connectionsMax, { ...runtime, log })));
   } catch (error) {
     // One that listens would keep clients waiting in front of a node that does not start.
     await stop();
@@ -196,6 +203,34 @@ async function listenForWebsites(
   const listener = await listen(gateway, '[website] port', options, createWebsite(domains));
   served?.follow((next) => listener.secure({ ...next, minVersion }));
   log.info('serving websites', { host, port, tls, domains });
+  return [listener];
+}
+
+/** One listener, or none without `endpoint_port`. */
+async function listenForVpcEndpoints(
+  gateway: Gateway,
+  { config, node, at: { host }, certificate }: GatewayPlan,
+  connectionsMax: number,
+  runtime: Runtime,
+): Promise<readonly Listener[]> {
+  const { endpointPort: port, locations } = node;
+  if (port === undefined) return [];
+  if (certificate === undefined)
+    throw new PredastoreError(
+      'invalid-config',
+      'endpoint_port needs TLS. Remove it, or set [s3] tls = true.',
+    );
+  const parts = { ...runtime, caFile: present(locations.tlsCaFile, 'the tls_ca of endpoint_port') };
+  const minVersion = config.s3.minTlsVersion;
+  const listener = await listen(gateway, 'endpoint_port', {
+    host,
+    port,
+    connectionsMax,
+    tls: { ...certificate.current, minVersion },
+    openFront: (options) => EndpointFront.open(parts, options),
+  });
+  certificate.follow((next) => listener.secure({ ...next, minVersion }));
+  runtime.log.info('serving VPC endpoints', { host, port });
   return [listener];
 }
 
@@ -267,11 +302,11 @@ async function listen(
 /** Of each listener: all of them together leave half of the descriptors to segments, peers and NATS. */
 export function connectionsFor(
   { config: { website }, certificate }: GatewayPlan,
-  hasPlainListener: boolean,
+  listenersWithoutCore: number,
   limit: number,
 ): number {
   const secure = certificate !== undefined && nativeCore !== null ? FRONT_DESCRIPTORS : 1;
   const ofWebsite = website?.tls === true ? secure : 1;
-  const descriptors = secure + (hasPlainListener ? 1 : 0) + (website === undefined ? 0 : ofWebsite);
+  const descriptors = secure + listenersWithoutCore + (website === undefined ? 0 : ofWebsite);
   return limit === 0 ? CONNECTIONS_MAX : Math.min(CONNECTIONS_MAX, Math.floor(limit / 2 / descriptors));
 }

@@ -325,7 +325,7 @@ withCore('connections through the front leave half of the descriptors free', asy
   const isSocket = (fd: string): boolean =>
     statSync(`/proc/self/fd/${fd}`, { throwIfNoEntry: false })?.isSocket() === true;
   const sockets = (): number => readdirSync('/proc/self/fd').filter(isSocket).length;
-  const connectionsMax = connectionsFor({ config: {}, certificate: {} }, false, 60);
+  const connectionsMax = connectionsFor({ config: {}, certificate: {} }, 0, 60);
   await withServer(
     (_request, response) => response.end(),
     { connectionsMax },

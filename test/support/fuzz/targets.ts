@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { COPY_TARGETS } from './copy-target.ts';
 import { DISK_TARGETS } from './disk-targets.ts';
 import { EDGE_TARGETS } from './edge-targets.ts';
+import { PROXY_TARGETS } from './proxy-target.ts';
 import { STREAM_TARGETS } from './stream-target.ts';
 import type { FuzzTarget } from './target.ts';
 import { VIEW_TARGETS } from './view-target.ts';
@@ -18,6 +19,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...EDGE_TARGETS,
   ...VIEW_TARGETS,
   ...COPY_TARGETS,
+  ...PROXY_TARGETS,
 ];
 export const CORPUS = fileURLToPath(new URL('../../fuzz/corpus', import.meta.url));
 
