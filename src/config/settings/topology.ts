@@ -163,10 +163,6 @@ const ROLE = table(
   (fields, section) => {
     for (const key of fields.role === 'gate' ? ['data_dir'] : ['bind_addr', 'endpoint_port'])
       section.noEffect(key, `a ${fields.role} node does not use it`);
-    if (fields.role === 'gate' && section.has('endpoint_port')) {
-      const problem = 'asks for the VPC endpoint listener, whose policies this version cannot enforce';
-      section.refuse('endpoint_port', problem, 'Remove it; guests then reach S3 on the port of the gate.');
-    }
     return { ...fields, section };
   },
 );
