@@ -149,7 +149,7 @@ export class MemoryMetadata implements MetadataStore {
   readonly buckets: MetadataStore['buckets'] = {
     get: async (name) => this.heldBuckets.get(name),
     lookup: async (name) => this.heldBuckets.get(name),
-    barrier: () => ({ pass: async () => undefined, probableEnd: () => undefined }),
+    barrier: () => ({ pass: async () => undefined, isSoleWriter: () => false, probableEnd: () => undefined }),
     accessState: (name) => String(this.heldBuckets.get(name)?.revision),
     enforce: async () => undefined,
     put: async (record, expected) => this.#put(this.heldBuckets, record.name, record, expected),

@@ -31,6 +31,8 @@ export interface WriteWatch {
 export interface RequestBarrier {
   /** Resolves when the view contains every commit that was acknowledged before the barrier was created. */
   pass(): Promise<void>;
+  /** Whether this node has been the only writer lately. The view may still lack its last commits. */
+  isSoleWriter(): boolean;
   /**
    * For a request that ends with one commit and reveals nothing before it. While this node is the only
    * writer, returns the sequence at which the view and the stream probably both end. A commit `asOf` that

@@ -11,7 +11,8 @@
 //     either in the stream already, or refused, or was checked against a view that contains the fact.
 //
 // A guard serves one commit at a time, because the stream refuses concurrent appends that name the same
-// subject in their expectation.
+// subject in their expectation. Writing a guard costs as much as a commit, so guards are reused, and a write
+// of shards starts a missing one early (`prepare`).
 
 import type { AppendOutcome, StreamClient } from '../../bus/jetstream/stream-client.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -19,6 +20,7 @@ import { ORPHAN_GRACE_MIN_MS } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { guardSubject } from '../subjects.ts';
 import type { Attempt } from './attempt.ts';
+import { newSequenceOf, type SharedBarriers } from './shared-barriers.ts';
 import type { StreamTrust } from './stream-trust.ts';
 import type { CommitWatch, ViewFeed } from './view-feed.ts';
 
@@ -38,6 +40,8 @@ export interface Guard {
   readonly subject: string;
   /** Undefined: the guard must be written before its next use. */
   revision: number | undefined;
+  /** The write that `prepare` began, until it has ended. It never rejects. */
+  preparing: Promise<unknown> | undefined;
   /** When it was last used, on both clocks: the monotonic clock stops while a machine is suspended. */
   usedWallMs: number;
   usedMonotonicMs: number;
@@ -47,13 +51,14 @@ export interface GuardOptions {
   readonly client: Pick<StreamClient, 'append' | 'info' | 'thin'>;
   readonly self: NodeId;
   readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures'>;
-  readonly feed?: Pick<ViewFeed, 'reach' | 'watch'>;
+  readonly feed?: Pick<ViewFeed, 'reach' | 'truncatedTo' | 'watch'>;
   readonly clock: Clock;
 }
 
 export class Guards {
   readonly #options: GuardOptions;
   readonly #begin: () => Attempt;
+  readonly #answers: Pick<SharedBarriers, 'offer' | 'stored'>;
   /** There are as many guards as this node ever had concurrent commits. */
   readonly #idle: Guard[] = [];
   #made = 0;
@@ -66,27 +71,25 @@ export class Guards {
   readonly #revoked = new Map<string, CommitWatch>();
   #revoking: Promise<void> | undefined;
 
-  constructor(options: GuardOptions, begin: () => Attempt) {
+  constructor(
+    options: GuardOptions,
+    begin: () => Attempt,
+    answers: Pick<SharedBarriers, 'offer' | 'stored'>,
+  ) {
     this.#options = options;
     this.#begin = begin;
+    this.#answers = answers;
   }
 
-  /** Returns the least recently used guard, which the view is most likely to contain. */
-  take(truncatedTo: number): Guard {
-    const { self, clock } = this.#options;
-    const guard = this.#idle.shift() ?? {
-      subject: guardSubject(self, this.#made++),
-      revision: undefined,
-      usedWallMs: 0,
-      usedMonotonicMs: 0,
-    };
-    const wallMs = clock.nowMs();
-    const monotonicMs = clock.monotonicMs();
-    const idleMs = Math.max(wallMs - guard.usedWallMs, monotonicMs - guard.usedMonotonicMs);
-    const isGone = (guard.revision ?? 0) <= Math.max(truncatedTo, this.#revokedTo);
-    if (isGone || idleMs > IDLE_MAX_MS) guard.revision = undefined;
-    guard.usedWallMs = wallMs;
-    guard.usedMonotonicMs = monotonicMs;
+  /**
+   * Returns the least recently used guard that need not be written again, which the view is most likely to
+   * contain. Guards that a burst of commits left behind thus stay unused until the next burst.
+   */
+  take(): Guard {
+    const { clock } = this.#options;
+    const guard = this.#remove((idle) => this.#isUsable(idle)) ?? this.#takeUnwritten();
+    guard.usedWallMs = clock.nowMs();
+    guard.usedMonotonicMs = clock.monotonicMs();
     return guard;
   }
 
@@ -94,10 +97,45 @@ export class Guards {
     this.#idle.push(guard);
   }
 
-  /** Makes one attempt to write the guard. It has a revision afterwards only if the outcome is `stored`. */
+  /** Starts to write a guard if the next commit would have to. That commit reports a lasting failure. */
+  prepare(): void {
+    if (this.#idle.some((idle) => this.#isUsable(idle))) return;
+    const guard = this.take();
+    guard.preparing = Promise.allSettled([this.write(guard, this.#begin())]).then(() => {
+      guard.preparing = undefined;
+    });
+    this.release(guard);
+  }
+
+  #isUsable({ revision = 0, preparing, usedWallMs, usedMonotonicMs }: Guard): boolean {
+    const { clock, feed } = this.#options;
+    if (preparing === undefined && revision <= Math.max(feed?.truncatedTo ?? 0, this.#revokedTo))
+      return false;
+    return Math.max(clock.nowMs() - usedWallMs, clock.monotonicMs() - usedMonotonicMs) <= IDLE_MAX_MS;
+  }
+
+  /** Skips a guard that is still being prepared, because that write would give it an outdated revision. */
+  #takeUnwritten(): Guard {
+    const guard = this.#remove(({ preparing }) => preparing === undefined);
+    const subject = guard?.subject ?? guardSubject(this.#options.self, this.#made++);
+    return { subject, revision: undefined, preparing: undefined, usedWallMs: 0, usedMonotonicMs: 0 };
+  }
+
+  #remove(isWanted: (guard: Guard) => boolean): Guard | undefined {
+    const at = this.#idle.findIndex(isWanted);
+    return at < 0 ? undefined : this.#idle.splice(at, 1)[0];
+  }
+
+  /**
+   * Makes one attempt to write the guard. It has a revision afterwards only if the outcome is `stored`. Like
+   * a commit, the write serves as the barrier of the requests that began before it.
+   */
   async write(guard: Guard, attempt: Attempt): Promise<AppendOutcome> {
-    const outcome = await this.#append(guard.subject, attempt);
+    const writing = this.#append(guard.subject, attempt);
+    this.#answers.offer(writing, newSequenceOf);
+    const outcome = await writing;
     guard.revision = outcome.kind === 'stored' ? outcome.sequence : undefined;
+    if (outcome.kind === 'stored') this.#answers.stored(outcome.sequence, 1);
     return outcome;
   }
 

@@ -5,6 +5,8 @@
 // send another query. A node that is the only writer needs no query either: it knows where the stream ends,
 // and its commit can expect that.
 
+import type { AppendOutcome } from '../../bus/jetstream/stream-client.ts';
+
 /** After so many consecutive commits of this node, another writer is unlikely to come before the next one. */
 const SOLE_WRITER_COMMITS = 16;
 
@@ -54,19 +56,30 @@ export class SharedBarriers {
     return sequence;
   }
 
-  /** Called when the stream has stored a commit of this node. */
+  /** Called when the stream has stored a commit or a guard of this node. */
   stored(first: number, messages: number): void {
     this.#consecutive = first === this.#ownEnd + 1 ? this.#consecutive + 1 : 0;
     this.#ownEnd = first + messages - 1;
   }
 
-  /** Whether this node has been the only writer lately, and a view at `position` has all that it wrote. */
+  /** Whether this node has been the only writer lately, as far as a view at `position` shows. */
   isSoleWriter(position: number): boolean {
-    return this.#consecutive >= SOLE_WRITER_COMMITS && position === this.#ownEnd;
+    return this.#consecutive >= SOLE_WRITER_COMMITS && position <= this.#ownEnd;
+  }
+
+  /** `position`, if the only writer's view has all that it wrote and nothing has served the ticket. */
+  probableEnd(ticket: Ticket, position: number): number | undefined {
+    const isAtEnd = this.isSoleWriter(position) && position === this.#ownEnd;
+    return isAtEnd && this.answerTo(ticket) === undefined ? position : undefined;
   }
 
   /** Undefined: no operation has served the ticket. */
   answerTo({ number, answer }: Ticket): number | Promise<number | undefined> | undefined {
     return number <= this.#answeredTicket ? this.#answeredSequence : answer;
   }
+}
+
+/** The sequence that an append proves. A duplicate was stored earlier and proves nothing. */
+export function newSequenceOf(outcome: AppendOutcome): number | undefined {
+  return outcome.kind === 'stored' && !outcome.duplicate ? outcome.sequence : undefined;
 }

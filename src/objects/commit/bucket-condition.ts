@@ -42,14 +42,18 @@ export async function enforceVersioning(metadata: MetadataStore, { name }: Bucke
  * deletion marked the bucket, the writer removes the mark. The deletion's last step, a compare-and-set on
  * that mark, then fails. Either the write or the deletion succeeds, never both, and a mark left behind by a
  * crash is harmless. True when the bucket outlives the commit with sequence `revision`; false when it was
- * deleted without seeing it. /
+ * deleted without seeing it.
+ *
+ * Only earlier messages decide that, so the view need not have the commit itself. The exception is a bucket
+ * with a quota, whose count must include the commit from here on (metadata/quota/quota-gate.ts).
  */
 export async function bucketSurvivedCommit(
   metadata: MetadataStore,
   bucket: BucketRecord,
   revision: number,
 ): Promise<boolean> {
-  const viewed = await metadata.reached(revision, VIEW_TIMEOUT_MS);
+  const needed = metadata.quotas.isLimited(bucket) ? revision : revision - 1;
+  const viewed = await metadata.reached(needed, VIEW_TIMEOUT_MS);
   let current = viewed ? metadata.viewedBucket(bucket.name) : await metadata.buckets.get(bucket.name);
   for (let attempt = 0; attempt < REOPEN_TRIES_MAX; attempt += 1) {
     if (current?.record.id !== bucket.id) return false;

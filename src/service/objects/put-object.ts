@@ -53,7 +53,7 @@ export function putObject(parts: ServiceParts): TypedHandler<'PutObject'> {
     const barrier = defersBarrier(call) ? parts.view?.barrier() : undefined;
     running += 1;
     try {
-      const needsQuery = barrier !== undefined && running === 1 && barrier.probableEnd() === undefined;
+      const needsQuery = barrier !== undefined && running === 1 && !barrier.isSoleWriter();
       return await put(parts, request, call, needsQuery ? started(barrier) : barrier);
     } finally {
       running -= 1;
@@ -67,7 +67,7 @@ type Barrier = ReturnType<LocalView['barrier']>;
 function started(barrier: Barrier): Barrier {
   const passing = barrier.pass();
   settled(passing, 'a PUT that fails earlier does not wait for its barrier');
-  return { pass: () => passing, probableEnd: () => undefined };
+  return { pass: () => passing, isSoleWriter: () => false, probableEnd: () => undefined };
 }
 
 async function put(

@@ -148,6 +148,7 @@ describe('a small PutObject on a node that has been the only writer', () => {
     for (let puts = 0; view.barrier().probableEnd() === undefined; puts += 1) {
       expect(puts).toBeLessThan(100);
       await put('other');
+      await cluster.nodes[0].metadata.reached(cluster.stream.lastSequence, 1_000);
     }
   }
   beforeEach(() => cluster.run(() => setPolicy('Allow', OTHER_ACCOUNT)));
