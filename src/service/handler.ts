@@ -80,7 +80,7 @@ export interface SiteService {
 /** This node's copy of the metadata, which `buckets.resolve` and `identities` answer from. */
 export interface LocalView {
   /** See `RequestBarrier` in metadata/log/commits.ts. */
-  barrier(): { pass(): Promise<void>; probableEnd(): number | undefined };
+  barrier(): { pass(): Promise<void>; isSoleWriter(): boolean; probableEnd(): number | undefined };
   /** A text that changes when the bucket or the access key changes in the view. */
   accessState(bucketName: string, accessKeyId: string): string;
 }

@@ -34,7 +34,7 @@ import { Attempt } from './attempt.ts';
 import { encodeNote } from './event-note.ts';
 import type { Commit, CommitOutcome, RequestBarrier, WriteWatch } from './commits.ts';
 import { Guards, type Guard } from './guards.ts';
-import { SharedBarriers } from './shared-barriers.ts';
+import { newSequenceOf, SharedBarriers } from './shared-barriers.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
 import { StreamExtent, type ExtentOptions } from './stream-extent.ts';
 import type { StreamTrust } from './stream-trust.ts';
@@ -80,7 +80,7 @@ export class MetadataLog {
       refuse: () => this.#refuse(),
       mark: () => this.mark(),
     });
-    this.#guards = new Guards(options, () => this.#begin('barrier'));
+    this.#guards = new Guards(options, () => this.#begin('barrier'), this.#answers);
     this.#retries = options.metrics.counter(
       'predastore_metadata_retries_total',
       'Metadata requests sent again because they were not answered',
@@ -110,11 +110,8 @@ export class MetadataLog {
         await this.#options.feed?.reach(sequence);
         this.#refuse();
       },
-      probableEnd: () => {
-        const position = this.#options.feed?.position ?? 0;
-        const isAnswered = this.#answers.answerTo(ticket) !== undefined;
-        return !isAnswered && this.#answers.isSoleWriter(position) ? position : undefined;
-      },
+      isSoleWriter: () => this.#answers.isSoleWriter(this.#options.feed?.position ?? 0),
+      probableEnd: () => this.#answers.probableEnd(ticket, this.#options.feed?.position ?? 0),
     };
   }
 
@@ -127,11 +124,13 @@ export class MetadataLog {
     return this.#guards.revoke(revision);
   }
 
-  /** Must be called before any shard of the write is stored. */
+  /** Must be called before any shard of the write is stored. Also prepares a guard for its commit. */
   watchWrite(write: WriteId): WriteWatch {
     const { feed } = this.#options;
     assert(feed !== undefined, 'a node that writes shards has a view');
+    this.#refuse();
     const watch = feed.watch([orphanMarkSubject(write)], this.#instance);
+    this.#guards.prepare();
     return { isMarkedOrphan: () => watch.others > 0, end: watch.end };
   }
 
@@ -195,9 +194,10 @@ export class MetadataLog {
   async #try(pending: Pending): Promise<TryOutcome> {
     const { feed } = this.#options;
     const { places, attempt } = pending;
-    if (feed !== undefined && needGuard(places)) pending.guard ??= this.#guards.take(feed.truncatedTo);
+    if (feed !== undefined && needGuard(places)) pending.guard ??= this.#guards.take();
     const { guard } = pending;
     if (guard === undefined) return this.#send(pending, places.map(messageFor));
+    if (guard.preparing !== undefined) await guard.preparing;
     if (guard.revision === undefined) {
       const written = await this.#guards.write(guard, attempt);
       if (written.kind !== 'stored') return written;
@@ -416,10 +416,6 @@ interface Pending {
 }
 
 type TryOutcome = CommitOutcome | Exclude<AppendOutcome, { readonly kind: 'stored' }>;
-
-function newSequenceOf(outcome: AppendOutcome): number | undefined {
-  return outcome.kind === 'stored' && !outcome.duplicate ? outcome.sequence : undefined;
-}
 
 /**
  * Whether it is certain that a commit which the feed did not deliver was not stored. False if only a later
