@@ -6,8 +6,10 @@
 // that changes the bucket, and, in case that node crashed first, by every node before it writes or locks a
 // version.
 
+import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { MetadataStore, Versioned, ViewCondition } from '../../metadata/metadata-store.ts';
+import type { ObjectLocator } from '../object-store.ts';
 
 /**
  * How long to wait for our own view before asking the leader instead; usually the view is there within a
@@ -43,17 +45,16 @@ export async function enforceVersioning(metadata: MetadataStore, { name }: Bucke
  * that mark, then fails. Either the write or the deletion succeeds, never both, and a mark left behind by a
  * crash is harmless. True when the bucket outlives the commit with sequence `revision`; false when it was
  * deleted without seeing it.
- *
- * Only earlier messages decide that, so the view need not have the commit itself. The exception is a bucket
- * with a quota, whose count must include the commit from here on (metadata/quota/quota-gate.ts).
  */
 export async function bucketSurvivedCommit(
   metadata: MetadataStore,
-  bucket: BucketRecord,
+  object: ObjectLocator,
   revision: number,
 ): Promise<boolean> {
-  const needed = metadata.quotas.isLimited(bucket) ? revision : revision - 1;
-  const viewed = await metadata.reached(needed, VIEW_TIMEOUT_MS);
+  const { bucket } = object;
+  // Only earlier messages decide about the bucket, and the view of a lone writer has those already.
+  let viewed = await metadata.reached(revision - 1, VIEW_TIMEOUT_MS);
+  if (viewed && needsOwnCommit(metadata, object)) viewed = await metadata.reached(revision, VIEW_TIMEOUT_MS);
   let current = viewed ? metadata.viewedBucket(bucket.name) : await metadata.buckets.get(bucket.name);
   for (let attempt = 0; attempt < REOPEN_TRIES_MAX; attempt += 1) {
     if (current?.record.id !== bucket.id) return false;
@@ -63,6 +64,16 @@ export async function bucketSurvivedCommit(
     current = await metadata.buckets.get(bucket.name);
   }
   return false;
+}
+
+/**
+ * Whether the writer must wait until the view has the commit itself. A quota counts the commit from then on
+ * (metadata/quota/quota-gate.ts), and the change of a write-once key gets its hold then
+ * (service/fast-reads/held-replies.ts).
+ */
+function needsOwnCommit(metadata: MetadataStore, { bucket, key }: ObjectLocator): boolean {
+  const settings = metadata.viewedBucket(bucket.name)?.record.settings;
+  return metadata.quotas.isLimited(bucket) || hasFastReadOption(settings, 'writeOnce', key);
 }
 
 async function reopen(metadata: MetadataStore, closing: Versioned<BucketRecord>): Promise<boolean> {

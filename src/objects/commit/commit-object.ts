@@ -114,7 +114,7 @@ async function commitRecord(
   );
   if (outcome.kind === 'conflict') return { kind: 'raced' };
   const { revision } = outcome;
-  if (await bucketSurvivedCommit(metadata, target.bucket, revision)) return { kind: 'committed', record };
+  if (await bucketSurvivedCommit(metadata, target, revision)) return { kind: 'committed', record };
   await metadata.objects.remove(address, target.requestId, { revision });
   return { kind: 'no-such-bucket' };
 }
@@ -158,8 +158,7 @@ async function keepVersion(
   record: ObjectRecord,
   revision: number,
 ): Promise<CommitResult> {
-  if (await bucketSurvivedCommit(context.metadata, target.bucket, revision))
-    return { kind: 'committed', record };
+  if (await bucketSurvivedCommit(context.metadata, target, revision)) return { kind: 'committed', record };
   await removeVersion(context, addressOf(target), record);
   return { kind: 'no-such-bucket' };
 }

@@ -76,7 +76,7 @@ async function commitUpload(
   const outcome = await metadata.uploads.create(bucket.id, record);
   if (outcome.kind === 'conflict') return { kind: 'no-such-bucket' };
   const { revision } = outcome;
-  if (await bucketSurvivedCommit(metadata, bucket, revision))
+  if (await bucketSurvivedCommit(metadata, { bucket, key }, revision))
     return { kind: 'created', uploadId: id, initiated: record.initiated };
   await metadata.uploads.remove({ bucketId: bucket.id, key, uploadId: id }, { revision });
   return { kind: 'no-such-bucket' };

@@ -171,18 +171,23 @@ test(
   }),
 );
 
-test(
-  'in a bucket with a quota, a PUT waits until the view has its record',
-  story(async () => {
+const writeOnce = (keys) => ({ fastReads: { rules: [{ keys, writeOnce: true }], leaseMs: 250 } });
+
+test.each([
+  ['a quota', false, { quota: { bytes: 1_000_000 } }],
+  ['a write-once rule for the key', false, writeOnce('key')],
+  ['a write-once rule for other keys', true, writeOnce('chunks/*')],
+])('in a bucket with %s, a PUT is answered before the view has its record: %s', (_, expected, settings) =>
+  cluster.run(async () => {
     const [{ buckets: store }] = cluster.nodes;
-    const settings = { quota: { bytes: 1_000_000 } };
     await store.revise(await store.head(Bucket), (bucket) => ({ ...bucket, settings }));
-    for (let puts = 0; puts < 20; puts += 1) await put();
+    await put();
+    await cluster.time.sleep(100);
     const resume = holdViews();
-    const writing = put();
+    const writing = putWithoutBarrier();
     const isAnswered = await endsWithin(100, writing);
     resume();
     await writing;
-    expect(isAnswered).toBe(false);
+    expect(isAnswered).toBe(expected);
   }),
 );
