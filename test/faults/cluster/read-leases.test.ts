@@ -16,7 +16,7 @@ import { SeededChance } from '../../support/seeded-chance.ts';
 import { until } from '../../support/until.ts';
 
 /** Long enough that a node which has been cut off would still answer, if a change did not wait. */
-const LEASE_MS = 2_000;
+const LEASE_MS = 1_500;
 /** A read under the lease is answered sooner. Any other read waits until the links are healed. */
 const HEAL_AFTER_MS = 250;
 const SILENCE_MS = 60_000;
@@ -98,6 +98,14 @@ test('after a deletion is acknowledged, a node that is cut off does not serve th
     expect((await at[writer].send({ method: 'DELETE', path })).status).toBe(204);
   });
   expect([404, 503]).toContain(answer.status);
+}, 120_000);
+
+test('nor the old bytes after an overwrite', async () => {
+  const path = '/leased/replaced';
+  const answer = await answerAfter(await leased(path), async () => {
+    expect((await at[writer].send({ method: 'PUT', path, body: Buffer.from('newer') })).status).toBe(200);
+  });
+  expect(answer.headers.etag).not.toBe(`"${md5(OLD).toString('hex')}"`);
 }, 120_000);
 
 test('nor after a third node has listed the bucket without it, before the acknowledgement', async () => {
