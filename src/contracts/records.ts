@@ -203,6 +203,8 @@ export interface NodeRecord {
   /** The total size and the number of its active disks, as last observed. */
   readonly capacityBytes?: number;
   readonly disks?: number;
+  /** Its replies wait for the read leases of other nodes. While a member lacks this, no node uses a lease. */
+  readonly awaitsLeases?: boolean;
 }
 
 /** A key to the S3 API that was made while the cluster ran; those of the configuration have no record. */

@@ -181,11 +181,11 @@ export class StreamMetadata {
     };
     this.objects = objectTable(tables);
     this.versions = versionTable(tables);
+    this.members = memberTable(tables);
     this.leases = this.#openLeases();
     const { holds } = this.leases;
     this.buckets = bucketTable({ log, view, holds, catchUp: () => this.#catchUp() });
     this.uploads = uploadTable(tables);
-    this.members = memberTable(tables);
     this.joinTokens = joinTokenTable(tables);
     this.accessKeys = accessKeyTable(tables, holds);
     this.kmsKeys = kmsKeyTable(tables, admin);
@@ -228,6 +228,7 @@ export class StreamMetadata {
       barrier: () => this.#catchUp(),
       isViewSound: () => this.viewProblem === undefined && !this.#follower.isReplacing,
     });
+    this.members.onChange(() => records.noteMemberChange());
     return { records, holds: new ChangeHolds(this.#parts) };
   }
 

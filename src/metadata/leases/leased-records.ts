@@ -33,6 +33,8 @@ export class LeasedRecords {
   readonly #parts: LeasedRecordsParts;
   readonly #lease: ReadLease;
   readonly #reads: CounterMetric;
+  /** Undefined until a read needs it, and again after every change of the members. */
+  #doAllMembersWait: boolean | undefined;
 
   constructor(parts: LeasedRecordsParts) {
     this.#parts = parts;
@@ -62,6 +64,10 @@ export class LeasedRecords {
     return { record: found.record, revision: found.revision, confirm };
   }
 
+  noteMemberChange(): void {
+    this.#doAllMembersWait = undefined;
+  }
+
   close(): void {
     this.#lease.close();
   }
@@ -70,7 +76,20 @@ export class LeasedRecords {
     const { feed, isViewSound } = this.#parts;
     const { applied, safe } = feed.start;
     // A view that has skipped messages may have the bucket's setting, and lack a change from before it.
-    return safe >= applied && isViewSound() && this.#lease.covers(leaseMs, safe);
+    if (safe < applied || !isViewSound()) return false;
+    this.#doAllMembersWait ??= this.#checkMembers();
+    return this.#doAllMembersWait && this.#lease.covers(leaseMs, safe);
+  }
+
+  /** A node of an earlier release may have joined, or have been downgraded, since the setting was stored. */
+  #checkMembers(): boolean {
+    const { view, logger } = this.#parts;
+    const outdated = view.decoded.nodes().filter(({ awaitsLeases }) => awaitsLeases !== true);
+    if (outdated.length === 0) return true;
+    logger.warn('write-once keys are read with a quorum until these nodes are upgraded or removed', {
+      nodes: outdated.map(({ id }) => id),
+    });
+    return false;
   }
 }
 

@@ -179,6 +179,7 @@ const member = fields(
     settings: texts,
     capacityBytes: count,
     disks: count,
+    awaitsLeases: flag,
   },
 );
 const kmsKey = fields(
