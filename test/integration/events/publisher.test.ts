@@ -305,3 +305,23 @@ test.each([
     }
   },
 );
+
+test('the event of a deleted write-once key is not published while a read lease may still serve the key', async () => {
+  const leaseMs = 1_000;
+  const plain = notified('leased', ['s3:ObjectRemoved:*']);
+  const fastReads = { rules: [{ keys: '*', writeOnce: true }], leaseMs };
+  await plane.buckets.put({ ...plain, settings: { ...plain.settings, fastReads } }, 'absent');
+  const running = publisher('leased');
+  running.start();
+  try {
+    // The first event shows that the publisher follows the stream.
+    for (const [index, key] of ['first', 'second'].entries()) {
+      await write(plain.id, key);
+      await plane.objects.remove({ bucketId: plain.id, key }, 'r', 'any');
+      await told('s3.events.leased.', index + 1);
+      expect(plane.leases.holds.wait({ bucket: 'leased', keys: [key] })).toBeUndefined();
+    }
+  } finally {
+    await running.stop();
+  }
+}, 60_000);

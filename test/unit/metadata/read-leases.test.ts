@@ -1,0 +1,262 @@
+// When a node may read under its lease, and which replies wait for the leases of other nodes.
+
+import { beforeEach, describe, expect, jest, test } from '@jest/globals';
+import { S3Error } from '../../../src/contracts/s3-errors.ts';
+import { PredastoreError } from '../../../src/core/errors.ts';
+import { ChangeHolds } from '../../../src/metadata/leases/change-holds.ts';
+import { LeasedRecords } from '../../../src/metadata/leases/leased-records.ts';
+import { encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';
+import * as subjects from '../../../src/metadata/subjects.ts';
+import { bucketTable } from '../../../src/metadata/tables/bucket-table.ts';
+import { accessKeyTable } from '../../../src/metadata/tables/key-tables.ts';
+import { objectTable } from '../../../src/metadata/tables/object-table.ts';
+import { DecodedTables } from '../../../src/metadata/view/decoded-tables.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
+import { noMetrics } from '../../../src/platform/metrics.ts';
+import { withHeldReplies } from '../../../src/service/fast-reads/held-replies.ts';
+import { leasedRecordOf, leasing } from '../../../src/service/fast-reads/leased-reads.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+import { someBlob, someObject } from '../../support/metadata-planes.ts';
+import { ModelFeed } from '../../support/model-feed.ts';
+
+const LEASE_MS = 100;
+/** The lease, its margin, and the rounding of timers. */
+const HOLD_MS = 111;
+const OBJECT = someObject();
+const ignore = () => undefined;
+
+let clock, feed, view, log, holds, records, barrier, isViewSound;
+
+function bucketOf(name, leaseMs = 0) {
+  const settings = leaseMs === 0 ? {} : { fastReads: { rules: [{ keys: 'chunks/*', writeOnce: true }], leaseMs } };
+  const fixed = { v: 1, account: '111111111111', region: 'r', state: 'active', public: false, declared: false };
+  return { id: name, name, created: '2026-01-02T03:04:05.678Z', settings, ...fixed };
+}
+
+const bucket = (name, leaseMs) => [subjects.bucketSubject(name), encodeRecord(bucketOf(name, leaseMs))];
+const object = (key, record, name = 'disks') => [subjects.objectSubject(name, key), record && encodeObject(record)];
+
+/** Delivers one batch as the follower of the view does. `skipped` messages before it were dropped by the stream. */
+function deliver(changes, { skipped = 0, isSafe = true } = {}) {
+  const messages = changes.map(([subject, payload = Buffer.alloc(0)], index) => ({
+    subject,
+    payload,
+    sequence: feed.position + skipped + index + 1,
+  }));
+  const applied = messages.at(-1).sequence;
+  const batch = { messages, applied, safe: isSafe ? applied : feed.start.safe };
+  view.decoded.anticipate(batch);
+  holds.noteBatch(batch);
+  void feed.apply(batch);
+  return applied;
+}
+
+const isHeld = (revealed) => holds.wait(revealed) !== undefined;
+const isKeyHeld = (key, name = 'disks') => isHeld({ bucket: name, keys: [key] });
+
+beforeEach(async () => {
+  clock = new ManualClock();
+  ({ feed } = new ModelFeed(clock));
+  view = { decoded: new DecodedTables(ignore, ignore) };
+  log = { committedTo: 0 };
+  isViewSound = true;
+  barrier = jest.fn(async () => feed.position);
+  const parts = { view, feed, log, clock, logger: silentLogger, metrics: noMetrics };
+  const objects = objectTable({ peek: (subject) => feed.recordAt(subject) });
+  holds = new ChangeHolds(parts);
+  records = new LeasedRecords({ ...parts, objects, barrier, isViewSound: () => isViewSound });
+  deliver([bucket('disks', LEASE_MS), bucket('plain')]);
+  deliver([object('chunks/1', OBJECT), object('state', OBJECT), object('chunks/1', OBJECT, 'plain')]);
+  await clock.advance(HOLD_MS);
+});
+
+describe('a read', () => {
+  const isLeased = (key = 'chunks/1', version) => records.find('disks', key, version) !== undefined;
+  const takeLease = async () => {
+    expect(isLeased()).toBe(false);
+    await clock.advance(0);
+    expect(isLeased()).toBe(true);
+  };
+
+  test('uses the lease only for the current version of a matching key that exists', async () => {
+    await takeLease();
+    deliver([object('chunks/marker', someObject({ deleteMarker: true, blobs: [], size: 0 }))]);
+    expect(['state', 'chunks/absent', 'chunks/marker'].filter((key) => isLeased(key))).toEqual([]);
+    expect([isLeased('chunks/1', 'null'), isLeased('chunks/1', 'another')]).toEqual([true, false]);
+    expect(records.find('plain', 'chunks/1')).toBeUndefined();
+  });
+
+  test('has no lease from a barrier that took longer than the lease', async () => {
+    barrier.mockImplementation(() => clock.sleep(LEASE_MS).then(() => feed.position));
+    isLeased();
+    await clock.advance(LEASE_MS);
+    expect(barrier).toHaveBeenCalledTimes(2);
+    expect(isLeased()).toBe(false);
+  });
+
+  test.each([
+    ['the machine was suspended', 'nowMs', LEASE_MS],
+    ['the wall clock was set back', 'nowMs', -1],
+    ['the wall clock stood still', 'monotonicMs', LEASE_MS],
+  ])('has no lease after %s', async (_, reading, byMs) => {
+    await takeLease();
+    const shifted = clock[reading]() + byMs;
+    clock[reading] = () => shifted;
+    expect(isLeased()).toBe(false);
+  });
+
+  test('has no lease while the view is unsound or lacks skipped messages', async () => {
+    await takeLease();
+    isViewSound = false;
+    expect(isLeased()).toBe(false);
+    isViewSound = true;
+    deliver([object('state', OBJECT)], { skipped: 1, isSafe: false });
+    expect(isLeased()).toBe(false);
+  });
+
+  test('has no lease while a member runs a release that does not wait', async () => {
+    const node = { v: 1, id: 4, host: 'h', port: 1, peerId: 'p', startedAt: '2026-01-02T03:04:05.678Z' };
+    await takeLease();
+    for (const awaitsLeases of [undefined, true]) {
+      deliver([[subjects.nodeSubject(4), encodeRecord({ ...node, awaitsLeases })]]);
+      records.noteMemberChange();
+      expect(isLeased()).toBe(awaitsLeases === true);
+    }
+  });
+
+  test('keeps the lease renewed for some seconds, and then the node is idle', async () => {
+    await takeLease();
+    await clock.advance(4_000);
+    expect(isLeased()).toBe(true);
+    await clock.advance(6_000);
+    expect(clock.pending).toBe(0);
+  });
+
+  test.each([
+    ['is refused', () => Promise.reject(new S3Error('AccessDenied'))],
+    ['finds the shards reclaimed', () => Promise.reject(new PredastoreError('shards-unavailable', 'gone'))],
+    ['meets an overwrite', async () => ({ result: deliver([object('chunks/1', someObject())]) })],
+  ])('is repeated with a barrier if it %s', async (_, handler) => {
+    await takeLease();
+    const read = leasing(records, handler, async (call) => ({ result: leasedRecordOf(call) ?? 'proven' }));
+    expect(await read({ parameters: { Bucket: 'disks', Key: 'chunks/1' } })).toEqual({ result: 'proven' });
+  });
+});
+
+describe('a hold', () => {
+  test.each([
+    ['a deletion', undefined],
+    ['an overwrite', someObject()],
+    ['a new tag', { ...OBJECT, tags: { a: 'b' } }],
+  ])('follows %s, covers only its key and listings of it, and outlasts the lease', async (_, record) => {
+    deliver([object('chunks/1', record)]);
+    await clock.advance(LEASE_MS + 9);
+    expect([isKeyHeld('chunks/1'), isHeld({ bucket: 'disks', prefix: 'chunks/' })]).toEqual([true, true]);
+    expect([isKeyHeld('chunks/2'), isHeld({ bucket: 'disks', prefix: 'st' })]).toEqual([false, false]);
+    await clock.advance(2);
+    expect(holds.isHolding).toBe(false);
+  });
+
+  test('is not made for a new key, moved shards, other keys or other buckets', () => {
+    deliver([object('chunks/2', OBJECT), object('chunks/1', { ...OBJECT, blobs: [someBlob()] })]);
+    deliver([object('state'), object('chunks/1', undefined, 'plain'), bucket('plain')]);
+    expect(holds.isHolding).toBe(false);
+  });
+
+  test('is made if the earlier record was in the same batch, or may have been skipped', () => {
+    deliver([object('chunks/2', OBJECT), object('chunks/2', someObject())]);
+    deliver([object('chunks/3', OBJECT)], { skipped: 1 });
+    expect([isKeyHeld('chunks/2'), isKeyHeld('chunks/3')]).toEqual([true, true]);
+  });
+
+  test('covers everything after a start, unless no bucket has the setting', () => {
+    const start = () => new ChangeHolds({ view, feed, log, clock, metrics: noMetrics });
+    expect(start().wait({ accessKeyId: 'ANY' })).toBeDefined();
+    deliver([bucket('disks')]);
+    expect(start().isHolding).toBe(false);
+  });
+
+  test('covers the whole bucket when there are too many', () => {
+    deliver(Array.from({ length: 9_000 }, (_, index) => object(`chunks/${index}`)));
+    expect([isKeyHeld('chunks/8999'), isKeyHeld('state'), isKeyHeld('state', 'plain')]).toEqual([true, true, false]);
+  });
+
+  test.each([0, 20])('has ended before a lease of %d ms replaces a longer one', async (leaseMs) => {
+    const commits = [];
+    log.commit = async ({ subject, record }) => {
+      commits.push({ atMs: clock.monotonicMs(), setting: JSON.parse(record.toString()).settings.fastReads });
+      return { kind: 'committed', revision: deliver([[subject, record]]) };
+    };
+    const { revision } = view.decoded.buckets.get('disks');
+    const putting = bucketTable({ log, view, holds }).put(bucketOf('disks', leaseMs), { revision });
+    await clock.advance(HOLD_MS);
+    expect((await putting).kind).toBe('committed');
+    expect(commits.map(({ setting }) => setting)).toEqual([
+      { rules: [{ keys: 'chunks/*' }], leaseMs: LEASE_MS },
+      bucketOf('disks', leaseMs).settings.fastReads,
+    ]);
+    expect(commits[1].atMs - commits[0].atMs).toBeGreaterThan(LEASE_MS);
+  });
+});
+
+describe('a reply', () => {
+  const Key = 'chunks/1';
+  const yieldSlot = jest.fn();
+
+  /** Whether the promise is still pending when the lease has passed. It has to settle when the hold ends. */
+  async function waits(promise) {
+    let hasEnded = false;
+    const ending = Promise.allSettled([promise]).then(() => (hasEnded = true));
+    await clock.advance(LEASE_MS);
+    const hasWaited = !hasEnded;
+    await clock.advance(HOLD_MS - LEASE_MS);
+    await ending;
+    return hasWaited;
+  }
+
+  function send(operation, parameters, refusal) {
+    const handler = () => (refusal ? Promise.reject(new S3Error(refusal)) : Promise.resolve({ result: {} }));
+    const context = { principalArn: 'arn:aws:iam::111111111111:user/KEY' };
+    const table = withHeldReplies({ leases: { holds } }, { [operation]: handler });
+    return table[operation]({ operation, parameters, context, admission: { yieldSlot } });
+  }
+
+  test.each([
+    ['GetObject', { Bucket: 'disks', Key }, 'NoSuchKey', true],
+    ['DeleteObjects', { Bucket: 'disks', Delete: { Objects: [{ Key: 'state' }, { Key }] } }, '', true],
+    ['ListObjectVersions', { Bucket: 'disks' }, '', true],
+    ['CopyObject', { Bucket: 'plain', Key, CopySource: '/disks/chunks%2F1' }, 'NoSuchKey', true],
+    ['CopyObject', { Bucket: 'plain', Key, CopySource: 'malformed' }, 'InvalidArgument', false],
+    ['PutObject', { Bucket: 'disks', Key: 'chunks/2' }, '', false],
+    ['HeadBucket', { Bucket: 'disks' }, '', false],
+  ])('to %s %j after a deletion', async (operation, parameters, refusal, isExpected) => {
+    yieldSlot.mockClear();
+    deliver([object(Key)]);
+    expect(await waits(send(operation, parameters, refusal))).toBe(isExpected);
+    expect(yieldSlot).toHaveBeenCalledTimes(isExpected ? 1 : 0);
+  });
+
+  test.each(['PutObject', 'DeleteObject'])('to %s waits although the view gets its commit late', async (name) => {
+    log.committedTo = feed.position + 1;
+    const reply = send(name, { Bucket: 'disks', Key });
+    await clock.advance(5);
+    deliver([object(Key, someObject())]);
+    expect(await waits(reply)).toBe(true);
+  });
+
+  test.each([
+    ['an access key', subjects.accessKeySubject('KEY'), 'GetObject', 'AccessDenied', true],
+    ['an access key', subjects.accessKeySubject('KEY'), 'AdminRevokeKey', '', true],
+    ['another access key', subjects.accessKeySubject('OTHER'), 'GetObject', '', false],
+    ['a KMS key', subjects.kmsKeySubject('id'), 'GetObject', 'KMS.DisabledException', true],
+    ['a KMS key', subjects.kmsKeySubject('id'), 'GetObject', '', false],
+  ])('after a change of %s (%s): %s %s', async (_, subject, operation, refusal, isExpected) => {
+    deliver([[subject]]);
+    expect(await waits(send(operation, { Bucket: 'plain', Key }, refusal))).toBe(isExpected);
+  });
+
+  test('of the gateway that refuses a revoked key waits, too', async () => {
+    deliver([[subjects.accessKeySubject('KEY')]]);
+    expect(await waits(accessKeyTable({ view, read: async () => undefined }, holds).current('KEY'))).toBe(true);
+  });
+});
