@@ -28,13 +28,24 @@ const ignore = () => undefined;
 let clock, feed, view, log, holds, records, barrier, isViewSound;
 
 function bucketOf(name, leaseMs = 0) {
-  const settings = leaseMs === 0 ? {} : { fastReads: { rules: [{ keys: 'chunks/*', writeOnce: true }], leaseMs } };
-  const fixed = { v: 1, account: '111111111111', region: 'r', state: 'active', public: false, declared: false };
+  const settings =
+    leaseMs === 0 ? {} : { fastReads: { rules: [{ keys: 'chunks/*', writeOnce: true }], leaseMs } };
+  const fixed = {
+    v: 1,
+    account: '111111111111',
+    region: 'r',
+    state: 'active',
+    public: false,
+    declared: false,
+  };
   return { id: name, name, created: '2026-01-02T03:04:05.678Z', settings, ...fixed };
 }
 
 const bucket = (name, leaseMs) => [subjects.bucketSubject(name), encodeRecord(bucketOf(name, leaseMs))];
-const object = (key, record, name = 'disks') => [subjects.objectSubject(name, key), record && encodeObject(record)];
+const object = (key, record, name = 'disks') => [
+  subjects.objectSubject(name, key),
+  record && encodeObject(record),
+];
 
 /** Delivers one batch as the follower of the view does. `skipped` messages before it were dropped by the stream. */
 function deliver(changes, { skipped = 0, isSafe = true } = {}) {
@@ -178,7 +189,11 @@ describe('a hold', () => {
 
   test('covers the whole bucket when there are too many', () => {
     deliver(Array.from({ length: 9_000 }, (_, index) => object(`chunks/${index}`)));
-    expect([isKeyHeld('chunks/8999'), isKeyHeld('state'), isKeyHeld('state', 'plain')]).toEqual([true, true, false]);
+    expect([isKeyHeld('chunks/8999'), isKeyHeld('state'), isKeyHeld('state', 'plain')]).toEqual([
+      true,
+      true,
+      false,
+    ]);
   });
 
   test.each([0, 20])('has ended before a lease of %d ms replaces a longer one', async (leaseMs) => {
@@ -236,13 +251,16 @@ describe('a reply', () => {
     expect(yieldSlot).toHaveBeenCalledTimes(isExpected ? 1 : 0);
   });
 
-  test.each(['PutObject', 'DeleteObject'])('to %s waits although the view gets its commit late', async (name) => {
-    log.committedTo = feed.position + 1;
-    const reply = send(name, { Bucket: 'disks', Key });
-    await clock.advance(5);
-    deliver([object(Key, someObject())]);
-    expect(await waits(reply)).toBe(true);
-  });
+  test.each(['PutObject', 'DeleteObject'])(
+    'to %s waits although the view gets its commit late',
+    async (name) => {
+      log.committedTo = feed.position + 1;
+      const reply = send(name, { Bucket: 'disks', Key });
+      await clock.advance(5);
+      deliver([object(Key, someObject())]);
+      expect(await waits(reply)).toBe(true);
+    },
+  );
 
   test.each([
     ['an access key', subjects.accessKeySubject('KEY'), 'GetObject', 'AccessDenied', true],
@@ -257,6 +275,8 @@ describe('a reply', () => {
 
   test('of the gateway that refuses a revoked key waits, too', async () => {
     deliver([[subjects.accessKeySubject('KEY')]]);
-    expect(await waits(accessKeyTable({ view, read: async () => undefined }, holds).current('KEY'))).toBe(true);
+    expect(await waits(accessKeyTable({ view, read: async () => undefined }, holds).current('KEY'))).toBe(
+      true,
+    );
   });
 });
