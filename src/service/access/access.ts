@@ -26,6 +26,7 @@ import { compileBucketAccess, type BucketAccess } from '../../auth/bucket-access
 import { accountOfArn, isRootArn, type Identity } from '../../auth/identity.ts';
 import { endpointPolicyOf } from '../../auth/policy/endpoint-policy.ts';
 import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../auth/policy/principal.ts';
+import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { accessDenied } from './access-denied.ts';
 import { requestValuesOf, type KeyUse, encryptionOfUpload, kmsKeyOfWrite } from './request-values.ts';
@@ -385,7 +386,7 @@ async function refusalOfObject(
   call: OperationCall,
   question: Question,
 ): Promise<AccessRequest | undefined> {
-  const object = await storedObject(parts, question);
+  const object = await storedObject(parts, call, question);
   const asked = questionOf(parts, call, question, object);
   if (authorize(asked) === 'allow') return undefined;
   if (object !== undefined || endpointVerdict(asked) !== 'allow') return asked;
@@ -396,12 +397,14 @@ async function refusalOfObject(
 
 async function storedObject(
   { objects }: ServiceParts,
+  call: OperationCall,
   { bucket, request }: Question,
 ): Promise<ObjectRecord | undefined> {
   const { Key: key, VersionId: versionId } = request as KeyRequest;
   if (key === undefined) return undefined;
   const version = versionId === undefined ? {} : { versionId };
-  const outcome = await objects.head({ bucket, key, conditions: {}, ...version, recordOnly: true });
+  const leased = leasedRecordOf(call);
+  const outcome = await objects.head({ bucket, key, leased, conditions: {}, ...version, recordOnly: true });
   return outcome.kind === 'found' ? outcome.record : undefined;
 }
 
