@@ -8,7 +8,8 @@ import { S3Error } from '../contracts/s3-errors.ts';
 import type { AnyShape, Members } from '../contracts/shape.ts';
 import { present } from '../core/assert.ts';
 import { isRefused, notImplemented } from './field-codec.ts';
-import { element, leaf, malformed, type XmlElement } from './xml.ts';
+import { tagsOf, XmlWriter, type Tags } from './xml-writer.ts';
+import { malformed, type XmlElement } from './xml.ts';
 
 type DocumentOf<Name extends OperationName, Member> = NonNullable<
   Member extends keyof RequestOf<Name> ? RequestOf<Name>[Member] : never
@@ -52,7 +53,7 @@ export function readElement(source: XmlElement, shape: AnyShape): unknown {
 /** The members that are there; one that has to be and is not makes the document malformed. */
 export function readMembers(source: XmlElement, members: Members): Record<string, unknown> {
   const read: Record<string, unknown> = {};
-  for (const [name, shape] of elementsOf(members)) {
+  for (const { name, shape } of layoutsOf(members)) {
     const value =
       shape.parts.items === undefined ? single(source, name, shape) : several(source, name, shape);
     if (value !== undefined) read[name] = value;
@@ -104,48 +105,70 @@ function integerOf(text: string, { schema }: AnyShape): number {
 }
 
 /** How a text is written that is the value of a member. */
-type Spelling = (member: string, text: string) => string;
+export type Spelling = (member: string, text: string) => string;
 
 /** Everything of a message that its document says; members that are absent say nothing. */
-export function renderMembers(message: object, members: Members, spell?: Spelling): string {
-  let out = '';
-  for (const [name, shape] of elementsOf(members)) {
+export function renderMembers(message: object, members: Members): string {
+  const out = new XmlWriter();
+  writeMembers(out, message, members);
+  return out.written.toString();
+}
+
+/** The same into a writer. The store has checked its reply against these very shapes. */
+export function writeMembers(out: XmlWriter, message: object, members: Members, spell?: Spelling): void {
+  for (const layout of layoutsOf(members)) {
+    const { name, wrapper } = layout;
     const value = (message as Readonly<Record<string, unknown>>)[name];
-    if (value !== undefined) out += renderMember(name, shape, value, spell);
+    if (value === undefined) continue;
+    if (!layout.isList) {
+      writeElement(out, layout, spell && typeof value === 'string' ? spell(name, value) : value, spell);
+      continue;
+    }
+    if (wrapper !== undefined) out.markup(wrapper.open);
+    for (const item of value as readonly unknown[]) writeElement(out, layout, item, spell);
+    if (wrapper !== undefined) out.markup(wrapper.close);
   }
-  return out;
 }
 
-type Elements = readonly (readonly [string, AnyShape])[];
+function writeElement(out: XmlWriter, { tags, members }: Layout, value: unknown, spell?: Spelling): void {
+  out.markup(tags.open);
+  if (members === undefined) out.text(String(value));
+  else writeMembers(out, value as object, members, spell);
+  out.markup(tags.close);
+}
+
+/** How a member appears in a document. For a list, `tags` and `members` are those of each item. */
+interface Layout {
+  readonly name: string;
+  readonly shape: AnyShape;
+  readonly isList: boolean;
+  readonly wrapper: Tags | undefined;
+  readonly tags: Tags;
+  readonly members: Members | undefined;
+}
+
 /** A page of a listing has a thousand entries. */
-const known = new WeakMap<Members, Elements>();
+const known = new WeakMap<Members, readonly Layout[]>();
 
-function elementsOf(members: Members): Elements {
-  let elements = known.get(members);
-  if (elements === undefined) {
-    elements = Object.entries(members).filter(([, shape]) => !travelsElsewhere(shape));
-    known.set(members, elements);
+function layoutsOf(members: Members): readonly Layout[] {
+  let layouts = known.get(members);
+  if (layouts === undefined) {
+    layouts = Object.entries(members).flatMap(([name, shape]) => (travelsElsewhere(shape) ? [] : layoutOf(name, shape)));
+    known.set(members, layouts);
   }
-  return elements;
+  return layouts;
 }
 
-// The store has checked its reply against these very shapes.
-function renderMember(name: string, { parts, place }: AnyShape, value: unknown, spell?: Spelling): string {
-  const { element: own = name, wrapped } = place;
-  const { items } = parts;
-  if (items === undefined) return renderElement(own, parts.members, spelled(name, value, spell), spell);
-  let out = '';
-  for (const item of value as readonly unknown[]) out += renderElement(own, items.parts.members, item, spell);
-  return wrapped === true ? element(name, out) : out;
-}
-
-function spelled(member: string, value: unknown, spell: Spelling | undefined): unknown {
-  return spell !== undefined && typeof value === 'string' ? spell(member, value) : value;
-}
-
-function renderElement(name: string, members: Members | undefined, value: unknown, spell?: Spelling): string {
-  if (members === undefined) return leaf(name, value as string | number | boolean);
-  return `<${name}>${renderMembers(value as object, members, spell)}</${name}>`;
+function layoutOf(name: string, shape: AnyShape): Layout {
+  const { parts, place } = shape;
+  return {
+    name,
+    shape,
+    isList: parts.items !== undefined,
+    wrapper: place.wrapped === true ? tagsOf(name) : undefined,
+    tags: tagsOf(place.element ?? name),
+    members: (parts.items ?? shape).parts.members,
+  };
 }
 
 function travelsElsewhere({ place }: AnyShape): boolean {

@@ -23,7 +23,7 @@ import type { XmlElement } from './xml.ts';
 export interface GatewayReply {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly xml?: string;
+  readonly xml?: string | Buffer;
   readonly stream?: OutgoingBody;
 }
 

@@ -67,10 +67,10 @@ async function sendWhole(
   exchange: HttpExchange,
   status: number,
   headers: OutgoingHttpHeaders,
-  xml: string | undefined,
+  xml: string | Buffer | undefined,
 ): Promise<void> {
   const { request, response } = exchange;
-  const body = xml === undefined ? undefined : Buffer.from(xml);
+  const body = typeof xml === 'string' ? Buffer.from(xml) : xml;
   describeBody(headers, status, body);
   const unread = unreadBodyOf(request, exchange.continued());
   const gaveUp = headers['Connection'] === 'close';

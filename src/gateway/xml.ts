@@ -145,5 +145,10 @@ export function element(name: string, ...content: readonly string[]): string {
 
 /** A whole document; S3's namespace on its root. */
 export function document(root: string, ...content: readonly string[]): string {
-  return `<?xml version="1.0" encoding="UTF-8"?>\n<${root} xmlns="${S3_NAMESPACE}">${content.join('')}</${root}>`;
+  return `${documentStart(root)}${content.join('')}</${root}>`;
+}
+
+/** The XML declaration and the opening tag of the root. */
+export function documentStart(root: string): string {
+  return `<?xml version="1.0" encoding="UTF-8"?>\n<${root} xmlns="${S3_NAMESPACE}">`;
 }

@@ -7,13 +7,13 @@ import { operations, type OperationName, type ReplyOf } from '../../contracts/op
 import { invalidArgument } from '../../contracts/s3-errors.ts';
 import { present } from '../../core/assert.ts';
 import { isLaterVersion, isVersionId } from '../../core/ids.ts';
-import { renderMembers } from '../document-codec.ts';
+import { writeMembers, type Spelling } from '../document-codec.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
 import { given } from '../header-text.ts';
 import type { GatewayReply, GatewayRequest, Handler } from '../operation.ts';
-import { document, element, FOREIGN_TO_XML } from '../xml.ts';
+import { tagsOf, XmlWriter } from '../xml-writer.ts';
+import { documentStart, FOREIGN_TO_XML } from '../xml.ts';
 
-type Spelling = NonNullable<Parameters<typeof renderMembers>[2]>;
 type Versions = Pick<ReplyOf<'ListObjectVersions'>, 'Versions' | 'DeleteMarkers'>;
 type Version = NonNullable<Versions['Versions']>[number];
 type Marker = NonNullable<Versions['DeleteMarkers']>[number];
@@ -23,10 +23,14 @@ const NAMES: ReadonlySet<string> = new Set([
   ...['Key', 'Prefix', 'Delimiter', 'Marker', 'NextMarker', 'KeyMarker', 'NextKeyMarker', 'StartAfter'],
 ]);
 
+/** Most keys need no encoding, and boto3 asks for it in every listing. */
+const UNRESERVED = /^[\w./~-]*$/;
+
 const encodeNames: Spelling = (member, text) => (NAMES.has(member) ? urlEncoded(text) : text);
 
 /** Percent-encoding with slashes left alone; a lone surrogate cannot occur, because keys are UTF-8. */
 export function urlEncoded(text: string): string {
+  if (UNRESERVED.test(text)) return text;
   return encodeURIComponent(text)
     .replaceAll('%2F', '/')
     .replace(/[!'()]/g, (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`);
@@ -45,12 +49,16 @@ function pageOf(
   name: OperationName,
   result: { readonly EncodingType?: 'url' | undefined },
   spell: Spelling | undefined = result.EncodingType === 'url' ? encodeNames : undefined,
-  more: readonly string[] = [],
+  writeMore?: (out: XmlWriter) => void,
 ): GatewayReply {
   const { reply, replyDocument } = operations[name];
-  const content = renderMembers(result, present(reply.parts.members, 'the members of a page'), spell);
-  const xml = document(present(replyDocument, 'the root of a page'), content, ...more);
-  return { status: 200, headers: replyHeaders(name, result), xml };
+  const root = present(replyDocument, 'the root of a page');
+  const out = new XmlWriter();
+  out.rendered(documentStart(root));
+  writeMembers(out, result, present(reply.parts.members, 'the members of a page'), spell);
+  writeMore?.(out);
+  out.rendered(`</${root}>`);
+  return { status: 200, headers: replyHeaders(name, result), xml: out.written };
 }
 
 export async function listObjects(request: GatewayRequest): Promise<GatewayReply> {
@@ -87,14 +95,12 @@ export async function listObjectVersions(request: GatewayRequest): Promise<Gatew
   const { result } = await request.call('ListObjectVersions', fields);
   const { Versions, DeleteMarkers, ...page } = result;
   const spell = fields.EncodingType === 'url' ? encodeNames : undefined;
-  const entries = inOrder({ Versions: Versions ?? [], DeleteMarkers: DeleteMarkers ?? [] }, spell);
-  return pageOf('ListObjectVersions', { ...page, ...given({ EncodingType: fields.EncodingType }) }, spell, [
-    ...entries,
-  ]);
+  const entries = { Versions: Versions ?? [], DeleteMarkers: DeleteMarkers ?? [] };
+  return pageOf('ListObjectVersions', { ...page, ...given({ EncodingType: fields.EncodingType }) }, spell, (out) => writeInOrder(out, entries, spell));
 }
 
-const VERSION_MEMBERS = membersOf('Versions');
-const MARKER_MEMBERS = membersOf('DeleteMarkers');
+const VERSION = { tags: tagsOf('Version'), members: membersOf('Versions') };
+const MARKER = { tags: tagsOf('DeleteMarker'), members: membersOf('DeleteMarkers') };
 
 function membersOf(
   list: keyof Versions,
@@ -104,22 +110,26 @@ function membersOf(
 }
 
 /** Versions and delete markers of a page in one order, as AWS writes them: by key, newest first. */
-function* inOrder(
+function writeInOrder(
+  out: XmlWriter,
   { Versions, DeleteMarkers }: Required<Versions>,
   spell: Spelling | undefined,
-): Generator<string> {
-  const render = (marker: Marker): string =>
-    element('DeleteMarker', renderMembers(marker, MARKER_MEMBERS, spell));
+): void {
+  const write = ({ tags, members }: typeof VERSION, entry: Version | Marker): void => {
+    out.markup(tags.open);
+    writeMembers(out, entry, members, spell);
+    out.markup(tags.close);
+  };
   let at = 0;
   for (const version of Versions) {
     for (; at < DeleteMarkers.length; at += 1) {
       const marker = DeleteMarkers[at];
       if (marker === undefined || !precedes(marker, version)) break;
-      yield render(marker);
+      write(MARKER, marker);
     }
-    yield element('Version', renderMembers(version, VERSION_MEMBERS, spell));
+    write(VERSION, version);
   }
-  for (const marker of DeleteMarkers.slice(at)) yield render(marker);
+  for (const marker of DeleteMarkers.slice(at)) write(MARKER, marker);
 }
 
 function precedes(marker: Marker, version: Version): boolean {

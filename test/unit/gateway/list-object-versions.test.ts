@@ -9,7 +9,7 @@ const iso = (ms: number): string => new Date(ms).toISOString();
 async function xmlOf(result: object): Promise<string> {
   const request = { bucket: 'b', headers: {}, query: new Map(), call: () => Promise.resolve({ result }) };
   const reply = await listObjectVersions(request as unknown as GatewayRequest);
-  return (reply as { readonly xml: string }).xml;
+  return String(reply.xml);
 }
 
 /** Kinds in the order of the page. */
