@@ -17,5 +17,6 @@ export function createObjectStore(context: ReadContext): ObjectStore {
     revise: (request) => reviseObject(context, request),
     list: (request) => listPage(context, request, context.metadata.objects),
     listVersions: (request) => listPage(context, request, context.metadata.versions),
+    listVersionsBriefly: (request) => listPage(context, request, { list: context.metadata.versions.listBriefly }),
   };
 }

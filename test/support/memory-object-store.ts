@@ -120,6 +120,10 @@ export class MemoryObjectStore implements ObjectStore {
     return { kind: 'revised', record };
   }
 
+  listVersionsBriefly(request: ListRequest<VersionQuery>): Promise<ListOutcome<VersionPage>> {
+    return this.listVersions(request);
+  }
+
   /** Every object is its only version. */
   async listVersions({
     keyMarker,

@@ -21,7 +21,8 @@ import type { CommitOutcome, Versioned, ViewCondition } from '../log/commits.ts'
 import { REVISED, type EventNote } from '../log/event-note.ts';
 import { decoded, decodeObject, encodeObject } from '../records/record-codec.ts';
 import { isVersionName, versionSubject } from '../subjects.ts';
-import { newestVersion, scanVersions, type VersionPage, type VersionQuery } from '../view/version-listing.ts';
+import { listedFieldsOf, type ListedFields } from '../view/listed-fields.ts';
+import { newestVersion, scanVersions, scanVersionsAs, type VersionPage, type VersionQuery } from '../view/version-listing.ts';
 import type { TableParts } from './table-parts.ts';
 
 export interface VersionAddress {
@@ -76,6 +77,12 @@ export function versionTable({ log, view, read, catchUp }: TableParts) {
     list: async (query: VersionQuery): Promise<VersionPage> => {
       await catchUp();
       return view.read((tables) => scanVersions(tables, query));
+    },
+
+    /** The same page with only the fields that S3 listings show. */
+    listBriefly: async (query: VersionQuery): Promise<VersionPage<ListedFields>> => {
+      await catchUp();
+      return view.read((tables) => scanVersionsAs(listedFieldsOf, tables, query));
     },
   };
 }

@@ -11,12 +11,13 @@
 //     group "photos/" is listed again if and only if it has a later key.
 
 import type { Versioned } from '../log/commits.ts';
-import { decodeSummary, type ObjectSummary } from '../records/record-codec.ts';
-import { escapedKey, ROW_KEY_BYTES_MAX, decodedRow, unescapeZeros, viewKey } from './view-rows.ts';
+import { listedFieldsOf, type ListedFields } from './listed-fields.ts';
+import { bytesOf, textOf, type Row } from './row-group.ts';
+import { escapedKey, revisionIn, ROW_KEY_BYTES_MAX, viewKey } from './view-rows.ts';
 import type { RowGroups } from './row-groups.ts';
 import type { ViewTables } from './view-tables.ts';
 
-export interface ListedObject extends Versioned<ObjectSummary> {
+export interface ListedObject<Fields = ListedFields> extends Versioned<Fields> {
   readonly key: string;
 }
 
@@ -58,14 +59,15 @@ export interface Source {
   readonly rows: RowGroups;
   /** Where the rows of a key begin; of a prefix likewise. */
   readonly startOf: (key: Buffer) => Buffer;
-  readonly keyOf: (rowKey: Buffer) => Buffer;
+  readonly keyOf: (rowKey: string) => string;
 }
 
+/** Keys and row are latin1 strings of their bytes, which need no buffers and sort in the same order. */
 export interface FoundRow {
   readonly source: Source;
-  readonly key: Buffer;
-  readonly rowKey: Buffer;
-  readonly row: Buffer;
+  readonly key: string;
+  readonly rowKey: string;
+  readonly row: string;
 }
 
 export interface Scan<Entry> extends Pick<ListQuery, 'prefix' | 'delimiter' | 'limit'> {
@@ -90,12 +92,16 @@ export function scanObjects(tables: ViewTables, query: ListQuery): ListPage {
     behind: (marker) => [Buffer.concat([objects.startOf(marker), NUL])],
     entryOf: ({ key, row }) => ({
       kind: 'object',
-      object: {
-        key: key.toString('utf8'),
-        ...decodedRow(row, decodeSummary),
-      },
+      object: { key: decodedKey(key), record: listedFieldsOf(row), revision: revisionIn(row) },
     }),
   });
+}
+
+const NOT_ASCII = /[\x80-\xff]/;
+
+/** The text whose UTF-8 bytes are in a latin1 string. */
+export function decodedKey(key: string): string {
+  return NOT_ASCII.test(key) ? bytesOf(key).toString('utf8') : key;
 }
 
 /** A table with a row for each key. */
@@ -104,7 +110,7 @@ export function singleRowSource(rows: RowGroups, bucketId: string): Source {
   return {
     rows,
     startOf: (key) => viewKey(bucketId, key),
-    keyOf: (rowKey) => rowKey.subarray(headBytes),
+    keyOf: (rowKey) => rowKey.slice(headBytes),
   };
 }
 
@@ -114,7 +120,7 @@ export function multiRowSource(rows: RowGroups, bucketId: string, tailBytes: num
   return {
     rows,
     startOf: (key) => escapedKey(bucketId, key),
-    keyOf: (rowKey) => unescapeZeros(rowKey.subarray(headBytes, -tailBytes)),
+    keyOf: (rowKey) => rowKey.slice(headBytes, -tailBytes).replaceAll('\0\xff', '\0'),
   };
 }
 
@@ -133,13 +139,13 @@ export function scanPage<Entry>(scan: Scan<Entry>): Page<Entry> {
 class PageScan<Entry> {
   readonly #scan: Scan<Entry>;
   readonly #prefix: Buffer;
-  readonly #delimiter: Buffer;
+  readonly #delimiter: string;
   readonly #cursors: readonly Cursor[];
 
   constructor(scan: Scan<Entry>) {
     this.#scan = scan;
     this.#prefix = Buffer.from(scan.prefix);
-    this.#delimiter = Buffer.from(scan.delimiter);
+    this.#delimiter = textOf(Buffer.from(scan.delimiter));
     const end = Buffer.concat([this.#prefix, GROUP_END]);
     this.#cursors = scan.sources.map((source) => new Cursor(source, source.startOf(end)));
   }
@@ -162,8 +168,8 @@ class PageScan<Entry> {
         entries.push(entryOf(found));
         cursor.advance();
       } else {
-        entries.push({ kind: 'prefix', prefix: group.toString('utf8') });
-        this.#seek(Buffer.concat([group, GROUP_END]));
+        entries.push({ kind: 'prefix', prefix: decodedKey(group) });
+        this.#seek(Buffer.concat([bytesOf(group), GROUP_END]));
       }
     }
     return { entries, truncated: false };
@@ -178,23 +184,23 @@ class PageScan<Entry> {
     let first: Cursor | undefined;
     for (const cursor of this.#cursors) {
       if (cursor.found === undefined) continue;
-      if (first?.found === undefined || cursor.found.key.compare(first.found.key) < 0) first = cursor;
+      if (first?.found === undefined || cursor.found.key < first.found.key) first = cursor;
     }
     return first;
   }
 
   /** The key up to and including the first delimiter after the prefix. */
-  #groupOf(key: Buffer): Buffer | undefined {
+  #groupOf(key: string): string | undefined {
     if (this.#delimiter.length === 0) return undefined;
     const at = key.indexOf(this.#delimiter, this.#prefix.length);
-    return at < 0 ? undefined : key.subarray(0, at + this.#delimiter.length);
+    return at < 0 ? undefined : key.slice(0, at + this.#delimiter.length);
   }
 
   #start(): void {
     const marker = Buffer.from(this.#scan.marker);
     // A marker of a shorter or smaller key than the prefix leaves the whole prefix ahead.
     if (marker.length === 0 || marker.compare(this.#prefix) < 0) this.#seek(this.#prefix);
-    else if (this.#groupOf(marker)?.length === marker.length) this.#seek(Buffer.concat([marker, GROUP_END]));
+    else if (this.#groupOf(textOf(marker))?.length === marker.length) this.#seek(Buffer.concat([marker, GROUP_END]));
     else {
       const starts = this.#scan.behind(marker);
       for (const [at, cursor] of this.#cursors.entries()) cursor.seek(starts[at] ?? cursor.end);
@@ -211,7 +217,7 @@ class PageScan<Entry> {
 class Cursor {
   readonly source: Source;
   readonly end: Buffer;
-  #iterator: Iterator<{ readonly key: Buffer; readonly value: Buffer }> | undefined;
+  #iterator: Iterator<Row> | undefined;
   #isEnded = false;
   found: FoundRow | undefined;
 
@@ -223,10 +229,10 @@ class Cursor {
   /** Goes forward only. */
   seek(to: Buffer): void {
     const start = bounded(to);
-    if (this.#isEnded || (this.found !== undefined && this.found.rowKey.compare(start) >= 0)) return;
+    if (this.#isEnded || (this.found !== undefined && this.found.rowKey >= textOf(start))) return;
     this.close();
     if (start.compare(this.end) < 0)
-      this.#iterator = this.source.rows.getRange({ start, end: this.end })[Symbol.iterator]();
+      this.#iterator = this.source.rows.unverifiedRows({ start, end: this.end });
     this.advance();
   }
 
@@ -238,7 +244,8 @@ class Cursor {
       this.found = undefined;
       return;
     }
-    const { key: rowKey, value: row } = next.value;
+    this.source.rows.verify(next.value);
+    const [rowKey, row] = next.value;
     this.found = { source: this.source, key: this.source.keyOf(rowKey), rowKey, row };
   }
 

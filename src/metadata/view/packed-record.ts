@@ -95,6 +95,26 @@ const TIME_FIELDS = [
 ];
 const MOMENT_FIELDS = [...DATE_FIELDS, ...TIME_FIELDS];
 
+/** The codes of the format, for readers that do not unpack a whole record. */
+export const PACKED = {
+  list: FIRST_LIST,
+  headBytes: HEAD_BYTES,
+  lowerDigits: LOWER.code,
+  moment: MOMENT,
+  momentBytes: MOMENT_BYTES,
+  firstPhrase: FIRST_PHRASE,
+  firstPlain: FIRST_PLAIN,
+  phrases: PHRASES.map(String),
+} as const;
+
+const momentText = Buffer.alloc(MOMENT_CHARACTERS);
+
+/** The timestamp that a packed number stands for. */
+export function unpackMoment(number: number): string {
+  writeMoment(number, momentText, 0);
+  return momentText.toString('latin1');
+}
+
 /** Takes any bytes; what is not like a record gets no shorter. */
 export function packRecord(record: Uint8Array): Buffer {
   return new Packer(record).pack();
@@ -105,7 +125,7 @@ export function unpackRecord(packed: Buffer): Buffer {
   const [list = FIRST_PLAIN] = packed;
   if (list >= FIRST_PLAIN) return packed;
   if (list !== FIRST_LIST || packed.length < HEAD_BYTES) throw damaged();
-  // Listings do this a thousand times: fields of an object, and iterators, would take twice as long.
+  // Scans do this for every row: fields of an object, and iterators, would take twice as long.
   const record = Buffer.allocUnsafe(packed.readUIntBE(1, LENGTH_BYTES));
   let from = HEAD_BYTES;
   let to = 0;
@@ -245,7 +265,7 @@ function writeValue(code: number, value: Buffer, record: Buffer, to: number): nu
     record[to] = value[0] ?? 0;
     return to + 1;
   }
-  const end = code === MOMENT ? writeMoment(value, record, to) : writeDigits(code, value, record, to);
+  const end = code === MOMENT ? writeMoment(value.readUIntBE(0, MOMENT_BYTES), record, to) : writeDigits(code, value, record, to);
   record[end] = QUOTE;
   return end + 1;
 }
@@ -262,8 +282,7 @@ function writeDigits(code: number, value: Buffer, record: Buffer, to: number): n
   return end;
 }
 
-function writeMoment(value: Buffer, record: Buffer, to: number): number {
-  const number = value.readUIntBE(0, MOMENT_BYTES);
+function writeMoment(number: number, record: Buffer, to: number): number {
   // Halves that are small integers are taken apart much faster than the whole.
   const date = Math.floor(number / DAY_MS);
   const end = to + MOMENT_CHARACTERS;

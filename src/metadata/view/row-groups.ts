@@ -66,7 +66,15 @@ export class RowGroups {
     return row && this.verified(key, row);
   }
 
-  *getRange({ start, end, limit = Infinity, ...asOf }: RowRange = {}): Generator<StoredRow> {
+  *getRange(range: RowRange = {}): Generator<StoredRow> {
+    for (const row of this.unverifiedRows(range)) {
+      const key = bytesOf(row[0]);
+      yield { key, value: this.verified(key, row) };
+    }
+  }
+
+  /** The keys are verified by their group. The caller must `verify` a row before it uses the value. */
+  *unverifiedRows({ start, end, limit = Infinity, ...asOf }: RowRange): Generator<Row> {
     const from = lowerBound(start);
     const to = end && textOf(end);
     let left = limit;
@@ -75,11 +83,14 @@ export class RowGroups {
         if (row[0] < from) continue;
         if (left === 0 || (to !== undefined && row[0] >= to)) return;
         left -= 1;
-        const key = bytesOf(row[0]);
-        yield { key, value: this.verified(key, row) };
+        yield row;
       }
       if (left === 0) return;
     }
+  }
+
+  verify([key, value, checksum]: Row): void {
+    if (crc32(bytesOf(key + value), this.seed) !== checksum) throw new CorruptRowError();
   }
 
   /** The value of a row. */

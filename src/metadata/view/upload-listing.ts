@@ -7,6 +7,7 @@ import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../log/commits.ts';
 import { decodePart, decodeUpload } from '../records/record-codec.ts';
 import { multiRowSource, NUL, scanPage, type ListQuery, type Page } from './listing.ts';
+import { bytesOf } from './row-group.ts';
 import { escapedKey, partRowKey, partsEnd, decodedRow, UPLOAD_TAIL_BYTES } from './view-rows.ts';
 import type { ViewTables } from './view-tables.ts';
 
@@ -52,7 +53,7 @@ export function scanUploads(tables: ViewTables, query: UploadQuery): UploadPage 
     behind: (marker) => [Buffer.concat([escapedKey(bucketId, marker), tail])],
     entryOf: ({ row }) => ({
       kind: 'upload',
-      upload: decodedRow(row, decodeUpload),
+      upload: decodedRow(bytesOf(row), decodeUpload),
     }),
   });
 }

@@ -12,7 +12,9 @@ import { NULL_VERSION, versionIdBytes } from '../../core/ids.ts';
 import type { Versioned } from '../log/commits.ts';
 import { decodeObject, decodeSummary, type ObjectSummary } from '../records/record-codec.ts';
 import { versionName } from '../subjects.ts';
+import { listedFieldsOf } from './listed-fields.ts';
 import {
+  decodedKey,
   multiRowSource,
   NUL,
   singleRowSource,
@@ -22,10 +24,12 @@ import {
   type ListQuery,
   type Page,
 } from './listing.ts';
+import { bytesOf } from './row-group.ts';
 import { archivedRow } from './stored-row.ts';
 import {
   storedRecord,
   decodedRow,
+  revisionIn,
   VERSION_TAIL_BYTES,
   versionBounds,
   versionRowKey,
@@ -49,24 +53,46 @@ export interface VersionQuery extends Omit<ListQuery, 'after'> {
   readonly bytesMax?: number;
 }
 
-export interface ListedVersion extends ListedObject {
+export interface ListedVersion<Fields = ObjectSummary> extends ListedObject<Fields> {
   readonly isLatest: boolean;
 }
 
 /** By key, then newest first, prefixes rolled up in their place. */
-export type VersionPage = Page<{ readonly kind: 'version'; readonly version: ListedVersion }>;
-export type VersionEntry = VersionPage['entries'][number];
+export type VersionPage<Fields = ObjectSummary> = Page<{
+  readonly kind: 'version';
+  readonly version: ListedVersion<Fields>;
+}>;
+export type VersionEntry<Fields = ObjectSummary> = VersionPage<Fields>['entries'][number];
 
 export function scanVersions(tables: ViewTables, query: VersionQuery): VersionPage {
+  return scanVersionsAs((row) => decodeSummary(storedRecord(bytesOf(row))), tables, query);
+}
+
+export function scanVersionsAs<Fields>(
+  fieldsOf: (row: string) => Fields,
+  tables: ViewTables,
+  query: VersionQuery,
+): VersionPage<Fields> {
   const { bucketId, keyMarker, versionMarker } = query;
   const archive = multiRowSource(tables.versions, bucketId, VERSION_TAIL_BYTES);
-  const currentName = currentNames(tables, bucketId);
-  let previousKey: Buffer | undefined;
-  const isLatest = ({ source, key, rowKey }: FoundRow): boolean => {
-    const isFirstOfKey = previousKey?.equals(key) !== true;
-    previousKey = key;
+  // A key's current version precedes its archived ones, so it rarely has to be looked up.
+  let previous: FoundRow | undefined;
+  let current = { key: '', name: '' };
+  const currentName = (key: string): string => {
+    if (current.key === key) return current.name;
+    const record =
+      previous?.key === key && previous.source !== archive
+        ? listedFieldsOf(previous.row)
+        : currentOf(tables, bucketId, bytesOf(key));
+    current = { key, name: record === undefined ? '' : versionName(record) };
+    return current.name;
+  };
+  const isLatest = (found: FoundRow): boolean => {
+    const { source, key, rowKey } = found;
+    const isFirstOfKey = previous?.key !== key;
+    previous = found;
     if (source !== archive) return true;
-    return isFirstOfKey && currentName(key) === '' && isNewest(tables, bucketId, key, rowKey);
+    return isFirstOfKey && currentName(key) === '' && isNewest(tables, bucketId, bytesOf(key), bytesOf(rowKey));
   };
   return scanPage({
     ...query,
@@ -74,12 +100,13 @@ export function scanVersions(tables: ViewTables, query: VersionQuery): VersionPa
     marker: keyMarker,
     behind: (marker) => startsBehind(tables, bucketId, marker, versionMarker),
     isRepeated: ({ source, key, row }) =>
-      source === archive && currentName(key) === versionName(decodeSummary(storedRecord(row))),
+      source === archive && currentName(key) === versionName(listedFieldsOf(row)),
     entryOf: (found) => ({
       kind: 'version',
       version: {
-        key: found.key.toString('utf8'),
-        ...decodedRow(found.row, decodeSummary),
+        key: decodedKey(found.key),
+        record: fieldsOf(found.row),
+        revision: revisionIn(found.row),
         isLatest: isLatest(found),
       },
     }),
@@ -102,22 +129,6 @@ function isNewest(tables: ViewTables, bucketId: string, key: Buffer, rowKey: Buf
   for (const { key: first } of tables.versions.getRange({ ...versionBounds(bucketId, key), limit: 1 }))
     return rowKey.equals(first);
   return true;
-}
-
-/**
- * What clients call the current version of a key; empty: it has none. The versions of a key are asked about
- * one after the other.
- */
-function currentNames(tables: ViewTables, bucketId: string): (key: Buffer) => string {
-  let asked: Buffer | undefined;
-  let name = '';
-  return (key) => {
-    if (asked?.equals(key) === true) return name;
-    const current = currentOf(tables, bucketId, key);
-    name = current === undefined ? '' : versionName(current);
-    asked = key;
-    return name;
-  };
 }
 
 function currentOf(tables: ViewTables, bucketId: string, key: Buffer): ObjectSummary | undefined {

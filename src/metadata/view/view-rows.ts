@@ -17,7 +17,7 @@ import { versionIdBytes } from '../../core/ids.ts';
 import type { Versioned } from '../log/commits.ts';
 import { packRecord, unpackRecord } from './packed-record.ts';
 
-const REVISION_BYTES = 6;
+export const REVISION_BYTES = 6;
 const SEPARATOR = Buffer.from([0]);
 export const UPLOAD_ID_BYTES = 32;
 /** Bytes after the key in the row key of an upload. */
@@ -137,6 +137,13 @@ export function stored(revision: number, record: Uint8Array): Buffer {
 export function decodedRow<T>(row: Buffer, decode: (record: Buffer) => T): Versioned<T> {
   const record = decode(storedRecord(row));
   return { record, revision: row.readUIntBE(0, REVISION_BYTES) };
+}
+
+/** The revision in a row that is a latin1 string. */
+export function revisionIn(row: string): number {
+  let revision = 0;
+  for (let at = 0; at < REVISION_BYTES; at += 1) revision = 256 * revision + row.charCodeAt(at);
+  return revision;
 }
 
 /** The record of a row, as the stream had it. */

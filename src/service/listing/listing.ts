@@ -10,6 +10,7 @@ import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { LIST_KEYS_MAX, LIST_KEYS_UNLIMITED_MAX, LIST_PAGE_BYTES_MAX } from '../../core/limits.ts';
 import {
+  type ListedFields,
   type ListEntry,
   type ListPage,
   versionName,
@@ -46,6 +47,8 @@ type OwnerOf = (record: Pick<ObjectRecord, 'acl'>) => AccountFields;
 
 /** The JSON size of an entry without its name: ETag, time, size, class, owner, checksum algorithms. */
 const ENTRY_BYTES = 300;
+/** The most that one UTF-16 code unit takes in JSON. */
+const ESCAPED_BYTES_MAX = 6;
 
 /** Lists what comes after `after`. */
 async function listPage(
@@ -88,6 +91,8 @@ interface Page<Entry> {
 
 /** Cuts a page before the first entry that does not fit into one message. */
 export function fitting<Entry>(page: Page<Entry>, name: (entry: Entry) => string): Page<Entry> {
+  const mostBytes = page.entries.reduce((sum, entry) => sum + ESCAPED_BYTES_MAX * (name(entry).length + 1), 0);
+  if (mostBytes + page.entries.length * ENTRY_BYTES <= LIST_PAGE_BYTES_MAX) return page;
   let sizeBytes = 0;
   const end = page.entries.findIndex((entry) => {
     sizeBytes += ENTRY_BYTES + Buffer.byteLength(JSON.stringify(name(entry)));
@@ -197,7 +202,8 @@ export function decodeToken(token: string): string {
 
 // ListObjectVersions lists versions and delete markers by key, newest first.
 
-type Listed = VersionEntry & { readonly kind: 'version' };
+type BriefEntry = VersionEntry<ListedFields>;
+type Listed = BriefEntry & { readonly kind: 'version' };
 type Versions = NonNullable<ReplyOf<'ListObjectVersions'>['Versions']>;
 type Markers = NonNullable<ReplyOf<'ListObjectVersions'>['DeleteMarkers']>;
 
@@ -210,9 +216,9 @@ export function listObjectVersions(parts: ServiceParts): TypedHandler<'ListObjec
     const limit = pageLimit(request.MaxKeys, LIST_KEYS_MAX, 'max-keys');
     const bucket = await authorizeBucket(parts, call, request, 's3:ListBucketVersions');
     const query = { bucket, ...range, limit };
-    let page: VersionPage = { entries: [], truncated: false };
+    let page: VersionPage<ListedFields> = { entries: [], truncated: false };
     if (limit > 0) {
-      const outcome = await parts.objects.listVersions(query);
+      const outcome = await parts.objects.listVersionsBriefly(query);
       if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
       page = fitting(outcome.page, (entry) => (entry.kind === 'prefix' ? entry.prefix : entry.version.key));
     }
@@ -260,7 +266,7 @@ function echoOf(
   };
 }
 
-function nextMarkersOf(last: VersionEntry | undefined): Partial<ReplyOf<'ListObjectVersions'>> {
+function nextMarkersOf(last: BriefEntry | undefined): Partial<ReplyOf<'ListObjectVersions'>> {
   if (last === undefined) throw new S3Error('InternalError');
   if (last.kind === 'prefix') return { NextKeyMarker: last.prefix };
   const { key, record } = last.version;
@@ -268,7 +274,7 @@ function nextMarkersOf(last: VersionEntry | undefined): Partial<ReplyOf<'ListObj
 }
 
 function contentsOf(
-  entries: readonly VersionEntry[],
+  entries: readonly BriefEntry[],
   ownerOf: OwnerOf,
 ): Partial<ReplyOf<'ListObjectVersions'>> {
   const versions: Versions = [];
@@ -298,9 +304,14 @@ function markerOf({ version }: Listed, ownerOf: OwnerOf): Markers[number] {
 }
 
 function versionContentOf(entry: Listed, ownerOf: OwnerOf): Versions[number] {
-  const { record } = entry.version;
+  const { key, record, isLatest } = entry.version;
+  // A spread of `markerOf` would take longer than all other work for the entry.
   const content: Versions[number] = {
-    ...markerOf(entry, ownerOf),
+    Key: key,
+    VersionId: versionName(record),
+    IsLatest: isLatest,
+    LastModified: record.modified,
+    Owner: ownerOf(record),
     ETag: quoted(record.etag),
     Size: record.size,
     StorageClass: storageClassOf(record),
