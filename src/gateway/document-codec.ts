@@ -153,7 +153,9 @@ const known = new WeakMap<Members, readonly Layout[]>();
 function layoutsOf(members: Members): readonly Layout[] {
   let layouts = known.get(members);
   if (layouts === undefined) {
-    layouts = Object.entries(members).flatMap(([name, shape]) => (travelsElsewhere(shape) ? [] : layoutOf(name, shape)));
+    layouts = Object.entries(members).flatMap(([name, shape]) =>
+      travelsElsewhere(shape) ? [] : layoutOf(name, shape),
+    );
     known.set(members, layouts);
   }
   return layouts;

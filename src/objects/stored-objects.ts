@@ -17,6 +17,7 @@ export function createObjectStore(context: ReadContext): ObjectStore {
     revise: (request) => reviseObject(context, request),
     list: (request) => listPage(context, request, context.metadata.objects),
     listVersions: (request) => listPage(context, request, context.metadata.versions),
-    listVersionsBriefly: (request) => listPage(context, request, { list: context.metadata.versions.listBriefly }),
+    listVersionsBriefly: (request) =>
+      listPage(context, request, { list: context.metadata.versions.listBriefly }),
   };
 }

@@ -96,7 +96,12 @@ export async function listObjectVersions(request: GatewayRequest): Promise<Gatew
   const { Versions, DeleteMarkers, ...page } = result;
   const spell = fields.EncodingType === 'url' ? encodeNames : undefined;
   const entries = { Versions: Versions ?? [], DeleteMarkers: DeleteMarkers ?? [] };
-  return pageOf('ListObjectVersions', { ...page, ...given({ EncodingType: fields.EncodingType }) }, spell, (out) => writeInOrder(out, entries, spell));
+  return pageOf(
+    'ListObjectVersions',
+    { ...page, ...given({ EncodingType: fields.EncodingType }) },
+    spell,
+    (out) => writeInOrder(out, entries, spell),
+  );
 }
 
 const VERSION = { tags: tagsOf('Version'), members: membersOf('Versions') };

@@ -22,7 +22,13 @@ import { REVISED, type EventNote } from '../log/event-note.ts';
 import { decoded, decodeObject, encodeObject } from '../records/record-codec.ts';
 import { isVersionName, versionSubject } from '../subjects.ts';
 import { listedFieldsOf, type ListedFields } from '../view/listed-fields.ts';
-import { newestVersion, scanVersions, scanVersionsAs, type VersionPage, type VersionQuery } from '../view/version-listing.ts';
+import {
+  newestVersion,
+  scanVersions,
+  scanVersionsAs,
+  type VersionPage,
+  type VersionQuery,
+} from '../view/version-listing.ts';
 import type { TableParts } from './table-parts.ts';
 
 export interface VersionAddress {

@@ -200,7 +200,8 @@ class PageScan<Entry> {
     const marker = Buffer.from(this.#scan.marker);
     // A marker of a shorter or smaller key than the prefix leaves the whole prefix ahead.
     if (marker.length === 0 || marker.compare(this.#prefix) < 0) this.#seek(this.#prefix);
-    else if (this.#groupOf(textOf(marker))?.length === marker.length) this.#seek(Buffer.concat([marker, GROUP_END]));
+    else if (this.#groupOf(textOf(marker))?.length === marker.length)
+      this.#seek(Buffer.concat([marker, GROUP_END]));
     else {
       const starts = this.#scan.behind(marker);
       for (const [at, cursor] of this.#cursors.entries()) cursor.seek(starts[at] ?? cursor.end);

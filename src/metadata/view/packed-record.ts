@@ -265,7 +265,10 @@ function writeValue(code: number, value: Buffer, record: Buffer, to: number): nu
     record[to] = value[0] ?? 0;
     return to + 1;
   }
-  const end = code === MOMENT ? writeMoment(value.readUIntBE(0, MOMENT_BYTES), record, to) : writeDigits(code, value, record, to);
+  const end =
+    code === MOMENT
+      ? writeMoment(value.readUIntBE(0, MOMENT_BYTES), record, to)
+      : writeDigits(code, value, record, to);
   record[end] = QUOTE;
   return end + 1;
 }

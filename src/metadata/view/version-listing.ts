@@ -92,7 +92,9 @@ export function scanVersionsAs<Fields>(
     const isFirstOfKey = previous?.key !== key;
     previous = found;
     if (source !== archive) return true;
-    return isFirstOfKey && currentName(key) === '' && isNewest(tables, bucketId, bytesOf(key), bytesOf(rowKey));
+    return (
+      isFirstOfKey && currentName(key) === '' && isNewest(tables, bucketId, bytesOf(key), bytesOf(rowKey))
+    );
   };
   return scanPage({
     ...query,

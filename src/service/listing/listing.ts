@@ -91,7 +91,10 @@ interface Page<Entry> {
 
 /** Cuts a page before the first entry that does not fit into one message. */
 export function fitting<Entry>(page: Page<Entry>, name: (entry: Entry) => string): Page<Entry> {
-  const mostBytes = page.entries.reduce((sum, entry) => sum + ESCAPED_BYTES_MAX * (name(entry).length + 1), 0);
+  const mostBytes = page.entries.reduce(
+    (sum, entry) => sum + ESCAPED_BYTES_MAX * (name(entry).length + 1),
+    0,
+  );
   if (mostBytes + page.entries.length * ENTRY_BYTES <= LIST_PAGE_BYTES_MAX) return page;
   let sizeBytes = 0;
   const end = page.entries.findIndex((entry) => {

@@ -31,11 +31,34 @@ const [BLOB] = someObject().blobs;
 
 /** Pieces that look like the syntax of JSON, XML or the packed format. */
 const pieces = fc.constantFrom(
-  ...['a', '/', ' ', '+', '%', "'", '"', '\\', '\0', '\r', '\n', '&', '<', '>', 'é', 'ÿ', '\uffff', '😀', '{', ']'],
+  ...[
+    'a',
+    '/',
+    ' ',
+    '+',
+    '%',
+    "'",
+    '"',
+    '\\',
+    '\0',
+    '\r',
+    '\n',
+    '&',
+    '<',
+    '>',
+    'é',
+    'ÿ',
+    '\uffff',
+    '😀',
+    '{',
+    ']',
+  ],
   ...[',', '}', MD5, MD5.toUpperCase(), TIME, 'application/octet-stream', ',"storageClass":"X"'],
 );
 const odd = fc.array(pieces, { maxLength: 4 }).map((parts) => parts.join(''));
-const texts = fc.dictionary(fc.oneof(odd, fc.constantFrom(...LISTED, 'content-type', 'k')), odd, { maxKeys: 3 });
+const texts = fc.dictionary(fc.oneof(odd, fc.constantFrom(...LISTED, 'content-type', 'k')), odd, {
+  maxKeys: 3,
+});
 const rarely = (value) => fc.oneof({ arbitrary: fc.constant(undefined), weight: 3 }, value);
 const digests = fc.dictionary(
   fc.constantFrom('crc32', 'crc64nvme', 'sha256', 'crc32c'),
@@ -52,7 +75,10 @@ const optional = fc.record({
   websiteRedirect: rarely(odd),
   deleteMarker: rarely(fc.constant(true)),
   nullVersion: rarely(fc.constant(true)),
-  versionId: fc.option(fc.nat().map((ms) => composeVersionId(ms, Buffer.alloc(16, 0x7e), undefined)), { nil: undefined }),
+  versionId: fc.option(
+    fc.nat().map((ms) => composeVersionId(ms, Buffer.alloc(16, 0x7e), undefined)),
+    { nil: undefined },
+  ),
   blobs: fc.constantFrom(0, 1, 1, 3, 201).map((count) => Array(count).fill(BLOB)),
   parts: rarely(fc.constant([1, 2].map((number) => ({ number, size: 5, etag: MD5, checksum: 'AAAAAA==' })))),
   request: fc.constantFrom('0123456789ABCDEF', 'request-1'),
@@ -90,7 +116,14 @@ test('the listed fields are those of the decoded record, and most records are no
 test('a record that is cut short, incomplete or of an unknown version is an error', () => {
   const record = someObject({ checksums: { crc32: 'AAAAAA==' } });
   const row = rowOf(encodeObject(record));
-  const changes = [{ v: 3 }, { etag: undefined }, { size: -1 }, { size: 1.5 }, { versionId: 'x' }, { nullVersion: 1 }];
+  const changes = [
+    { v: 3 },
+    { etag: undefined },
+    { size: -1 },
+    { size: 1.5 },
+    { versionId: 'x' },
+    { nullVersion: 1 },
+  ];
   const rows = changes.map((change) => rowOf(Buffer.from(JSON.stringify({ ...record, ...change }))));
   for (let end = 0; end < row.length; end += 1) rows.push(row.slice(0, end));
   for (const wrong of rows)
@@ -105,7 +138,8 @@ beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'predastore-test-listed-'));
   view = await View.open({ directory, clock: systemClock, logger: silentLogger });
   const messages = [];
-  const add = (subject, record) => messages.push({ subject, payload: encodeObject(record), sequence: messages.length + 1 });
+  const add = (subject, record) =>
+    messages.push({ subject, payload: encodeObject(record), sequence: messages.length + 1 });
   for (const [name, record] of fc.sample(fc.tuple(odd, records), { seed: SEED, numRuns: 300 })) {
     const key = name || 'empty';
     if (current.has(key)) add(versionSubject('b', versionName(record), key), record);
@@ -122,7 +156,10 @@ afterAll(async () => {
 });
 
 async function serviceOver(scanOfObjects, scanOfVersions) {
-  const page = (scan) => async (query) => ({ kind: 'page', page: scan(view.tables, { ...query, bucketId: 'b' }) });
+  const page = (scan) => async (query) => ({
+    kind: 'page',
+    page: scan(view.tables, { ...query, bucketId: 'b' }),
+  });
   const bench = new ServiceBench();
   await bench.ask('CreateBucket', { Bucket: 'photos', ObjectOwnership: 'ObjectWriter' });
   Object.assign(bench.objects, { list: page(scanOfObjects), listVersionsBriefly: page(scanOfVersions) });
@@ -151,7 +188,9 @@ function rendered(message, members) {
   return Object.entries(members)
     .filter(([name, { place }]) => message[name] !== undefined && (place.header ?? place.query) === undefined)
     .flatMap(([name, shape]) =>
-      [message[name]].flat().map((item) => one(shape.place.element ?? name, shape.parts.items ?? shape, item)),
+      [message[name]]
+        .flat()
+        .map((item) => one(shape.place.element ?? name, shape.parts.items ?? shape, item)),
     )
     .join('');
 }
@@ -164,7 +203,12 @@ test.each([
   const direct = await serviceOver(scanObjects, (...scan) => scanVersionsAs(listedFieldsOf, ...scan));
   const decoded = await serviceOver(scanDecoded, scanVersions);
   const { members } = operations[name].reply.parts;
-  const queries = [{}, { 'encoding-type': 'url' }, { delimiter: 'é', 'max-keys': '90' }, { prefix: '"', delimiter: '/' }];
+  const queries = [
+    {},
+    { 'encoding-type': 'url' },
+    { delimiter: 'é', 'max-keys': '90' },
+    { prefix: '"', delimiter: '/' },
+  ];
   for (const query of queries) {
     const replies = await repliesOf(direct, name, { ...own, ...query });
     expect(replies).toEqual(await repliesOf(decoded, name, { ...own, ...query }));

@@ -213,7 +213,11 @@ export class Site {
     try {
       const request = { bucket: Bucket, key, headers, query: new Map(Object.entries(query)), call, xml };
       const reply = await (name === 'PutObjectAcl' ? aclWriter : declaredHandler)(name)(request);
-      return { kind: 'done', headers: lowerCased({ ...extra, ...reply.headers }), text: String(reply.xml ?? '') };
+      return {
+        kind: 'done',
+        headers: lowerCased({ ...extra, ...reply.headers }),
+        text: String(reply.xml ?? ''),
+      };
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
       const { status, code: reason } = error;

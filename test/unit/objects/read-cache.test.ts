@@ -4,6 +4,8 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import { Admission } from '../../../src/admission/admission.ts';
+import { readCacheBytesFor } from '../../../src/admission/memory-budget.ts';
+import { MemoryRelease } from '../../../src/admission/memory-release.ts';
 import { bodyOf, collect } from '../../../src/core/body.ts';
 import { CachedReads } from '../../../src/objects/read/cache/cached-reads.ts';
 import { FragmentCache } from '../../../src/objects/read/cache/fragment-cache.ts';
@@ -243,5 +245,26 @@ describe('read-ahead', () => {
       range.end - range.start > 8 * KIB && ++faults ? fault() : get(node, key, range);
     await bench.scan('a', bytes.subarray(0, 256 * KIB), 8 * KIB);
     expect(faults).toBeGreaterThan(0);
+  });
+});
+
+describe('the memory of the cache', () => {
+  test('follows the memory limit', () => {
+    const sizes = [128, 1024, 4096, 65_536].map((limit) => readCacheBytesFor(limit * MIB) / MIB);
+    expect(sizes).toEqual([0, 48, 240, 512]);
+  });
+
+  test('is given back near the limit, but not merely because the node is calm', () => {
+    const calls = [];
+    const collect = (isNearLimit) => calls.push(isNearLimit);
+    const release = new MemoryRelease({
+      reservedBytes: () => 0,
+      utilization: () => 0,
+      collect,
+      trim: () => {},
+    });
+    for (const mib of [100, ...Array(19).fill(400), 800])
+      release.observe({ memoryBytes: mib * MIB, memoryLimitBytes: 1024 * MIB });
+    expect(calls).toEqual([false, true]);
   });
 });
