@@ -22,6 +22,7 @@ export type { AccessKeyTable, KmsKeyTable } from './tables/key-tables.ts';
 export type { MemberTable } from './tables/member-table.ts';
 export type { LifecycleTable } from './tables/note-tables.ts';
 export type { HeadChange, ObjectAddress } from './tables/object-table.ts';
+export type { ListedFields } from './view/listed-fields.ts';
 export type { ListEntry, ListPage, ListQuery } from './view/listing.ts';
 export type { PartPage, UploadAddress, UploadEntry, UploadPage, UploadQuery } from './view/upload-listing.ts';
 export type { ListedVersion, VersionEntry, VersionPage, VersionQuery } from './view/version-listing.ts';

@@ -10,6 +10,7 @@ import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
 import type { EventNote } from '../metadata/log/event-note.ts';
 import type {
+  ListedFields,
   ListPage,
   ListQuery,
   Versioned,
@@ -18,6 +19,7 @@ import type {
 } from '../metadata/metadata-store.ts';
 
 export type {
+  ListedFields,
   ListEntry,
   ListPage,
   VersionEntry,
@@ -229,4 +231,6 @@ export interface ObjectStore {
   revise(request: ReviseRequest): Promise<ReviseOutcome>;
   list(request: ListRequest): Promise<ListOutcome>;
   listVersions(request: ListRequest<VersionQuery>): Promise<ListOutcome<VersionPage>>;
+  /** The same page with only the fields that S3 listings show. */
+  listVersionsBriefly(request: ListRequest<VersionQuery>): Promise<ListOutcome<VersionPage<ListedFields>>>;
 }

@@ -106,6 +106,7 @@ export class MemoryMetadata implements MetadataStore {
   };
 
   readonly versions: VersionTable = {
+    listBriefly: (query) => this.versions.list(query),
     get: async (address) => this.archive.get(versionName(address)),
     newest: async (bucketId, key) => {
       const ofKey = [...this.archive].filter(([name]) => name.startsWith(`${bucketId}\0${key}\0`));
