@@ -17,6 +17,7 @@ import { PageCacheBudget } from './write/page-cache-budget.ts';
 import { Committer, type CommitRequest } from './write/committer.ts';
 import type { Expectation } from './write/publisher.ts';
 import { Compactor } from './compaction/compactor.ts';
+import { RecentLatency } from './compaction/recent-latency.ts';
 import {
   KEY_BYTES,
   STORE_ID_BYTES,
@@ -251,6 +252,7 @@ class SegmentStore implements DiskStore {
   readonly #compactor: Compactor;
   /** Appends and reads begun so far. */
   #foreground = 0;
+  readonly #latency: RecentLatency;
   #closing: Promise<void> | undefined;
 
   constructor(parts: StoreParts) {
@@ -262,7 +264,8 @@ class SegmentStore implements DiskStore {
     this.#space = new FreeSpace(options);
     this.#pageCacheBudget = new PageCacheBudget(clock, options.cachedBurstBytes, options.cpuUtilization);
     this.#metrics = storeMetrics(metrics);
-    this.#access = new ShardAccess({ ...parts, ...options, metrics: this.#metrics });
+    this.#latency = new RecentLatency(clock);
+    this.#access = new ShardAccess({ ...parts, ...options, metrics: this.#metrics, latency: this.#latency });
     const onBatch = (operations: number): void => this.#metrics.batch.observe(operations);
     const batchDelay = new BatchDelay(clock, options.cpuUtilization);
     this.#committer = new Committer({
@@ -298,6 +301,7 @@ class SegmentStore implements DiskStore {
       metrics: this.#metrics,
       pressure: () => this.#space.pressure,
       foreground: () => this.#foreground,
+      foregroundLatencyMs: () => this.#latency.highestMs,
       settings: options.compaction,
     });
   }
@@ -350,6 +354,7 @@ class SegmentStore implements DiskStore {
       const name = shardKeyText(request.identity.key);
       throw new PredastoreError('shard-exists', `shard ${name} is already committed`);
     }
+    this.#latency.record(startedMs);
     this.#metrics.commitSeconds.observe((clock.monotonicMs() - startedMs) / 1000);
     this.#metrics.writtenBytes.add(request.extent.lengthBytes);
     return { nearFull: this.#space.pressure !== 'none' };

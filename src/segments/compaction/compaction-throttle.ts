@@ -1,11 +1,11 @@
 // Throttles compaction by pausing after each step. The length of a pause follows from a duty cycle and from
-// the configured rate limit.
+// the configured rate limit. If configured, it also lasts while clients wait long for the disk.
 //
 // Invariants:
 //   D1. Compaction never starves. Under any load, the pause is proportional to the duration or size of the
-//       step, and the next step follows it.
-//   D2. Free space has priority over foreground latency. The pauses shrink when the disk is nearly full, and
-//       there are none when it is full.
+//       step, and the next step follows it. A pass yields to slow requests for a limited time in total.
+//   D2. Free space has priority over foreground latency. Only the duty cycle applies when the disk is nearly
+//       full, and there are no pauses when it is full.
 
 import type { Clock } from '../../platform/clock.ts';
 import type { Pressure } from '../free-space.ts';
@@ -14,8 +14,10 @@ import { DutyCycle } from '../../platform/throttle.ts';
 export interface CompactionSettings {
   /** The interval between passes. Disk pressure starts a pass early; with zero, only disk pressure does. */
   readonly intervalMs: number;
-  /** Bytes of extents moved per second at most, unless the disk is full. */
+  /** Bytes of extents moved per second at most, unless the disk is nearly full. */
   readonly bytesPerS: number;
+  /** A pass waits while the foreground latency is above `latencyMs`, for at most `totalMsMax`. */
+  readonly yielding?: { readonly latencyMs: number; readonly totalMsMax: number };
 }
 
 export interface CompactionThrottleParts {
@@ -23,6 +25,8 @@ export interface CompactionThrottleParts {
   readonly pressure: () => Pressure;
   /** Appends and reads that were begun so far. */
   readonly foreground: () => number;
+  /** The duration of the slowest recent commit or disk read, without those of compaction. */
+  readonly foregroundLatencyMs: () => number;
   /** If absent, compaction is not throttled. */
   readonly settings: CompactionSettings | undefined;
 }
@@ -34,10 +38,14 @@ export interface CompactionThrottleParts {
 const DUTY_UNDER_LOAD = 0.08;
 /** The duty cycle under disk pressure, or when there was no append or read since the previous step. */
 const DUTY_WHEN_IDLE = 0.5;
+/** A low rate causes long pauses, which are split so that disk pressure can end them. */
+const RATE_PAUSE_MS_MAX = 1000;
+const YIELD_STEP_MS = 100;
 
 export class CompactionThrottle extends DutyCycle {
   readonly #parts: CompactionThrottleParts;
   #foregroundBefore = 0;
+  #yieldedMs = 0;
   #hurried = new AbortController();
 
   constructor(parts: CompactionThrottleParts) {
@@ -50,8 +58,9 @@ export class CompactionThrottle extends DutyCycle {
     this.#hurried.abort();
   }
 
-  /** Enables throttling again. */
+  /** Enables throttling again, for the next pass. */
   calm(): void {
+    this.#yieldedMs = 0;
     if (this.#hurried.signal.aborted) this.#hurried = new AbortController();
   }
 
@@ -65,6 +74,29 @@ export class CompactionThrottle extends DutyCycle {
       return;
     }
     const duty = isAlone || pressure() !== 'none' ? DUTY_WHEN_IDLE : DUTY_UNDER_LOAD;
-    await this.pause(duty, (bytes / settings.bytesPerS) * 1000 - this.stepMs, this.#hurried.signal);
+    const rateMs = pressure() === 'none' ? (bytes / settings.bytesPerS) * 1000 - this.stepMs : 0;
+    const untilMs = this.#parts.clock.monotonicMs() + rateMs;
+    await this.pause(duty, Math.min(rateMs, RATE_PAUSE_MS_MAX), this.#hurried.signal);
+    if (rateMs > RATE_PAUSE_MS_MAX) await this.#waitUntil(untilMs);
+    if (settings.yielding !== undefined) await this.#yield(settings.yielding);
+    this.begin();
+  }
+
+  async #waitUntil(untilMs: number): Promise<void> {
+    const { clock } = this.#parts;
+    while (this.#mayWait() && clock.monotonicMs() < untilMs)
+      await clock.sleep(Math.min(RATE_PAUSE_MS_MAX, untilMs - clock.monotonicMs()), this.#hurried.signal);
+  }
+
+  async #yield({ latencyMs, totalMsMax }: NonNullable<CompactionSettings['yielding']>): Promise<void> {
+    const { clock, foregroundLatencyMs } = this.#parts;
+    while (this.#mayWait() && this.#yieldedMs < totalMsMax && foregroundLatencyMs() > latencyMs) {
+      await clock.sleep(YIELD_STEP_MS, this.#hurried.signal);
+      this.#yieldedMs += YIELD_STEP_MS;
+    }
+  }
+
+  #mayWait(): boolean {
+    return !this.#hurried.signal.aborted && this.#parts.pressure() === 'none';
   }
 }

@@ -11,8 +11,7 @@ import { PredastoreError, messageOf } from '../../core/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
-import type { Pressure } from '../free-space.ts';
-import { CompactionThrottle, type CompactionSettings } from './compaction-throttle.ts';
+import { CompactionThrottle, type CompactionSettings, type CompactionThrottleParts } from './compaction-throttle.ts';
 import type { OpenWriters } from '../write/open-writers.ts';
 import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
@@ -20,18 +19,12 @@ import type { MoveCount, ShardMover } from './shard-mover.ts';
 import type { CompactionReport } from '../shard-store.ts';
 import type { StoreMetrics } from '../store-metrics.ts';
 
-export interface CompactorParts {
+export interface CompactorParts extends CompactionThrottleParts {
   readonly segments: SegmentSet;
   readonly mover: ShardMover;
   readonly writers: OpenWriters;
-  readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: StoreMetrics;
-  readonly pressure: () => Pressure;
-  /** Appends and reads that were begun so far. */
-  readonly foreground: () => number;
-  /** Absent: only when `run` is called. */
-  readonly settings: CompactionSettings | undefined;
 }
 
 /** A segment is worth emptying when less of it than this is alive: moving 70 % frees 30 %. */

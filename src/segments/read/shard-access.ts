@@ -10,6 +10,7 @@ import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../
 import { shardKeyText, type ShardKey } from '../../core/shard-key.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
+import type { RecentLatency } from '../compaction/recent-latency.ts';
 import type { KeyRing } from '../format/data-key.ts';
 import { diskError } from '../disk-errors.ts';
 import type { FileCache } from './file-cache.ts';
@@ -32,6 +33,8 @@ export interface ShardAccessParts {
   readonly logger: Logger;
   readonly metrics: StoreMetrics;
   readonly blockingReadBytesMax: number;
+  /** Learns how long foreground reads wait for the disk. */
+  readonly latency: RecentLatency;
 }
 
 export class ShardAccess {
@@ -42,7 +45,7 @@ export class ShardAccess {
 
   constructor(parts: ShardAccessParts) {
     this.#parts = parts;
-    this.#pace = new SyncReadPolicy(parts.clock, parts.blockingReadBytesMax);
+    this.#pace = new SyncReadPolicy(parts.clock, parts.blockingReadBytesMax, parts.latency);
     this.#unhurried = new SyncReadPolicy(parts.clock, 0);
   }
 

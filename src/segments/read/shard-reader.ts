@@ -138,7 +138,7 @@ export class SegmentShardReader implements ShardReader {
     try {
       const isRead = this.#windowsAtOnce < WINDOWS_AT_ONCE_MAX && pace.readAtOnce(file, target, position);
       this.#windowsAtOnce = isRead ? this.#windowsAtOnce + 1 : 0;
-      got = isRead ? target.length : await file.pread(target, position);
+      got = isRead ? target.length : await pace.readInPool(file, target, position);
     } catch (error) {
       throw diskError('reading a segment', error);
     }

@@ -8,6 +8,7 @@
 
 import type { Clock } from '../../platform/clock.ts';
 import type { OpenFile } from '../../platform/files.ts';
+import type { RecentLatency } from '../compaction/recent-latency.ts';
 
 /** Longer than a copy from memory and than flash, shorter than a disk that has to seek. */
 const SLOW_READ_MS = 2;
@@ -16,9 +17,11 @@ const PAUSE_MS = 250;
 export class SyncReadPolicy {
   readonly #clock: Clock;
   readonly #blockingBytesMax: number;
+  readonly #latency: RecentLatency | undefined;
   #pausedUntilMs = -Infinity;
 
-  constructor(clock: Clock, blockingBytesMax: number) {
+  constructor(clock: Clock, blockingBytesMax: number, latency?: RecentLatency) {
+    this.#latency = latency;
     this.#clock = clock;
     this.#blockingBytesMax = blockingBytesMax;
   }
@@ -32,6 +35,14 @@ export class SyncReadPolicy {
     );
   }
 
+  /** Reads through the pool, and resolves with the number of bytes. */
+  async readInPool(file: OpenFile, target: Uint8Array, position: number): Promise<number> {
+    const begunMs = this.#clock.monotonicMs();
+    const got = await file.pread(target, position);
+    this.#latency?.record(begunMs);
+    return got;
+  }
+
   mayBlock(bytes: number): boolean {
     return bytes <= this.#blockingBytesMax && this.#clock.monotonicMs() >= this.#pausedUntilMs;
   }
@@ -42,6 +53,7 @@ export class SyncReadPolicy {
     try {
       return read();
     } finally {
+      this.#latency?.record(begunMs);
       const endedMs = this.#clock.monotonicMs();
       if (endedMs - begunMs > SLOW_READ_MS) this.#pausedUntilMs = endedMs + PAUSE_MS;
     }

@@ -20,6 +20,7 @@ import {
   store,
   storedBytesOf,
 } from '../../support/segment-stores.ts';
+import { until } from '../../support/until.ts';
 
 const SIZE = 20_000;
 const EXTENT = storedBytesOf(SIZE);
@@ -249,6 +250,38 @@ describe('compaction by itself', () => {
       expect(await shards.compact()).toMatchObject({ segments: 2, shards: 9 });
       await expectShards(shards, [6, 7, 8, 9, 15, 16, 17, 18, 19, 20]);
       await shards.close();
+    }, FAST_DISK);
+  });
+
+  test.each(['reads', 'commits'])('yields to slow %s', async (kind) => {
+    await inTemporaryDirectory(async (directory) => {
+      // Time passes only while the test says so, and every pause of compaction is written down.
+      const pausesMs: number[] = [];
+      const clock = new HandClock();
+      const sleep = clock.sleep.bind(clock);
+      clock.sleep = (delayMs, signal) => (pausesMs.push(delayMs), sleep(delayMs, signal));
+      const compaction = { intervalMs: 500, bytesPerS: 1e15, yielding: { latencyMs: 20, totalMsMax: 60_000 } };
+      const files = new FaultyFiles();
+      let isSlow = false;
+      const openFile = files.open.bind(files);
+      files.open = async (...args) => {
+        const file = await openFile(...args);
+        const name = kind === 'reads' ? 'pread' : 'datasync';
+        const call = file[name].bind(file);
+        file[name] = (...rest) => (isSlow && clock.advance(30), call(...rest));
+        return file;
+      };
+      const options = { ...TEN, compaction, clock, files, blockingReadBytesMax: 0 };
+      const shards = await openStore(directory, options);
+      await fill(shards, 0, 11);
+      await shards.delete(keysOf(0, 1, 2, 3, 4, 5));
+      isSlow = true;
+      await (kind === 'reads' ? load(shards, keyOf(6)) : fill(shards, 11, 12));
+      isSlow = false;
+      clock.advance(500);
+      await until(() => (clock.advance(0.001), pausesMs.includes(100)), 10_000);
+      await shards.close();
+      expect(pausesMs).toContain(100);
     }, FAST_DISK);
   });
 

@@ -3,6 +3,7 @@ import {
   CompactionThrottle,
   type CompactionThrottleParts,
 } from '../../../src/segments/compaction/compaction-throttle.ts';
+import { RecentLatency } from '../../../src/segments/compaction/recent-latency.ts';
 import { HandClock } from '../../support/hand-clock.ts';
 
 /** A clock on which resting takes no time and is written down. */
@@ -32,6 +33,7 @@ async function rests(
     settings,
     pressure: () => 'none',
     foreground: () => begun,
+    foregroundLatencyMs: () => 0,
     ...parts,
   });
   pace.begin();
@@ -56,6 +58,38 @@ describe('compaction rests', () => {
   test('less when the disk runs full, whoever is there, and not at all when it is full', async () => {
     expect(await rests(MIB, 1, { pressure: () => 'nearfull' })).toEqual([100, 100, 100]);
     expect(await rests(32 * MIB, 1, { pressure: () => 'full' })).toEqual([]);
+  });
+
+  test('for a low rate only until the disk is nearly full', async () => {
+    const settings = { intervalMs: 0, bytesPerS: MIB };
+    expect((await rests(3 * MIB, 0, { settings })).slice(0, 4)).toEqual([1000, 1000, 900, 1000]);
+    expect(await rests(3 * MIB, 0, { settings, pressure: () => 'nearfull' })).toEqual([100, 100, 100]);
+    const clock = new RestingClock();
+    const pressure = () => (clock.restsMs.length < 2 ? 'none' : 'nearfull');
+    await rests(1000 * MIB, 0, { settings, pressure, clock });
+    expect(clock.restsMs).toEqual([1000, 1000]);
+  });
+
+  test('while clients wait long for the disk, for a limited time in each pass', async () => {
+    const clock = new RestingClock();
+    const latency = new RecentLatency(clock);
+    const settings = { intervalMs: 0, bytesPerS: MIB, yielding: { latencyMs: 20, totalMsMax: 1500 } };
+    let pressure = 'none';
+    const parts = { clock, settings, pressure: () => pressure, foreground: () => 0 };
+    const pace = new CompactionThrottle({ ...parts, foregroundLatencyMs: () => latency.highestMs });
+    const restAfter = async (requestMs: number): Promise<number> => {
+      const nowMs = clock.monotonicMs();
+      latency.record(nowMs - requestMs);
+      pace.begin();
+      await pace.rest(0);
+      return clock.monotonicMs() - nowMs;
+    };
+    expect([await restAfter(20), await restAfter(21), await restAfter(21)]).toEqual([0, 1000, 500]);
+    expect(await restAfter(21)).toBe(0);
+    pace.calm();
+    expect(await restAfter(21)).toBe(1000);
+    pressure = 'nearfull';
+    expect(await restAfter(21)).toBe(0);
   });
 
   test('not at all without settings', async () => {
