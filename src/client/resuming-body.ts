@@ -4,13 +4,14 @@
 // Invariants:
 //   1. Each byte is delivered once, in order. If the object was replaced, the download continues from its
 //      version id, or fails with the original error if that version is gone.
-//   2. Unless `verify` is off, a whole object is checked against its full-object CRC32C or its MD5 ETag, if
+//   2. Unless `verify` is off, a whole object is checked against its full-object CRC32C or the digest in its ETag, if
 //      it has one, before the iteration ends.
 
 import type { OutgoingBody } from '../core/body.ts';
 import { collect } from '../core/body.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
+import { digestInEtag } from '../core/etag.ts';
 import { createDigest, type Digest } from '../platform/digests.ts';
 import type { CallReply } from './call.ts';
 import type { Retry } from './retry.ts';
@@ -36,7 +37,6 @@ export interface ResumeParts {
 
 const WHOLE_BYTES_MAX = 64 * 1024 * 1024;
 const RANGE_PATTERN = /^bytes (\d+)-(\d+)\//;
-const MD5_PATTERN = /^"([0-9a-f]{32})"$/;
 
 export function resumingBody(parts: ResumeParts): ReceivedBody {
   const { lengthBytes } = parts.first.body;
@@ -51,7 +51,7 @@ export function resumingBody(parts: ResumeParts): ReceivedBody {
 
 async function* read(parts: ResumeParts): AsyncGenerator<Uint8Array> {
   const { first, retry } = parts;
-  const expected = parts.verify ? await expectationOf(first.result) : undefined;
+  const expected = parts.verify ? await expectationOf(first.result, first.body.lengthBytes) : undefined;
   let body = first.body;
   let received = 0;
   for (;;) {
@@ -114,15 +114,14 @@ function startOf(result: Readonly<Record<string, unknown>>): number {
 /** The digest that a whole object must have, if the reply includes one. */
 async function expectationOf(
   result: Readonly<Record<string, unknown>>,
+  sizeBytes: number,
 ): Promise<{ digest: Digest; value: Buffer } | undefined> {
   if (result['ContentRange'] !== undefined) return undefined;
   const crc = result['ChecksumCRC32C'];
   if (typeof crc === 'string' && result['ChecksumType'] === 'FULL_OBJECT')
     return { digest: await createDigest('crc32c'), value: Buffer.from(crc, 'base64') };
-  // The entity tag of an object under SSE-C or SSE-KMS is no MD5.
+  // The entity tag of an object under SSE-C or SSE-KMS is no digest of its body.
   const isPlain = result['SSECustomerAlgorithm'] === undefined && result['SSEKMSKeyId'] === undefined;
-  const md5 = isPlain ? MD5_PATTERN.exec(String(result['ETag']))?.[1] : undefined;
-  return md5 === undefined
-    ? undefined
-    : { digest: await createDigest('md5'), value: Buffer.from(md5, 'hex') };
+  const claim = isPlain ? digestInEtag(String(result['ETag']).replaceAll('"', ''), sizeBytes) : undefined;
+  return claim && { digest: await createDigest(claim.algorithm), value: Buffer.from(claim.digest) };
 }

@@ -40,10 +40,12 @@ export interface IncomingBody {
   readonly lengthBytes: number;
   readonly bytes: AsyncIterable<Uint8Array>;
   /**
-   * Algorithms of the checksums that the sender announced before the first byte. MD5 is computed always, and
-   * is a checksum only when it is here.
+   * Algorithms of the checksums that the sender announced before the first byte. The MD5 of the ETag is a
+   * checksum only when it is here.
    */
   readonly announced: readonly DigestAlgorithm[];
+  /** The ETag is made of the CRC64NVME, which must be announced, and no MD5 is computed (core/etag.ts). */
+  readonly skipsMd5?: boolean;
   /** The claims; complete only after `bytes` has ended, because trailers come last. */
   claims(): readonly DigestClaim[];
   /** Present if the body comes from a client. Whoever stores it reserves memory before the first read. */

@@ -5,7 +5,7 @@
 //
 // Invariants:
 //   1. The result has all K + M shards, spread over the failure domains. A degraded write fails.
-//   2. The source is authenticated as it is read, and compared with its MD5 where the embedded record has
+//   2. The source is authenticated as it is read, and compared with its ETag where the embedded record has
 //      one. The result is read back through its parity and compared with the source.
 //   3. Memory use is a few stripes, whatever the size of the blob.
 
@@ -13,6 +13,7 @@ import { originOf, withFormatVersion } from '../contracts/blob-origin.ts';
 import type { BlobRecord } from '../contracts/records.ts';
 import type { DigestClaim, IncomingBody } from '../core/body.ts';
 import { errorCodeOf, PredastoreError } from '../core/errors.ts';
+import { digestInEtag } from '../core/etag.ts';
 import type { WriteId } from '../core/ids.ts';
 import { shardBytes } from '../objects/layout.ts';
 import type { BlobContext } from '../objects/object-context.ts';
@@ -30,7 +31,6 @@ import { createDigest } from '../platform/digests.ts';
 import type { Code } from './codes.ts';
 import { strictRing } from './strict-placement.ts';
 
-const MD5_PATTERN = /^[0-9a-f]{32}$/;
 
 export interface BlobReencoding {
   readonly source: BlobRecord;
@@ -54,11 +54,12 @@ export async function reencodeBlob(context: BlobContext, work: BlobReencoding): 
     return encodeEmbeddedRecord({ ...embedded, record } as EmbeddedRecord);
   };
   const opened = await openWhole(context, source);
+  const claims = etagClaims(embedded);
   const body: IncomingBody = {
     lengthBytes: source.size,
     bytes: paced(opened.bytes, work),
-    announced: [],
-    claims: () => md5Claims(embedded),
+    announced: claims.map(({ algorithm }) => algorithm),
+    claims: () => claims,
   };
   const ring = strictRing(context.ring(), code);
   const complete = { ...context, ring: () => ring, coding: { ...code, floor: code.k + code.m } };
@@ -95,13 +96,14 @@ function decodeIfPossible(bytes: Uint8Array): EmbeddedRecord | undefined {
   }
 }
 
-/** The ETag is the MD5 of the stored bytes unless they are encrypted or another site chose it. */
-function md5Claims(embedded: EmbeddedRecord | undefined): readonly DigestClaim[] {
+/** The ETag is a digest of the stored bytes unless they are encrypted or another site chose it. */
+function etagClaims(embedded: EmbeddedRecord | undefined): readonly DigestClaim[] {
   if (embedded === undefined) return [];
   const owner = embedded.upload === undefined ? embedded.record : embedded.of;
-  const { etag } = embedded.record;
+  const { etag, size } = embedded.record;
   if (owner === undefined || owner.customerKey !== undefined || owner.replication === 'REPLICA') return [];
-  return MD5_PATTERN.test(etag) ? [{ algorithm: 'md5', digest: Buffer.from(etag, 'hex') }] : [];
+  const claim = digestInEtag(etag, size);
+  return claim === undefined ? [] : [claim];
 }
 
 async function openWhole(

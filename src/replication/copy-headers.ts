@@ -4,13 +4,12 @@
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';
 import { REPLICA_SOURCES_MAX } from '../contracts/replica.ts';
+import { digestInEtag } from '../core/etag.ts';
 import { sendableMetadata, sendableText } from '../gateway/header-text.ts';
 
 type Version = Omit<ObjectRecord, 'blobs' | 'parts'>;
 type IdentifiedVersion = Version & { readonly versionId: string };
 type Headers = Readonly<Record<string, string>>;
-
-const MD5_TEXT = /^[0-9a-f]{32}$/;
 
 export function headersOf(record: Version, { Destination }: ReplicationRule): Headers {
   const { StorageClass = record.storageClass, EncryptionConfiguration } = Destination;
@@ -34,11 +33,11 @@ export function headersOf(record: Version, { Destination }: ReplicationRule): He
 }
 
 /** The digests against which the destination checks the body. */
-export function digestsOf({ etag, checksums = {}, customerKey }: Version): Headers {
-  const isPlain = customerKey === undefined && MD5_TEXT.test(etag);
+export function digestsOf({ etag, size, checksums = {}, customerKey }: Version): Headers {
+  const isMd5 = customerKey === undefined && digestInEtag(etag, size)?.algorithm === 'md5';
   const [first] = Object.entries(checksums);
   return {
-    ...(isPlain && { 'content-md5': Buffer.from(etag, 'hex').toString('base64') }),
+    ...(isMd5 && { 'content-md5': Buffer.from(etag, 'hex').toString('base64') }),
     ...(first && { [`x-amz-checksum-${first[0]}`]: first[1] }),
   };
 }

@@ -12,6 +12,8 @@ export interface SpinifexFile {
   readonly settings?: string;
   readonly natsUrl?: string;
   readonly region?: string;
+  /** Adds the settings of releases after 1.17, except `endpoint_port`, and some that no release has yet. */
+  readonly isNewer?: boolean;
 }
 
 export const SYSTEM_KEY = { accessKeyId: 'AKIASYSTEMSYSTEM0000', secretAccessKey: 'system-secret' };
@@ -20,6 +22,31 @@ export const SYSTEM_ACCOUNT = '000000000000';
 
 const READ = '"s3:ListBucket", "s3:GetObject"';
 const WRITE = `${READ}, "s3:PutObject", "s3:DeleteObject"`;
+
+export const ADMIN_PORT = 8660;
+const NEWER_SETTINGS = `degraded_writes = true
+hinted_handoff = true
+
+[repair]
+enabled = true
+workers = 0
+page_size = 0
+interval_seconds = 0
+
+[compaction]
+interval_seconds = 300
+max_bytes_per_sec = 33554432
+yield_latency_ms = 25
+max_yield_seconds = 0
+
+[meta]
+snapshot_interval_seconds = 120
+snapshot_threshold = 0
+trailing_logs = 0
+
+[not_yet_invented]
+enabled = true
+`;
 
 export function spinifexFile(file: SpinifexFile): string {
   const { machines, region = 'ap-southeast-2', settings = '/etc/spinifex' } = file;
@@ -32,7 +59,7 @@ region = "${region}"
 [rs]
 data = ${data}
 parity = ${parity}
-${hosts.join('')}
+${file.isNewer === true ? NEWER_SETTINGS : ''}${hosts.join('')}
 ${bucketOf('predastore', region)}${bucketOf('northstar', region)}
 [[auth]]
 access_key_id = "${SYSTEM_KEY.accessKeyId}"
@@ -70,6 +97,7 @@ function hostOf(
   {
     ports = { gate: 8443, meta: 7660, blob: 6660 },
     dataDirectory = '/var/lib/spinifex/predastore',
+    isNewer = false,
   }: SpinifexFile,
   address: string,
   id: number,
@@ -92,7 +120,7 @@ data_dir = "${dataDirectory}"
 tls_cert = "${settings}/server.pem"
 tls_key = "${settings}/server.key"
 encryption_key = "${settings}/predastore/encryption.key"
-${roles.join('')}`;
+${isNewer ? `tls_ca = "${settings}/ca.pem"\nadmin_port = ${ADMIN_PORT}\n` : ''}${roles.join('')}`;
 }
 
 function bucketOf(name: string, region: string): string {

@@ -50,6 +50,8 @@ export interface Node {
   readonly endpointPort?: number;
   /** The meta node of a `[[host]]`, whose UDP port answers Spinifex's NodeStatus probe. */
   readonly metaRole?: { readonly id: number; readonly bindHost: string; readonly port: number };
+  /** The id of its blob node in a `[[host]]`. */
+  readonly blobNodeId?: number;
   /** The paths of a `[[host]]`. Flags override them. */
   readonly locations: Omit<ValueOf<typeof HOST>, 'id' | 'addr' | 'bindAddr' | 'adminPort' | 'node'> & {
     /** The `data_dir` of its blob node and of its meta node. */
@@ -241,10 +243,10 @@ function nodesOfHosts(hosts: Entries['host'], bindHost: string | undefined): Map
     // The blob nodes of a host fail together, so the shards of one object go to other hosts first.
     const store = { host, weight: 1, ...(blobs.length > 1 && { domain: `host-${id}` }) };
     const [first, ...further] = blobs;
-    const storage = first && { ...store, port: first.port };
+    const stored = first && { storage: { ...store, port: first.port }, blobNodeId: first.id };
     const locations = { ...paths, ...directoriesOf(roles) };
     const services = servicesOf(roles, { host, bindHost: bindHost ?? bindAddr, adminPort });
-    nodes.set(id, { id: nodeId(id), host, locations, ...(storage && { storage }), ...services });
+    nodes.set(id, { id: nodeId(id), host, locations, ...stored, ...services });
     for (const blob of further) {
       const own = FURTHER_BLOB_IDS + blob.id;
       const remedy = `Give hosts and their nodes ids below ${FURTHER_BLOB_IDS}.`;
@@ -253,6 +255,7 @@ function nodesOfHosts(hosts: Entries['host'], bindHost: string | undefined): Map
       nodes.set(own, {
         id: nodeId(own),
         runBy: nodeId(id),
+        blobNodeId: blob.id,
         host,
         storage: { ...store, port: blob.port },
         locations: withoutUndefined({ shardDirectory: blob.dataDirectory }),

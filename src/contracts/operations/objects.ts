@@ -68,6 +68,9 @@ export const putObject = operation('PutObject', {
     ...newObject,
     IfMatch: ifMatch,
     IfNoneMatch: ifNoneMatch,
+    SkipMD5: flag(
+      'With a CRC64NVME checksum and no ContentMD5, allows an ETag of that checksum and the length, 16 hex digits each.',
+    ).optional(),
     ...replicaWithBody,
   },
   reply: {

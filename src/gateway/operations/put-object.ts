@@ -3,12 +3,14 @@
 import { declaredReply } from '../declared-operation.ts';
 import { readFields } from '../field-codec.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
+import { asksToSkipMd5 } from '../skip-md5.ts';
 import { bodyFields } from '../upload.ts';
 
 export async function putObject(request: GatewayRequest): Promise<GatewayReply> {
   const fields = readFields(request, 'PutObject');
   const upload = request.upload();
   const parameters = Object.assign(fields, bodyFields(request.headers, upload));
+  if (asksToSkipMd5(request.headers, upload.checksum)) Object.assign(parameters, { SkipMD5: true });
   const { result } = await request.call('PutObject', parameters, upload);
   const { status, headers } = declaredReply('PutObject', result);
   // AWS says the size of appended objects; clients that look for it find it for every one.

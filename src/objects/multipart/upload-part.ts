@@ -96,7 +96,7 @@ function store(
       v: 1,
       number: request.number,
       size: body.lengthBytes,
-      etag: digests.md5,
+      etag: digests.etag,
       modified,
       ...checksumsOf(digests),
       blobs,

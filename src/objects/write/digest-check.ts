@@ -3,13 +3,14 @@
 import { timingSafeEqual } from 'node:crypto';
 import { present } from '../../core/assert.ts';
 import { DigestMismatchError } from '../../core/errors.ts';
+import { crcEtagOf } from '../../core/etag.ts';
 import { createDigest, type Digest } from '../../platform/digests.ts';
 import { OffThreadMd5 } from '../../platform/off-thread-md5.ts';
 import type { DigestAlgorithm, DigestClaim, IncomingBody } from '../../core/body.ts';
 
 export interface VerifiedDigests {
-  /** Lower-case hex. */
-  readonly md5: string;
+  /** Without quotes (core/etag.ts). */
+  readonly etag: string;
   /** Base64 of every announced digest except MD5. */
   readonly checksums: Readonly<Partial<Record<DigestAlgorithm, string>>>;
 }
@@ -19,7 +20,7 @@ const OFF_THREAD_BYTES_MIN = 256 * 1024;
 /** Limits the runs of one body that wait for the MD5 thread. */
 const PENDING_RUNS_MAX = 2;
 
-/** Computes MD5 and the announced digests while the bytes pass, and checks the claims at the end. */
+/** Computes the ETag and the announced digests while the bytes pass, and checks the claims at the end. */
 export class DigestCheck {
   readonly #digests: ReadonlyMap<DigestAlgorithm, Digest>;
   /** The MD5 where it is computed on a thread of its own. */
@@ -27,13 +28,16 @@ export class DigestCheck {
   readonly #pendingHashes: Promise<void>[] = [];
   readonly #announced: readonly DigestAlgorithm[];
   readonly #checksum: DigestAlgorithm | undefined;
+  readonly #body: IncomingBody;
 
   private constructor(parts: {
     readonly digests: ReadonlyMap<DigestAlgorithm, Digest>;
     readonly md5: OffThreadMd5 | undefined;
     readonly announced: readonly DigestAlgorithm[];
     readonly checksum: DigestAlgorithm | undefined;
+    readonly body: IncomingBody;
   }) {
+    this.#body = parts.body;
     this.#digests = parts.digests;
     this.#md5 = parts.md5;
     this.#announced = parts.announced;
@@ -43,12 +47,14 @@ export class DigestCheck {
   /** `checksum` is computed and kept whatever the sender announces. */
   static async start(body: IncomingBody, checksum?: DigestAlgorithm): Promise<DigestCheck> {
     const announced = checksum === undefined ? body.announced : [...body.announced, checksum];
-    const md5 = body.lengthBytes < OFF_THREAD_BYTES_MIN ? undefined : OffThreadMd5.begin();
+    const algorithms = new Set<DigestAlgorithm>(body.skipsMd5 === true ? announced : ['md5', ...announced]);
+    const isOffThread = algorithms.has('md5') && body.lengthBytes >= OFF_THREAD_BYTES_MIN;
+    const md5 = isOffThread ? OffThreadMd5.begin() : undefined;
     const digests = new Map<DigestAlgorithm, Digest>();
-    for (const algorithm of new Set<DigestAlgorithm>(['md5', ...announced])) {
+    for (const algorithm of algorithms) {
       if (algorithm !== 'md5' || md5 === undefined) digests.set(algorithm, await createDigest(algorithm));
     }
-    return new DigestCheck({ digests, md5, announced, checksum });
+    return new DigestCheck({ digests, md5, announced, checksum, body });
   }
 
   /** Takes the next bytes of the body, as they arrive. */
@@ -81,7 +87,11 @@ export class DigestCheck {
       if (algorithm === this.#checksum || isChecksum(algorithm, claims))
         checksums[algorithm] = digest.toString('base64');
     }
-    return { md5: present(results.get('md5'), 'MD5 of a body').toString('hex'), checksums };
+    const etag =
+      this.#body.skipsMd5 === true
+        ? crcEtagOf(present(results.get('crc64nvme'), 'CRC64NVME of a body'), this.#body.lengthBytes)
+        : present(results.get('md5'), 'MD5 of a body').toString('hex');
+    return { etag, checksums };
   }
 }
 

@@ -81,7 +81,7 @@ function store(
       retained(context, request.bucket, {
         v: 1,
         size: body.lengthBytes,
-        etag: digests.md5,
+        etag: digests.etag,
         modified,
         headers: request.headers,
         meta: request.meta,

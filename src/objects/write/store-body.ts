@@ -40,7 +40,7 @@ export async function storeBody<R extends Described>(
   const { object, body, signal, checksum, cipher, upload } = work;
   const keep = { ...(checksum && { checksum }), ...(cipher && { cipher }) };
   const describe: typeof work.describe = (blobs, digests) =>
-    work.describe(blobs, cipher === undefined ? digests : { ...digests, md5: cipher.etagOf(digests.md5) });
+    work.describe(blobs, cipher === undefined ? digests : { ...digests, etag: cipher.etagOf(digests.etag) });
   if (body.lengthBytes === 0) {
     return { record: describe([], await drainEmpty(body, checksum)), nearFull: false };
   }

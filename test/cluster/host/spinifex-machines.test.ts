@@ -14,7 +14,7 @@ import { issueNatsCertificate, natsAuthorityPem } from '../../../src/pki/nats-ce
 import { systemRandom } from '../../../src/platform/random.ts';
 import { ENTRY } from '../../support/cluster.ts';
 import { startNats } from '../../support/nats-server.ts';
-import { NORTHSTAR_KEY, SYSTEM_KEY, spinifexFile } from '../../support/spinifex-files.ts';
+import { ADMIN_PORT, NORTHSTAR_KEY, SYSTEM_KEY, spinifexFile } from '../../support/spinifex-files.ts';
 import { until } from '../../support/until.ts';
 
 const READY_LIMIT_MS = 90_000;
@@ -51,11 +51,11 @@ afterAll(async () => {
   await rm(root, { recursive: true });
 }, 60_000);
 
-async function start(ports) {
+async function start(ports, isNewer = false) {
   for (const [index, address] of machines.entries()) {
     const settings = join(root, address);
     const dataDirectory = join(settings, 'data');
-    const text = spinifexFile({ machines, ports, settings, dataDirectory, natsUrl: nats.urls[0] });
+    const text = spinifexFile({ machines, ports, settings, dataDirectory, natsUrl: nats.urls[0], isNewer });
     const file = join(settings, 'predastore', 'predastore.toml');
     await writeFile(file, text);
     const env = {
@@ -67,6 +67,10 @@ async function start(ports) {
     };
     const stdio = ['ignore', 'ignore', 'inherit'];
     running.push(spawn(process.execPath, [ENTRY, '-host', String(index + 1)], { env, stdio }));
+    if (!isNewer || index > 0) continue;
+    // The first node has no quorum yet, but its admin port answers.
+    await until(async () => (await admin(0, '/healthz').catch(() => undefined))?.code === 200, READY_LIMIT_MS);
+    expect(await admin(0, '/readyz')).toEqual({ code: 503, status: 'unready', checks: {} });
   }
   for (const address of machines)
     await until(() => isReady(`https://${address}:${ports.gate}/-/readyz`), READY_LIMIT_MS);
@@ -78,6 +82,11 @@ async function stop() {
   for (const child of alive) child.kill();
   await Promise.all(ended);
   running = [];
+}
+
+async function admin(machine, path) {
+  const reply = await fetch(`http://${machines[machine]}:${ADMIN_PORT}${path}`);
+  return { code: reply.status, ...(await reply.json()) };
 }
 
 function isReady(url) {
@@ -120,6 +129,30 @@ test('the nodes meet, the keys may do what Spinifex expects, and other ports cha
   expect(body.equals(await withS3(2, MOVING_PORTS, SYSTEM_KEY, read))).toBe(true);
   await expect(withS3(1, MOVING_PORTS, NORTHSTAR_KEY, read)).rejects.toMatchObject({ name: 'AccessDenied' });
   await stop();
-  await start(USUAL_PORTS);
+  await start(USUAL_PORTS, true);
   expect(body.equals(await withS3(1, USUAL_PORTS, SYSTEM_KEY, read))).toBe(true);
+}, 300_000);
+
+test('the admin port of a newer file reports what the node observes', async () => {
+  const untilChecks = async (code, checks) => {
+    let reply;
+    const fits = () => Object.entries(checks).every(([name, result]) => reply.checks[name] === result);
+    await until(async () => (reply = await admin(0, '/readyz')).code === code && fits(), READY_LIMIT_MS);
+    return reply;
+  };
+  const ok = { meta_leader: 'ok', meta_reachable: 'ok', blob_nodes: 'ok', blob_node_3: 'ok', blob_node_6: 'ok' };
+  const checks = { ...ok, blob_node_9: 'ok' };
+  expect(await untilChecks(200, checks)).toEqual({ code: 200, status: 'ready', checks });
+  await until(async () => (await admin(0, '/repair')).passes > 0, READY_LIMIT_MS);
+  expect(await admin(0, '/repair')).toMatchObject({ enabled: true, pending: 0, last_pass: { outcome: 'complete' } });
+  // Only s3d is paused, so the metadata keeps its quorum.
+  try {
+    running[2].kill('SIGSTOP');
+    await untilChecks(200, { ...ok, blob_node_9: 'failed' });
+    running[1].kill('SIGSTOP');
+    await untilChecks(503, { blob_nodes: 'failed', blob_node_3: 'ok' });
+    expect(await admin(0, '/healthz')).toEqual({ code: 200, status: 'ok' });
+  } finally {
+    for (const child of running) child.kill('SIGCONT');
+  }
 }, 300_000);

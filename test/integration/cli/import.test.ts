@@ -101,6 +101,16 @@ describe('import', () => {
     expect(await textOf(store, 'films', 'vol-1/config.json')).toBe('new!');
   });
 
+  test('recognizes an equal object whose ETag here is no MD5, which the client verifies all the same', async () => {
+    source.put('films', 'chunk', 'same');
+    await store.createBucket({ Bucket: 'films' });
+    const chunk = { Bucket: 'films', Key: 'chunk', Body: Buffer.from('same') };
+    const { ETag } = await store.putObject({ ...chunk, ChecksumAlgorithm: 'CRC64NVME', SkipMD5: true });
+    expect(ETag).toMatch(/0{15}4"$/);
+    expect(await textOf(store, 'films', 'chunk')).toBe('same');
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 0, NotCopied: 0, Unchanged: 1 });
+  });
+
   test('reads nothing twice where the source can be believed, or keys are never overwritten', async () => {
     source.put('films', 'vol/chunks/1', 'chunk');
     source.put('films', 'vol/config', 'config');

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { decodeNote } from '../../../src/metadata/log/event-note.ts';
 import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import { StreamTail } from '../../../src/bus/jetstream/stream-tail.ts';
+import { bodyOf } from '../../../src/core/body.ts';
 import { shardKeyText } from '../../../src/core/shard-key.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS, parseSubject } from '../../../src/metadata/subjects.ts';
@@ -378,4 +379,15 @@ test('a source that differs from its ETag is not re-encoded, and does not hold u
   );
   expect(await bench.pass()).toMatchObject([{ code: 'body-digest-mismatch' }]);
   expect(await bench.blobs()).toMatchObject([NARROW, WIDE]);
+});
+
+test('an object whose ETag is made of its CRC is re-encoded, and keeps that ETag', async () => {
+  const bytes = verifiableBytes(300_000);
+  const body = { ...bodyOf(bytes), announced: ['crc64nvme'], skipsMd5: true };
+  const { record } = await bench.objects.put(bench.request('chunk'), body, NEVER);
+  expect(record.etag).toMatch(/^[0-9a-f]{16}0+493e0$/);
+  expect(await bench.pass(WIDE)).toEqual([]);
+  await bench.reclaim();
+  expect(await bench.codes()).toEqual([`${WIDE.k}+${WIDE.m}`]);
+  await expectBytes('chunk', bytes, { conditions: { ifMatch: `"${record.etag}"` } });
 });

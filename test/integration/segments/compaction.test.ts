@@ -260,7 +260,7 @@ describe('compaction by itself', () => {
       const clock = new HandClock();
       const sleep = clock.sleep.bind(clock);
       clock.sleep = (delayMs, signal) => (pausesMs.push(delayMs), sleep(delayMs, signal));
-      const compaction = { intervalMs: 500, bytesPerS: 1e15, yielding: { latencyMs: 20, totalMsMax: 60_000 } };
+      const compaction = { intervalMs: 5, bytesPerS: 1e15, yielding: { latencyMs: 20, totalMsMax: 60_000 } };
       const files = new FaultyFiles();
       let isSlow = false;
       const openFile = files.open.bind(files);
@@ -274,13 +274,11 @@ describe('compaction by itself', () => {
       const options = { ...TEN, compaction, clock, files, blockingReadBytesMax: 0 };
       const shards = await openStore(directory, options);
       await fill(shards, 0, 11);
-      await shards.delete(keysOf(0, 1, 2, 3, 4, 5));
       isSlow = true;
       await (kind === 'reads' ? load(shards, keyOf(6)) : fill(shards, 11, 12));
       isSlow = false;
-      clock.advance(500);
-      await until(() => (clock.advance(0.001), pausesMs.includes(100)), 10_000);
-      await shards.close();
+      await shards.delete(keysOf(0, 1, 2, 3, 4, 5));
+      await until(async () => pausesMs.includes(100), 20_000).finally(() => shards.close());
       expect(pausesMs).toContain(100);
     }, FAST_DISK);
   });

@@ -83,7 +83,7 @@ describe('a blob', () => {
         const context = contextOf(shards, k, m);
         const bytes = randomBytes(size);
         const written = await write(context, bodyOf(bytes));
-        expect(written.digests.md5).toBe(createHash('md5').update(bytes).digest('hex'));
+        expect(written.digests.etag).toBe(createHash('md5').update(bytes).digest('hex'));
         for (let lost = 0; lost < m; lost += 1)
           shards.fault(1 + ((seed + lost) % (k + m)), { refuses: true });
         for (const place of places) {

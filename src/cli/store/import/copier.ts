@@ -9,6 +9,7 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, IncomingHttpHeaders } from 'node:http';
 import type { Store, MethodInput } from '../../../client/index.ts';
+import { digestInEtag } from '../../../core/etag.ts';
 import { S3Error, isS3Error } from '../../../contracts/s3-errors.ts';
 import { PredastoreError, isPredastoreError } from '../../../core/errors.ts';
 import { systemClock } from '../../../platform/clock.ts';
@@ -205,8 +206,9 @@ function changedHere(): S3Error {
 async function localObject(store: Store, bucket: string, key: string): Promise<Local | undefined> {
   try {
     const { ETag, ContentLength, SSEKMSKeyId } = await store.headObject({ Bucket: bucket, Key: key });
-    const etagIsMd5 = SSEKMSKeyId === undefined && !ETag.includes('-');
-    return { etag: ETag.replaceAll('"', ''), sizeBytes: ContentLength, etagIsMd5 };
+    const etag = ETag.replaceAll('"', '');
+    const etagIsMd5 = SSEKMSKeyId === undefined && digestInEtag(etag, ContentLength)?.algorithm === 'md5';
+    return { etag, sizeBytes: ContentLength, etagIsMd5 };
   } catch (error) {
     if (isS3Error(error) && error.status === 404) return undefined;
     throw error;
