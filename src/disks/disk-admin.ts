@@ -6,6 +6,7 @@
 //      it after it has failed. No file on it is deleted, and `add` takes it in again with its shards.
 
 import { resolve } from 'node:path';
+import { bytesText, sumOf } from '../core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { within, type Clock } from '../platform/clock.ts';
@@ -17,7 +18,7 @@ import { checkCandidate, refusal, type Candidate } from './disk-candidate.ts';
 import { deviceOf } from './disk-probe.ts';
 import { DISK_ID_MAX, DISKS_MAX, newEntry, type DiskEntry } from './disk-records.ts';
 import { disksStatus, isEmptied, movesOf } from './disk-report.ts';
-import { roomBytes, sizeText, sumOf } from './disk-space.ts';
+import { roomBytes } from './disk-space.ts';
 import type { NodeDisks } from './node-disks.ts';
 
 type Request = RequestOf<'AdminDisks'>;
@@ -134,7 +135,7 @@ export class DiskAdmin {
     const needed = sumOf(leaving, ({ totals }) => totals?.liveBytes ?? 0);
     const room = roomBytes(others, plan.storeOptions.watermarks.full);
     if (others.length === 0 || needed > room) {
-      const cause = `draining disk ${disk.id} needs ${sizeText(needed)}, but the other disks have room for ${sizeText(room)}`;
+      const cause = `draining disk ${disk.id} needs ${bytesText(needed)}, but the other disks have room for ${bytesText(room)}`;
       throw refusal(cause, 'Add a disk first, or delete objects');
     }
     await this.#node.setState(disk, 'draining');

@@ -6,6 +6,7 @@
 //      step, and a claim lasts until the shard is in the index, so concurrent appends cannot collide.
 //   2. The exceptions are a node with one disk, and a shard whose neighbors are leftovers of a move.
 
+import { sumOf } from '../core/amounts.ts';
 import { PredastoreError, errorCodeOf } from '../core/errors.ts';
 import type { WriteId } from '../core/ids.ts';
 import { shardKeyText, type ShardKey } from '../core/shard-key.ts';
@@ -13,7 +14,7 @@ import type { Logger } from '../platform/log.ts';
 import type { Random } from '../platform/random.ts';
 import type { AppendRequest } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
-import { roomBytes, sumOf } from './disk-space.ts';
+import { roomBytes } from './disk-space.ts';
 import { GuardedWriter } from './guarded-transfers.ts';
 
 export interface AllocatorParts {

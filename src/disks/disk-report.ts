@@ -1,9 +1,10 @@
 // Describes the disks of a node for the admin operations. It uses the results of the last probes and never
 // waits for a disk.
 
+import { sumOf } from '../core/amounts.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
 import type { Disk } from './disk.ts';
-import { capacityBytes, freeBytes, sumOf } from './disk-space.ts';
+import { capacityBytes, freeBytes } from './disk-space.ts';
 import type { NodeDisks } from './node-disks.ts';
 
 export type DiskStatus = NonNullable<ReplyOf<'AdminStatus'>['disks']>[number];

@@ -10,6 +10,7 @@
 //   3. While a disk is unavailable, `stat` reports its shards as absent, so that repair rebuilds them. `read`
 //      fails instead, because it cannot know that the shard does not exist.
 
+import { sumOf } from '../core/amounts.ts';
 import type { ByteRange } from '../core/body.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { LIST_SHARDS_MAX } from '../core/limits.ts';
@@ -31,7 +32,7 @@ import type {
 } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
-import { capacityBytes, freeBytes, sumOf } from './disk-space.ts';
+import { capacityBytes, freeBytes } from './disk-space.ts';
 import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
 import type { KeyLocks } from './key-locks.ts';
 

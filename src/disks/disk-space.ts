@@ -1,5 +1,6 @@
 // Adds up the space of disks. Directories on one file system are counted once.
 
+import { sumOf } from '../core/amounts.ts';
 import type { Disk } from './disk.ts';
 
 /** The first readable disk on each file system. */
@@ -7,10 +8,6 @@ function onePerFileSystem(disks: readonly Disk[]): readonly Disk[] {
   return disks.filter(
     (disk) => disk.device !== undefined && disks.find(({ device }) => device === disk.device) === disk,
   );
-}
-
-export function sumOf<T>(items: readonly T[], amount: (item: T) => number): number {
-  return items.reduce((sum, item) => sum + amount(item), 0);
 }
 
 /** The size of the file systems that can be read. */
@@ -29,10 +26,4 @@ export function roomBytes(disks: readonly Disk[], fullFraction: number): number 
   return sumOf(onePerFileSystem(disks), ({ space }) =>
     Math.max(0, space.availableBytes - fullFraction * space.totalBytes),
   );
-}
-
-export function sizeText(bytes: number): string {
-  const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
-  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  return `${(bytes / 1024 ** power).toFixed(power === 0 ? 0 : 1)} ${units[power] ?? ''}`;
 }

@@ -7,6 +7,7 @@
 //   2. A failed disk stays in the list until an operator removes or replaces it.
 
 import { isDeepStrictEqual } from 'node:util';
+import { sumOf } from '../core/amounts.ts';
 import { errorOf, messageOf } from '../core/errors.ts';
 import type { ShardKey } from '../core/shard-key.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
@@ -21,7 +22,6 @@ import { DiskMover } from './disk-mover.ts';
 import { deviceOf, isDeviceError } from './disk-probe.ts';
 import { pathOf, writeDiskList, type DiskEntry, type DiskList } from './disk-records.ts';
 import { DiskSet } from './disk-set.ts';
-import { sumOf } from './disk-space.ts';
 import { initialDisks, type InitialPlan } from './initial-disks.ts';
 import { KeyLocks } from './key-locks.ts';
 

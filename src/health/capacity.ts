@@ -1,5 +1,6 @@
 // Sums the disk space that the nodes report, and estimates how many bytes of objects fit into it.
 
+import { sumOf } from '../core/amounts.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
 
 type Status = ReplyOf<'AdminStatus'>;
@@ -16,10 +17,10 @@ export function capacityOf(statuses: readonly Status[], nodes: number): Capacity
   const shardsPerNode = Math.ceil((data + parity) / nodes);
   const shares = Math.min((data + parity) / shardsPerNode, reporting.length);
   return {
-    raw_bytes: sum(sizes),
+    raw_bytes: sumOf(sizes, (size) => size),
     usable_bytes: Math.floor((fillableBytes(sizes, shares) * data) / (data + parity)),
-    used_bytes: sum(reporting.map(({ used_bytes: bytes = 0 }) => bytes)),
-    free_bytes: sum(reporting.map(({ free_bytes: bytes = 0 }) => bytes)),
+    used_bytes: sumOf(reporting, ({ used_bytes: bytes = 0 }) => bytes),
+    free_bytes: sumOf(reporting, ({ free_bytes: bytes = 0 }) => bytes),
     nodes_reporting: reporting.length,
   };
 }
@@ -31,11 +32,9 @@ export function capacityOf(statuses: readonly Status[], nodes: number): Capacity
 function fillableBytes(sizes: readonly number[], shares: number): number {
   const descending = [...sizes].sort((a, b) => b - a);
   const bounds = descending.map((_, capped) =>
-    capped < shares ? (sum(descending.slice(capped)) * shares) / (shares - capped) : Infinity,
+    capped < shares
+      ? (sumOf(descending.slice(capped), (size) => size) * shares) / (shares - capped)
+      : Infinity,
   );
   return Math.min(...bounds);
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
 }

@@ -6,6 +6,7 @@
 // Invariant: `hasOnly` is exact. It is true only if neither the scan nor any commit since the scan began has
 // named a blob of another code.
 
+import { sumOf } from '../core/amounts.ts';
 import type { BlobRecord } from '../contracts/records.ts';
 import { CELL_BYTES } from '../core/limits.ts';
 import type { BlobChange } from '../metadata/blobs/record-changes.ts';
@@ -54,14 +55,14 @@ export class CodeCensus {
   /** What does not have this code. */
   remaining(code: Code): Amount {
     const others = this.#inUse().filter((tally) => !isSameCode(tally, code));
-    return { objects: sum(others, ({ objects }) => objects), bytes: sum(others, ({ bytes }) => bytes) };
+    return { objects: sumOf(others, ({ objects }) => objects), bytes: sumOf(others, ({ bytes }) => bytes) };
   }
 
   /** The factor by which the shards grow if everything gets this code; undefined if nothing was counted. */
   growth(code: Code): number | undefined {
     const tallies = this.#inUse();
-    const before = sum(tallies, (tally) => shardBytesOf(tally, tally));
-    return before > 0 ? sum(tallies, (tally) => shardBytesOf(tally, code)) / before : undefined;
+    const before = sumOf(tallies, (tally) => shardBytesOf(tally, tally));
+    return before > 0 ? sumOf(tallies, (tally) => shardBytesOf(tally, code)) / before : undefined;
   }
 
   #inUse(): readonly Tally[] {
@@ -92,8 +93,4 @@ export class CodeCensus {
 
 function shardBytesOf({ bytes, smallBytes }: Tally, { k, m }: Code): number {
   return smallBytes * (1 + m) + ((bytes - smallBytes) * (k + m)) / k;
-}
-
-function sum(tallies: readonly Tally[], of: (tally: Tally) => number): number {
-  return tallies.reduce((total, tally) => total + of(tally), 0);
 }

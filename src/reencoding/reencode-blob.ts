@@ -31,7 +31,6 @@ import { createDigest } from '../platform/digests.ts';
 import type { Code } from './codes.ts';
 import { strictRing } from './strict-placement.ts';
 
-
 export interface BlobReencoding {
   readonly source: BlobRecord;
   readonly code: Code;

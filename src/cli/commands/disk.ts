@@ -1,6 +1,7 @@
 // `predastore disk` lists the disks of the nodes, and adds, drains, removes or replaces a disk of one node.
 
 import { hostname, networkInterfaces } from 'node:os';
+import { bytesText } from '../../core/amounts.ts';
 import { isLoopback } from '../../config/address.ts';
 import { processNodes } from '../../config/config.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
@@ -8,7 +9,6 @@ import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
-import { bytesText } from '../store/progress.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 

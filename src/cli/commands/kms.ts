@@ -1,10 +1,10 @@
 // `predastore kms` manages the KMS keys that encrypt objects (SSE-KMS).
 
+import { bytesText } from '../../core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { counted } from '../../health/phrases.ts';
 import { definedFields } from '../../service/handler.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { bytesText } from '../store/progress.ts';
 import type { Input } from '../command-table.ts';
 import { report, say } from '../command.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';

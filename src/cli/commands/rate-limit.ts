@@ -1,8 +1,8 @@
 // predastore rate-limit: lists, sets and lifts the rate limits of accounts and buckets.
 
+import { bytesText } from '../../core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { RATE_LIMIT_BYTES_MIN } from '../../core/limits.ts';
-import { bytesText } from '../store/progress.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, report } from '../command.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';

@@ -1,9 +1,9 @@
 // predastore replication [status|list|retry|pause|resume|verify]: monitors and controls replication.
 
+import { bytesText } from '../../core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { bytesText } from '../store/progress.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, notFound, report, say } from '../command.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';

@@ -1,5 +1,6 @@
 // `predastore rs` shows and changes the erasure code, and controls the re-encoding of stored objects.
 
+import { bytesText } from '../../core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -8,7 +9,6 @@ import { counted } from '../../health/phrases.ts';
 import { systemClock } from '../../platform/clock.ts';
 import type { Input } from '../command-table.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
-import { bytesText } from '../store/progress.ts';
 import { withCalls, type NodeAnswer, type NodeCalls } from './node-calls.ts';
 
 const POLL_MS = 500;

@@ -1,10 +1,10 @@
 // `predastore top` shows live request rates, latency and throughput for every node, until Ctrl-C. The
 // rates are the differences between two reads of each node's Prometheus metrics.
 
+import { bytesText } from '../../core/amounts.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { nodeList } from '../../health/phrases.ts';
 import { systemClock } from '../../platform/clock.ts';
-import { bytesText } from '../store/progress.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, reportEvent, say } from '../command.ts';
 import { clusterAccess } from './cluster-access.ts';

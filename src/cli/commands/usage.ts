@@ -1,12 +1,12 @@
 // `predastore du` shows the storage usage of buckets, and `predastore quota` sets bucket and account quotas.
 
 import { readFile } from 'node:fs/promises';
+import { bytesText } from '../../core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
 import type { Environment, Store } from '../../client/index.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { trustedAuthorities } from '../../platform/trusted-authorities.ts';
-import { bytesText } from '../store/progress.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, notFound, report } from '../command.ts';
 import { commandErrorOf } from './admin-errors.ts';

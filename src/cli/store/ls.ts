@@ -1,11 +1,11 @@
 // `predastore ls` lists buckets, objects or versions, and `stat` shows the metadata of a bucket or an object.
 
+import { bytesText } from '../../core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { Input } from '../command-table.ts';
 import { pagesOf, versionPagesOf, type ListedObject } from './objects.ts';
 import { parseLocation, show, type Location } from './location.ts';
 import { result, type Output } from './output.ts';
-import { bytesText } from './progress.ts';
 import { withStore, type Session } from './store-command.ts';
 
 /** Where the names begin in a long listing. */

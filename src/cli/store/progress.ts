@@ -1,5 +1,6 @@
 // A progress bar for long transfers, on a terminal only.
 
+import { bytesText } from '../../core/amounts.ts';
 import { systemClock } from '../../platform/clock.ts';
 import type { Output } from './output.ts';
 
@@ -7,7 +8,6 @@ import type { Output } from './output.ts';
 const SHOWN_AFTER_MS = 500;
 const DRAWN_EVERY_MS = 100;
 const BAR_CELLS = 24;
-const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 
 export class Progress {
   readonly #output: Output;
@@ -56,11 +56,4 @@ export class Progress {
     const left = Math.ceil((total - this.#doneBytes) / Math.max(1, perSecond));
     return `${this.#label}  ${bar} ${Math.floor(share * 100)}%  ${bytesText(total)}  ${speed}  ${left} s left`;
   }
-}
-
-/** `1.5 MiB`. */
-export function bytesText(bytes: number): string {
-  const power = Math.min(UNITS.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  const value = bytes / 1024 ** power;
-  return `${power === 0 || value >= 100 ? Math.round(value) : value.toFixed(1)} ${UNITS[power] ?? 'B'}`;
 }

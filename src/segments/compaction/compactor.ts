@@ -11,7 +11,11 @@ import { PredastoreError, messageOf } from '../../core/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
-import { CompactionThrottle, type CompactionSettings, type CompactionThrottleParts } from './compaction-throttle.ts';
+import {
+  CompactionThrottle,
+  type CompactionSettings,
+  type CompactionThrottleParts,
+} from './compaction-throttle.ts';
 import type { OpenWriters } from '../write/open-writers.ts';
 import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';

@@ -81,8 +81,13 @@ export class AdminPort {
   #report(error: Error): void {
     const isRetry = this.#reopening !== undefined && !this.#server.listening;
     if (isRetry) return;
-    const remedy = 'Check bind_addr and admin_port, and stop any other program on that port. The node keeps trying';
-    this.#parts.log.warn('the admin port is not served', { ...this.#address, reason: messageOf(error), remedy });
+    const remedy =
+      'Check bind_addr and admin_port, and stop any other program on that port. The node keeps trying';
+    this.#parts.log.warn('the admin port is not served', {
+      ...this.#address,
+      reason: messageOf(error),
+      remedy,
+    });
   }
 
   /** Closing the oldest connection rather than the newest keeps idle peers from locking out a probe. */
@@ -113,7 +118,10 @@ export class AdminPort {
     response.end(body);
   }
 
-  async #replyTo(method: string | undefined, path: string): Promise<readonly [status: number, reply: object]> {
+  async #replyTo(
+    method: string | undefined,
+    path: string,
+  ): Promise<readonly [status: number, reply: object]> {
     if (!PATHS.includes(path)) return [404, { error: `Use one of: ${PATHS.join(', ')}.` }];
     if (method !== 'GET' && method !== 'HEAD') return [405, { error: 'Use GET.' }];
     if (path === '/healthz') return [200, { status: 'ok' }];

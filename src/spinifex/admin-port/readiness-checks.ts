@@ -59,7 +59,9 @@ export class ReadinessChecks {
     const { clock } = this.#parts;
     if (this.#round !== undefined && clock.monotonicMs() < this.#expiresMs) return this.#round;
     this.#expiresMs = Infinity;
-    this.#round = this.#runRound().finally(() => (this.#expiresMs = clock.monotonicMs() + RESULT_LIFETIME_MS));
+    this.#round = this.#runRound().finally(
+      () => (this.#expiresMs = clock.monotonicMs() + RESULT_LIFETIME_MS),
+    );
     return this.#round;
   }
 

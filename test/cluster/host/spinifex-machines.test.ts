@@ -69,7 +69,10 @@ async function start(ports, isNewer = false) {
     running.push(spawn(process.execPath, [ENTRY, '-host', String(index + 1)], { env, stdio }));
     if (!isNewer || index > 0) continue;
     // The first node has no quorum yet, but its admin port answers.
-    await until(async () => (await admin(0, '/healthz').catch(() => undefined))?.code === 200, READY_LIMIT_MS);
+    await until(
+      async () => (await admin(0, '/healthz').catch(() => undefined))?.code === 200,
+      READY_LIMIT_MS,
+    );
     expect(await admin(0, '/readyz')).toEqual({ code: 503, status: 'unready', checks: {} });
   }
   for (const address of machines)
@@ -140,11 +143,21 @@ test('the admin port of a newer file reports what the node observes', async () =
     await until(async () => (reply = await admin(0, '/readyz')).code === code && fits(), READY_LIMIT_MS);
     return reply;
   };
-  const ok = { meta_leader: 'ok', meta_reachable: 'ok', blob_nodes: 'ok', blob_node_3: 'ok', blob_node_6: 'ok' };
+  const ok = {
+    meta_leader: 'ok',
+    meta_reachable: 'ok',
+    blob_nodes: 'ok',
+    blob_node_3: 'ok',
+    blob_node_6: 'ok',
+  };
   const checks = { ...ok, blob_node_9: 'ok' };
   expect(await untilChecks(200, checks)).toEqual({ code: 200, status: 'ready', checks });
   await until(async () => (await admin(0, '/repair')).passes > 0, READY_LIMIT_MS);
-  expect(await admin(0, '/repair')).toMatchObject({ enabled: true, pending: 0, last_pass: { outcome: 'complete' } });
+  expect(await admin(0, '/repair')).toMatchObject({
+    enabled: true,
+    pending: 0,
+    last_pass: { outcome: 'complete' },
+  });
   // Only s3d is paused, so the metadata keeps its quorum.
   try {
     running[2].kill('SIGSTOP');

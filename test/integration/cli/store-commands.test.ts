@@ -4,8 +4,9 @@ import { chmod, mkdir, mkdtemp, readFile, readdir, rm as remove, writeFile } fro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { bytesText } from '../../../src/core/amounts.ts';
 import type { Output } from '../../../src/cli/store/output.ts';
-import { Progress, bytesText } from '../../../src/cli/store/progress.ts';
+import { Progress } from '../../../src/cli/store/progress.ts';
 import { runCommand } from '../../../src/cli/run-command.ts';
 import { operationNames } from '../../../src/contracts/operations.ts';
 import { systemClock } from '../../../src/platform/clock.ts';

@@ -25,7 +25,9 @@ async function ask(path, method = 'GET') {
 }
 
 const observe = (passes) =>
-  port.observe({ checks: () => ({ required: [{ name: 'meta_leader', passes }], stores: [], writeFloor: 0 }) });
+  port.observe({
+    checks: () => ({ required: [{ name: 'meta_leader', passes }], stores: [], writeFloor: 0 }),
+  });
 
 test('it is alive but unready before and after the node runs, and serves only its three paths', async () => {
   await start();
@@ -70,7 +72,11 @@ test('a check that hangs fails in time, and is not started twice', async () => {
 
 test('idle connections are limited in number and time, and do not lock out a probe', async () => {
   await start();
-  const idle = Array.from({ length: 100 }, () => connect(address).on('error', () => undefined).resume());
+  const idle = Array.from({ length: 100 }, () =>
+    connect(address)
+      .on('error', () => undefined)
+      .resume(),
+  );
   const openCount = () => idle.filter(({ destroyed }) => !destroyed).length;
   await until(async () => openCount() === 64);
   expect((await ask('/healthz')).code).toBe(200);

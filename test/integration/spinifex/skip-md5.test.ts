@@ -29,7 +29,8 @@ afterEach(() => close());
 async function start(parts = {}, wrap = (client) => client) {
   const stores = new ObjectBench();
   const bench = await benchOn(stores, parts);
-  const call = (operation, parameters, { body }) => bench.ask(operation, parameters, { account: ACCOUNT, body });
+  const call = (operation, parameters, { body }) =>
+    bench.ask(operation, parameters, { account: ACCOUNT, body });
   const gateway = await startGateway({ client: wrap({ call }) });
   const credentials = { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY };
   const options = { region: REGION, credentials, forcePathStyle: true, maxAttempts: 1 };
@@ -47,7 +48,9 @@ async function start(parts = {}, wrap = (client) => client) {
 test('the ETag is the CRC and the length only if both headers come with a plain body', async () => {
   const { put } = await start();
   expect(await put()).toMatchObject({ ETag: CRC_ETAG, ChecksumCRC64NVME });
-  expect((await put({ Body: '', ContentLength: 0, ChecksumCRC64NVME: 'AAAAAAAAAAA=' })).ETag).toBe(`"${'0'.repeat(32)}"`);
+  expect((await put({ Body: '', ContentLength: 0, ChecksumCRC64NVME: 'AAAAAAAAAAA=' })).ETag).toBe(
+    `"${'0'.repeat(32)}"`,
+  );
   const streamed = { Body: Readable.from([Body]), ContentLength: Body.length, ChecksumAlgorithm: 'CRC32' };
   const others = [
     await put({}, {}),
@@ -66,7 +69,9 @@ test('a wrong CRC, Content-MD5 or signed SHA-256 stores nothing', async () => {
   const signed = { 'x-spinifex-ebs': 'true', 'x-amz-content-sha256': 'a'.repeat(64) };
   await expect(put({}, signed)).rejects.toMatchObject({ name: 'XAmzContentSHA256Mismatch' });
   expect(await bench.refusalCode('HeadObject', { Bucket, Key: 'chunk' })).toBe('NoSuchKey');
-  expect(await bench.refusalCode('PutObject', { Bucket, Key: 'k', SkipMD5: true }, { body: 'x' })).toBe('InvalidRequest');
+  expect(await bench.refusalCode('PutObject', { Bucket, Key: 'k', SkipMD5: true }, { body: 'x' })).toBe(
+    'InvalidRequest',
+  );
 });
 
 test('conditions, copies and the record in the shards use that ETag; a copied part has an MD5', async () => {

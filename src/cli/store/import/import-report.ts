@@ -1,9 +1,9 @@
 // Reports the progress of an import, the objects that it could not copy, and the final summary.
 
 import { open, type FileHandle } from 'node:fs/promises';
+import { bytesText } from '../../../core/amounts.ts';
 import { messageOf } from '../../../core/errors.ts';
 import { systemClock } from '../../../platform/clock.ts';
-import { bytesText } from '../progress.ts';
 import type { Output } from '../output.ts';
 import { isTransientFailure, type Outcome } from './copier.ts';
 
