@@ -65,7 +65,7 @@ const MAY_IMPORT = {
   spinifex: [
     ...GROUND,
     ...['native', 'config', 'bus', 'transport', 'metadata', 'health', 'pki', 'nats-server'],
-    ...['auth', 'gateway'],
+    ...['auth', 'gateway', 'shards'],
   ],
   // The console runs in browsers, and imports only types from other modules.
   console: ['contracts'],

@@ -148,6 +148,7 @@ function shardsOf({ config, metadata, sweeps }: StatusSources): StatusFields {
   const { gap } = sweeps.coverage;
   const { missing, protection } = sweeps.report();
   const { ring } = metadata.members;
+  const { nodes } = ring?.record ?? ringOfConfig(config);
   return {
     shards_missing: missing,
     ...(gap !== undefined && { shards_unchecked: gap }),
@@ -156,10 +157,10 @@ function shardsOf({ config, metadata, sweeps }: StatusSources): StatusFields {
       // Objects written since the sweep have the configured parity.
       lowest_parity: Math.min(m, protection.lowestParity ?? Infinity),
       node_failures_tolerated: Math.min(
-        ring ? nodeFailuresOfCode(ring.record.nodes, { k, m }) : m,
+        nodeFailuresOfCode(nodes, { k, m }),
         protection.nodeFailures ?? Infinity,
       ),
-      write_failures_tolerated: writeFailuresOfCode(ring?.record.nodes ?? ringOfConfig(config).nodes, {
+      write_failures_tolerated: writeFailuresOfCode(nodes, {
         k,
         m,
         floor: config.erasure.writeFloor,

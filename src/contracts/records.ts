@@ -154,7 +154,7 @@ export interface ObjectRecord extends ObjectProperties {
   /** The object was deleted here; the record has no bytes. */
   readonly deleteMarker?: true;
   readonly size: number;
-  /** Without quotes: hex MD5, or `md5-of-md5s-N`. */
+  /** Without quotes: 32 hex digits (core/etag.ts), or `md5-of-md5s-N`. */
   readonly etag: string;
   /** When the record was written, by the writer's clock: ISO 8601 with milliseconds. */
   readonly modified: string;

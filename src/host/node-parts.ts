@@ -39,6 +39,8 @@ import { tracedShards } from '../observability/tracing/traced-parts.ts';
 import { startSites } from './start/start-replication.ts';
 import { mayHoldShards } from '../disks/stored-disks.ts';
 import { startUsageGauges } from '../observability/usage-gauges.ts';
+import { checksOfStorageNode, checksThroughPeers } from '../spinifex/admin-port/host-checks.ts';
+import type { HostObserver } from '../spinifex/admin-port/readiness-checks.ts';
 import type { LeaderObserver } from '../spinifex/node-status/leader-check.ts';
 import { observeThroughPeers, observeThroughView } from '../spinifex/node-status/leader-observers.ts';
 import { NodeServices, type Ground, type Planes } from './node-services.ts';
@@ -89,7 +91,8 @@ export class NodeParts {
           bus,
           await this.#startIdentities({ bus, clusterKey: keys.clusterKey }),
         );
-      await this.#reportLeader(observeThroughPeers(this.#settings.config, bus));
+      const leader = observeThroughPeers(this.#settings.config, bus);
+      await this.#answerProbes(leader, { checks: checksThroughPeers({ layout: this.#layout, leader }, bus) });
       return undefined;
     }
     const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
@@ -131,11 +134,21 @@ export class NodeParts {
     );
     const members = present(this.#members, 'the metadata members');
     await services.start({ ...planes, members }, { ...made, identities, sites, enrollment });
-    await this.#reportLeader(observeThroughView(metadata, this.#layout));
+    const leader = observeThroughView(metadata, this.#layout);
+    await this.#answerProbes(leader, {
+      checks: checksOfStorageNode({ layout: this.#layout, leader }, planes),
+      repair: () =>
+        this.#settings.config.maintenance.repair.enabled ? services.maintenance?.report.repair : undefined,
+    });
     return planes.disks.store;
   }
 
-  async #reportLeader(observer: LeaderObserver): Promise<void> {
+  async #answerProbes(observer: LeaderObserver, host: HostObserver): Promise<void> {
+    await this.#parts.start(
+      'readiness checks',
+      () => this.#ground.adminPort?.observe(host),
+      (end) => Promise.resolve().then(end),
+    );
     await this.#parts.start(
       'leader reports',
       () => this.#ground.statusPort?.observe(observer),

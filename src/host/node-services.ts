@@ -13,6 +13,7 @@ import { doctorHandler } from '../doctor/node-doctor.ts';
 import type { Enrollment } from '../enrollment/server/start-enrollment.ts';
 import { answerFastReads } from '../fast-reads/fast-reads-admin.ts';
 import type { Readiness } from '../gateway/node-routes.ts';
+import { withMd5Always } from '../gateway/skip-md5.ts';
 import type { Maintenance } from '../maintenance/maintenance.ts';
 import { startReclaimer } from '../maintenance/reclaimer.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
@@ -50,6 +51,7 @@ import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
 import type { TrafficExchange } from '../observability/traffic/traffic-exchange.ts';
 import { startReplication } from './start/start-replication.ts';
 import type { Sites } from '../replication/sites/replication-sites.ts';
+import type { AdminPort } from '../spinifex/admin-port/admin-port.ts';
 import type { NodeStatusPort } from '../spinifex/node-status/node-status-port.ts';
 
 /** Operations under way may take this long to end. */
@@ -90,6 +92,7 @@ export interface Ground {
   readonly load: RunningAdmission;
   readonly certificate: ServedCertificate | undefined;
   readonly statusPort: NodeStatusPort | undefined;
+  readonly adminPort: AdminPort | undefined;
   readonly layout: ClusterLayout;
   readonly role: LocalRole;
   readonly endpoint: S3Endpoint;
@@ -101,6 +104,8 @@ type AdminHandlers = Pick<
 >;
 
 export class NodeServices {
+  /** Undefined until the node has started its background tasks. */
+  maintenance: Maintenance | undefined;
   readonly #parts: Lifecycle;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
@@ -236,6 +241,7 @@ export class NodeServices {
     const reports = await this.#startReports(bus, ring, { ...sources, vault, reencoding: reencoding.status });
     const logger = log.child({ part: 'ring' });
     const changes = new RingChanges({ members, metadata, ring, layout, ask: askOverBus(bus), clock, logger });
+    this.maintenance = maintenance;
     this.#traffic.repairs = () => maintenance.report.repair;
     const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
     const fastReads = fastReadsParts({ config, bus, metadata, ring, ...data.stores }, this.#runtime);
@@ -375,7 +381,8 @@ export class NodeServices {
     const pressure = this.#ground.load.admission.checkPressure;
     const readiness = (): Promise<Readiness> => this.#ground.load.readiness(others);
     const logging = accessLog === undefined ? loggedByNodes(ours) : ours;
-    const client = withGatewayLimit(logging, { config, refusals: this.#refusals }, this.#runtime);
+    const sending = node.storage === undefined ? withMd5Always(logging) : logging;
+    const client = withGatewayLimit(sending, { config, refusals: this.#refusals }, this.#runtime);
     const certificate = this.#ground.certificate;
     const access = accessLog ?? (await this.#startAccessLog());
     const hooks = { onAccess: access.add, traffic: this.#traffic.meter, join };

@@ -17,6 +17,7 @@ import { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import { requireFreeAddresses } from '../cluster/free-addresses.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
 import { zeroizeKeys, persistKeyChoice, loadNodeKeys, type NodeKeys } from '../data-directory/node-keys.ts';
+import { nodeOf } from '../config/config.ts';
 import type { NodeSettings, Runtime } from '../config/node-settings.ts';
 import { startServedCertificate, type ServedCertificate } from '../pki/served-certificate.ts';
 import { SpaceReserve } from '../data-directory/space-reserve.ts';
@@ -24,6 +25,7 @@ import { startAdmission } from './start/start-admission.ts';
 import { requireStartupSpace } from '../data-directory/startup-space.ts';
 import { LocalRole } from '../cluster/members/local-role.ts';
 import { RequestGate } from '../gateway/request-gate.ts';
+import { AdminPort } from '../spinifex/admin-port/admin-port.ts';
 import { NodeStatusPort } from '../spinifex/node-status/node-status-port.ts';
 import type { NodeComponents } from './node-components.ts';
 
@@ -110,6 +112,11 @@ class NodeBuilder {
   async #startWith(keys: NodeKeys): Promise<void> {
     await this.#reportNativeCore();
     await requireFreeAddresses(this.#settings, this.#directory);
+    const adminPort = await this.#parts.start(
+      'admin port',
+      () => AdminPort.start(nodeOf(this.#layout.file, this.#settings.node.id).adminListener, this.#runtime),
+      async (started) => started?.stop(),
+    );
     await this.#claimDirectory();
     await persistKeyChoice(this.#settings, this.#directory);
     await this.#startCertificate(keys.clusterKey);
@@ -136,7 +143,7 @@ class NodeBuilder {
     // Loading the rest of the program takes a second, and the NATS servers need longer to elect their
     // leaders.
     const { NodeComponents } = await import('./node-components.ts');
-    const ground = { ...base, load, certificate: this.#certificate, statusPort, role };
+    const ground = { ...base, load, certificate: this.#certificate, statusPort, adminPort, role };
     this.#components = await this.#parts.start(
       'components',
       () => new NodeComponents(settings, runtime, ground, keys),

@@ -118,6 +118,8 @@ export interface ServiceParts {
   readonly sites?: SiteService;
   /** Replica headers need a policy that names the action, even in the bucket's own account. */
   readonly explicitReplicaPermission?: boolean;
+  /** Whether every node knows ETags that are made of a CRC (core/etag.ts). Absent: they all do. */
+  readonly nodesKnowCrcEtags?: () => boolean;
   /** New buckets begin with all four switches of a public-access block on. */
   readonly blockPublicAccess?: boolean;
   /** New buckets block SSE-C by default. */

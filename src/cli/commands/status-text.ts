@@ -3,9 +3,9 @@
 //
 // Scripts parse the lines that begin with "node N". Details therefore go on indented lines below them.
 
+import { bytesText } from '../../core/amounts.ts';
 import { counted, nodeList } from '../../health/phrases.ts';
 import type { Health, Membership } from '../../health/verdict.ts';
-import { bytesText } from '../store/progress.ts';
 import { describeNode, type ClusterState, type NodeState } from './cluster-state.ts';
 
 export interface StatusFindings extends ClusterState {

@@ -69,6 +69,7 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
     region: config.region,
+    nodesKnowCrcEtags: () => plan.metadata.members.list().every(({ machine }) => machine !== undefined),
     blockPublicAccess: config.s3.blockPublicAccess,
     blockCustomerKeys: config.s3.blockCustomerKeys,
     objectOwnership: config.s3.objectOwnership,

@@ -28,6 +28,7 @@ import { earliestRetentionMs, replicaIn } from '../replication/replica.ts';
 import { taggingOf } from '../tagging/tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
 import { checksumFieldsOf, withClaims, type BodyClaims } from './checksums.ts';
+import { withMd5Choice } from './skip-md5.ts';
 import { requestedProperties, requireKey, noSuchKey, contentOf } from './object-headers.ts';
 
 const POSTED = { kind: 'posted' } as const;
@@ -77,7 +78,7 @@ async function put(
   barrier: Barrier | undefined,
 ): ReturnType<TypedHandler<'PutObject'>> {
   requireKey(request.Key);
-  const body = requestBody(request, call, PUT_BYTES_MAX);
+  const body = withMd5Choice(parts, request, requestBody(request, call, PUT_BYTES_MAX));
   const content = contentOf(request);
   const tagging = taggingOf(request.Tagging);
   const requested = requestedProperties(request);
