@@ -7,7 +7,7 @@
 // An explicit Deny in any policy wins. Otherwise a caller of the owning account needs an Allow from its
 // identity or from the bucket policy. A caller of another account needs one from its identity and one from
 // the bucket (policy or ACL). An anonymous caller needs one from the bucket.
-// A request through a VPC endpoint also needs an Allow from the endpoint's policy, whoever sends it.
+// A request through a VPC endpoint also needs an Allow from the endpoint's policy, for every caller.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/how-s3-evaluates-access-control.html.
 //
 // Invariants:
