@@ -57,7 +57,11 @@ export function resolveSettings(
   return {
     settings: binary === undefined ? settings : { ...settings, natsServerBinary: binary },
     logLevel: logLevelOf(firstOf(sources, levelOf)),
-    notices: [...unknownVariables({ ...ofNode, ...environment }), ...unusedCertificate(settings)],
+    notices: [
+      ...unknownVariables({ ...ofNode, ...environment }),
+      ...unusedCertificate(settings),
+      ...unusedPreset(settings),
+    ],
   };
 }
 
@@ -75,6 +79,11 @@ function configFile(named: string | undefined): string {
   throw misuse(
     '--config is missing, and `predastore init` or `join` has set up no node here. See s3d --help.',
   );
+}
+
+function unusedPreset({ viperblock, node }: NodeSettings): readonly string[] {
+  if (viperblock !== true || node.storage !== undefined) return [];
+  return ['--viperblock has no effect on a node without storage: give it to a storage node'];
 }
 
 function unusedCertificate({ tls, config }: NodeSettings): readonly string[] {
@@ -136,6 +145,7 @@ function settingsOf(
     encryptionKeyFile: required('--encryption-key-file', keyFile),
     ...withoutUndefined({ previousEncryptionKeyFile, clusterKeyFile, metadataPath, tls }),
     besideGoData: isOn(textOf('beside-go-data')),
+    ...(isOn(textOf('viperblock')) && { viperblock: true }),
   };
 }
 

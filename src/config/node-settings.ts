@@ -21,6 +21,8 @@ export interface NodeSettings {
   readonly clusterKeyFile?: string;
   /** Start empty although data of the Go version lies in `basePath`. */
   readonly besideGoData?: boolean;
+  /** Give Spinifex's volume bucket the fast-read options for Viperblock, if it has none. */
+  readonly viperblock?: boolean;
   /** Of the S3 endpoint. Absent: a local authority makes one in the data directory. */
   readonly tls?: { readonly certFile: string; readonly keyFile: string };
   /** A nats-server to use instead of the one on PATH or in the cache. */

@@ -52,6 +52,11 @@ export function writeTimeMs(id: WriteId): number {
   return Number.parseInt(id.slice(0, 12), 16);
 }
 
+/** The node that made the write. */
+export function writerOf(id: WriteId): NodeId {
+  return Number.parseInt(id.slice(12, 16), 16) as NodeId;
+}
+
 export function writeIdBytes(id: WriteId): Buffer {
   return Buffer.from(id, 'hex');
 }

@@ -26,6 +26,7 @@ interface Coding {
   readonly m: number;
   /** Shards that must be durable before a write is acknowledged: K … K+M. */
   readonly floor: number;
+  readonly fullCopy?: true;
 }
 
 /** The ring of the current epoch, as far as placement needs it. */
@@ -40,6 +41,8 @@ export interface BlobContext {
   readonly self: NodeId;
   readonly coding: Coding;
   readonly ring: () => PlacementRing;
+  /** Whether a node may take more full copies than the ring gives it. Absent: every node may. */
+  readonly freeSpace?: { hasRoom(node: NodeId): boolean };
   readonly erasureCode: (k: number, m: number) => ErasureCode;
   readonly shards: ShardClient;
   /** One for the process. */

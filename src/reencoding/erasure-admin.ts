@@ -45,6 +45,11 @@ export function jobOf({ record, config }: Layout): Job | undefined {
   return { code: codeOf(record.erasure), isPaused: paused, bytesPerSecond: Math.max(MIB, bytesPerSecond) };
 }
 
+/** The rate limit of the job, or without one that of repair. */
+export function bytesPerSecondOf(layout: Layout): number {
+  return jobOf(layout)?.bytesPerSecond ?? Math.max(MIB, layout.config.maintenance.bytesPerSecondMax);
+}
+
 /** The progress as `s3.admin.status` and `s3.admin.erasure` report it. */
 export function progressFields(progress: Progress | undefined): Pick<Reply, 'reencoding'> {
   if (progress === undefined) return {};
@@ -186,7 +191,12 @@ async function reportOf({ layout, reencoder, ring }: ErasureAdminParts): Promise
     write_floor: writeFloor,
     node_failures_tolerated: nodeFailuresOfCode(ring.members.values(), codeOf(layout.config.erasure)),
     ...(codes && {
-      codes: codes.map(({ k, m, ...amount }) => ({ data_shards: k, parity_shards: m, ...amount })),
+      codes: codes.map(({ k, m, fullCopy, ...amount }) => ({
+        data_shards: k,
+        parity_shards: m,
+        ...(fullCopy && { full_copy: true }),
+        ...amount,
+      })),
     }),
     ...progressFields(reencoder.progress),
     ...(started !== undefined && { started }),

@@ -25,7 +25,7 @@ import type { BlobContext } from '../objects/object-context.ts';
 import { dropBlobs } from '../objects/write/after-write.ts';
 import { Limiter } from '../platform/limiter.ts';
 import { Throttle } from '../platform/throttle.ts';
-import { isSameCode, type Code } from './codes.ts';
+import { isOnTarget, targetOf, type Code } from './codes.ts';
 import { reencodeBlob, requireAllShards } from './reencode-blob.ts';
 
 const MIB = 1024 * 1024;
@@ -65,11 +65,13 @@ export interface PassPlan {
   readonly onFailure: (write: WriteId, error: unknown) => void;
 }
 
-interface Group {
+export interface Group {
   readonly name: string;
   /** Those that have not been tried yet. */
   readonly blobs: BlobRecord[];
   readonly batchBlobs: number;
+  /** Whether the new blobs are full copies. Absent: those of full copies are. */
+  readonly fullCopy?: boolean;
 }
 
 /** The node that re-encodes a group. When a node leaves `workers`, only its own groups get another owner. */
@@ -97,14 +99,15 @@ export class ReencodingPass {
     this.#streams = new Limiter(atOnce(STREAMS_AT_ONCE, 4), GROUPS_AT_ONCE * STREAMS_AT_ONCE);
   }
 
-  async run(): Promise<void> {
+  /** `chosen` are the pages of groups to re-encode. By default, those of all blobs with another code. */
+  async run(chosen?: AsyncIterable<readonly Group[]>): Promise<void> {
     const { metadata, objects } = this.#parts;
     const { signal } = this.#plan;
     const throttle = new ScanThrottle(objects, signal);
     throttle.hurry();
     throttle.beginScan();
     try {
-      for (const groups of groupsOf(metadata.blobs.records(), this.#plan.code)) {
+      for await (const groups of chosen ?? groupsOf(metadata.blobs.records(), this.#plan.code)) {
         const own = groups.filter(({ name }) => ownerOf(name, this.#plan.workers) === objects.self);
         await throttle.rest();
         for (const group of own) await this.#start(group);
@@ -150,7 +153,7 @@ export class ReencodingPass {
 
   /** Takes the blobs that it tries out of the group, and adds a watch for each of them to `watches`. */
   async #copyBatch(
-    { blobs, batchBlobs }: Group,
+    { blobs, batchBlobs, fullCopy }: Group,
     watches: WriteWatch[],
     nextWriteId: () => WriteId,
   ): Promise<readonly Replacement[]> {
@@ -170,7 +173,11 @@ export class ReencodingPass {
           const writeId = nextWriteId();
           const watch = metadata.objects.watchWrite(writeId);
           watches.push(watch);
-          const blob = await this.#copy(source, writeId);
+          const blob = await this.#copy(
+            source,
+            writeId,
+            targetOf(this.#plan.code, fullCopy ?? source.fullCopy),
+          );
           batch.push({ replaces, blob, isIntact: () => !watch.isMarkedOrphan() });
         } catch (error) {
           await this.#noteFailure(replaces, error);
@@ -182,9 +189,9 @@ export class ReencodingPass {
   }
 
   /** If the shards have moved since the scan, the copy may fail. The next pass then has their new places. */
-  async #copy(source: BlobRecord, writeId: WriteId): Promise<BlobRecord> {
+  async #copy(source: BlobRecord, writeId: WriteId, code: Code): Promise<BlobRecord> {
     const { objects } = this.#parts;
-    const { code, signal } = this.#plan;
+    const { signal } = this.#plan;
     const pace = (bytes: number): Promise<void> => this.#rate.take(bytes, signal);
     const copy = (): Promise<BlobRecord> => {
       signal.throwIfAborted();
@@ -241,6 +248,12 @@ export class ReencodingPass {
   }
 }
 
+/** The group that re-encodes `chosen` of the blobs of an object, or none if nothing is chosen. */
+export function objectGroup([first]: readonly BlobRecord[], chosen: BlobRecord[]): readonly Group[] {
+  if (first === undefined || chosen.length === 0) return [];
+  return [{ name: originOf(first), blobs: chosen, batchBlobs: BATCH_BLOBS }];
+}
+
 /** For each page of records, the groups that have blobs of another code than `code`. */
 function* groupsOf(pages: Iterable<readonly ScannedRecord[]>, code: Code): Generator<readonly Group[]> {
   let upload: Group | undefined;
@@ -251,10 +264,9 @@ function* groupsOf(pages: Iterable<readonly ScannedRecord[]>, code: Code): Gener
         groups.push(upload);
         upload = undefined;
       }
-      const [first] = record.blobs;
-      const blobs = record.blobs.filter((blob) => !isSameCode(blob, code));
-      if (first === undefined || blobs.length === 0) continue;
-      if (record.upload === undefined) groups.push({ name: originOf(first), blobs, batchBlobs: BATCH_BLOBS });
+      const blobs = record.blobs.filter((blob) => !isOnTarget(blob, code));
+      if (blobs.length === 0) continue;
+      if (record.upload === undefined) groups.push(...objectGroup(record.blobs, blobs));
       else (upload ??= { name: record.upload, blobs: [], batchBlobs: BATCH_PARTS }).blobs.push(...blobs);
     }
     yield groups;

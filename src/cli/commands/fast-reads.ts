@@ -2,20 +2,57 @@
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { FAST_READ_LIMITS } from '../../contracts/fast-read-limits.ts';
+import { bytesText } from '../../core/amounts.ts';
+import { firstAnswer } from '../../health/observe.ts';
+import { counted } from '../../health/phrases.ts';
+import { systemClock } from '../../platform/clock.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, report } from '../command.ts';
-import { withCalls } from './node-calls.ts';
+import { CommandError, EXIT, misuse, report } from '../command.ts';
+import { withCalls, type NodeCalls } from './node-calls.ts';
 
 type Flags = Input<'fast-reads'>['flags'];
+type Conversion = ReplyOf<'AdminConvertBucket'>;
 type Request = RequestOf<'AdminFastReads'>;
+
+const POLL_MS = 500;
+const PRINT_INTERVAL_MS = 10_000;
 
 export function fastReads(input: Input<'fast-reads'>): Promise<number> {
   const request = requestOf(input.flags);
   return withCalls(input, async (calls) => {
     const reply = await calls.askAny('AdminFastReads', request);
-    report(input.flags, reply, linesOf(reply));
-    return 0;
+    if (input.flags.convert !== true) {
+      report(input.flags, reply, linesOf(reply));
+      return EXIT.ok;
+    }
+    const conversion = await convert(calls, reply.bucket);
+    report(input.flags, { ...reply, conversion }, [...linesOf(reply), progressOf(conversion)]);
+    if (conversion.failures === 0) return EXIT.ok;
+    throw new CommandError(EXIT.failed, 'Some objects were not converted. Repeat the command.');
   });
+}
+
+/** Lets one node convert the bucket, and prints the progress to standard error meanwhile. */
+async function convert(calls: NodeCalls, bucket: string): Promise<Conversion> {
+  const ids = await calls.storageNodes();
+  const node = await firstAnswer(ids.map(async (id) => (await calls.report(id, 'AdminStatus')) && id));
+  if (node === undefined) throw new CommandError(EXIT.unavailable, 'No node answers. See predastore status.');
+  for (let printedMs = systemClock.monotonicMs(); ; await systemClock.sleep(POLL_MS)) {
+    const answer = await calls.ask<Conversion>(node, 'AdminConvertBucket', { bucket });
+    if (answer.kind !== 'answer')
+      throw new CommandError(
+        EXIT.failed,
+        `Node ${node} failed to convert the bucket (${answer.reason}). Repeat the command to continue.`,
+      );
+    if (answer.result.state === 'done') return answer.result;
+    if (systemClock.monotonicMs() - printedMs < PRINT_INTERVAL_MS) continue;
+    printedMs = systemClock.monotonicMs();
+    process.stderr.write(`${progressOf(answer.result)}\n`);
+  }
+}
+
+function progressOf({ converted_blobs: blobs, converted_bytes: bytes, problem }: Conversion): string {
+  return `Converted ${counted(blobs, 'blob')} of ${bytesText(bytes)}.${problem === undefined ? '' : ` ${problem}`}`;
 }
 
 function requestOf(flags: Flags): Request {

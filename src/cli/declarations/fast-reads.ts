@@ -11,9 +11,11 @@ export const FAST_READS = {
     '--full-copy PATTERN...': 'keys that are stored as full copies, which need more space',
     '--lease-ms N': 'the duration of a lease, 20 to 2000; default 100',
     '--remove': 'remove all options',
+    '--convert': 'then rewrite the stored objects to match --full-copy; Ctrl-C stops, a new run continues',
     ...JSON_OPTION,
   },
   details: `In a pattern, * is any run of characters and ? is one: '*/chunks/*'. The given options replace all
-earlier ones. With only --bucket, the command shows them. Setting them needs every node to be up.`,
+earlier ones. With only --bucket, the command shows them. Setting them needs every node to be up.
+Without --convert, --full-copy and --remove affect only new objects.`,
   load: async () => (await import('../commands/fast-reads.ts')).fastReads,
 } as const;

@@ -40,6 +40,7 @@ export const adminErasure = operation('AdminErasure', {
       object({
         data_shards: integer(SHARDS_MAX, 'K.'),
         parity_shards: integer(SHARDS_MAX, 'M.'),
+        full_copy: flag('They are full copies, which take only the M of the cluster.').optional(),
         objects: counter('Objects, versions and parts with this code. Empty objects have none.'),
         bytes: counter('Their bytes, without parity.'),
       }),

@@ -1,8 +1,8 @@
-// Declares the admin operation that shows, sets and removes the fast-read options of a bucket.
+// Declares the admin operations that manage the fast-read options of a bucket.
 
 import { operation } from '../declaration.ts';
 import { FAST_READ_LIMITS } from '../fast-read-limits.ts';
-import { flag, integer, list, object, text } from '../shape.ts';
+import { flag, integer, list, object, oneOf, text } from '../shape.ts';
 
 const { rulesMax, patternLengthMax, leaseMsMin, leaseMsDefault, leaseMsMax } = FAST_READ_LIMITS;
 
@@ -37,5 +37,20 @@ export const adminFastReads = operation('AdminFastReads', {
       leaseMsMax,
       'The duration of a read lease; absent without a `write_once` rule.',
     ).optional(),
+  },
+});
+
+export const adminConvertBucket = operation('AdminConvertBucket', {
+  about:
+    'Converts the stored objects of a bucket to full copies or to the erasure code, as its fast-read options say. Repeat the request to the same node until the state is `done`; without requests the conversion stops after 15 s.',
+  subject: 's3.admin.convertbucket',
+  errors: ['InvalidRequest', 'NoSuchBucket', 'ServiceUnavailable'],
+  request: { bucket },
+  reply: {
+    state: oneOf(['running', 'waiting', 'done'], 'After `done`, the next request starts another pass.'),
+    converted_blobs: integer(Number.MAX_SAFE_INTEGER, 'Blobs that this pass has converted.'),
+    converted_bytes: integer(Number.MAX_SAFE_INTEGER, 'Their bytes.'),
+    failures: integer(Number.MAX_SAFE_INTEGER, 'Failures of this pass. Another pass tries again.'),
+    problem: text(1024, 'Why the conversion waits, or its last failure.').optional(),
   },
 });

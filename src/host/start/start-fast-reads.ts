@@ -1,4 +1,4 @@
-// Provides the admin operation for the fast-read options of buckets.
+// Wires the fast-read options of buckets: their admin operation, `--viperblock`, and the survey of free space.
 
 import type { BucketStore } from '../../buckets/bucket-store.ts';
 import type { Bus } from '../../bus/connection.ts';
@@ -6,8 +6,11 @@ import type { ClusterRing } from '../../cluster/cluster-ring.ts';
 import { storageNodes, type Config } from '../../config/config.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import type { FastReadsParts } from '../../fast-reads/fast-reads-admin.ts';
+import { FreeSpaceSurvey } from '../../fast-reads/free-space-survey.ts';
+import { applyViperblockPreset } from '../../fast-reads/viperblock-preset.ts';
 import { askOverBus } from '../../health/observe.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { supervise } from '../../platform/supervise.ts';
 
 export interface FastReadsPlan {
   readonly config: Config;
@@ -27,5 +30,32 @@ export function fastReadsParts(plan: FastReadsPlan, { log }: Runtime): FastReads
     },
     ask: askOverBus(plan.bus),
     logger: log.child({ part: 'fast-reads' }),
+  };
+}
+
+export function createFreeSpaceSurvey(
+  { config, bus, ring }: Pick<FastReadsPlan, 'config' | 'bus' | 'ring'>,
+  { clock, log }: Runtime,
+): FreeSpaceSurvey {
+  return new FreeSpaceSurvey({
+    nodes: () => ring.record.nodes.flatMap(({ id, state }) => (state === 'active' ? id : [])),
+    fullFraction: config.watermark.fullFraction,
+    ask: askOverBus(bus),
+    clock,
+    logger: log.child({ part: 'fast-reads' }),
+  });
+}
+
+/** Call it once the service answers, because the preset asks every node for its release. */
+export function startViperblockPreset(plan: FastReadsPlan, runtime: Runtime): { stop(): Promise<void> } {
+  const parts = fastReadsParts(plan, runtime);
+  const stopping = new AbortController();
+  const applying = applyViperblockPreset(parts, runtime.clock, stopping.signal);
+  supervise(applying, parts.logger, 'applying --viperblock');
+  return {
+    stop: () => {
+      stopping.abort();
+      return applying;
+    },
   };
 }

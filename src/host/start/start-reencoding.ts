@@ -10,8 +10,9 @@ import type { Maintenance } from '../../maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
 import { cpuUtilization } from '../../platform/process-usage.ts';
+import { BucketConverter } from '../../reencoding/bucket-conversion.ts';
 import type { Observation } from '../../reencoding/cluster-checks.ts';
-import { answerErasure, jobOf, progressFields } from '../../reencoding/erasure-admin.ts';
+import { answerErasure, bytesPerSecondOf, jobOf, progressFields } from '../../reencoding/erasure-admin.ts';
 import { Reencoder } from '../../reencoding/reencoder.ts';
 
 export interface ReencodingPlan {
@@ -25,6 +26,7 @@ export interface ReencodingPlan {
 
 export interface Reencoding {
   readonly answer: (request: RequestOf<'AdminErasure'>) => Promise<ReplyOf<'AdminErasure'>>;
+  readonly convert: BucketConverter['answer'];
   /** Its fields of `s3.admin.status`. */
   readonly status: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding'>;
   stop(): Promise<void>;
@@ -56,10 +58,13 @@ export function startReencoding(plan: ReencodingPlan, { clock, log, metrics }: R
     clock,
     metrics,
   });
+  const bytesPerSecond = (): number => bytesPerSecondOf(layout);
+  const converter = new BucketConverter({ objects: plan.objects, metadata, observe, bytesPerSecond });
   return {
+    convert: (request) => converter.answer(request),
     answer: (request) =>
       answerErasure({ layout, reencoder, metadata, ring, observe, clock, logger }, request),
     status: () => progressFields(reencoder.progress),
-    stop: () => reencoder.stop(),
+    stop: async () => void (await Promise.all([reencoder.stop(), converter.stop()])),
   };
 }

@@ -42,7 +42,8 @@ export const node: Check<NodeId> = is(
 );
 const write: Check<WriteId> = is(isWriteId);
 const placed = { k: count, m: count, cell: count, epoch: count, nodes: list(node) };
-const missing = list(count);
+const isSet: Check<true> = is((value) => value === true);
+const optional = { missing: list(count), fullCopy: isSet };
 
 /** What blobs of one object usually have in common. */
 type Layout = Omit<BlobRecord, 'write' | 'origin' | 'size'>;
@@ -51,14 +52,14 @@ const hasNodePerShard = ({ k, m, nodes, missing: indices = [] }: Layout): boolea
   nodes.length === k + m && nodes.length <= SHARDS_MAX && indices.every((index) => index < nodes.length);
 
 export const blob: Check<BlobRecord> = that(
-  fields({ write, size: count, ...placed }, { missing, origin: write }),
+  fields({ write, size: count, ...placed }, { ...optional, origin: write }),
   hasNodePerShard,
 );
 export const part: Check<PartSummary> = fields({ number: count, size: count }, { checksum: text });
 
 const columns = fields(
   {
-    layouts: list(that(fields(placed, { missing }), hasNodePerShard)),
+    layouts: list(that(fields(placed, optional), hasNodePerShard)),
     /** Index into `layouts`, per blob. */
     layout: list(count),
     sizes: list(count),
@@ -126,7 +127,8 @@ function layoutColumns(blobs: readonly BlobRecord[]): Pick<Columns, 'layouts' | 
   const layout = blobs.map((blob) => {
     const previous = layouts[index];
     if (previous !== undefined && isSameLayout(previous, blob)) return index;
-    const name = `${blob.k} ${blob.m} ${blob.cell} ${blob.epoch} ${blob.nodes.join()} ${blob.missing?.join() ?? '-'}`;
+    const code = `${blob.k} ${blob.m} ${blob.cell} ${blob.fullCopy === true}`;
+    const name = `${code} ${blob.epoch} ${blob.nodes.join()} ${blob.missing?.join() ?? '-'}`;
     index = indices.get(name) ?? layouts.push(layoutOf(blob)) - 1;
     indices.set(name, index);
     return index;
@@ -170,7 +172,9 @@ function writeIdAt(column: string, row: number): WriteId {
 export function isSameLayout(one: Layout, other: Layout): boolean {
   const isSameCode = one.k === other.k && one.m === other.m && one.cell === other.cell;
   const isSamePlace = one.epoch === other.epoch && isSameList(one.nodes, other.nodes);
-  return isSameCode && isSamePlace && isSameList(one.missing, other.missing);
+  return (
+    isSameCode && one.fullCopy === other.fullCopy && isSamePlace && isSameList(one.missing, other.missing)
+  );
 }
 
 function isSameList(one: readonly number[] | undefined, other: readonly number[] | undefined): boolean {
@@ -178,8 +182,8 @@ function isSameList(one: readonly number[] | undefined, other: readonly number[]
   return one !== undefined && one.length === other?.length && one.every((value, at) => value === other[at]);
 }
 
-function layoutOf({ k, m, cell, epoch, nodes, missing }: BlobRecord): Layout {
-  return { k, m, cell, epoch, nodes, ...(missing && { missing }) };
+function layoutOf({ k, m, cell, epoch, nodes, missing, fullCopy }: BlobRecord): Layout {
+  return { k, m, cell, epoch, nodes, ...(missing && { missing }), ...(fullCopy && { fullCopy }) };
 }
 
 function partColumns(parts: readonly PartSummary[], blobSizes: readonly number[]): PartColumns {

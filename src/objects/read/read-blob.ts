@@ -221,7 +221,10 @@ class BlobReading {
 
   *#direct(session: Session, range: ByteRange): Run {
     const { first, last } = stripesOf(this.#shape, range);
-    const byIndex = new Map(session.sources.map((source) => [source.index, source]));
+    // With one data shard, any shard may stand in for it.
+    const byIndex = new Map(
+      session.sources.map((source) => [this.#shape.k === 1 ? 0 : source.index, source]),
+    );
     for (let number = first; number <= last; number += 1) {
       const stripe = stripeAt(this.#shape, number);
       for (let index = 0; index < this.#shape.k; index += 1) {

@@ -74,12 +74,24 @@ export function planRead(
   const down = needed.filter((source) => outlooks[source.index]?.condition === 'down').length;
   const rebuild = planRebuild(shape, range, readable, cost);
   const degradedShards = Math.max(unreadable, Math.min(down, blob.m));
+  if (shape.k === 1) return planCopy(range, rebuild, degradedShards);
   if (unreadable > 0)
     return rebuild === undefined ? undefined : { kind: 'rebuild', sources: rebuild, degradedShards };
   if (rebuild === undefined || total(needed, cost) <= total(rebuild, cost)) {
     return { kind: 'direct', sources: needed, degradedShards: 0 };
   }
   return { kind: 'rebuild', sources: rebuild, degradedShards };
+}
+
+/** With one data shard every shard is a copy of the blob, so the cheapest one is read without decoding. */
+function planCopy(
+  range: ByteRange,
+  cheapest: readonly SourcePlan[] | undefined,
+  degradedShards: number,
+): ReadPlan | undefined {
+  const index = cheapest?.[0]?.index;
+  if (index === undefined) return undefined;
+  return { kind: 'direct', sources: [{ index, range }], degradedShards: index === 0 ? 0 : degradedShards };
 }
 
 function neededData(shape: BlobShape, range: ByteRange): SourcePlan[] {

@@ -15,6 +15,7 @@ import { createHash } from 'node:crypto';
 import type { BlobRecord, RingMember } from '../../contracts/records.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { slotsOf } from '../../shards/placement.ts';
+import { homeNodeOf } from '../write/full-copy.ts';
 
 export interface MoveRing {
   readonly epoch: number;
@@ -97,7 +98,12 @@ class MovePlan {
   /** A node that would have been given a shard takes one from a node that would have been given none. */
   fillNewNodes(): void {
     const preferred = this.#order.slice(0, this.#nodes.length);
-    const spare = this.#order.slice(this.#nodes.length).reverse();
+    // The copy on the node that received a full-copy blob is there for that node's readers.
+    const home = this.#blob.fullCopy && homeNodeOf(this.#blob);
+    const spare = this.#order
+      .slice(this.#nodes.length)
+      .filter((id) => id !== home)
+      .reverse();
     for (const to of preferred) {
       if (!this.#isFree(to) || !this.#isNew(to)) continue;
       const keepsSpread = (from: NodeId): boolean =>

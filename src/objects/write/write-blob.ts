@@ -301,6 +301,7 @@ class BlobWriting {
       epoch: this.#epoch,
       nodes: this.#nodes,
       ...(missing.length === 0 ? {} : { missing }),
+      ...(this.#context.coding.fullCopy && { fullCopy: true }),
     };
   }
 }

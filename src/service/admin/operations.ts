@@ -16,6 +16,7 @@ const CLUSTER_OPERATIONS = [
   'AdminDisks',
   'AdminErasure',
   'AdminFastReads',
+  'AdminConvertBucket',
   'AdminMetadata',
   'AdminDoctor',
   'AdminCreateJoinToken',

@@ -57,6 +57,7 @@ const ADMIN_REQUESTS = {
   AdminKms: ({ kmsKey }) => ({ action: 'rotate', key: kmsKey.arn }),
   AdminKmsUse: ({ kmsKey }) => ({ key: kmsKey.arn }),
   AdminLimitKey: ({ accessKeyId }) => ({ access_key_id: accessKeyId, expires: '2099-01-01T00:00:00Z' }),
+  AdminConvertBucket: ({ Bucket }) => ({ bucket: Bucket }),
   AdminDisks: () => ({}),
   AdminErasure: () => ({}),
   AdminFastReads: ({ Bucket }) => ({ bucket: Bucket, rules: [{ keys: '*', full_copy: true }] }),

@@ -1,0 +1,108 @@
+// The code, the placement, the reads and the moves of blobs that are stored as full copies.
+
+import { createHash } from 'node:crypto';
+import { expect, test } from '@jest/globals';
+import { moveRingOf } from '../../../src/cluster/cluster-ring.ts';
+import { composeWriteId } from '../../../src/core/ids.ts';
+import { missingSupport } from '../../../src/fast-reads/fast-reads-admin.ts';
+import { FreeSpaceSurvey } from '../../../src/fast-reads/free-space-survey.ts';
+import { packBlobs, unpackBlobs } from '../../../src/metadata/records/blob-pack.ts';
+import { planRead } from '../../../src/objects/read/read-plan.ts';
+import { movesOf } from '../../../src/objects/repair/shard-moves.ts';
+import { contextForKey } from '../../../src/objects/write/full-copy.ts';
+import { nextTurn, systemClock } from '../../../src/platform/clock.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
+import { runInSlices } from '../../../src/platform/steps.ts';
+
+const HASHES = Array.from({ length: 100 }, (_, n) => createHash('sha256').update(`${n}`).digest());
+const bucket = { settings: { fastReads: { rules: [{ keys: '*', fullCopy: true }], leaseMs: 100 } } };
+
+function ringOf(...members: object[]) {
+  const nodes = members.map((more, at) => ({ id: at + 1, weight: 1, state: 'active', since: 1, ...more }));
+  return moveRingOf({ v: 1, epoch: 2, nodes, changed: '' });
+}
+
+function writing(ring, { down = [], ...more } = {}) {
+  const shards = { condition: (node) => (down.includes(node) ? 'down' : 'up') };
+  const context = { self: 1, coding: { k: 2, m: 1, floor: 2 }, ring: () => ring, shards, ...more };
+  return contextForKey(context, { bucket, key: 'key' });
+}
+
+/** The nodes that take copy number `index` of some object. */
+const holders = (context, index: number) =>
+  [...new Set(HASHES.map((hash) => context.ring().order(hash)[index]))].sort();
+
+function blobOf(hash: Buffer) {
+  const write = composeWriteId(1, 1, hash);
+  return { write, size: 1_000_000, k: 1, m: 1, cell: 65_536, epoch: 1, nodes: [1, 2], fullCopy: true };
+}
+
+test.each([
+  [{ k: 2, m: 1, floor: 2 }, 1],
+  [{ k: 2, m: 1, floor: 3 }, 2],
+  [{ k: 4, m: 2, floor: 5 }, 2],
+  [{ k: 1, m: 0, floor: 1 }, 1],
+])('a write under %j survives as many losses with %i copies', (coding, floor) => {
+  expect(writing(ringOf({}), { coding }).coding).toEqual({ k: 1, m: coding.m, floor, fullCopy: true });
+});
+
+test('the second copy leaves the failure domain of the first, also while a node is down', () => {
+  const ring = ringOf({ domain: 'a' }, { domain: 'a' }, { domain: 'b' }, { domain: 'b' });
+  expect(holders(writing(ring), 0)).toEqual([1]);
+  expect(holders(writing(ring), 1)).toEqual([3, 4]);
+  expect(holders(writing(ring, { down: [3] }), 1)).toEqual([4]);
+});
+
+test('a draining node takes no copy', () => {
+  expect(holders(writing(ringOf({ state: 'draining' }, {}, {})), 0)).toEqual([2, 3]);
+});
+
+test.each([
+  [[0.3, 0.5, 0.5], [1]],
+  [[0.1, 0.1, 0.1], [1]],
+  [
+    [0.2, 0.5, 0.5],
+    [1, 2, 3],
+  ],
+  [
+    [0.04, 0.05, 0.05],
+    [1, 2, 3],
+  ],
+])('with the free fractions %j, the first copies go to %j', async (free, expected) => {
+  const ask = async (id) => ({ free_fraction: free[id - 1] });
+  const parts = { nodes: () => [1, 2, 3], fullFraction: 0.05, ask, clock: systemClock, logger: silentLogger };
+  const more = { freeSpace: new FreeSpaceSurvey(parts) };
+  writing(ringOf({}, {}, {}), more);
+  await nextTurn();
+  expect(holders(writing(ringOf({}, {}, {}), more), 0)).toEqual(expected);
+});
+
+test('the holder of any copy reads exactly the range from its own disk, without decoding', () => {
+  const range = { start: 65_000, end: 70_000 };
+  for (const own of [0, 1]) {
+    const plan = planRead(blobOf(HASHES[0]), range, new Set(), (at) => ({
+      local: at === own,
+      condition: 'up',
+    }));
+    expect(plan).toEqual({ kind: 'direct', sources: [{ index: own, range }], degradedShards: 0 });
+  }
+});
+
+test('the first copy stays when a node joins, and leaves when its node drains', () => {
+  const sources = (ring) =>
+    new Set(HASHES.flatMap((hash) => movesOf(blobOf(hash), ring).map(({ from }) => from)));
+  expect(sources(ringOf({}, {}, {}, { since: 2 }))).toEqual(new Set([2]));
+  expect(sources(ringOf({ state: 'draining' }, {}, {}))).toEqual(new Set([1]));
+});
+
+test('a packed record tells full copies from other blobs with the same code', async () => {
+  const { fullCopy: _mark, ...unmarked } = blobOf(HASHES[1]);
+  const blobs = [blobOf(HASHES[0]), unmarked, blobOf(HASHES[2])];
+  expect(unpackBlobs(await runInSlices(packBlobs({ blobs }))).blobs).toEqual(blobs);
+});
+
+test('a node of an earlier release keeps the options from being set', async () => {
+  const ask = async (id) => (id === 2 ? {} : { supports_fast_reads: true });
+  expect(await missingSupport({ nodes: () => [1, 2, 3], ask })).toMatch(/node 2 does not support.*Upgrade/);
+  expect(await missingSupport({ nodes: () => [1, 3], ask })).toBeUndefined();
+});
