@@ -23,6 +23,8 @@ export const S3D_OPTIONS = {
 default: the encryption key, or the [iam] key with [[host]] entries`,
   '--beside-go-data': 'start an empty store next to data of the Go version',
   '--bind-system-key': "restrict Spinifex's system key to its policy and account",
+  '--viperblock': `turn on write-once reads and full copies for Viperblock's chunks
+in the bucket predastore, unless it has fast-read options`,
   '--host ADDR': 'override the listen address of the S3 endpoint;\na number is treated as --node',
   '--port P': 'override the port of the S3 endpoint',
   '--bind-addr ADDR': 'override bind_addr of the [[host]] entry',

@@ -127,6 +127,8 @@ export interface BlobRecord {
   readonly size: number;
   readonly k: number;
   readonly m: number;
+  /** K is 1 by choice, and stays 1 when the cluster's code changes (objects/write/full-copy.ts). */
+  readonly fullCopy?: true;
   /** Bytes of a full cell. */
   readonly cell: number;
   readonly epoch: number;

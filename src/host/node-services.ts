@@ -33,7 +33,12 @@ import type { ServedCertificate } from '../pki/served-certificate.ts';
 import type { LocalRole } from '../cluster/members/local-role.ts';
 import type { MetadataMembers } from '../cluster/members/metadata-members.ts';
 import { startEvents } from './start/start-events.ts';
-import { fastReadsParts } from './start/start-fast-reads.ts';
+import {
+  createFreeSpaceSurvey,
+  fastReadsParts,
+  startViperblockPreset,
+  type FastReadsPlan,
+} from './start/start-fast-reads.ts';
 import type { GatewayPlan, S3Endpoint } from './start/start-gateway.ts';
 import { startHealthMonitor, startSweepCoverage } from './start/start-health.ts';
 import type { Identities } from './start/start-identities.ts';
@@ -167,7 +172,8 @@ export class NodeServices {
     const self = node.id;
     const ring = new ClusterRing(config, metadata.members);
     const stored = { config, self, metadata, shards, ring, kmsSecrets: keyService, load: this.#ground.load };
-    const objects = await startObjects(this.#parts, stored, this.#runtime);
+    const freeSpace = createFreeSpaceSurvey({ config, bus, ring }, this.#runtime);
+    const objects = await startObjects(this.#parts, { ...stored, freeSpace }, this.#runtime);
     const stores = createStores(objects);
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
     const accessLog = await this.#startAccessLog({ bus, metadata });
@@ -219,7 +225,17 @@ export class NodeServices {
       (events) => events.stop(),
     );
     await this.#startReclaimer({ metadata, shards });
+    await this.#startViperblockPreset({ config, bus, metadata, ring, buckets: stores.buckets });
     enrollment.enterRing(admin.adminMembership);
+  }
+
+  async #startViperblockPreset(plan: FastReadsPlan): Promise<void> {
+    if (this.#settings.viperblock !== true) return;
+    await this.#parts.start(
+      'Viperblock preset',
+      () => startViperblockPreset(plan, this.#runtime),
+      (started) => started.stop(),
+    );
   }
 
   /** Starts the background tasks, and returns the handlers of the operations that report and control them. */
@@ -256,6 +272,7 @@ export class NodeServices {
         AdminMetadata: members.answer,
         AdminErasure: reencoding.answer,
         AdminFastReads: (request) => answerFastReads(fastReads, request),
+        AdminConvertBucket: reencoding.convert,
         AdminDoctor: doctorHandler(examined, this.#runtime),
       },
     };

@@ -4,13 +4,13 @@
 // the scan can make the counts slightly wrong, so they serve only to report progress and to estimate space.
 //
 // Invariant: `hasOnly` is exact. It is true only if neither the scan nor any commit since the scan began has
-// named a blob of another code.
+// named a blob of another code. Full copies have a code if they have its parity.
 
 import { sumOf } from '../core/amounts.ts';
 import type { BlobRecord } from '../contracts/records.ts';
 import { CELL_BYTES } from '../core/limits.ts';
 import type { BlobChange } from '../metadata/blobs/record-changes.ts';
-import { codeName, isSameCode, type Code } from './codes.ts';
+import { codeName, isOnTarget, isSameCode, targetOf, type Code } from './codes.ts';
 
 export interface Amount {
   /** Objects, archived versions and parts of open uploads. A copy counts like its source. */
@@ -42,19 +42,19 @@ export class CodeCensus {
   }
 
   hasOnly(code: Code): boolean {
-    return this.isComplete && [...this.#tallies.values()].every((tally) => isSameCode(tally, code));
+    return this.isComplete && [...this.#tallies.values()].every((tally) => isOnTarget(tally, code));
   }
 
   /** The codes that are in use, the narrowest first. An object that has two codes counts for both. */
   get codes(): readonly (Code & Amount)[] {
     return this.#inUse()
-      .map(({ k, m, objects, bytes }) => ({ k, m, objects, bytes }))
+      .map(({ smallBytes: _smallBytes, ...amount }) => amount)
       .sort((a, b) => a.k - b.k || a.m - b.m);
   }
 
   /** What does not have this code. */
   remaining(code: Code): Amount {
-    const others = this.#inUse().filter((tally) => !isSameCode(tally, code));
+    const others = this.#inUse().filter((tally) => !isOnTarget(tally, code));
     return { objects: sumOf(others, ({ objects }) => objects), bytes: sumOf(others, ({ bytes }) => bytes) };
   }
 
@@ -62,7 +62,9 @@ export class CodeCensus {
   growth(code: Code): number | undefined {
     const tallies = this.#inUse();
     const before = sumOf(tallies, (tally) => shardBytesOf(tally, tally));
-    return before > 0 ? sumOf(tallies, (tally) => shardBytesOf(tally, code)) / before : undefined;
+    return before > 0
+      ? sumOf(tallies, (tally) => shardBytesOf(tally, targetOf(code, tally.fullCopy))) / before
+      : undefined;
   }
 
   #inUse(): readonly Tally[] {
@@ -72,7 +74,7 @@ export class CodeCensus {
   #count(blobs: readonly BlobRecord[], sign: number): void {
     const counted: Tally[] = [];
     for (const blob of blobs) {
-      let tally = counted.find((known) => isSameCode(known, blob));
+      let tally = counted.find((known) => isSameCode(known, blob) && known.fullCopy === blob.fullCopy);
       if (tally === undefined) {
         tally = this.#tallyOf(blob);
         tally.objects += sign;
@@ -83,9 +85,10 @@ export class CodeCensus {
     }
   }
 
-  #tallyOf({ k, m }: Code): Tally {
-    const name = codeName({ k, m });
-    const tally = this.#tallies.get(name) ?? { k, m, objects: 0, bytes: 0, smallBytes: 0 };
+  #tallyOf({ k, m, fullCopy }: Code): Tally {
+    const code = { k, m, ...(fullCopy && { fullCopy }) };
+    const name = `${codeName(code)} ${fullCopy === true}`;
+    const tally = this.#tallies.get(name) ?? { ...code, objects: 0, bytes: 0, smallBytes: 0 };
     this.#tallies.set(name, tally);
     return tally;
   }

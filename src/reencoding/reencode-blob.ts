@@ -26,6 +26,7 @@ import {
   encodeEmbeddedRecord,
   type EmbeddedRecord,
 } from '../objects/write/embedded-record.ts';
+import { fullCopyRing, homeNodeOf } from '../objects/write/full-copy.ts';
 import { writeBlob } from '../objects/write/write-blob.ts';
 import { createDigest } from '../platform/digests.ts';
 import type { Code } from './codes.ts';
@@ -60,7 +61,8 @@ export async function reencodeBlob(context: BlobContext, work: BlobReencoding): 
     announced: claims.map(({ algorithm }) => algorithm),
     claims: () => claims,
   };
-  const ring = strictRing(context.ring(), code);
+  const preferred = code.fullCopy ? fullCopyRing(context, homeNodeOf(source), () => true) : context.ring();
+  const ring = strictRing(preferred, code);
   const complete = { ...context, ring: () => ring, coding: { ...code, floor: code.k + code.m } };
   const name = { bucket: embedded?.in?.name ?? '', key: embedded?.key ?? origin };
   const write = { ...name, body, signal, writeId, checksum: 'crc32' } as const;

@@ -155,7 +155,8 @@ function describe(status: Status): readonly string[] {
     progressLine(status),
     ...(isActive && limit !== undefined ? [`Each node re-encodes at most ${limit} MiB/s.`] : []),
     ...(codes ?? []).map(
-      (code) => `RS ${nameOf(code)}  ${counted(code.objects, 'object')}  ${bytesText(code.bytes)}`,
+      (code) =>
+        `${code.full_copy === true ? 'Full copies' : 'RS'} ${nameOf(code)}  ${counted(code.objects, 'object')}  ${bytesText(code.bytes)}`,
     ),
     ...status.nodes.flatMap((node) =>
       isActive || 'error' in node ? [nodeLine(node, reencoding?.problem)] : [],
@@ -173,7 +174,9 @@ function progressLine(status: Status): string {
       reencoding,
       codes.reduce((sum, { bytes }) => sum + bytes, 0),
     );
-  if (codes.every((code) => nameOf(code) === nameOf(status))) return 'No stored object has another code.';
+  const isCurrent = (code: (typeof codes)[number]): boolean =>
+    code.full_copy === true ? code.parity_shards === status.parity_shards : nameOf(code) === nameOf(status);
+  if (codes.every(isCurrent)) return 'No stored object has another code.';
   return `Some objects have another code. To re-encode them, run: predastore rs set ${nameOf(status)}`;
 }
 

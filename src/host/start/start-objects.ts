@@ -31,6 +31,7 @@ export interface ObjectsPlan {
   /** In force at this moment. */
   readonly ring: PlacementRing;
   readonly kmsSecrets: KmsSecrets;
+  readonly freeSpace: NonNullable<ObjectContext['freeSpace']>;
 }
 
 export interface Stores {
@@ -59,7 +60,7 @@ export async function startObjects(
 }
 
 function createObjectContext(
-  { config, self, metadata, shards, ring, kmsSecrets }: ObjectsPlan,
+  { config, self, metadata, shards, ring, kmsSecrets, freeSpace }: ObjectsPlan,
   runtime: Runtime,
 ): ObjectContext {
   const { clock, random } = runtime;
@@ -73,6 +74,7 @@ function createObjectContext(
     ring: () => ring,
     turns: new CommitQueue(),
     kmsSecrets,
+    freeSpace,
     bodyTurns: new BodyScheduler(clock),
     erasureCode: createErasureCode,
     shards,

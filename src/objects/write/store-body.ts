@@ -2,6 +2,7 @@
 
 import { PredastoreError } from '../../core/errors.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
+import { contextForKey } from './full-copy.ts';
 import type { PendingWrite } from './pending-write.ts';
 import { writeBlob } from './write-blob.ts';
 import { encodeEmbeddedRecord, embeddedBucketOf, type EmbeddedRecord } from './embedded-record.ts';
@@ -59,7 +60,7 @@ export async function storeBody<R extends Described>(
     } as EmbeddedRecord);
   };
   const write = { bucket: object.bucket.name, key: object.key, body, signal, ...keep };
-  const { blob, digests, nearFull } = await writeBlob(context, write, seal);
+  const { blob, digests, nearFull } = await writeBlob(contextForKey(context, object), write, seal);
   return { record: describe([blob], digests), nearFull };
 }
 
