@@ -95,7 +95,7 @@ export interface ServiceParts {
   /** Reads of write-once keys without a barrier, and the waits that they need. Absent: there are none. */
   readonly leases?: {
     readonly records: Pick<LeasedRecords, 'find'>;
-    readonly holds: Pick<ChangeHolds, 'isHolding' | 'isWriteOnce' | 'wait' | 'noted'>;
+    readonly holds: Pick<ChangeHolds, 'isHolding' | 'wait' | 'noted'>;
   };
   readonly identities: IdentitySource;
   readonly accounts: AccountDirectory;

@@ -59,11 +59,6 @@ export class ChangeHolds {
     return this.#holds.lastEndMs > this.#parts.clock.monotonicMs();
   }
 
-  /** As of the local view. */
-  isWriteOnce(bucket: string, key: string): boolean {
-    return hasFastReadOption(this.#parts.view.decoded.buckets.get(bucket)?.record.settings, 'writeOnce', key);
-  }
-
   /** Resolves when the present holds on `revealed` have ended. Returns undefined if there are none. */
   wait(revealed: Revealed): Promise<void> | undefined {
     const endMs = this.#holds.endFor(revealed);

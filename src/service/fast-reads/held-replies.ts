@@ -19,6 +19,11 @@ const LISTINGS: ReadonlySet<string> = new Set<OperationName>([
   'ListObjectsV2',
   'ListObjectVersions',
 ]);
+/**
+ * Other writes wait until the view has the commits of this node. PutObject of a write-once key has done that
+ * (objects/commit/bucket-condition.ts), and UploadPart changes no object.
+ */
+const ALREADY_NOTED: ReadonlySet<string> = new Set<OperationName>(['PutObject', 'UploadPart']);
 
 export function withHeldReplies(
   { leases }: Pick<ServiceParts, 'leases'>,
@@ -29,7 +34,7 @@ export function withHeldReplies(
     const { readOnly, queueGroup } = operations[name];
     // What is asked of every node is about the node itself.
     if (queueGroup === undefined) return handler;
-    return holding(leases.holds, handler, !readOnly);
+    return holding(leases.holds, handler, !readOnly && !ALREADY_NOTED.has(name));
   });
 }
 
@@ -42,21 +47,11 @@ function holding(holds: ReplyHolds, handler: OperationHandler, mayCommit: boolea
       if (isRefusal(error) && holds.isHolding) await waitFor(holds, call, isAboutKmsKey(error));
       throw error;
     }
-    const noting = mayCommit && mayHaveCausedHold(holds, call) ? holds.noted() : undefined;
+    const noting = mayCommit ? holds.noted() : undefined;
     if (noting !== undefined) await noting;
     if (holds.isHolding) await waitFor(holds, call, false);
     return reply;
   };
-}
-
-/**
- * Whether a write must wait until the view has its commit. The view may not know the bucket's setting yet, so
- * that is the rule. But PutObject has waited for all messages before its own (bucket-condition.ts), and
- * UploadPart changes no object.
- */
-function mayHaveCausedHold(holds: ReplyHolds, { operation, parameters }: OperationCall): boolean {
-  if (operation !== 'PutObject') return operation !== 'UploadPart';
-  return holds.isWriteOnce(textOf(parameters['Bucket']) ?? '', textOf(parameters['Key']) ?? '');
 }
 
 async function waitFor(holds: ReplyHolds, call: OperationCall, kmsKeys: boolean): Promise<void> {

@@ -251,7 +251,7 @@ describe('a reply', () => {
     expect(yieldSlot).toHaveBeenCalledTimes(isExpected ? 1 : 0);
   });
 
-  test.each(['PutObject', 'DeleteObject'])(
+  test.each(['PutObjectTagging', 'DeleteObject'])(
     'to %s waits although the view gets its commit late',
     async (name) => {
       log.committedTo = feed.position + 1;
