@@ -73,7 +73,7 @@ export class ChangeHolds {
    * undefined if the view is there already.
    */
   noted(revision = this.#parts.log.committedTo): Promise<void> | undefined {
-    return this.#parts.feed.start.safe >= revision ? undefined : this.#reach(revision);
+    return this.#parts.feed.start.safe >= this.#neededFor(revision) ? undefined : this.#reach(revision);
   }
 
   /** Called for a view whose last changes arrived at an unknown time. */
@@ -156,12 +156,20 @@ export class ChangeHolds {
     return this.#parts.clock.monotonicMs() + leaseMs * CLOCK_RATE_RATIO_MAX;
   }
 
+  /** While no bucket has the setting, the messages before a commit suffice to show that it needs no hold. */
+  #neededFor(revision: number): number {
+    return this.#buckets.size === 0 ? revision - 1 : revision;
+  }
+
   async #reach(revision: number): Promise<void> {
     const { feed, clock } = this.#parts;
     const endMs = this.#endOf(FAST_READ_LIMITS.leaseMsMax);
-    // The wait is refused when too many callers are waiting, and ends early when the node closes.
-    const isReached = await feed.delivered.reached(revision, endMs - clock.monotonicMs()).catch(() => false);
-    if (!isReached) await this.#sleepUntil(endMs);
+    for (let reached = 0; reached < this.#neededFor(revision);) {
+      reached = this.#neededFor(revision);
+      // The wait is refused when too many callers are waiting, and ends early when the node closes.
+      const isReached = await feed.delivered.reached(reached, endMs - clock.monotonicMs()).catch(() => false);
+      if (!isReached) return this.#sleepUntil(endMs);
+    }
   }
 
   /** A timer may fire early. */

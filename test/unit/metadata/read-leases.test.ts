@@ -262,6 +262,19 @@ describe('a reply', () => {
     },
   );
 
+  test('to a write waits for the view only if an earlier commit may have turned the setting on', async () => {
+    deliver([bucket('disks')]);
+    log.committedTo = feed.position + 1;
+    expect(holds.noted()).toBeUndefined();
+    log.committedTo += 1;
+    const reply = send('DeleteObject', { Bucket: 'disks', Key });
+    await clock.advance(5);
+    deliver([bucket('disks', LEASE_MS)]);
+    await clock.advance(HOLD_MS);
+    deliver([object(Key)]);
+    expect(await waits(reply)).toBe(true);
+  });
+
   test.each([
     ['an access key', subjects.accessKeySubject('KEY'), 'GetObject', 'AccessDenied', true],
     ['an access key', subjects.accessKeySubject('KEY'), 'AdminRevokeKey', '', true],
