@@ -20,8 +20,12 @@ import type {
 
 export type {
   ListedFields,
+  ChangeHolds,
+  LeasedRecord,
+  LeasedRecords,
   ListEntry,
   ListPage,
+  Revealed,
   VersionEntry,
   VersionPage,
   VersionQuery,

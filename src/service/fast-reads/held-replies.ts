@@ -8,7 +8,7 @@ import type { OperationCall, OperationHandler, OperationReply } from '../../bus/
 import { parseCopySource } from '../../contracts/copy-source.ts';
 import { type OperationName, operations, type RequestOf } from '../../contracts/operations.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
-import type { Revealed } from '../../metadata/metadata-store.ts';
+import type { Revealed } from '../../objects/object-store.ts';
 import { accessKeyIdOf, isRefusal } from '../access/current-view.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
 

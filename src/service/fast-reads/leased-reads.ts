@@ -5,7 +5,7 @@
 
 import type { OperationCall, OperationHandler } from '../../bus/rpc/operation.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
-import type { LeasedRecord, LeasedRecords } from '../../metadata/metadata-store.ts';
+import type { LeasedRecord, LeasedRecords } from '../../objects/object-store.ts';
 import { discardReply } from '../handler.ts';
 
 const leasedRecords = new WeakMap<OperationCall, LeasedRecord>();
