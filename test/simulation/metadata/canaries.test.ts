@@ -8,6 +8,8 @@ const { BusConnection } = await import('../../../src/bus/connection.ts');
 const { LeaderProof } = await import('../../../src/bus/jetstream/leader-proof.ts');
 const { StreamAdmin } = await import('../../../src/bus/jetstream/stream-admin.ts');
 const { StreamClient } = await import('../../../src/bus/jetstream/stream-client.ts');
+const { ChangeHolds } = await import('../../../src/metadata/leases/change-holds.ts');
+const { ReadLease } = await import('../../../src/metadata/leases/read-lease.ts');
 const { MetadataLog } = await import('../../../src/metadata/log/metadata-log.ts');
 const { ViewFeed } = await import('../../../src/metadata/log/view-feed.ts');
 const { ViewFollower } = await import('../../../src/metadata/log/view-follower.ts');
@@ -15,6 +17,8 @@ const { ViewComparison } = await import('../../../src/metadata/quorum/view-compa
 const { encodeRecord } = await import('../../../src/metadata/records/record-codec.ts');
 const { TRUNCATION_SUBJECT } = await import('../../../src/metadata/subjects.ts');
 const { ViewWriter } = await import('../../../src/metadata/view/view-writer.ts');
+const { LeasedBucket } = await import('./leased-bucket.ts');
+const { SimProcess } = await import('./sim-process.ts');
 
 const HISTORIES_MAX = 100;
 jest.setTimeout(600_000);
@@ -215,4 +219,46 @@ test('a commit that is sent again has another id', async () => {
   expect(await caught([[StreamClient, 'append', rename]], { seed: 2, misfortunes: ['losses'] })).toMatch(
     NO_ORDER,
   );
+});
+
+/** Write-once keys that are read often, on nodes whose views fall behind. */
+const LEASED = { leaseMs: 1_000, operations: 400, clients: 16, paceMs: 400, keys: 2, keep: 10_000 };
+
+test('leases: no reply waits', async () => {
+  const plants = [[ChangeHolds, 'wait', () => () => undefined]];
+  expect(await caught(plants, { ...LEASED, misfortunes: ['held-up'] })).toMatch(NO_ORDER);
+});
+
+test('leases: a write waits, but a read or listing that shows it does not', async () => {
+  const writing = new AsyncLocalStorage();
+  const write = (honest) =>
+    function (...parameters) {
+      return writing.run(true, () => honest.apply(this, parameters));
+    };
+  const wait = (honest) =>
+    function (revealed) {
+      return writing.getStore() === true ? honest.call(this, revealed) : undefined;
+    };
+  const plants = [
+    [LeasedBucket, 'write', write],
+    [ChangeHolds, 'wait', wait],
+  ];
+  expect(await caught(plants, { ...LEASED, seed: 2, misfortunes: ['held-up'] })).toMatch(NO_ORDER);
+});
+
+test('leases: a lease counts from the end of its barrier', async () => {
+  const fromEnd = (honest) =>
+    function (began, sequence) {
+      const { clock } = SimProcess.running;
+      return honest.call(this, { monotonicMs: clock.monotonicMs(), wallMs: clock.nowMs() }, sequence);
+    };
+  const plants = [[ReadLease, 'grant', fromEnd]];
+  expect(await caught(plants, { ...LEASED, seed: 2, leaseMs: 100, misfortunes: ['distant'] })).toMatch(
+    NO_ORDER,
+  );
+});
+
+test('leases: one clock runs at a tenth of the rate of the others', async () => {
+  const shape = { ...LEASED, leaseMs: 100, clockRates: [1, 1, 0.1], misfortunes: ['distant'] };
+  expect(await caught([], shape)).toMatch(NO_ORDER);
 });

@@ -21,3 +21,20 @@ test('a seed is a history: run twice it is the same to the last step', async () 
   const [one, two] = [await new World({ seed: 3 }).run(), await new World({ seed: 3 }).run()];
   expect(two).toEqual(one);
 }, 600_000);
+
+const leasedCount = Math.ceil(count / 4);
+
+test(`${leasedCount} histories of write-once keys: reads under a lease are linearizable`, async () => {
+  let leasedReads = 0;
+  for (let seed = first; seed < first + leasedCount; seed += 1) {
+    const report = await new World({
+      seed,
+      leaseMs: seed % 2 === 0 ? 200 : 1_000,
+      operations: 300,
+      paceMs: 600,
+    }).run();
+    leasedReads += report.leasedReads;
+    expect({ seed, violations: report.violations }).toEqual({ seed, violations: [] });
+  }
+  expect(leasedReads).toBeGreaterThan(leasedCount * 5);
+}, 3_600_000);

@@ -25,7 +25,16 @@ export const MISFORTUNES = [
   'election',
   'slow',
 ] as const;
-export type MisfortuneName = (typeof MISFORTUNES)[number];
+/** Histories with read leases also have a node whose view is steadily behind. */
+export const LEASE_MISFORTUNES = [
+  ...MISFORTUNES,
+  'distant',
+  'distant',
+  'distant',
+  'held-up',
+  'freeze',
+] as const;
+export type MisfortuneName = (typeof LEASE_MISFORTUNES)[number];
 
 /** What a misfortune may reach of the world. */
 interface TroubledWorld {
@@ -80,6 +89,11 @@ export class Nemesis {
         bus.holds = false;
         servers.lagMs = 0;
       };
+    },
+    distant: () => {
+      const { bus, nodes } = this.#world;
+      bus.distant = { process: this.#chance.pick(nodes).process, delayMs: this.#chance.integer(100, 600) };
+      return () => (bus.distant = undefined);
     },
     slow: () => {
       const { servers } = this.#world;

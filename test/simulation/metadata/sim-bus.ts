@@ -36,6 +36,8 @@ export class SimBus {
   lateness = 0;
   /** Whether commits that would be refused are held up until what they conflict with has left the stream. */
   holds = false;
+  /** Everything that this process is sent arrives this much later. */
+  distant: { readonly process: SimProcess; readonly delayMs: number } | undefined;
   readonly jetstream: SimJetStream;
   readonly #time: SimTime;
   readonly #servers: SimServers;
@@ -195,7 +197,8 @@ export class SimBus {
         isHeard = true;
         if (this.#chance.chance(this.loss)) continue;
         const lateMs = this.#chance.chance(this.lateness / 2) ? LATE_MS * this.#chance.fraction() : 0;
-        client.heardMs = Math.max(client.heardMs, this.#time.nowMs + this.#delayMs());
+        const distanceMs = client.process === this.distant?.process ? this.distant.delayMs : 0;
+        client.heardMs = Math.max(client.heardMs, this.#time.nowMs + this.#delayMs() + distanceMs);
         this.#time.after(client.heardMs + lateMs - this.#time.nowMs, () =>
           client.process.run(() => client.hears.get(token)?.hear({ ...message, subject: message.subject })),
         );

@@ -11,7 +11,7 @@ import type { Random } from '../../../src/platform/random.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { SimTime } from '../protocol/sim-time.ts';
 import type { SimBus } from './sim-bus.ts';
-import { SimProcess } from './sim-process.ts';
+import { SimProcess, type ClockFaults } from './sim-process.ts';
 import type { SimServer } from './sim-servers.ts';
 
 const RESTART_MS = 1_000;
@@ -25,6 +25,7 @@ export interface NodeParts {
   readonly directory: string;
   readonly logger: Logger;
   readonly options: Partial<MetadataOptions>;
+  readonly clockFaults?: ClockFaults | undefined;
 }
 
 export class SimNode {
@@ -40,7 +41,7 @@ export class SimNode {
   constructor(parts: NodeParts) {
     this.id = parts.id;
     this.#parts = parts;
-    this.process = new SimProcess(parts.time);
+    this.process = new SimProcess(parts.time, parts.clockFaults);
     mkdirSync(this.directory);
     this.#run();
   }
@@ -52,7 +53,7 @@ export class SimNode {
   start(): void {
     if (this.process.isAlive) return;
     this.#parts.time.note(`start ${this.id}`);
-    this.process = new SimProcess(this.#parts.time);
+    this.process = new SimProcess(this.#parts.time, this.#parts.clockFaults);
     this.#run();
   }
 
@@ -121,6 +122,7 @@ export class SimNode {
       port: id,
       peerId: `p${id}`,
       startedAt,
+      awaitsLeases: true,
     });
     if (process.isAlive) this.plane = plane;
     this.#parts.time.note(`ready ${id}`);

@@ -4,7 +4,16 @@ import type { Clock } from '../../../src/platform/clock.ts';
 import type { SimTime } from '../protocol/sim-time.ts';
 import { EPOCH_MS } from './sim-jetstream.ts';
 
+export interface ClockFaults {
+  /** How much faster than true time both clocks run. */
+  readonly rate: number;
+  /** The monotonic clock stands still while the process is frozen, as on a suspended machine. */
+  readonly isSuspended: boolean;
+}
+
 export class SimProcess {
+  /** The process of the last event. A planted bug finds its clock here. */
+  static running: SimProcess;
   readonly clock: Clock;
   readonly ended: Promise<'ended'>;
   isAlive = true;
@@ -12,15 +21,20 @@ export class SimProcess {
   readonly #time: SimTime;
   #held: (() => void)[] | undefined;
 
-  constructor(time: SimTime) {
+  #frozenAtMs: number | undefined;
+  #suspendedMs = 0;
+  readonly #isSuspended: boolean;
+
+  constructor(time: SimTime, { rate, isSuspended }: ClockFaults = { rate: 1, isSuspended: false }) {
     this.#time = time;
+    this.#isSuspended = isSuspended;
     this.ended = new Promise((resolve) => (this.#end = resolve));
     this.clock = {
-      nowMs: () => EPOCH_MS + Math.floor(time.nowMs),
-      monotonicMs: () => time.nowMs,
+      nowMs: () => EPOCH_MS + Math.floor(rate * time.nowMs),
+      monotonicMs: () => rate * ((this.#frozenAtMs ?? time.nowMs) - this.#suspendedMs),
       after: (delayMs, action) => {
         let isCancelled = false;
-        const timer = time.after(delayMs, () => this.run(() => !isCancelled && action()));
+        const timer = time.after(delayMs / rate, () => this.run(() => !isCancelled && action()));
         return {
           cancel: () => {
             isCancelled = true;
@@ -45,18 +59,22 @@ export class SimProcess {
   /** Does something in this process: now, when it goes on, or never. */
   run(action: () => void): void {
     if (!this.isAlive) return;
+    SimProcess.running = this;
     if (this.#held === undefined) action();
     else this.#held.push(action);
   }
 
   freeze(): void {
     this.#held ??= [];
+    if (this.#isSuspended) this.#frozenAtMs ??= this.#time.nowMs;
   }
 
   /** Everything that came meanwhile comes at once, in its order. */
   thaw(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
+    this.#suspendedMs += this.#time.nowMs - (this.#frozenAtMs ?? this.#time.nowMs);
+    this.#frozenAtMs = undefined;
     for (const action of held) this.#time.after(0, () => this.run(action));
   }
 

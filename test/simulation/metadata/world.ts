@@ -25,7 +25,8 @@ import {
 } from '../../support/consistency/register-history.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { SimTime } from '../protocol/sim-time.ts';
-import { Nemesis, type MisfortuneName } from './misfortunes.ts';
+import { LeasedBucket } from './leased-bucket.ts';
+import { LEASE_MISFORTUNES, Nemesis, type MisfortuneName } from './misfortunes.ts';
 import { closeAll, onWork, settled } from './real-io.ts';
 import { SimBus } from './sim-bus.ts';
 import { EPOCH_MS } from './sim-jetstream.ts';
@@ -36,6 +37,7 @@ import { SimServers } from './sim-servers.ts';
 const BUCKET = 'sim';
 const NODES = 3;
 const KEEP = 12;
+const CLOCK_RATES = [1, 1.1, 1.05];
 /** They are left alone for long: what is known of them has left the stream. */
 const COLD_KEYS = 15;
 const RACES_MAX = 5;
@@ -65,6 +67,10 @@ export interface WorldOptions {
   readonly misfortunes?: readonly MisfortuneName[];
   /** Ends with the last operation: nothing is healed and compared. For canaries that are caught before. */
   readonly endsEarly?: boolean;
+  /** All keys are write-once, and are also listed. The lease begins with this length, and clients change it. */
+  readonly leaseMs?: number;
+  /** With a lease: how fast the clocks of each node run. Default: as far apart as the manual allows. */
+  readonly clockRates?: readonly number[];
   /** What is set otherwise at every node. */
   readonly plane?: Partial<MetadataOptions>;
   readonly logger?: Logger;
@@ -74,6 +80,7 @@ export interface HistoryReport {
   readonly seed: number;
   readonly operations: number;
   readonly unknown: number;
+  readonly leasedReads: number;
   readonly steps: number;
   readonly simulatedMs: number;
   readonly truncatedTo: number;
@@ -99,6 +106,7 @@ export class World {
   readonly #chance: SeededChance;
   readonly #directory = mkdtempSync(join(existsSync(MEMORY) ? MEMORY : tmpdir(), 'predastore-sim-'));
   readonly #histories = new Map<string, RegisterEvent[]>();
+  readonly #leased: LeasedBucket | undefined;
   #operationsLeft: number;
   #values = 0;
   #unknown = 0;
@@ -111,6 +119,7 @@ export class World {
     this.#options = options;
     this.#operationsLeft = options.operations ?? 150;
     this.#chance = new SeededChance(options.seed);
+    this.#leased = options.leaseMs === undefined ? undefined : new LeasedBucket(BUCKET);
     this.time.settled = settled;
     this.servers = new SimServers(this.time, this.#chance.fork('servers'));
     this.bus = new SimBus(this.time, this.servers, this.#chance.fork('bus'));
@@ -124,6 +133,10 @@ export class World {
         directory: this.#directory,
         logger: options.logger ?? silentLogger,
         options: { streamMessages: options.keep ?? KEEP, ...options.plane },
+        clockFaults: this.#leased && {
+          rate: (options.clockRates ?? CLOCK_RATES)[index]!,
+          isSuspended: id !== 2,
+        },
       });
     });
     onWork((path) => {
@@ -155,6 +168,7 @@ export class World {
       seed: this.#options.seed,
       operations: this.#values,
       unknown: this.#unknown,
+      leasedReads: this.#leased?.leasedReads ?? 0,
       steps: this.time.steps,
       simulatedMs: Math.round(this.time.nowMs),
       truncatedTo: this.servers.all[0]!.stream(METADATA_STREAM).firstSequence - 1,
@@ -175,10 +189,10 @@ export class World {
 
   async #story(): Promise<void> {
     await this.#allReady();
+    await this.#leased?.setLease(this.nodes[0]!.plane!, this.#options.leaseMs!);
     let isQuiet = false;
-    const nemesis = new Nemesis(this, this.#chance.fork('nemesis'), this.#options.misfortunes).run(
-      () => isQuiet,
-    );
+    const { misfortunes = this.#leased && LEASE_MISFORTUNES } = this.#options;
+    const nemesis = new Nemesis(this, this.#chance.fork('nemesis'), misfortunes).run(() => isQuiet);
     const truncation = this.#truncate(() => isQuiet);
     const clients = Array.from({ length: this.#options.clients ?? 6 }, (_, number) => this.#client(number));
     await Promise.all(clients);
@@ -230,12 +244,34 @@ export class World {
   }
 
   async #operate(at: Operation, chance: SeededChance): Promise<void> {
+    if (this.#leased !== undefined && chance.chance(0.6)) return this.#useLease(at, chance);
     const dice = chance.integer(1, 100);
     if (dice <= 20) await this.#put(at);
     else if (dice <= 35) await this.#create(at, chance);
     else if (dice <= 45) await this.#remove(at);
     else if (dice <= 75) await this.#change(at, chance);
     else await this.#get(at);
+  }
+
+  /** Mostly reads, so that the nodes keep their leases. */
+  async #useLease(at: Operation, chance: SeededChance): Promise<void> {
+    const dice = chance.integer(1, 100);
+    if (dice <= 88) await this.#get(at);
+    else if (dice <= 97) await this.#list(at);
+    else {
+      const leaseMs = chance.pick([0, 0.1, 1, 1, 1, 1]) * this.#options.leaseMs!;
+      await this.#attempt(at, 'lease', () => this.#leased!.setLease(at.plane, leaseMs));
+    }
+  }
+
+  /** A listing is a read of every key that it covers. */
+  async #list(at: Operation): Promise<void> {
+    const listing = this.#leased!.list(at.plane, 'key-');
+    const keys = Array.from({ length: this.#options.keys ?? 3 }, (_, index) => `key-${index + 1}`);
+    const read = async (key: string) => ({ kind: 'read', value: (await listing).get(key) }) as const;
+    await Promise.all(
+      keys.map((key) => this.#record({ ...at, key }, { kind: 'read', value: undefined }, () => read(key))),
+    );
   }
 
   async #put(at: Operation): Promise<void> {
@@ -331,7 +367,7 @@ export class World {
   async #get(at: Operation): Promise<Versioned<ObjectRecord> | undefined> {
     let found: Versioned<ObjectRecord> | undefined;
     const isKnown = await this.#record(at, { kind: 'read', value: undefined }, async () => {
-      found = await at.plane.objects.get(addressOf(at));
+      found = await (this.#leased?.get(at.plane, at.key) ?? at.plane.objects.get(addressOf(at)));
       return { kind: 'read', value: found?.record.request };
     });
     return isKnown ? found : undefined;
@@ -342,24 +378,17 @@ export class World {
    * every race, and changed nothing.
    */
   async #record(
-    { process, key, by }: Operation,
+    at: Operation,
     action: RegisterAction,
     work: () => Promise<RegisterAction | undefined>,
   ): Promise<boolean> {
+    const { plane, key, by } = at;
     const beganAt = this.time.nowMs;
     const what = `${by}: ${action.kind} ${key}`;
-    const overdue = this.time.after(OPERATION_LIMIT_MS, () => this.violations.push(`${what} does not end`));
-    let known: RegisterAction | undefined;
-    let isNothing = false;
-    try {
-      const result = await Promise.race([work(), process.ended]);
-      if (result !== 'ended') known = result;
-      isNothing = result === undefined;
-    } catch (error) {
-      if (!isPredastoreError(error) || !TROUBLE.includes(error.code))
-        this.violations.push(`${what} threw ${String((error as Error).stack)}`);
-    }
-    overdue.cancel();
+    const leased = action.kind === 'read' ? undefined : this.#leased;
+    const result = await this.#attempt(at, action.kind, () => leased?.write(plane, key, work) ?? work());
+    const known = result === 'ended' ? undefined : result;
+    const isNothing = result === undefined;
     if (known === undefined) this.#unknown += 1;
     this.time.note(`${what} ${JSON.stringify(known)}`);
     const events = this.#histories.get(key) ?? [];
@@ -372,6 +401,25 @@ export class World {
         by,
       });
     return known !== undefined;
+  }
+
+  /** `ended`: the node died, or the cluster was in trouble. */
+  async #attempt<T>(
+    { process, key, by }: Operation,
+    kind: string,
+    work: () => Promise<T>,
+  ): Promise<T | 'ended'> {
+    const what = `${by}: ${kind} ${key}`;
+    const overdue = this.time.after(OPERATION_LIMIT_MS, () => this.violations.push(`${what} does not end`));
+    try {
+      return await Promise.race([work(), process.ended]);
+    } catch (error) {
+      if (!isPredastoreError(error) || !TROUBLE.includes(error.code))
+        this.violations.push(`${what} threw ${String((error as Error).stack)}`);
+      return 'ended';
+    } finally {
+      overdue.cancel();
+    }
   }
 
   get #paceMs(): number {
@@ -393,7 +441,7 @@ export class World {
         let isKnown = false;
         for (let tries = 0; tries < 3 && !isKnown; tries += 1)
           isKnown = await this.#record(at, { kind: 'read', value: undefined }, async () => {
-            const found = await at.plane.objects.get(addressOf(at));
+            const found = await (this.#leased?.get(at.plane, key) ?? at.plane.objects.get(addressOf(at)));
             return { kind: 'read', value: found?.record.request };
           });
         if (!isKnown) this.violations.push(`${key} cannot be read at node ${node.id} after all was healed`);
