@@ -37,6 +37,8 @@ export interface FrontOptions extends FrontCertificate {
   readonly host: string;
   readonly port: number;
   readonly connectionsMax: number;
+  /** Do not bind the address, but take connections from the front of another thread that has bound it. */
+  readonly assists?: boolean | undefined;
   /** What a client gets that does not begin with TLS. */
   readonly refusal: Buffer;
   readonly logger: Logger;
@@ -77,8 +79,12 @@ export class TlsFront {
     const threads = Math.min(THREADS_MAX, Math.ceil(availableParallelism() / CORES_PER_THREAD));
     const coreClosed = new Promise<void>((resolve) => (this.#settleClosed = resolve));
     this.closed = coreClosed.then(() => this.#fallback.drained());
-    this.#front = core.frontOpen(this.#onEvent, ip, port, connectionsMax, threads, refusal);
+    this.#front =
+      options.assists === true
+        ? core.frontOpen(this.#onEvent, '', 0, connectionsMax, 1, refusal)
+        : core.frontOpen(this.#onEvent, ip, port, connectionsMax, threads, refusal);
     this.#secureCore(options);
+    if (options.assists === true) core.frontAssist(this.#front, ip, port);
   }
 
   readonly #onEvent = (event: number, line: number, value: number, payload: Buffer = NOTHING): void => {

@@ -20,7 +20,7 @@ mod quic;
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 10.0;
+const EDITION: f64 = 11.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)
@@ -45,6 +45,7 @@ pub unsafe extern "C" fn napi_register_module_v1(
     node::export(env, exports, "newCrc64nvme", node::entry!(checksum::new_crc64nvme));
     node::export(env, exports, "crc64nvme", node::entry!(checksum::crc64nvme));
     node::export(env, exports, "frontOpen", node::entry!(front::open));
+    node::export(env, exports, "frontAssist", node::entry!(front::assistants::assist));
     node::export(env, exports, "frontPort", node::entry!(front::port));
     node::export(env, exports, "frontSecure", node::entry!(front::secure));
     node::export(env, exports, "frontWrite", node::entry!(front::write));

@@ -3,6 +3,7 @@
 //! JavaScript reads that socket as any other. What it writes comes by `frontWrite`, which spares two copies through the kernel.
 //! Clients and certificates that only OpenSSL supports are served by Node.js, which gets the TCP socket itself.
 
+pub mod assistants;
 mod buffers;
 mod connection;
 mod failure;
@@ -51,13 +52,16 @@ impl Front {
 }
 
 /// `frontOpen(listener, ip, port, connections, threads, refusal)`: has no certificate until `frontSecure`.
+/// With an empty `ip` it listens nowhere, and gets its connections after `frontAssist`.
 pub fn open(call: &mut Call) -> Answer {
     let config = config(Vec::new(), Vec::new(), 12)?;
-    let ip: IpAddr = call.text(1)?.parse().map_err(|_| "an IP address is expected")?;
     let (connections, threads) = (call.number(3)?, call.number(4)?);
     let refusal = call.memory(5)?.to_vec();
-    let listener = listen(SocketAddr::new(ip, call.number(2)? as u16)).map_err(|error| error.to_string())?;
-    let port = listener.local_addr().map_err(|error| error.to_string())?.port();
+    let wanted = if call.text(1)?.is_empty() { None } else { Some(address_of(call)?) };
+    let listener = wanted.map(listen).transpose().map_err(|error| error.to_string())?;
+    let address =
+        listener.as_ref().map(TcpListener::local_addr).transpose().map_err(|error| error.to_string())?;
+    let port = address.map_or(0, |address| address.port());
     let mailboxes =
         (0..FIRST_THREAD + threads.max(1) as usize).map(|_| Mailbox::new()).collect::<io::Result<Vec<_>>>();
     let shared = Arc::new(Shared {
@@ -72,13 +76,17 @@ pub fn open(call: &mut Call) -> Answer {
         events: Mutex::default(),
         lines: Mutex::default(),
         numbered: AtomicU32::new(0),
+        assistants: Mutex::default(),
     });
+    if let Some(address) = address {
+        assistants::register(address, &shared);
+    }
     let source = shared.clone();
     let mut home = None;
     let at_home = &mut home;
     Bridge::build(call, shared.clone(), move |notifier| {
         let gate = Gate { shared: source.clone(), notifier };
-        let mut listener = Some(listener);
+        let mut listener = listener;
         *at_home = Some(Worker::new(gate.clone(), HOME, None)?);
         source.running.store(source.mailboxes.len(), Ordering::SeqCst);
         let start = |at| {
@@ -89,6 +97,12 @@ pub fn open(call: &mut Call) -> Answer {
     })?;
     Home::settle(call, Box::new(home.ok_or("no worker")?))?;
     call.wrap(Front { shared, port })
+}
+
+/// Arguments 1 and 2 of the call.
+fn address_of(call: &mut Call) -> Result<SocketAddr, Refusal> {
+    let ip: IpAddr = call.text(1)?.parse().map_err(|_| "an IP address is expected")?;
+    Ok(SocketAddr::new(ip, call.number(2)? as u16))
 }
 
 /// `frontPort(front)`
@@ -222,6 +236,8 @@ pub struct Shared {
     /// By the number that JavaScript knows them by.
     lines: Mutex<HashMap<u32, Weak<Line>>>,
     numbered: AtomicU32,
+    /// The fronts of other JavaScript threads that take the connections of this one.
+    assistants: Mutex<Vec<Weak<Shared>>>,
 }
 
 impl Shared {

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use rustls::server::UnbufferedServerConnection;
 
+use super::assistants::least_busy;
 use super::connection::{guarded, Connection, Memory, Turn};
 use super::failure::{Failure, Reason};
 use super::line::Line;
@@ -244,14 +245,23 @@ impl Worker {
                 Err(error) => return self.pause_accepting(error),
             };
             let shared = self.gate.shared.clone();
-            if shared.open.fetch_add(1, Ordering::SeqCst) >= shared.open_max {
-                shared.open.fetch_sub(1, Ordering::SeqCst);
+            let (assistant, open_elsewhere) = least_busy(&shared);
+            if shared.open.load(Ordering::SeqCst) + open_elsewhere >= shared.open_max {
                 let detail = format!("{} connections are open", shared.open_max);
                 self.gate.refuse(peer, Failure::new(Reason::ConnectionLimit, detail));
                 continue;
             }
             self.accepted += 1;
-            let arrival = Arrival::Client(socket, peer);
+            let mut arrival = Arrival::Client(socket, peer);
+            if let Some(assistant) = assistant {
+                assistant.open.fetch_add(1, Ordering::SeqCst);
+                // An assistant that has just ended leaves the client to this front.
+                match assistant.mailboxes[FIRST_THREAD].post(arrival) {
+                    Some(returned) => arrival = returned,
+                    None => continue,
+                }
+            }
+            shared.open.fetch_add(1, Ordering::SeqCst);
             if let Some(Arrival::Client(socket, peer)) =
                 shared.mailboxes[self.thread_for(self.accepted)].post(arrival)
             {
