@@ -3,7 +3,7 @@
 // cores, so the script also prints that limit (one second divided by the thread's time for a request).
 //
 //   node dist/scripts/bench/node-cpu.js [--nodes 1|3] [--cases get,range,put] [--connections 16]
-//     [--seconds 3] [--s3 'workers = 1'] [--no-profile] [--keep-profiles DIRECTORY]
+//     [--seconds 3] [--warm-up 10] [--s3 'workers = 1'] [--no-profile] [--keep-profiles DIRECTORY]
 //
 // It starts a cluster in a temporary directory and sends all requests to node 1 over HTTPS. Linux only.
 
@@ -50,6 +50,7 @@ const { values } = parseArgs({
     cases: { type: 'string', default: 'get,range,put' },
     connections: { type: 'string', default: '16' },
     seconds: { type: 'string', default: '3' },
+    'warm-up': { type: 'string', default: '10' },
     network: { type: 'string', default: '127.48.1' },
     s3: { type: 'string', default: '' },
     'no-profile': { type: 'boolean', default: false },
@@ -135,7 +136,7 @@ async function measure(cluster: LocalCluster, name: string, profileFile: string)
     onEnd: () => void (after = threadTimesOf(pid)),
   });
   // The profiler slows the thread down, so the times come from a run without it.
-  const result = await run(durationMs);
+  const result = await run(Number(values['warm-up']) * 1000);
   const mainUs = printThreads(name, result, timesSince(before, after));
   if (values['no-profile']) return;
   console.log('  parts of the main thread:');

@@ -39,6 +39,7 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
     clock: systemClock,
     random: systemRandom,
     log,
+    logLevel,
     metrics: createMetrics(),
     tracer: tracing?.tracer,
   };

@@ -23,6 +23,21 @@ export interface Readiness {
   readonly reason?: string;
 }
 
+/** The parts of a request and its response that joining needs. A worker thread can pass them on. */
+export interface JoinHttpRequest extends AsyncIterable<Uint8Array> {
+  readonly url?: string | undefined;
+  readonly method?: string | undefined;
+  readonly headers: { readonly 'content-length'?: string | undefined };
+  readonly socket: { readonly remoteAddress?: string | undefined; readonly encrypted?: boolean };
+}
+
+export interface JoinHttpResponse {
+  writeHead(status: number, headers: Record<string, string | number>): unknown;
+  end(text: string): unknown;
+}
+
+export type JoinHandler = (request: JoinHttpRequest, response: JoinHttpResponse) => Promise<boolean>;
+
 export interface NodeRouteOptions {
   readonly client: S3Client;
   readonly logger: Logger;
@@ -36,7 +51,7 @@ export interface NodeRouteOptions {
   /** What `/-/console` is answered with; absent: 404. */
   readonly console?: ConsolePages;
   /** Answers `/-/join/…`, or resolves with false for a 404. It authenticates its requests itself. */
-  readonly join?: ((request: IncomingMessage, response: ServerResponse) => Promise<boolean>) | undefined;
+  readonly join?: JoinHandler | undefined;
 }
 
 const BEARER = /^Bearer(?: +|$)(.*)$/i;

@@ -23,7 +23,14 @@ interface HeldRequest {
   readonly resolve: (served: Promise<void> | undefined) => void;
 }
 
+/** The gates of other threads, which hold and drain together with this one. */
+export interface GateFollower {
+  setHeld(isHeld: boolean): void;
+  drain(limitMs: number): Promise<boolean>;
+}
+
 export class RequestGate {
+  follower: GateFollower | undefined;
   readonly #clock: Clock;
   readonly #held: HeldRequest[] = [];
   readonly #whenIdle = new Set<() => void>();
@@ -41,6 +48,11 @@ export class RequestGate {
     return this.#hasExpired ? 'refusing' : 'holding';
   }
 
+  /** Whether no S3 request is running on this thread. */
+  get isIdle(): boolean {
+    return this.#running === 0;
+  }
+
   /** Calls `serve` now, or after the release. Probes are never held. */
   pass(request: IncomingMessage, response: ServerResponse, serve: () => Promise<void>): Promise<void> {
     if (this.#holds === 0 || PROBE_URL.test(request.url ?? '')) return this.#run(request, serve);
@@ -53,6 +65,7 @@ export class RequestGate {
   /** Holds new requests until every returned function has been called. */
   hold(): () => void {
     this.#holds += 1;
+    this.follower?.setHeld(true);
     this.#expiry ??= this.#clock.after(HOLD_MAX_MS, () => this.#expire());
     let isReleased = false;
     return () => {
@@ -65,6 +78,11 @@ export class RequestGate {
 
   /** Resolves with whether the running S3 requests ended within `limitMs`. */
   async drain(limitMs: number): Promise<boolean> {
+    const ended = await Promise.all([this.#drainOwn(limitMs), this.follower?.drain(limitMs)]);
+    return !ended.includes(false);
+  }
+
+  async #drainOwn(limitMs: number): Promise<boolean> {
     if (this.#running === 0) return true;
     let waiter = (): void => undefined;
     const idle = new Promise<void>((resolve) => this.#whenIdle.add((waiter = resolve)));
@@ -99,6 +117,7 @@ export class RequestGate {
   }
 
   #open(): void {
+    this.follower?.setHeld(false);
     this.#expiry?.cancel();
     this.#expiry = undefined;
     this.#hasExpired = false;

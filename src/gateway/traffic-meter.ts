@@ -33,6 +33,15 @@ export class TrafficMeter {
     this.#busyMs += elapsedMs;
   }
 
+  /** Adds what the meter of another thread has counted. */
+  add(traffic: Traffic): void {
+    this.#requests += traffic.requests;
+    this.#errors += traffic.errors;
+    this.#receivedBytes += traffic.receivedBytes;
+    this.#sentBytes += traffic.sentBytes;
+    this.#busyMs += traffic.busyMs;
+  }
+
   /** What was counted since it was last taken. */
   take(): Traffic {
     const taken = {

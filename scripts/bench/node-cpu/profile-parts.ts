@@ -8,6 +8,8 @@ import type { CpuProfile } from '../flame-graph.ts';
 /** Work without a JavaScript frame: the event loop, socket reads, TLS decryption and the HTTP parser. */
 const NATIVE = 'event loop, native reads';
 const OTHER = 'other';
+/** The thread waits, or starts the profiler. */
+const NO_WORK = / \(idle\)$|^node:inspector/;
 
 /** The first match counts. The text is the file of a frame, a space and its function. */
 const RULES: readonly (readonly [part: string, frame: RegExp])[] = [
@@ -22,6 +24,7 @@ const RULES: readonly (readonly [part: string, frame: RegExp])[] = [
     /prom-client|prometheus|\/src\/(access-log|observability|gateway\/(access-record|running-|traffic-))/,
   ],
   ['gateway', /\/src\/gateway\//],
+  ['channel to workers', /\/src\/gateway-workers\//],
   ['admission', /\/src\/(admission|rate-limits)\//],
   ['service, authorization', /\/src\/(service|auth|buckets|bus\/rpc)\//],
   ['view, commits', /\/src\/metadata\//],
@@ -35,8 +38,9 @@ export function partsOf({ nodes, samples }: CpuProfile): ReadonlyMap<string, num
   const partById = new Map<number, string>();
   const visit = (id: number, outer: string): void => {
     const node = byId.get(id);
-    if (node === undefined || node.callFrame.functionName === '(idle)') return;
+    if (node === undefined) return;
     const frame = `${node.callFrame.url} ${node.callFrame.functionName}`;
+    if (NO_WORK.test(frame)) return;
     const part = RULES.find(([, pattern]) => pattern.test(frame))?.[0] ?? outer;
     partById.set(id, part);
     for (const child of node.children ?? []) visit(child, part);

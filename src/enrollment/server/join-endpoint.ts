@@ -5,10 +5,10 @@
 //   2. The size, the duration and the number of concurrent requests are limited.
 //   3. No part of a request or a reply is logged, except for the token id and the address.
 
-import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isS3Error } from '../../contracts/s3-errors.ts';
 import { collect } from '../../core/body.ts';
 import { errorCodeOf, isPredastoreError, PredastoreError } from '../../core/errors.ts';
+import type { JoinHttpRequest, JoinHttpResponse } from '../../gateway/node-routes.ts';
 import { within } from '../../platform/clock.ts';
 import type { ServedCertificate } from '../../pki/served-certificate.ts';
 import {
@@ -37,9 +37,9 @@ export class JoinEndpoint {
   }
 
   /** Resolves with false, and sends nothing, if the endpoint is closed to this request. */
-  readonly answer = async (request: IncomingMessage, response: ServerResponse): Promise<boolean> => {
+  readonly answer = async (request: JoinHttpRequest, response: JoinHttpResponse): Promise<boolean> => {
     const { url = '', method, socket } = request;
-    const isEncrypted = 'encrypted' in socket && socket.encrypted === true;
+    const isEncrypted = socket.encrypted === true;
     if (!isEncrypted || (method !== 'GET' && method !== 'POST')) return false;
     const tokenId = url.slice(JOIN_PATH.length);
     this.#running += 1;
@@ -56,7 +56,7 @@ export class JoinEndpoint {
     return true;
   };
 
-  async #replyTo(request: IncomingMessage, tokenId: string): Promise<object> {
+  async #replyTo(request: JoinHttpRequest, tokenId: string): Promise<object> {
     const parts = this.#parts;
     if (request.method === 'GET')
       return endorse(fingerprintOf(this.#certificate.current.cert), parts.authority);
@@ -69,7 +69,7 @@ export class JoinEndpoint {
     return admitMachine(parts, tokenId, body);
   }
 
-  #sendError(response: ServerResponse, error: unknown, from: string | undefined): void {
+  #sendError(response: JoinHttpResponse, error: unknown, from: string | undefined): void {
     const { log } = this.#parts;
     if (isS3Error(error)) {
       log.warn('refused a request to join', { from, reason: error.message });
@@ -82,7 +82,7 @@ export class JoinEndpoint {
   }
 }
 
-async function readRequest(request: IncomingMessage): Promise<JoinRequest> {
+async function readRequest(request: JoinHttpRequest): Promise<JoinRequest> {
   const malformed = refusal('the request is malformed. Install the same release as on the nodes.');
   if (!(Number(request.headers['content-length']) <= JOIN_REQUEST_BYTES_MAX)) throw malformed;
   const body = await collect(request, JOIN_REQUEST_BYTES_MAX).catch((error: unknown) => {
@@ -98,7 +98,7 @@ async function readRequest(request: IncomingMessage): Promise<JoinRequest> {
   return value as JoinRequest;
 }
 
-function send(response: ServerResponse, status: number, document: object): void {
+function send(response: JoinHttpResponse, status: number, document: object): void {
   const text = JSON.stringify(document);
   response.writeHead(status, {
     'Content-Type': 'application/json',

@@ -1,0 +1,45 @@
+// Creates the worker threads of the gateway (`[s3] workers`), and starts them behind the HTTPS listener.
+
+import type { Config, NodeConfig } from '../../config/config.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import type { RequestGate } from '../../gateway/request-gate.ts';
+import type { ListenAddress } from '../../gateway-workers/protocol.ts';
+import { WorkerPool } from '../../gateway-workers/worker-pool.ts';
+import { nativeCore } from '../../native/addon.ts';
+import type { ServedCertificate } from '../../pki/served-certificate.ts';
+
+interface WorkersPlan {
+  readonly config: Config;
+  readonly node: NodeConfig;
+  readonly certificate: ServedCertificate | undefined;
+}
+
+/** Undefined if the main thread serves all requests. */
+export function createGatewayWorkers(
+  { config, node, certificate }: WorkersPlan,
+  { gate, consoleDirectory }: { readonly gate: RequestGate; readonly consoleDirectory: string },
+  { clock, log, metrics, logLevel = 'silent' }: Runtime,
+): WorkerPool | undefined {
+  const count = config.s3.workers;
+  // Without TLS the configuration has already warned that the setting has no effect.
+  if (count === 0 || certificate === undefined) return undefined;
+  const logger = log.child({ part: 'gateway' });
+  if (nativeCore === null) {
+    logger.warn('[s3] workers has no effect without the native core: the main thread serves all requests');
+    return undefined;
+  }
+  const settings = { node: node.id, logLevel, configuredKeys: config.credentials, consoleDirectory };
+  return new WorkerPool({ count, settings, gate, clock, logger, metrics });
+}
+
+export async function startGatewayWorkers(
+  workers: WorkerPool,
+  { config, certificate }: WorkersPlan,
+  address: ListenAddress,
+): Promise<void> {
+  const minVersion = config.s3.minTlsVersion;
+  certificate?.follow(({ key, cert }) =>
+    workers.secure({ key: String(key), cert: String(cert), minVersion }),
+  );
+  await workers.start(address);
+}

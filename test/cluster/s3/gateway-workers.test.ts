@@ -1,0 +1,215 @@
+// With `[s3] workers`, worker threads serve the HTTPS port, and the node still behaves as one gateway.
+
+import { createHash, randomBytes, X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { connect } from 'node:tls';
+import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { nativeCore } from '../../../src/native/addon.ts';
+import { ensureCertificates } from '../../../src/pki/certificates.ts';
+import { openS3Authority } from '../../../src/pki/s3-authority.ts';
+import { systemClock } from '../../../src/platform/clock.ts';
+import { loadMasterKey } from '../../../src/platform/master-key.ts';
+import { systemRandom } from '../../../src/platform/random.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import type { S3Wire, WireRequest } from '../../support/faults/s3-wire.ts';
+import { until } from '../../support/until.ts';
+
+const Bucket = 'photos';
+const LARGE = randomBytes(24_000_000);
+const RESERVED = 'predastore_admission_reserved_bytes';
+const directory = mkdtempSync(join(tmpdir(), 'predastore-workers-'));
+const [accessLog, crashFile] = [join(directory, 'access.log'), join(directory, 'crash')];
+/** Every gateway worker throws while the file exists. */
+const CRASH_HOOK = `if (require('node:worker_threads').workerData?.worker !== undefined)
+  setInterval(() => {
+    if (require('node:fs').existsSync(${JSON.stringify(crashFile)})) throw new Error('injected bug');
+  }, 50).unref();`;
+
+let cluster: TestCluster;
+let wire: S3Wire;
+
+beforeAll(async () => {
+  const hook = join(directory, 'hook.cjs');
+  writeFileSync(hook, CRASH_HOOK);
+  process.env['NODE_OPTIONS'] = `${process.env['NODE_OPTIONS'] ?? ''} --require ${hook}`;
+  const config = `[access_log]\nfile = "${accessLog}"`;
+  const shape = { nodes: 1, dataShards: 1, parityShards: 0 };
+  cluster = await TestCluster.start({ ...shape, s3: 'workers = 2', config, logLevel: 'debug' });
+  wire = cluster.wire(1, { silenceMs: 60_000 });
+  await cluster.s3(1).send(new CreateBucketCommand({ Bucket }));
+  await wire.send({ method: 'PUT', path: `/${Bucket}/large`, body: LARGE });
+}, 120_000);
+afterAll(async () => {
+  wire.close();
+  await cluster.close();
+  rmSync(directory, { recursive: true });
+}, 60_000);
+
+async function metric(series: string): Promise<number> {
+  const lines = (await cluster.probe(1, '/-/metrics')).split('\n');
+  expect(lines.length).toBeGreaterThan(1);
+  return Number(lines.find((line) => line.startsWith(`${series} `))?.slice(series.length) ?? 0);
+}
+
+/** A request on a connection of its own. `cut` resolves with whether it ended without a whole reply. */
+function begin(request: WireRequest) {
+  const own = cluster.wire(1, { silenceMs: 60_000 });
+  const cut = own.send(request).then(
+    () => false,
+    () => true,
+  );
+  return { cut, close: () => own.close() };
+}
+
+/** An upload that stops halfway and a download that is not read, once both are running. */
+async function stalledTransfers() {
+  let onHead: (response: IncomingMessage) => void = () => undefined;
+  const head = new Promise<IncomingMessage>((resolve) => (onHead = resolve));
+  const download = begin({ method: 'GET', path: `/${Bucket}/large`, onHead: (it) => onHead(it.pause()) });
+  const response = await head;
+  const halfway = new Promise(() => undefined);
+  const upload = begin({ method: 'PUT', path: `/${Bucket}/cut`, body: LARGE, halfway });
+  await until(async () => (await metric('predastore_s3_in_flight')) === 2 && (await metric(RESERVED)) > 0);
+  return { download, upload, response };
+}
+
+/** Sends a request, and finds in the log which thread has served it. */
+async function threadServing(client: S3Wire): Promise<number | 'main'> {
+  const { headers } = await client.send({ method: 'GET', path: '/' });
+  const entry = new RegExp(`^.*"${String(headers['x-amz-request-id'])}".*"S3 request"}$`, 'm');
+  await until(async () => entry.test(await cluster.log(1)), 5_000);
+  return JSON.parse(entry.exec(await cluster.log(1))![0]).worker ?? 'main';
+}
+
+async function untilNothingIsHeld(): Promise<void> {
+  await until(async () => (await metric('predastore_s3_in_flight')) + (await metric(RESERVED)) === 0, 10_000);
+  expect((await wire.send({ method: 'HEAD', path: `/${Bucket}/cut` })).status).toBe(404);
+}
+
+test.each([0, 100, 65_536, 65_537, 3_000_000])(
+  'concurrent objects of %i bytes come back unchanged',
+  async (size) => {
+    const s3 = cluster.s3(1);
+    const roundTrip = async (_: unknown, index: number): Promise<boolean> => {
+      const [Key, bytes] = [`${size}/${index}`, randomBytes(size)];
+      // The SDK sends a stream in chunks, with its checksum in a trailer.
+      const Body = index % 2 === 0 || size === 0 ? bytes : Readable.from([bytes]);
+      await s3.send(new PutObjectCommand({ Bucket, Key, Body, ContentLength: size }));
+      const reply = await s3.send(new GetObjectCommand({ Bucket, Key }));
+      return bytes.equals(await reply.Body!.transformToByteArray()) && reply.ChecksumCRC32 !== undefined;
+    };
+    expect(await Promise.all(Array.from({ length: 6 }, roundTrip))).not.toContain(false);
+  },
+  60_000,
+);
+
+test('an error keeps its code and its fields', async () => {
+  const headers = { 'content-md5': createHash('md5').update('other').digest('base64') };
+  const reply = await wire.send({
+    method: 'PUT',
+    path: `/${Bucket}/bad`,
+    headers,
+    body: Buffer.from('body'),
+  });
+  expect(reply.body.toString()).toMatch(/<Code>BadDigest<.*<CalculatedDigest>/);
+});
+
+test('metrics and the access log count the requests of all threads', async () => {
+  const series = 'predastore_s3_requests_total{operation="HeadObject",status="200"}';
+  const before = await metric(series);
+  await Promise.all(
+    Array.from({ length: 20 }, () => wire.send({ method: 'HEAD', path: `/${Bucket}/large` })),
+  );
+  expect(await metric(series)).toBe(before + 20);
+  await until(() => Promise.resolve(readFileSync(accessLog, 'utf8').match(/HeadObject/g)?.length === 20));
+});
+
+test('a revoked key is refused at once on every connection', async () => {
+  const made = JSON.parse((await cluster.predastore('key', 'create', '--json')).text);
+  const s3 = cluster.s3(1, 1, { accessKeyId: made.access_key_id, secretAccessKey: made.secret_access_key });
+  const read = () => s3.send(new GetObjectCommand({ Bucket, Key: 'missing' })).catch(({ name }) => name);
+  const outcomes = async () => new Set(await Promise.all([read(), read(), read(), read()]));
+  expect(await outcomes()).toEqual(new Set(['NoSuchKey']));
+  await cluster.predastore('key', 'revoke', made.access_key_id);
+  expect(await outcomes()).toEqual(new Set(['InvalidAccessKeyId']));
+}, 60_000);
+
+test('clients that go away release their memory', async () => {
+  const { download, upload } = await stalledTransfers();
+  download.close();
+  upload.close();
+  await untilNothingIsHeld();
+}, 60_000);
+
+test('every thread presents a renewed certificate', async () => {
+  const { hostname: host, port } = new URL(cluster.endpoint(1));
+  const files = await ensureCertificates({
+    directory: join(cluster.directory, 'certs'),
+    hosts: [host, 'renewed.example.org'],
+    authority: await openS3Authority(await loadMasterKey(join(cluster.directory, 'encryption.key'))),
+    clock: systemClock,
+    random: systemRandom,
+  });
+  const { serialNumber } = new X509Certificate(readFileSync(files.certFile));
+  process.kill((await cluster.pidOf(1))!, 'SIGHUP');
+  const ca = readFileSync(files.caFile);
+  await until(async () => {
+    const sockets = Array.from({ length: 30 }, () => connect({ host, port: Number(port), ca }));
+    await Promise.all(sockets.map((socket) => once(socket, 'secureConnect')));
+    const serials = sockets.map((socket) => socket.getPeerCertificate().serialNumber);
+    for (const socket of sockets) socket.destroy();
+    return serials.every((serial) => serial === serialNumber);
+  }, 20_000);
+  expect(await cluster.log(1)).toContain('reloaded the TLS certificate');
+}, 60_000);
+
+if (nativeCore === null) {
+  test('without the native core the node warns that the setting has no effect', async () => {
+    expect(await cluster.log(1)).toContain('[s3] workers has no effect without the native core');
+  });
+} else {
+  describe('with the native core', () => {
+    test('connections are spread over the workers', async () => {
+      const own = cluster.wire(1, { silenceMs: 60_000 });
+      const threads = await Promise.all(Array.from({ length: 40 }, () => threadServing(own)));
+      own.close();
+      expect(new Set(threads)).toEqual(new Set([1, 2]));
+    }, 60_000);
+
+    test('workers that crash release their memory, are reported and come back; the port stays open', async () => {
+      const { download, upload, response } = await stalledTransfers();
+      writeFileSync(crashFile, '');
+      await until(async () => (await metric('predastore_s3_worker_failures_total')) >= 2);
+      response.resume();
+      expect([await download.cut, await upload.cut]).toEqual([true, true]);
+      const single = cluster.wire(1, { silenceMs: 60_000, socketsMax: 1 });
+      await until(async () => (await threadServing(single)) === 'main');
+      rmSync(crashFile);
+      await until(async () => (await metric('predastore_s3_workers')) === 2);
+      await until(async () => (await threadServing(single)) !== 'main', 20_000);
+      single.close();
+      await untilNothingIsHeld();
+      expect(await cluster.log(1)).toMatch(/injected bug.*a gateway worker has failed/);
+    }, 60_000);
+  });
+}
+
+test('a node that stops lets a running upload finish, and logs it', async () => {
+  let finish: (value?: unknown) => void = () => undefined;
+  const halfway = new Promise((resolve) => (finish = resolve));
+  const upload = wire.send({ method: 'PUT', path: `/${Bucket}/last`, body: LARGE, halfway });
+  await until(async () => (await metric('predastore_s3_in_flight')) === 1);
+  const stopped = cluster.stop(1);
+  await until(async () => (await cluster.probe(1, '/-/healthz').catch(() => '')) === '');
+  finish();
+  expect((await upload).status).toBe(200);
+  await stopped;
+  expect(readFileSync(accessLog, 'utf8')).toContain('"last"');
+  expect(await cluster.log(1)).toMatch(/"msg":"stopped"\}\s*$/);
+}, 60_000);
