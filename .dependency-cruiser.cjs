@@ -60,8 +60,10 @@ const MAY_IMPORT = {
   enrollment: [
     ...GROUND,
     ...['config', 'transport', 'metadata', 'service', 'outbound', 'pki', 'data-directory', 'cluster'],
+    'gateway',
   ],
   observability: [...GROUND, 'config', 'bus', 'segments', 'shards', 'metadata', 'maintenance', 'gateway'],
+  'gateway-workers': [...GROUND, 'auth', 'client', 'gateway', 'observability'],
   spinifex: [
     ...GROUND,
     ...['native', 'config', 'bus', 'transport', 'metadata', 'health', 'pki', 'nats-server'],

@@ -2,7 +2,7 @@
 
 import type { Config, NodeConfig } from './config.ts';
 import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/log.ts';
+import type { Logger, LogLevel } from '../platform/log.ts';
 import type { Metrics } from '../platform/metrics.ts';
 import type { Random } from '../platform/random.ts';
 import type { Tracer } from '../platform/tracer.ts';
@@ -36,6 +36,8 @@ export interface Runtime {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+  /** The level of `log`, for threads that need a logger of their own. Absent: they log nothing. */
+  readonly logLevel?: LogLevel;
   readonly metrics: Metrics;
   /** Absent: tracing is disabled. */
   readonly tracer?: Tracer | undefined;

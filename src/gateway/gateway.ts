@@ -419,7 +419,8 @@ function closingOf(socket: Socket): AbortSignal {
   const known = closings.get(socket);
   if (known !== undefined) return known;
   const closing = new AbortController();
-  socket.once('close', () => closing.abort());
+  if (socket.destroyed) closing.abort();
+  else socket.once('close', () => closing.abort());
   closings.set(socket, closing.signal);
   return closing.signal;
 }

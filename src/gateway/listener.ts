@@ -43,6 +43,8 @@ export interface ListenOptions {
   /** Absent: plain HTTP, for loopback and behind proxies that terminate TLS. */
   readonly tls?: TlsOptions;
   readonly connectionsMax?: number;
+  /** If it returns true, the reply to the current request asks the client to open a new connection. */
+  readonly shouldReconnect?: ((socket: Socket) => boolean) | undefined;
   /** Listens and terminates TLS in place of the usual front. It needs `tls`. */
   readonly openFront?: (options: FrontOptions) => Promise<ListenerFront>;
 }
@@ -105,8 +107,10 @@ export class Listener {
     // Otherwise Node.js drops the reply when a client closes its sending half.
     Object.assign(server, { httpAllowHalfOpen: true });
     const sockets = new OpenSockets(server, context.clock);
-    const serve: RequestListener = (request, response) =>
+    const serve: RequestListener = (request, response) => {
+      if (options.shouldReconnect?.(request.socket) === true) response.shouldKeepAlive = false;
       sockets.connectionOf(request.socket)?.serve(request, response, handler);
+    };
     server.on('request', serve);
     // The handler says `100 Continue` itself, once the signature holds. Other expectations are ignored, as
     // AWS does.

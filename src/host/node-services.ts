@@ -402,7 +402,7 @@ export class NodeServices {
     const client = withGatewayLimit(sending, { config, refusals: this.#refusals }, this.#runtime);
     const certificate = this.#ground.certificate;
     const access = accessLog ?? (await this.#startAccessLog());
-    const hooks = { onAccess: access.add, traffic: this.#traffic.meter, join };
+    const hooks = { onAccess: access.add, isLogged: access.isLogged, traffic: this.#traffic.meter, join };
     const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...hooks };
     await this.#parts.start(
       'gateway',

@@ -165,7 +165,7 @@ export const FrontWrite = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** The version of the interface below. It must equal the one in `core/src/lib.rs`. */
-const EDITION = 10;
+const EDITION = 11;
 
 export interface NativeCore {
   edition(): number;
@@ -218,6 +218,11 @@ export interface NativeCore {
     threads: number,
     refusal: Uint8Array,
   ): Front;
+  /**
+   * Makes a front that was opened with an empty `ip` take connections from the front of this process that
+   * listens at the address. Throws if there is none.
+   */
+  frontAssist(front: Front, ip: string, port: number): void;
   frontPort(front: Front): number;
   /**
    * Sets the certificates and key (PEM) for new connections; throws if rustls does not support them. Empty:

@@ -121,6 +121,11 @@ const SETTINGS = {
     as: 'readCacheBytes',
     defaultText: 'derived from the memory limit',
   }),
+  workers: integer('Threads that serve HTTPS on `port`. 0: the main thread does.', {
+    min: 0,
+    max: 16,
+    default: 0,
+  }),
   direct_calls: flag('Pass GET, HEAD, PUT and listings to the local node in-process, bypassing NATS.', {
     default: true,
   }),
@@ -132,6 +137,7 @@ export const S3 = table('The S3 endpoint of every node.', SETTINGS, (fields, sec
   // Spinifex also reads files with [[host]] entries and refuses our settings in them, so its defaults apply.
   const bySpinifex = (key: string): boolean => section.root.has('host') && !section.has(key);
   if (!rest.tls) section.noEffect('min_tls_version', 'tls is false');
+  if (!rest.tls && rest.workers > 0) section.noEffect('workers', 'tls is false');
   if (section.has('enable_http2')) section.notices.push('[s3] enable_http2 has no effect in this version');
   return {
     ...rest,

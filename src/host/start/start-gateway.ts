@@ -18,6 +18,7 @@ import type { Readiness } from '../../gateway/node-routes.ts';
 import type { RequestGate } from '../../gateway/request-gate.ts';
 import type { S3Client } from '../../gateway/s3-client.ts';
 import type { Site } from '../../gateway/operation.ts';
+import type { WorkerPool } from '../../gateway-workers/worker-pool.ts';
 import { nativeCore } from '../../native/addon.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { PressureGauge } from '../../platform/pressure.ts';
@@ -30,6 +31,7 @@ import { createWebsite } from '../../website/website.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import type { ServedCertificate } from '../../pki/served-certificate.ts';
 import { PROJECT_DIRECTORY } from '../../platform/version.ts';
+import { createGatewayWorkers, startGatewayWorkers } from './start-gateway-workers.ts';
 import { principalsWith } from './start-service.ts';
 
 /** Requests under way may take this long to end; then their connections are cut. */
@@ -55,6 +57,8 @@ export interface GatewayPlan {
   readonly pressure: PressureGauge;
   readonly identities: IdentitySource;
   readonly onAccess?: GatewayOptions['onAccess'];
+  /** Whether an access log wants the requests for this bucket. */
+  readonly isLogged: (bucket: string) => boolean;
   readonly traffic: GatewayOptions['traffic'];
   readonly join?: GatewayOptions['join'];
   readonly accounts: AccountDirectory;
@@ -72,6 +76,7 @@ export class S3Endpoint {
   /** While this is true, stopping the gateway leaves the listeners open. */
   isRestarting = false;
   #open: (RunningGateway & { readonly gateway: Gateway }) | undefined;
+  #workers: WorkerPool | undefined;
 
   constructor(gate: RequestGate) {
     this.gate = gate;
@@ -80,17 +85,19 @@ export class S3Endpoint {
   /** Opens the listeners, or connects the open ones to the components of `plan`. */
   async serve(plan: GatewayPlan, runtime: Runtime): Promise<RunningGateway> {
     const readiness = async (): Promise<Readiness> => this.#readinessWhileHeld() ?? plan.readiness();
-    const options = gatewayOptionsOf({ ...plan, readiness }, runtime);
+    this.#workers ??= createGatewayWorkers(plan, { gate: this.gate, consoleDirectory: PAGES }, runtime);
+    const own = gatewayOptionsOf({ ...plan, readiness }, runtime);
+    const options = this.#workers?.connect(own, plan.isLogged) ?? own;
     if (this.#open === undefined) {
       const gateway = createGateway(options, this.gate);
-      this.#open = { gateway, ...(await openListeners(gateway, plan, runtime)) };
+      this.#open = { gateway, ...(await openListeners(gateway, plan, runtime, this.#workers)) };
     } else this.#open.gateway.replace(options);
     return { stop: () => (this.isRestarting ? Promise.resolve() : this.close()) };
   }
 
   async close(): Promise<void> {
     const open = this.#open;
-    this.#open = undefined;
+    this.#open = this.#workers = undefined;
     this.gate.refuseHeld();
     await open?.stop();
   }
@@ -133,13 +140,18 @@ function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOptions {
   };
 }
 
-async function openListeners(gateway: Gateway, plan: GatewayPlan, runtime: Runtime): Promise<RunningGateway> {
+async function openListeners(
+  gateway: Gateway,
+  plan: GatewayPlan,
+  runtime: Runtime,
+  workers: WorkerPool | undefined,
+): Promise<RunningGateway> {
   const { config, at, certificate } = plan;
   const { clock } = runtime;
   const log = runtime.log.child({ part: 'gateway' });
   const { minTlsVersion: minVersion } = config.s3;
   const secured = certificate === undefined ? {} : { tls: { ...certificate.current, minVersion } };
-  const listeners: Listener[] = [];
+  const listeners: Pick<Listener, 'close'>[] = [];
   let quic: HttpQuicServer | undefined;
   const stop = async (): Promise<void> => {
     await Promise.all(listeners.map((listener) => listener.close(GATEWAY_DRAIN_MS)));
@@ -152,8 +164,13 @@ async function openListeners(gateway: Gateway, plan: GatewayPlan, runtime: Runti
     descriptorsLimit(),
   );
   try {
-    const listener = await listen(gateway, '[s3] port', { ...at, ...secured, connectionsMax });
+    const options = { ...at, ...secured, connectionsMax, shouldReconnect: workers?.shouldReconnect };
+    const listener = await listen(gateway, '[s3] port', options);
     listeners.push(listener);
+    if (workers !== undefined) {
+      listeners.push(workers);
+      await startGatewayWorkers(workers, plan, { host: at.host, port: listener.port, connectionsMax });
+    }
     if (certificate !== undefined) quic = await openQuicHost(plan, listener, certificate, { clock, log });
     certificate?.follow((next) => {
       listener.secure({ ...next, minVersion });
