@@ -1,8 +1,8 @@
 // Reads the fields that S3 listings show straight from a packed object record (packed-record.ts).
 //
-// Unpacking, parsing and validating whole records was a third of the cost of a page. This reader skips what is
-// not listed. It gives up on anything unusual, such as an ACL, an escape in a listed text or a missing field,
-// and the record is then decoded and validated in full.
+// Unpacking, parsing and validating whole records was a third of the cost of a page. This reader skips what
+// is not listed. It gives up on anything unusual, such as an ACL, an escape in a listed text or a missing
+// field, and the record is then decoded and validated in full.
 //
 // Invariant: for a valid record, both ways return the same fields.
 
@@ -132,7 +132,7 @@ class PackedReader {
     }
   }
 
-  /** Continues inside the text of the first checksum. The closing brace, often in a phrase, is left to `read`. */
+  /** Continues inside the first checksum. It leaves the closing brace, often in a phrase, to `read`. */
   #checksums(first: string | undefined, fields: Draft): boolean {
     const checksums: Record<string, string> = {};
     fields.checksums = checksums;
