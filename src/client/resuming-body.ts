@@ -4,8 +4,8 @@
 // Invariants:
 //   1. Each byte is delivered once, in order. If the object was replaced, the download continues from its
 //      version id, or fails with the original error if that version is gone.
-//   2. Unless `verify` is off, a whole object is checked against its full-object CRC32C or the digest in its ETag, if
-//      it has one, before the iteration ends.
+//   2. Unless `verify` is off, a whole object is checked against its full-object CRC32C or the digest in
+//      its ETag, if it has one, before the iteration ends.
 
 import type { OutgoingBody } from '../core/body.ts';
 import { collect } from '../core/body.ts';

@@ -1,8 +1,8 @@
-// Serves the `admin_port` of a `[[host]]`: `/healthz`, `/readyz` and `/repair` over plain HTTP, in the forms of
-// the Go version. The port has no authentication, so replies hold only counters and the names of checks.
+// Serves the `admin_port` of a `[[host]]`: `/healthz`, `/readyz` and `/repair` over plain HTTP, in the forms
+// of the Go version. The port has no authentication, so replies hold only counters and names of checks.
 //
-// It opens before the rest of the node, and reports `unready` until `observe` is called. S3 does not depend on
-// it, so a failure to open it is logged and retried, and the node starts anyway.
+// It opens before the rest of the node, and reports `unready` until `observe` is called. S3 does not depend
+// on it, so a failure to open it is logged and retried, and the node starts anyway.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';

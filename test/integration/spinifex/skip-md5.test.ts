@@ -4,7 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { afterEach, expect, test } from '@jest/globals';
-import { withMd5Always } from '../../../src/gateway/skip-md5.ts';
+import { asksToSkipMd5, withMd5Always } from '../../../src/gateway/skip-md5.ts';
 import { decodeEmbeddedRecord } from '../../../src/objects/write/embedded-record.ts';
 import { createDigest } from '../../../src/platform/digests.ts';
 import { digestsOf } from '../../../src/replication/copy-headers.ts';
@@ -59,6 +59,8 @@ test('the ETag is the CRC and the length only if both headers come with a plain 
     await put({ ...streamed, ChecksumCRC64NVME: undefined }),
     await put({ ContentMD5: md5Of(Body, 'base64') }),
   ];
+  const chunked = { 'x-spinifex-ebs': 'true', 'x-amz-content-sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER' };
+  expect(asksToSkipMd5(chunked, { kind: { algorithm: 'crc64nvme' } })).toBe(false);
   expect(others.map(({ ETag }) => ETag)).toEqual(others.map(() => MD5_ETAG));
 });
 

@@ -1,5 +1,7 @@
 // A file that Spinifex writes starts a node even if it has parts that this version does not know.
 
+import { expect, test } from '@jest/globals';
+import { unknownVariables } from '../../../src/cli/s3d-flags.ts';
 import { parseConfig } from '../../../src/config/load-config.ts';
 import { NORTHSTAR_KEY, spinifexFile } from '../../support/spinifex-files.ts';
 
@@ -115,4 +117,11 @@ test('admin_port listens on bind_addr and may not be another port of the host', 
   ]);
   for (const port of [8443, 9660])
     expect(() => after('[[host]]', `admin_port = ${port}`)).toThrow('is used twice on this host');
+});
+
+test('the check of variables names an unknown one of Spinifex', () => {
+  const known = { SPINIFEX_PREDASTORE_BASE_PATH: '/data', SPINIFEX_PREDASTORE_HOST_ID: '1' };
+  expect(unknownVariables({ ...known, SPINIFEX_PREDASTORE_NOVELTY: '1' })).toEqual([
+    expect.stringContaining('SPINIFEX_PREDASTORE_NOVELTY has no effect'),
+  ]);
 });
