@@ -7,6 +7,7 @@
 //      directory.
 //   2. A leader whose write conflicts has lost the lease and stops. Two overlapping publishers send the same
 //      message ids in the same order, so JetStream drops the duplicates.
+//   3. While a checkpoint leaves nothing to do, no node reads or renews the lease, and it may expire.
 
 import { leaseStore, type KvSettings, type KvBucket } from '../bus/jetstream/kv-bucket.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -26,6 +27,8 @@ export interface EventPosition {
   readonly active: boolean;
   readonly sequence: number;
 }
+
+type IdleCheck = (position: EventPosition) => boolean;
 
 /** `nats kv get s3_events publisher` shows the lease. */
 export function leaseSettings(replicas: number): KvSettings {
@@ -57,17 +60,27 @@ export class LeaderLease {
     this.#lease = new KvLease(this.#store, parts.clock, LEASE_MS);
   }
 
-  /** Waits for the lease and resolves with the checkpoint to resume at, or undefined when `signal` fires. */
-  async take(signal: AbortSignal): Promise<EventPosition | undefined> {
-    const { clock, holder: own } = this.#parts;
+  /**
+   * Waits for the lease and resolves with the checkpoint to resume at, or undefined when `signal` fires.
+   * Nothing is sent while `isIdle` holds for the last checkpoint that this node has seen.
+   */
+  async take(signal: AbortSignal, isIdle: IdleCheck = () => false): Promise<EventPosition | undefined> {
     while (!signal.aborted) {
-      const hasExpired = await this.#lease.poll();
-      const { holder, ...position } = recordIn(this.#lease.record);
-      const isBeforeRestart = holder !== own && nodeOf(holder) === nodeOf(own);
-      if ((hasExpired || isBeforeRestart) && (await this.hold(position))) return position;
-      await clock.sleep(POLL_MS, signal);
+      const known = this.#lease.record;
+      const position = known !== undefined && isIdle(recordIn(known)) ? undefined : await this.#tryToTake();
+      if (position !== undefined) return position;
+      await this.#parts.clock.sleep(POLL_MS, signal);
     }
     return undefined;
+  }
+
+  async #tryToTake(): Promise<EventPosition | undefined> {
+    const own = this.#parts.holder;
+    const hasExpired = await this.#lease.poll();
+    const { holder, ...position } = recordIn(this.#lease.record);
+    // After a failure with work pending, a process lets its lease expire so that another node can take over.
+    const isOwn = holder === own ? !position.active : nodeOf(holder) === nodeOf(own);
+    return (hasExpired || isOwn) && (await this.hold(position)) ? position : undefined;
   }
 
   /** The checkpoint that the leader, whichever node that is, wrote last. */

@@ -33,3 +33,28 @@ test('a node takes its own lease at once after a restart, and that of another on
   for (let second = 0; second < 30; second += 1) await clock.advance(1_000);
   expect(other.position).toEqual({ active: true, sequence: 7 });
 });
+
+test('a lease with nothing to do is neither read nor written until there is work', async () => {
+  const clock = new ManualClock();
+  let kept;
+  let requests = 0;
+  const values = {
+    read: async () => ((requests += 1), kept),
+    write: async ({ value, expectedSequence }) => {
+      requests += 1;
+      kept = { payload: value, sequence: expectedSequence + 1 };
+      return { kind: 'written', sequence: kept.sequence };
+    },
+  };
+  await new LeaderLease({ values, clock, holder: 'n1.gone' }).hold({ active: false, sequence: 7 });
+  let committed = 7;
+  let position;
+  void new LeaderLease({ values, clock, holder: 'n2.other' })
+    .take(new AbortController().signal, ({ sequence }) => committed <= sequence)
+    .then((taken) => (position = taken));
+  for (let second = 0; second < 60; second += 1) await clock.advance(1_000);
+  expect({ requests, position }).toEqual({ requests: 2, position: undefined });
+  committed = 8;
+  for (let second = 0; second < 3; second += 1) await clock.advance(1_000);
+  expect(position).toEqual({ active: false, sequence: 7 });
+});
