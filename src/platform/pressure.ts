@@ -39,6 +39,8 @@ export interface PressureOptions {
 const TICK_MS = 100;
 /** Reading memory and descriptors costs some milliseconds where there are thousands. */
 const READ_EVERY_MS = 1_000;
+/** After this many ticks without a request, the watch wakes only for its readings. */
+const IDLE_AFTER_TICKS = 20;
 /** Clients wait longer than this for every turn of the loop: more of them would only make all wait longer. */
 const LOOP_LATE_MS = 500;
 const LOOP_WINDOW_MS = 3_000;
@@ -57,6 +59,7 @@ export class PressureWatch {
   #onTimeMs = 0;
   #lateTicks = 0;
   #readMs = 0;
+  #unaskedTicks = 0;
 
   constructor(options: PressureOptions) {
     this.#options = options;
@@ -69,7 +72,10 @@ export class PressureWatch {
   }
 
   /** Why no more work is taken; undefined: it is. */
-  readonly reason: PressureGauge = () => this.#pressed.values().next().value;
+  readonly reason: PressureGauge = () => {
+    this.#unaskedTicks = 0;
+    return this.#pressed.values().next().value;
+  };
 
   start(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -84,8 +90,11 @@ export class PressureWatch {
   }
 
   #tickLater(nowMs: number): void {
-    this.#expectedMs = nowMs + TICK_MS;
-    this.#timer = this.#options.clock.after(TICK_MS, () => this.#tick());
+    this.#unaskedTicks += 1;
+    const isIdle = this.#unaskedTicks > IDLE_AFTER_TICKS && this.#lateTicks === 0;
+    const delayMs = isIdle ? READ_EVERY_MS : TICK_MS;
+    this.#expectedMs = nowMs + delayMs;
+    this.#timer = this.#options.clock.after(delayMs, () => this.#tick());
   }
 
   #tick(): void {
@@ -93,7 +102,7 @@ export class PressureWatch {
     this.#lateTicks = nowMs - this.#expectedMs < LOOP_LATE_MS ? 0 : this.#lateTicks + 1;
     if (this.#lateTicks === 0) this.#onTimeMs = nowMs;
     this.#set('event-loop', this.#lateTicks >= LATE_TICKS_MIN && nowMs - this.#onTimeMs >= LOOP_WINDOW_MS);
-    if (nowMs - this.#readMs >= READ_EVERY_MS) this.#look();
+    if (nowMs - this.#readMs > READ_EVERY_MS - TICK_MS / 2) this.#look();
     this.#tickLater(nowMs);
   }
 

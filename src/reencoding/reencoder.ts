@@ -23,6 +23,8 @@ import { ReencodingMetrics } from './reencoding-metrics.ts';
 import { ReencodingPass, type PassParts } from './reencoding-pass.ts';
 
 const TICK_MS = 250;
+/** Without work. A change of the job ends this wait, so it delays only the reaction to a late write. */
+const IDLE_TICK_MS = 5_000;
 const OBSERVE_INTERVAL_MS = 2_000;
 const RETRY_MIN_MS = 1_000;
 const RETRY_MAX_MS = 5 * 60_000;
@@ -78,8 +80,11 @@ export class Reencoder {
   #lastPass: { readonly plan: Plan; readonly endedMs: number } | undefined;
   #lastProgress = { bytes: 0, atMs: -Infinity };
   #retryMs = RETRY_MIN_MS;
+  #waking = new AbortController();
   #failure: string | undefined;
   #hasSeenWork = false;
+  /** The last tick began with the job done. */
+  #hasFinished = false;
   #hasRequestedSweep = false;
 
   constructor(parts: ReencoderParts) {
@@ -124,8 +129,14 @@ export class Reencoder {
     return this.#counter.sample;
   }
 
+  /** Call it when the job may have changed. */
+  wake(): void {
+    this.#waking.abort();
+  }
+
   async stop(): Promise<void> {
     this.#stopping.abort();
+    this.wake();
     await this.#running;
     await Promise.all([this.#task?.ended, this.#counter.idle()]);
     this.#counter.close();
@@ -156,20 +167,25 @@ export class Reencoder {
     const { clock, objects } = this.#parts;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
+      this.#waking = new AbortController();
+      let isIdle = false;
       try {
         const job = this.#parts.job();
         if (job !== undefined) await this.#tick(job);
-        this.#metrics.publish(this.progress);
+        const { progress } = this;
+        this.#metrics.publish(progress);
+        isIdle = progress === undefined || (progress.state === 'done' && this.#hasFinished);
       } catch (error) {
         objects.logger.warn('re-encoding was interrupted', { reason: messageOf(error) });
         await clock.sleep(OBSERVE_INTERVAL_MS, signal);
       }
-      await clock.sleep(TICK_MS, signal);
+      await clock.sleep(isIdle ? IDLE_TICK_MS : TICK_MS, this.#waking.signal);
     }
   }
 
   async #tick(job: Job): Promise<void> {
     const isDone = this.#stateOf(job) === 'done';
+    this.#hasFinished = isDone;
     const isIdle = isDone || job.isPaused;
     if (isDone) this.#finish(job);
     // A pass keeps the workers that it began with. The next pass takes over what an absent node has left.

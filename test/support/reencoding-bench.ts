@@ -188,6 +188,7 @@ export class ReencodingBench {
   setCode(code, more = {}): void {
     this.code = code;
     this.job = { code, isPaused: false, bytesPerSecond: UNLIMITED, ...more };
+    for (const reencoder of this.#reencoders) reencoder.wake();
   }
 
   /** Each node claims enough disks for any code, because the other shard nodes have no status. */

@@ -13,15 +13,16 @@ import { AckPolicy, DeliverPolicy, type ConsumerConfig } from '@nats-io/jetstrea
 import { createInbox, type Msg, type Subscription } from '@nats-io/transport-node';
 import { PredastoreError, wrapError } from '../../core/errors.ts';
 import { TAIL_PULL_BYTES, TAIL_PULL_MESSAGES } from '../../core/limits.ts';
-import { lagFree, type Clock, type Timer } from '../../platform/clock.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
 import type { StreamAdmin } from './stream-admin.ts';
 import type { BusConnection } from '../connection.ts';
 import { BATCH_ID_HEADER, MESSAGE_ID_HEADER, NOTE_HEADER } from './stream-client.ts';
 
 const NANOS_PER_MS = 1_000_000;
 const HEARTBEAT_MS = 1_000;
+const CHECK_MS = HEARTBEAT_MS / 2;
 /** Two heartbeats lost and a half of slack. */
-const SILENCE_MAX_MS = 2_500;
+const SILENT_CHECKS_MAX = 5;
 const PULL_EXPIRY_MS = 30_000;
 /** The server drops the consumer of a dead node by itself after this. */
 const CONSUMER_IDLE_MS = 30_000;
@@ -71,7 +72,7 @@ export class StreamSession {
   #pending: Msg[] = [];
   #outstanding = 0;
   #delivered = 0;
-  #lastMessageMs: number;
+  #silentChecks = 0;
   #failure: PredastoreError | undefined;
   #wake: (() => void) | undefined;
 
@@ -80,7 +81,6 @@ export class StreamSession {
     this.#options = options;
     this.#inbox = createInbox(options.connection.inboxPrefix);
     this.#pullSubject = `$JS.API.CONSUMER.MSG.NEXT.${options.stream}.${options.consumer}`;
-    this.#lastMessageMs = lagFree(options.clock).monotonicMs();
   }
 
   static async open(options: SessionOptions): Promise<StreamSession> {
@@ -132,7 +132,7 @@ export class StreamSession {
   }
 
   #onMessage(message: Msg): void {
-    this.#lastMessageMs = lagFree(this.#options.clock).monotonicMs();
+    this.#silentChecks = 0;
     // Only status messages come without a reply subject; parsing the headers of every record would cost more
     // than the rest.
     if (message.reply === undefined || message.reply === '') {
@@ -181,14 +181,16 @@ export class StreamSession {
     }
   }
 
+  /**
+   * Counts checks instead of time, so a stall of the event loop counts only once. A timer of `lagFree` would
+   * keep that clock ticking 40 times a second for as long as the node runs.
+   */
   #watch(): void {
-    this.#watchdog = lagFree(this.#options.clock).after(HEARTBEAT_MS / 2, () => {
+    this.#watchdog = this.#options.clock.after(CHECK_MS, () => {
       if (this.#failure !== undefined) return;
-      const nowMs = lagFree(this.#options.clock).monotonicMs();
       // With messages waiting it is our side that is slow, and pulls may be paused.
-      if (this.#pending.length > 0) this.#lastMessageMs = nowMs;
-      const silentMs = nowMs - this.#lastMessageMs;
-      if (silentMs > SILENCE_MAX_MS) this.#fail('heartbeats missed');
+      this.#silentChecks = this.#pending.length > 0 ? 0 : this.#silentChecks + 1;
+      if (this.#silentChecks > SILENT_CHECKS_MAX) this.#fail('heartbeats missed');
       else this.#watch();
     });
   }

@@ -33,6 +33,8 @@ import { ServerChoice } from './server-choice.ts';
 import { ServerKeeper } from './server-keeper.ts';
 
 const LOOK_INTERVAL_MS = 1_000;
+/** For a step that has nothing to do until the cluster record changes, which wakes it. */
+const UNTIL_CHANGE_MS = 60_000;
 const FORMING_LOOK_MS = 50;
 /**
  * The members call on the first node this often while it is absent, in case it was restored from a backup.
@@ -195,7 +197,7 @@ export class LocalRole {
     let applied = layout.record;
     this.#repeat('following the metadata members', async () => {
       const { record } = layout;
-      if (record === applied) return LOOK_INTERVAL_MS;
+      if (record === applied) return UNTIL_CHANGE_MS;
       // The restart of the components takes care of this step.
       if (this.participant.phase !== 'starting' && this.#startedSingle !== this.#isSingle)
         return FORMING_LOOK_MS;
@@ -217,7 +219,7 @@ export class LocalRole {
     const { layout } = this.#parts;
     const first = layout.config.nodes.find(({ id }) => id === layout.record?.metadata?.carriedFrom?.node);
     if (first === undefined || first.id === layout.self || layout.node.natsServer === undefined)
-      return LOOK_INTERVAL_MS;
+      return UNTIL_CHANGE_MS;
     if (await this.participant.reaches(first.id)) return LOOK_INTERVAL_MS;
     return (await this.#exchange.exchangeWith(first.id)) === true ? LOOK_INTERVAL_MS : CALL_INTERVAL_MS;
   }

@@ -58,6 +58,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, log, metrics }: R
     clock,
     metrics,
   });
+  const unsubscribe = layout.onChange(() => reencoder.wake());
   const bytesPerSecond = (): number => bytesPerSecondOf(layout);
   const converter = new BucketConverter({ objects: plan.objects, metadata, observe, bytesPerSecond });
   return {
@@ -65,6 +66,9 @@ export function startReencoding(plan: ReencodingPlan, { clock, log, metrics }: R
     answer: (request) =>
       answerErasure({ layout, reencoder, metadata, ring, observe, clock, logger }, request),
     status: () => progressFields(reencoder.progress),
-    stop: async () => void (await Promise.all([reencoder.stop(), converter.stop()])),
+    stop: async () => {
+      unsubscribe();
+      await Promise.all([reencoder.stop(), converter.stop()]);
+    },
   };
 }
