@@ -3,7 +3,10 @@
 // A replication site can belong to one tenant, so the public page has only the totals over all sites.
 
 import { AggregatorRegistry, Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
+import { DAY_MS, systemClock } from './clock.ts';
+import { sampleEventLoopDelay } from './event-loop-delay.ts';
 import type { CounterMetric, GaugeMetric, HistogramMetric, Metrics } from './metrics.ts';
+import { loopUtilizationMeter } from './process-usage.ts';
 
 const TENANT_LABEL = /bucket|account|tenant|owner|principal|user|key|prefix|rule/;
 
@@ -20,7 +23,9 @@ class PrometheusMetrics implements Metrics {
   readonly #ofSites = new Registry();
 
   constructor(prefix: string) {
-    collectDefaultMetrics({ register: this.#public, prefix });
+    // prom-client cannot omit its monitor of the event loop, so it gets an interval that costs nothing.
+    collectDefaultMetrics({ register: this.#public, prefix, eventLoopMonitoringPrecision: DAY_MS });
+    replaceLoopDelayGauges(this.#public, prefix);
   }
 
   counter(name: string, help: string, labelNames: readonly string[] = []): CounterMetric {
@@ -67,6 +72,32 @@ class PrometheusMetrics implements Metrics {
     if (labelNames.some((name) => TENANT_LABEL.test(name))) return this.#ofTenants;
     return labelNames.includes('site') ? this.#ofSites : this.#public;
   }
+}
+
+/** Keeps the names of prom-client's gauges. Each scrape reports the samples since the one before. */
+function replaceLoopDelayGauges(registry: Registry, prefix: string): void {
+  const delays = sampleEventLoopDelay(systemClock, loopUtilizationMeter());
+  const statistics = {
+    min: () => delays.min,
+    max: () => delays.max,
+    mean: () => delays.mean,
+    stddev: () => delays.stddev,
+    p50: () => delays.percentile(50),
+    p90: () => delays.percentile(90),
+    p99: () => delays.percentile(99),
+  };
+  const collect = (): void => {
+    for (const { gauge, read } of gauges) gauge.set(delays.count === 0 ? 0 : read() / 1e9);
+    delays.reset();
+  };
+  const gauges = Object.entries(statistics).map(([statistic, read], at) => {
+    const name = `${prefix}nodejs_eventloop_lag_${statistic}_seconds`;
+    const help = `The ${statistic} of the recorded event loop delays.`;
+    registry.removeSingleMetric(name);
+    // The registry collects in the order of registration, so the first gauge sets all of them.
+    const gauge: Gauge = new Gauge({ name, help, registers: [registry], ...(at === 0 && { collect }) });
+    return { gauge, read };
+  });
 }
 
 async function totalsOverSites(registry: Registry): Promise<Registry> {
