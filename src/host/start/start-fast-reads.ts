@@ -1,4 +1,4 @@
-// Wires the fast-read options of buckets: their admin operation, `--viperblock`, and the survey of free space.
+// Wires the admin operation for fast reads, `--viperblock`, and the survey of free space.
 
 import type { BucketStore } from '../../buckets/bucket-store.ts';
 import type { Bus } from '../../bus/connection.ts';

@@ -1,4 +1,4 @@
-// Chooses the code and the nodes of a blob that is stored as full copies (docs/decisions/0034-full-copies.md).
+// Chooses the code and the nodes of a blob that is stored as full copies (decision 0034).
 //
 // With K = 1 every parity shard equals the data shard, so a full copy is an ordinary blob to repair,
 // scrubbing and earlier releases.
