@@ -9,8 +9,8 @@
 //   2. The events of one key are published in stream order, and each batch finishes before the next starts.
 //   3. The cluster has one publisher (leader-lease.ts). After a failover, the next resumes at the
 //      checkpoint.
-//   4. While no bucket has notifications, the publisher does not read the stream. It only polls the bucket
-//      list every few seconds.
+//   4. While no bucket has notifications, the publisher does not read the stream. It polls the bucket
+//      list every few seconds, and only while there are commits behind its checkpoint.
 //
 // Events can be lost in two cases. If a key is overwritten more often than the stream keeps history
 // (METADATA_HISTORY) before the publisher reads it, the oldest writes have no events. Also, truncation waits
@@ -47,6 +47,8 @@ export interface EventPublisherParts {
   readonly buckets: Pick<BucketTable, 'list'>;
   /** An event reveals its change, so it waits for the read leases of other nodes as a reply does. */
   readonly holds: Pick<ChangeHolds, 'noted' | 'wait'>;
+  /** The sequence of the last commit that this node has received. It sends nothing. */
+  readonly localSequence: () => number;
   readonly lease: LeaderLease;
   readonly events: EventLog;
   readonly clock: Clock;
@@ -91,7 +93,7 @@ export class EventPublisher {
     const { signal } = this.#stopping;
     while (!this.#isStopping()) {
       try {
-        const position = await lease.take(signal);
+        const position = await lease.take(signal, (known) => this.#isIdle(known));
         if (position !== undefined) await this.#serve(position);
       } catch (error) {
         if (!this.#isStopping()) log.warn('publishing events was interrupted', { reason: messageOf(error) });
@@ -104,7 +106,12 @@ export class EventPublisher {
     return this.#stopping.signal.aborted;
   }
 
-  /** As long as the lease is ours. */
+  /** Notifications are configured by a commit, so without a new commit there is nothing to find out. */
+  #isIdle({ active, sequence }: EventPosition): boolean {
+    return !active && this.#parts.localSequence() === sequence;
+  }
+
+  /** Returns when the lease is lost, or when there is nothing to do. */
   async #serve(taken: EventPosition): Promise<void> {
     const { clock, lease } = this.#parts;
     const { signal } = this.#stopping;
@@ -114,6 +121,7 @@ export class EventPublisher {
       if (this.#isStopping() || next === 'lease lost' || !(await lease.hold(next))) return;
       position = next;
       await clock.sleep(LEASE_RENEW_MS, signal);
+      if (this.#isIdle(position)) return;
     }
   }
 

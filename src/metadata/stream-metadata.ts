@@ -270,6 +270,11 @@ export class StreamMetadata {
       await clock.sleep(REPLACEMENT_LOOK_MS, signal);
   }
 
+  /** The sequence of the last commit that has reached this node. Later ones may exist. */
+  get localSequence(): number {
+    return this.#parts.feed.position;
+  }
+
   /** Why this node cannot answer reads from its view right now, as a full sentence; undefined if it can. */
   get viewProblem(): string | undefined {
     const { trust, view, feed } = this.#parts;

@@ -17,7 +17,7 @@ export interface EventsPlan {
   readonly config: Config;
   readonly self: NodeId;
   readonly bus: Bus;
-  readonly metadata: Pick<MetadataPlane, 'buckets' | 'leases'>;
+  readonly metadata: Pick<MetadataPlane, 'buckets' | 'leases' | 'localSequence'>;
 }
 
 export function leaseBucket(
@@ -52,6 +52,7 @@ export function startEvents(plan: EventsPlan, runtime: Runtime): Promise<EventPu
     admin: () => StreamAdmin.open(connection),
     buckets: plan.metadata.buckets,
     holds: plan.metadata.leases.holds,
+    localSequence: () => plan.metadata.localSequence,
     lease: new LeaderLease({ values, clock, holder }),
     events: new EventLog(connection, replicas),
     clock,

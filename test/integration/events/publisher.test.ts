@@ -54,6 +54,7 @@ function publisher(holder: string, events = new EventLog(bus.control, 1)): Event
     admin: () => StreamAdmin.open(connection),
     buckets: plane.buckets,
     holds: plane.leases.holds,
+    localSequence: () => plane.localSequence,
     // The lease of a dead holder ends in a second instead of sixteen.
     lease: new LeaderLease({ values, clock: fastClock(16), holder }),
     events,
