@@ -37,7 +37,9 @@ async function convert(calls: NodeCalls, bucket: string): Promise<Conversion> {
   const ids = await calls.storageNodes();
   const node = await firstAnswer(ids.map(async (id) => (await calls.report(id, 'AdminStatus')) && id));
   if (node === undefined) throw new CommandError(EXIT.unavailable, 'No node answers. See predastore status.');
-  for (let printedMs = systemClock.monotonicMs(); ; await systemClock.sleep(POLL_MS)) {
+  let printedMs = systemClock.monotonicMs();
+  for (let waitMs = 0; ; waitMs = POLL_MS) {
+    await systemClock.sleep(waitMs);
     const answer = await calls.ask<Conversion>(node, 'AdminConvertBucket', { bucket });
     if (answer.kind !== 'answer')
       throw new CommandError(
