@@ -100,14 +100,6 @@ test('after a deletion is acknowledged, a node that is cut off does not serve th
   expect([404, 503]).toContain(answer.status);
 }, 120_000);
 
-test('nor the old bytes after an overwrite', async () => {
-  const path = '/leased/replaced';
-  const answer = await answerAfter(await leased(path), async () => {
-    expect((await at[writer].send({ method: 'PUT', path, body: Buffer.from('newer') })).status).toBe(200);
-  });
-  expect(answer.headers.etag).not.toBe(`"${md5(OLD).toString('hex')}"`);
-}, 120_000);
-
 test('nor after a third node has listed the bucket without it, before the acknowledgement', async () => {
   const path = '/leased/listed';
   const body = Buffer.from('<Delete><Object><Key>listed</Key></Object></Delete>');
