@@ -9,9 +9,12 @@ import { AUTH, S3_ACTION } from './settings/access.ts';
 import { KNOWN_VERSIONS, SETTINGS } from './settings/config-file.ts';
 import { ROLES } from './settings/topology.ts';
 
-/** In the Go version, 0 selects the default of these settings. */
+/**
+ * In the Go version, 0 selects the default of these settings. It does for `[compaction] interval_seconds`
+ * too, but our earlier releases gave that value another meaning, which stays.
+ */
 const ZERO_IS_DEFAULT = {
-  compaction: ['interval_seconds', 'max_bytes_per_sec', 'yield_latency_ms', 'max_yield_seconds'],
+  compaction: ['max_bytes_per_sec', 'yield_latency_ms', 'max_yield_seconds'],
   repair: ['workers', 'page_size', 'interval_seconds'],
   host: ['admin_port'],
   node: ['endpoint_port'],

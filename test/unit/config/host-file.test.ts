@@ -84,11 +84,14 @@ test('other unknown parts of an access key leave its permissions as they are, an
 });
 
 test('0 selects the default, as in the Go version', () => {
-  const compaction =
-    'interval_seconds = 0\nmax_bytes_per_sec = 0\nyield_latency_ms = 0\nmax_yield_seconds = 0';
+  const compaction = 'max_bytes_per_sec = 0\nyield_latency_ms = 0\nmax_yield_seconds = 0';
   const zeros = `[compaction]\n${compaction}\n[repair]\nworkers = 0\npage_size = 0\ninterval_seconds = 0`;
   for (const config of [appended(zeros), after('[[host]]', 'admin_port = 0')])
     expect(config).toEqual({ ...parse(FILE), notices: [] });
+});
+
+test('a compaction interval of 0 still means only when disk space is low', () => {
+  expect(appended('[compaction]\ninterval_seconds = 0').compaction.intervalMs).toBe(0);
 });
 
 test('the compaction limits are read, and two different rates are refused', () => {
