@@ -51,7 +51,7 @@ export function resumingBody(parts: ResumeParts): ReceivedBody {
 
 async function* read(parts: ResumeParts): AsyncGenerator<Uint8Array> {
   const { first, retry } = parts;
-  const expected = parts.verify ? await expectationOf(first.result, first.body.lengthBytes) : undefined;
+  const expected = parts.verify ? await expectationOf(parts) : undefined;
   let body = first.body;
   let received = 0;
   for (;;) {
@@ -112,16 +112,20 @@ function startOf(result: Readonly<Record<string, unknown>>): number {
 }
 
 /** The digest that a whole object must have, if the reply includes one. */
-async function expectationOf(
-  result: Readonly<Record<string, unknown>>,
-  sizeBytes: number,
-): Promise<{ digest: Digest; value: Buffer } | undefined> {
-  if (result['ContentRange'] !== undefined) return undefined;
+async function expectationOf({
+  first: { result, body },
+  parameters,
+}: ResumeParts): Promise<{ digest: Digest; value: Buffer } | undefined> {
+  // A whole object with a CRC ETag has a `ContentRange` too (service/objects/skip-md5.ts).
+  const asksForRange = (parameters['Range'] ?? parameters['PartNumber']) !== undefined;
+  if (asksForRange && result['ContentRange'] !== undefined) return undefined;
   const crc = result['ChecksumCRC32C'];
   if (typeof crc === 'string' && result['ChecksumType'] === 'FULL_OBJECT')
     return { digest: await createDigest('crc32c'), value: Buffer.from(crc, 'base64') };
   // The entity tag of an object under SSE-C or SSE-KMS is no digest of its body.
   const isPlain = result['SSECustomerAlgorithm'] === undefined && result['SSEKMSKeyId'] === undefined;
-  const claim = isPlain ? digestInEtag(String(result['ETag']).replaceAll('"', ''), sizeBytes) : undefined;
+  const claim = isPlain
+    ? digestInEtag(String(result['ETag']).replaceAll('"', ''), body.lengthBytes)
+    : undefined;
   return claim && { digest: await createDigest(claim.algorithm), value: Buffer.from(claim.digest) };
 }

@@ -69,7 +69,7 @@ export const putObject = operation('PutObject', {
     IfMatch: ifMatch,
     IfNoneMatch: ifNoneMatch,
     SkipMD5: flag(
-      'With a CRC64NVME checksum and no ContentMD5, allows an ETag of that checksum and the length, 16 hex digits each.',
+      'With a CRC64NVME checksum and no ContentMD5, allows an ETag of that checksum and the length, 16 hex digits each. GetObject then sets ContentRange for the whole object too.',
     ).optional(),
     ...replicaWithBody,
   },

@@ -26,7 +26,13 @@ const OVERRIDES: ReadonlyMap<string, string> = new Map([
 ]);
 
 export async function getObject(request: GatewayRequest): Promise<GatewayReply> {
-  const { result, body } = await readGuarded(request, (parameters) => request.call('GetObject', parameters));
+  const { result, body } = await readGuarded(request, async (parameters) => {
+    const reply = await request.call('GetObject', parameters);
+    // A node that cannot verify the origin may answer a whole read as a range (service/objects/skip-md5.ts).
+    if (reply.result.ContentRange !== undefined && !asksForRange(parameters))
+      Reflect.deleteProperty(reply.result, 'ContentRange');
+    return reply;
+  });
   const stream = body ?? { lengthBytes: 0, bytes: once(new Uint8Array(0)) };
   assert(stream.lengthBytes === result.ContentLength, 'a body is as long as its reply says');
   return { stream, ...headOf(request, result) };
@@ -82,6 +88,10 @@ function guardOf(
   if ((IfMatch ?? IfUnmodifiedSince) !== undefined) return undefined;
   if (/^"[^"]*"$/.test(validator)) return { IfMatch: validator };
   return Number.isNaN(Date.parse(validator)) ? undefined : { IfUnmodifiedSince: validator };
+}
+
+function asksForRange({ Range, PartNumber }: Parameters): boolean {
+  return (Range ?? PartNumber) !== undefined;
 }
 
 function headOf(

@@ -2,8 +2,11 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
-import { PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import { GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { afterEach, expect, test } from '@jest/globals';
+import { resumingBody } from '../../../src/client/resuming-body.ts';
+import { Retry } from '../../../src/client/retry.ts';
+import { bodyOf, collect } from '../../../src/core/body.ts';
 import { asksToSkipMd5, withMd5Always } from '../../../src/gateway/skip-md5.ts';
 import { decodeEmbeddedRecord } from '../../../src/objects/write/embedded-record.ts';
 import { createDigest } from '../../../src/platform/digests.ts';
@@ -42,15 +45,14 @@ async function start(parts = {}, wrap = (client) => client) {
     command.middlewareStack.add(addHeaders, { step: 'build' });
     return s3.send(command);
   };
-  return { bench, stores, put };
+  return { bench, stores, put, s3 };
 }
 
 test('the ETag is the CRC and the length only if both headers come with a plain body', async () => {
   const { put } = await start();
   expect(await put()).toMatchObject({ ETag: CRC_ETAG, ChecksumCRC64NVME });
-  expect((await put({ Body: '', ContentLength: 0, ChecksumCRC64NVME: 'AAAAAAAAAAA=' })).ETag).toBe(
-    `"${'0'.repeat(32)}"`,
-  );
+  const empty = await put({ Body: '', ContentLength: 0, ChecksumCRC64NVME: 'AAAAAAAAAAA=' });
+  expect(empty.ETag).toBe(`"${md5Of('')}"`);
   const streamed = { Body: Readable.from([Body]), ContentLength: Body.length, ChecksumAlgorithm: 'CRC32' };
   const others = [
     await put({}, {}),
@@ -96,6 +98,33 @@ test('conditions, copies and the record in the shards use that ETag; a copied pa
     ['x-amz-checksum-crc64nvme'],
     ['x-amz-checksum-sha256'],
   ]);
+});
+
+test('a whole read over NATS has a ContentRange, so that earlier client libraries compare no MD5', async () => {
+  const { put, bench, s3 } = await start();
+  await put();
+  await put({ Key: 'plain' }, {});
+  const read = async (Key, asked) => {
+    const { result, body } = await bench.ask('GetObject', { Bucket, Key }, asked);
+    expect((await collect(body.bytes, Body.length)).equals(Body)).toBe(true);
+    return result;
+  };
+  const result = await read('chunk');
+  expect(result.ContentRange).toBe('bytes 0-299999/300000');
+  expect((await read('plain')).ContentRange).toBeUndefined();
+  expect((await read('chunk', { origin: { secure: true } })).ContentRange).toBeUndefined();
+
+  // The calls of this gateway have no origin, as if the node could not verify it.
+  const overHttp = await s3.send(new GetObjectCommand({ Bucket, Key: 'chunk' }));
+  await overHttp.Body.transformToByteArray();
+  expect([overHttp.$metadata.httpStatusCode, overHttp.ContentRange]).toEqual([200, undefined]);
+
+  const download = (bytes) => {
+    const first = { result, body: bodyOf(bytes) };
+    return resumingBody({ first, parameters: {}, verify: true, retry: new Retry({}, undefined) }).bytes();
+  };
+  expect((await download(Body)).equals(Body)).toBe(true);
+  await expect(download(randomBytes(Body.length))).rejects.toMatchObject({ code: 'BadDigest' });
 });
 
 test('under a customer key the ETag reveals nothing, as usual', async () => {
