@@ -23,6 +23,7 @@ import { requirePartNumber } from '../multipart/upload-locator.ts';
 import { lockFieldsOf, type LockVisibility, lockVisibilityOf } from '../object-lock/object-lock.ts';
 import { readPartChecksumsOf, typedChecksumsOf } from '../objects/checksums.ts';
 import { contentFieldsOf, noSuchKey, propertyFieldsOf, requireKey } from '../objects/object-headers.ts';
+import { withWholeRange } from '../objects/skip-md5.ts';
 import { tagCountOf } from '../tagging/tags.ts';
 import { deletedError, noSuchVersion, versionFieldOf, versionOf } from '../versioning/version-id.ts';
 
@@ -210,7 +211,8 @@ export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {
     const visibility = await lockVisibilityOf(parts, call, bucket, request);
     const outcome = await parts.objects.get({ admission: call.admission, ...question });
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
-    const reply = { result: describeFound(outcome, request, { bucket, visibility }), body: outcome.body };
+    const described = describeFound(outcome, request, { bucket, visibility });
+    const reply = { result: withWholeRange(described, outcome.record, call), body: outcome.body };
     if (outcome.degradedShards === 0) return reply;
     return { ...reply, headers: { 'X-Spx-Degraded': String(outcome.degradedShards) } };
   };
