@@ -48,7 +48,8 @@ export async function copyVersion(
 ): Promise<CopyEnding> {
   const version = await addressed(parts, given);
   if (version === undefined) return SKIPPED;
-  await parts.outlastLeases?.(version.bucket, version.key);
+  // The version was read from the view, so its hold exists. The bucket's settings may be older than that.
+  await parts.holds?.wait({ bucket: version.bucket.name, keys: [version.key] });
   const { record, destination, arns, newerCopies } = version;
   const isForwarded = record.replication === 'REPLICA' && version.isRefill !== true;
   const isOrigin = isForwarded ? cameFrom(record, destination) : 'no';

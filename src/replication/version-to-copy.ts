@@ -2,7 +2,7 @@
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, CopyRecord, ObjectRecord } from '../contracts/records.ts';
-import type { MetadataStore } from '../metadata/metadata-store.ts';
+import type { ChangeHolds, MetadataStore } from '../metadata/metadata-store.ts';
 import type { PendingWork } from '../objects/copy-state.ts';
 import type { ObjectStore } from '../objects/object-store.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -15,8 +15,8 @@ import type { TransferGate } from './transfer-gate.ts';
 export interface CopyParts {
   readonly objects: Pick<ObjectStore, 'get' | 'head' | 'revise'>;
   readonly metadata: Pick<MetadataStore, 'versions'>;
-  /** Resolves when no node can serve an earlier state of the key under a read lease. Absent: none can. */
-  readonly outlastLeases?: (bucket: BucketRecord, key: string) => Promise<void>;
+  /** Absent: no node has read leases. */
+  readonly holds?: Pick<ChangeHolds, 'wait'>;
   readonly newRequestId: () => string;
   readonly site: RemoteSite;
   /** Whether ARNs without a site name mean this site. */

@@ -9,7 +9,6 @@ import { S3Error } from '../../contracts/s3-errors.ts';
 import type { SiteTable } from '../../contracts/sites.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { LeaderLease } from '../../events/leader-lease.ts';
-import type { BucketRecord } from '../../contracts/records.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
 import { deriveSecret } from '../../platform/master-key.ts';
@@ -82,7 +81,7 @@ export function startReplication(plan: ReplicationPlan, runtime: Runtime): Repli
       const { site } = access;
       const transfers = {
         metadata,
-        outlastLeases: outlastLeases.bind(undefined, metadata),
+        holds: metadata.leases.holds,
         isDefault: site.config.name === config.sites[0]?.name,
         destinations: new Destinations(clock),
         uploads: openUploadsAt(site, values),
@@ -117,17 +116,6 @@ export function startReplication(plan: ReplicationPlan, runtime: Runtime): Repli
       await stopped;
     },
   };
-}
-
-/** The replicator has its own feed, which may be ahead of the view. */
-async function outlastLeases(
-  { buckets, leases }: ReplicationPlan['metadata'],
-  { name, settings }: BucketRecord,
-  key: string,
-): Promise<void> {
-  if (settings?.fastReads === undefined) return;
-  await buckets.barrier().pass();
-  await leases.holds.wait({ bucket: name, keys: [key] });
 }
 
 function openUploadsAt(site: RemoteSite, values: KvBucket): OpenUploads {

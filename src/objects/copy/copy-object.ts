@@ -11,7 +11,7 @@ import { commitOnce, decideCommit, evaluateCommit, type CommitDecision } from '.
 import { addressOf, type FoundRecord } from '../read/find-record.ts';
 import { versioningOf } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
-import { findSource, letGo, openSource } from '../read/read-source.ts';
+import { findSource, letGo, openSource, waitForLeases } from '../read/read-source.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
@@ -50,6 +50,12 @@ export async function copyObject(
       computed = result;
       return { kind: 'raced' };
     }
+    const waiting = isOntoItself(request) ? undefined : waitForLeases(context, request.source);
+    if (waiting !== undefined) {
+      await waiting;
+      // A source that changes during every wait could never be copied by reference.
+      if (!isUnchanged(context, request, source)) return copyThrough(context, request, signal);
+    }
     return tryToCopy(context, request, source, computed);
   });
 }
@@ -63,15 +69,18 @@ async function tryToCopy(
   const decision = await decide(context, request, source);
   if (decision.kind === 'refused') return { kind: decision.verdict };
   const record = copyOf(context, request, source.record, computed);
-  const archivedAs = source.isCurrent ? undefined : versionName(source.record);
-  const condition = (): boolean =>
-    context.metadata.objects.isUnchanged(addressOf(request.source), source.revision, archivedAs);
+  const condition = (): boolean => isUnchanged(context, request, source);
   const target = { ...request, note: { kind: 'copied' }, condition } as const;
   const ending = await commitOnce(context, target, record, decision);
   if (ending.kind !== 'committed') return ending;
   journalMissing(context, request, record.blobs);
   const missingShards = missingShardsOf(record.blobs);
   return { kind: 'copied', record: ending.record, source: source.record, missingShards };
+}
+
+function isUnchanged({ metadata }: ObjectContext, request: CopyRequest, source: FoundRecord): boolean {
+  const archivedAs = source.isCurrent ? undefined : versionName(source.record);
+  return metadata.objects.isUnchanged(addressOf(request.source), source.revision, archivedAs);
 }
 
 async function decide(
@@ -160,8 +169,8 @@ async function computeChecksum(
 }
 
 /**
- * Copies when a customer key is involved or the source uses a KMS key: the data is read, decrypted, encrypted
- * as requested and stored. A copy by reference would keep the key of the source.
+ * Copies the data: it is read, decrypted, encrypted as requested and stored. This is needed when a customer
+ * key is involved or the source uses a KMS key, because a copy by reference would keep the key of the source.
  */
 export async function copyThrough(
   context: ObjectContext,

@@ -27,6 +27,18 @@ export async function findSource(
   return found;
 }
 
+/**
+ * Called after `findSource`. A copy shows a recent change of its source to everybody who reads the
+ * destination, so it waits until no node can serve the old source under a read lease. Returns undefined if
+ * none can.
+ */
+export function waitForLeases(
+  { holds }: ObjectContext,
+  { bucket, key }: CopySource,
+): Promise<void> | undefined {
+  return holds?.wait({ bucket: bucket.name, keys: [key] });
+}
+
 export interface OpenSource {
   readonly kind: 'open';
   readonly record: ObjectRecord;
@@ -50,6 +62,7 @@ export async function openSource<R extends { readonly kind: string }>(
   for (let attempt = 0; attempt < READ_TRIES_MAX; attempt += 1) {
     const found = await findSource(context, source);
     if ('kind' in found) return found;
+    await waitForLeases(context, source);
     const { record } = found;
     const range: ByteRange = source.range ?? { start: 0, end: record.size };
     if (range.end > record.size)

@@ -18,6 +18,8 @@ const LISTINGS: ReadonlySet<string> = new Set<OperationName>([
   'ListObjects',
   'ListObjectsV2',
   'ListObjectVersions',
+  // An upload that has left the list may have replaced an object.
+  'ListMultipartUploads',
 ]);
 /**
  * Other writes wait until the view has the commits of this node. PutObject of a write-once key has done that

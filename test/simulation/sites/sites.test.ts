@@ -45,6 +45,21 @@ test(
   240_000 + histories * 5_000,
 );
 
+test('a version is not sent while a node may serve its predecessor under a read lease', async () => {
+  const { A, B } = await sitesOf(['AB']);
+  await world.replicate();
+  let expire;
+  const expired = new Promise((resolve) => (expire = resolve));
+  A.holds.wait = ({ bucket, keys }) => (bucket === A.bucket.name && keys.includes('k') ? expired : undefined);
+  await put(A, 'new');
+  await A.scan();
+  await world.run(world.clock.sleep(MINUTE_MS));
+  const sentEarly = await records(B);
+  expire();
+  await world.settle();
+  expect([sentEarly.length, (await records(B)).length]).toEqual([0, 1]);
+});
+
 test('after an hour without a link both sites have the same versions and tags', async () => {
   const { A, B } = await sitesOf(['AB', 'BA']);
   const { chance, clock } = world;

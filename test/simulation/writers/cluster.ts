@@ -112,6 +112,7 @@ export class Cluster {
       turns: new CommitQueue(),
       bodyTurns: new BodyScheduler(clock),
       erasureCode: createErasureCode,
+      holds: metadata.leases.holds,
       kmsSecrets: { secretOf: () => SECRET },
     };
     const state = { notes: { stream: metadata.blobs.stream } };
