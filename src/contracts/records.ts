@@ -205,8 +205,8 @@ export interface NodeRecord {
   /** The total size and the number of its active disks, as last observed. */
   readonly capacityBytes?: number;
   readonly disks?: number;
-  /** Its replies wait for the read leases of other nodes. While a member lacks this, no node uses a lease. */
-  readonly awaitsLeases?: boolean;
+  /** It obeys the `fastReads` setting of buckets. While a member lacks this, no node uses a read lease. */
+  readonly supportsFastReads?: boolean;
 }
 
 /** A key to the S3 API that was made while the cluster ran; those of the configuration have no record. */

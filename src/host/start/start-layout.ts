@@ -20,7 +20,7 @@ export async function startMember(
   { layout, weights, members, record, clusterKey }: MemberPlan,
   runtime: Runtime,
 ): Promise<{ stop(): Promise<void> }> {
-  const described = { ...record, ...selfDescription(layout, clusterKey), awaitsLeases: true };
+  const described = { ...record, ...selfDescription(layout, clusterKey), supportsFastReads: true };
   await withStartupRetry(runtime, 'joining', () => members.register(described));
   await withStartupRetry(runtime, 'announcing the address', () => layout.announce());
   if (layout.isRemoved) {

@@ -84,7 +84,7 @@ export class LeasedRecords {
   /** A node of an earlier release may have joined, or have been downgraded, since the setting was stored. */
   #checkMembers(): boolean {
     const { view, logger } = this.#parts;
-    const outdated = view.decoded.nodes().filter(({ awaitsLeases }) => awaitsLeases !== true);
+    const outdated = view.decoded.nodes().filter(({ supportsFastReads }) => supportsFastReads !== true);
     if (outdated.length === 0) return true;
     logger.warn('write-once keys are read with a quorum until these nodes are upgraded or removed', {
       nodes: outdated.map(({ id }) => id),

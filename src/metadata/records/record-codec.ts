@@ -179,7 +179,7 @@ const member = fields(
     settings: texts,
     capacityBytes: count,
     disks: count,
-    awaitsLeases: flag,
+    supportsFastReads: flag,
   },
 );
 const kmsKey = fields(

@@ -122,7 +122,7 @@ export class SimNode {
       port: id,
       peerId: `p${id}`,
       startedAt,
-      awaitsLeases: true,
+      supportsFastReads: true,
     });
     if (process.isAlive) this.plane = plane;
     this.#parts.time.note(`ready ${id}`);

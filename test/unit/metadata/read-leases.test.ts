@@ -128,10 +128,10 @@ describe('a read', () => {
   test('has no lease while a member runs a release that does not wait', async () => {
     const node = { v: 1, id: 4, host: 'h', port: 1, peerId: 'p', startedAt: '2026-01-02T03:04:05.678Z' };
     await takeLease();
-    for (const awaitsLeases of [undefined, true]) {
-      deliver([[subjects.nodeSubject(4), encodeRecord({ ...node, awaitsLeases })]]);
+    for (const supportsFastReads of [undefined, true]) {
+      deliver([[subjects.nodeSubject(4), encodeRecord({ ...node, supportsFastReads })]]);
       records.noteMemberChange();
-      expect(isLeased()).toBe(awaitsLeases === true);
+      expect(isLeased()).toBe(supportsFastReads === true);
     }
   });
 
@@ -240,6 +240,7 @@ describe('a reply', () => {
     ['GetObject', { Bucket: 'disks', Key }, 'NoSuchKey', true],
     ['DeleteObjects', { Bucket: 'disks', Delete: { Objects: [{ Key: 'state' }, { Key }] } }, '', true],
     ['ListObjectVersions', { Bucket: 'disks' }, '', true],
+    ['ListMultipartUploads', { Bucket: 'disks' }, '', true],
     ['CopyObject', { Bucket: 'plain', Key, CopySource: '/disks/chunks%2F1' }, 'NoSuchKey', true],
     ['CopyObject', { Bucket: 'plain', Key, CopySource: 'malformed' }, 'InvalidArgument', false],
     ['PutObject', { Bucket: 'disks', Key: 'chunks/2' }, '', false],
