@@ -80,7 +80,6 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     parity_shards: config.erasure.parityShards,
     ...redundancyOf(status, pending, sources),
     supports_reencoding: true,
-    supports_fast_reads: true,
     ...sources.reencoding?.(),
     ...vaultOf(sources),
     ...statusPortOf(sources),

@@ -7,8 +7,8 @@ import type { BucketStore } from '../buckets/bucket-store.ts';
 import type { FastReads } from '../contracts/bucket-settings.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import { FAST_READ_LIMITS } from '../contracts/fast-read-limits.ts';
+import type { NodeRecord } from '../contracts/records.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { AskNode } from '../health/observe.ts';
 import { nodeList } from '../health/phrases.ts';
 import type { Logger } from '../platform/log.ts';
 import { currentBucket, storeSetting } from '../service/bucket-settings.ts';
@@ -19,9 +19,10 @@ type Reply = ReplyOf<'AdminFastReads'>;
 
 export interface FastReadsParts {
   readonly buckets: BucketStore;
-  /** Every node that can commit a change, whether or not it stores shards at present. */
+  /** The nodes of the configuration and of the ring, whether or not they have registered. */
   readonly nodes: () => readonly NodeId[];
-  readonly ask: AskNode;
+  /** The nodes that have registered, as of the local view. */
+  readonly members: () => readonly NodeRecord[];
   readonly logger: Logger;
 }
 
@@ -29,7 +30,7 @@ export async function answerFastReads(parts: FastReadsParts, request: Request): 
   const setting = settingIn(request);
   const bucket = await currentBucket(parts, request.bucket);
   if (request.rules === undefined) return replyOf(bucket.name, bucket.settings?.fastReads);
-  const refusal = setting === undefined ? undefined : await missingSupport(parts);
+  const refusal = setting === undefined ? undefined : missingSupport(parts);
   if (refusal !== undefined) throw invalidRequest(refusal);
   await storeSetting(parts, bucket, 'fastReads', setting);
   parts.logger.info('an operator changed the fast-read options of a bucket', {
@@ -40,23 +41,17 @@ export async function answerFastReads(parts: FastReadsParts, request: Request): 
 }
 
 /**
- * Returns why the cluster cannot take the setting yet, or undefined. A node of an earlier release would
- * acknowledge a deletion without waiting for the read leases of the other nodes.
+ * Returns why the cluster cannot take the setting yet, or undefined. The caller must have passed a barrier.
+ * A node of an earlier release knows neither read leases nor full copies.
  */
-export async function missingSupport({ nodes, ask }: FastReadsParts): Promise<string | undefined> {
-  const answers = await Promise.all(
-    nodes().map(async (id) => {
-      // A busy node can miss one request, which is no reason to refuse the operator.
-      const status = (await ask(id, 'AdminStatus')) ?? (await ask(id, 'AdminStatus'));
-      return { id, status };
-    }),
-  );
-  const outdated = answers.filter(({ status }) => status && status.supports_fast_reads !== true);
+export function missingSupport({ nodes, members }: FastReadsParts): string | undefined {
+  const records = members();
+  const outdated = records.filter(({ supportsFastReads }) => supportsFastReads !== true);
   if (outdated.length > 0)
     return `The release on ${nodeList(outdated.map(({ id }) => id))} does not support fast reads. Upgrade every node first.`;
-  const silent = answers.filter(({ status }) => status === undefined).map(({ id }) => id);
-  if (silent.length === 0) return undefined;
-  return `No answer came from ${nodeList(silent)}, so its release is unknown. Start every node, or remove a lost one with predastore node remove --force.`;
+  const unknown = nodes().filter((node) => !records.some(({ id }) => id === node));
+  if (unknown.length === 0) return undefined;
+  return `The release on ${nodeList(unknown)} is unknown. Start every node once, or remove a lost one with predastore node remove --force.`;
 }
 
 /** Returns undefined for a request without rules. Throws if a part of the request would have no effect. */

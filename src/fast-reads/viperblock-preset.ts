@@ -50,7 +50,7 @@ async function tryToApply(parts: FastReadsParts): Promise<string | undefined> {
     reportStored(parts, stored);
     return undefined;
   }
-  const refusal = await missingSupport(parts);
+  const refusal = missingSupport(parts);
   if (refusal !== undefined) return refusal;
   const outcome = await changeBucket(parts, bucket, (current) =>
     current.settings?.fastReads === undefined ? withSetting(current, 'fastReads', PRESET) : undefined,

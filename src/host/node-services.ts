@@ -225,7 +225,7 @@ export class NodeServices {
       (events) => events.stop(),
     );
     await this.#startReclaimer({ metadata, shards });
-    await this.#startViperblockPreset({ config, bus, metadata, ring, buckets: stores.buckets });
+    await this.#startViperblockPreset({ config, metadata, ring, buckets: stores.buckets });
     enrollment.enterRing(admin.adminMembership);
   }
 
@@ -260,7 +260,7 @@ export class NodeServices {
     this.maintenance = maintenance;
     this.#traffic.repairs = () => maintenance.report.repair;
     const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
-    const fastReads = fastReadsParts({ config, bus, metadata, ring, ...data.stores }, this.#runtime);
+    const fastReads = fastReadsParts({ config, metadata, ring, ...data.stores }, this.#runtime);
     const admin: AdminHandlers = {
       ...reports,
       adminMaintenance: maintenanceHandler(self, maintenance),

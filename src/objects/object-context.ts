@@ -3,7 +3,7 @@
 
 import type { CommitQueue } from './commit/commit-queue.ts';
 import type { KmsSecrets } from './customer-key.ts';
-import type { MetadataStore } from '../metadata/metadata-store.ts';
+import type { ChangeHolds, MetadataStore } from '../metadata/metadata-store.ts';
 import type { RingMember } from '../contracts/records.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -16,6 +16,8 @@ import type { DamageReports } from './repair/damage-reports.ts';
 
 export interface ObjectContext extends BlobContext {
   readonly metadata: MetadataStore;
+  /** Absent: no node has read leases. */
+  readonly holds?: Pick<ChangeHolds, 'wait'>;
   readonly turns: CommitQueue;
   readonly kmsSecrets: KmsSecrets;
 }

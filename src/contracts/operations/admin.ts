@@ -108,9 +108,6 @@ export const adminStatus = operation('AdminStatus', {
     data_shards: integer(SHARDS_MAX, 'K: shards that are needed to read an object written now.').optional(),
     parity_shards: integer(SHARDS_MAX, 'M: its parity shards.').optional(),
     supports_reencoding: flag('It can read re-encoded objects; absent in earlier releases.').optional(),
-    supports_fast_reads: flag(
-      'It obeys the fast-read options of buckets; absent in earlier releases.',
-    ).optional(),
     reencoding: reencodingStatus.optional(),
     metadata_replicas: integer(65_535, 'Configured replicas of the metadata stream.').optional(),
     metadata_replicas_following: integer(65_535, 'Replicas that are up to date.').optional(),

@@ -14,7 +14,6 @@ import { supervise } from '../../platform/supervise.ts';
 
 export interface FastReadsPlan {
   readonly config: Config;
-  readonly bus: Bus;
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
   readonly buckets: BucketStore;
@@ -25,16 +24,16 @@ export function fastReadsParts(plan: FastReadsPlan, { log }: Runtime): FastReads
   return {
     buckets: plan.buckets,
     nodes: () => {
-      const known = [...storageNodes(config), ...metadata.members.list()].map(({ id }) => id);
-      return [...new Set([...ring.members.keys(), ...known])].sort((a, b) => a - b);
+      const configured = storageNodes(config).map(({ id }) => id);
+      return [...new Set([...ring.members.keys(), ...configured])].sort((a, b) => a - b);
     },
-    ask: askOverBus(plan.bus),
+    members: metadata.members.list,
     logger: log.child({ part: 'fast-reads' }),
   };
 }
 
 export function createFreeSpaceSurvey(
-  { config, bus, ring }: Pick<FastReadsPlan, 'config' | 'bus' | 'ring'>,
+  { config, bus, ring }: Pick<FastReadsPlan, 'config' | 'ring'> & { readonly bus: Bus },
   { clock, log }: Runtime,
 ): FreeSpaceSurvey {
   return new FreeSpaceSurvey({
@@ -46,7 +45,6 @@ export function createFreeSpaceSurvey(
   });
 }
 
-/** Call it once the service answers, because the preset asks every node for its release. */
 export function startViperblockPreset(plan: FastReadsPlan, runtime: Runtime): { stop(): Promise<void> } {
   const parts = fastReadsParts(plan, runtime);
   const stopping = new AbortController();

@@ -72,6 +72,7 @@ function createObjectContext(
       return { k: dataShards, m: parityShards, floor: writeFloor };
     },
     ring: () => ring,
+    holds: metadata.leases.holds,
     turns: new CommitQueue(),
     kmsSecrets,
     freeSpace,

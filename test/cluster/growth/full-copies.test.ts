@@ -127,7 +127,7 @@ test(
 );
 
 test(
-  'while a node is down, its objects are read from the other copy and no options can be set',
+  'while a node is down, its objects are read from the other copy and options can be set',
   async () => {
     await cluster.stop(3);
     for (const node of [1, 2]) {
@@ -141,7 +141,7 @@ test(
       bucket: Bucket,
       rules: [{ keys: '*', write_once: true }],
     });
-    await expect(change).rejects.toThrow(/No answer came from node 3/);
+    expect(await change).toMatchObject({ rules: [{ keys: '*', write_once: true }] });
   },
   LIMIT_MS,
 );

@@ -40,6 +40,8 @@ export function ruleTo(site, more = {}) {
 export class Site {
   /** Whether a verification also sends replicas to their origin. */
   isRefill = false;
+  /** Stands for the waits for read leases. */
+  holds = { wait: () => undefined };
   #clock;
   #random;
   #bench;
@@ -149,6 +151,7 @@ export class Site {
         isRefill: () => this.isRefill,
         objects,
         metadata,
+        holds: this.holds,
         site: { config: { name }, bucket: () => ({ siteName: name, send }) },
         isDefault: true,
         bucketOf: () => this.bucket,

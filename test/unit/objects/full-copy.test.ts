@@ -101,8 +101,11 @@ test('a packed record tells full copies from other blobs with the same code', as
   expect(unpackBlobs(await runInSlices(packBlobs({ blobs }))).blobs).toEqual(blobs);
 });
 
-test('a node of an earlier release keeps the options from being set', async () => {
-  const ask = async (id) => (id === 2 ? {} : { supports_fast_reads: true });
-  expect(await missingSupport({ nodes: () => [1, 2, 3], ask })).toMatch(/node 2 does not support.*Upgrade/);
-  expect(await missingSupport({ nodes: () => [1, 3], ask })).toBeUndefined();
+test('a node of an earlier or unknown release keeps the options from being set', () => {
+  const refusal = (...members) => missingSupport({ nodes: () => [1, 2], members: () => members });
+  const [first, second] = [1, 2].map((id) => ({ id, supportsFastReads: true }));
+  expect(refusal(first, { id: 2 })).toMatch(/node 2 does not support.*Upgrade/);
+  expect(refusal(first, second, { id: 3 })).toMatch(/node 3 does not support/);
+  expect(refusal(first)).toMatch(/node 2 is unknown/);
+  expect(refusal(first, second)).toBeUndefined();
 });
