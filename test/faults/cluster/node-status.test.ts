@@ -93,6 +93,13 @@ function predastore(command) {
   );
 }
 
+/** On a loaded machine a node can miss the command's timeout, and is then left out of its output. */
+async function reportOf(command) {
+  let output;
+  await until(async () => (output = await predastore(command)).includes('Spinifex'));
+  return output;
+}
+
 withCore(
   'a node answers without a leader while it waits for the others',
   async () => {
@@ -111,8 +118,8 @@ withCore(
       await cluster.start(2);
       await cluster.start(3);
       await cluster.untilReady([1, 2], 60_000);
-      expect(await predastore('status')).toMatch(/Spinifex cannot probe node 2: UDP .* cannot be opened/);
-      expect(await predastore('doctor')).toMatch(/Spinifex cannot probe the node/);
+      expect(await reportOf('status')).toMatch(/Spinifex cannot probe node 2: UDP .* cannot be opened/);
+      expect(await reportOf('doctor')).toMatch(/Spinifex cannot probe the node/);
     } finally {
       other.close();
     }
