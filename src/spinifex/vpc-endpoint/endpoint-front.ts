@@ -46,6 +46,7 @@ export interface EndpointFrontParts extends RejectionParts {
 /** One TCP connection from a relay. */
 interface Relayed {
   readonly tcp: Socket;
+  readonly key: string;
   readonly peer: string | undefined;
   deadline: Timer;
   header?: ProxyHeader;
@@ -61,8 +62,8 @@ export class EndpointFront implements ListenerFront {
   readonly #relays: Server;
   /** Never listens. */
   readonly #guests: Server;
-  /** By TCP socket. */
-  readonly #connections = new Map<Socket | undefined, Relayed>();
+  /** By `keyOf`. */
+  readonly #connections = new Map<string | undefined, Relayed>();
   /** Those without a header yet, the oldest first. */
   readonly #pending = new Set<Relayed>();
   readonly closed: Promise<void>;
@@ -124,19 +125,27 @@ export class EndpointFront implements ListenerFront {
   }
 
   #accept(tcp: Socket): void {
+    const key = keyOf(tcp);
+    if (key === undefined) {
+      tcp.destroy();
+      return;
+    }
+    // The kernel has reused the addresses of a dead connection. Its guest must not get the new endpoint.
+    const dead = this.#connections.get(key);
+    if (dead !== undefined) this.#drop(dead);
     // A relay needs milliseconds, so the oldest handshake is the least likely to be one.
     const [oldest] = this.#pending;
     const pendingMax = Math.min(PENDING_MAX, this.#options.connectionsMax / 2);
     if (oldest !== undefined && this.#pending.size >= pendingMax) this.#reject(oldest, 'overloaded');
     const deadline = this.#deadline(() => this.#reject(connection, 'timeout'));
-    const connection: Relayed = { tcp, peer: tcp.remoteAddress, deadline, isServed: false };
-    this.#connections.set(tcp, connection);
+    const connection: Relayed = { tcp, key, peer: tcp.remoteAddress, deadline, isServed: false };
+    this.#connections.set(key, connection);
     this.#pending.add(connection);
     tcp.once('close', () => this.#drop(connection));
   }
 
   #relayFailed(error: Error, relay: TLSSocket): void {
-    const connection = this.#connections.get(socketUnder(relay));
+    const connection = this.#connections.get(keyOf(relay));
     const { reason, detail } = handshakeFailureOf(error, relay);
     // Port scans and health checks connect and hang up.
     if (reason !== 'closed') this.#rejections.record('tls', { peer: connection?.peer, detail });
@@ -148,7 +157,7 @@ export class EndpointFront implements ListenerFront {
       this.#parts.log.debug('a connection from a VPC endpoint failed', { error });
       relay.destroy();
     });
-    const connection = this.#connections.get(socketUnder(relay));
+    const connection = this.#connections.get(keyOf(relay));
     const detail = certificateProblemOf(relay);
     if (connection === undefined) relay.destroy();
     else if (detail === undefined) this.#readHeader(connection, relay);
@@ -205,7 +214,7 @@ export class EndpointFront implements ListenerFront {
   }
 
   #serve(guest: TLSSocket): void {
-    const connection = this.#connections.get(socketUnder(socketUnder(guest)));
+    const connection = this.#connections.get(keyOf(guest));
     if (connection?.header === undefined) {
       guest.destroy();
       return;
@@ -228,14 +237,15 @@ export class EndpointFront implements ListenerFront {
   #drop(connection: Relayed): void {
     connection.deadline.cancel();
     this.#pending.delete(connection);
-    this.#connections.delete(connection.tcp);
+    if (this.#connections.get(connection.key) === connection) this.#connections.delete(connection.key);
     connection.tcp.destroy();
   }
 }
 
-/** The socket that carries a TLS socket. Node.js has no public name for it. */
-function socketUnder(socket: Socket | undefined): Socket | undefined {
-  return (socket as (Socket & { _parent?: Socket | null }) | undefined)?._parent ?? undefined;
+/** Identifies the TCP connection under a socket of any layer. Undefined if that connection was reset. */
+function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string | undefined {
+  if (localAddress === undefined || remoteAddress === undefined) return undefined;
+  return `${localAddress} ${remoteAddress} ${String(remotePort)}`;
 }
 
 /** Spinifex's CA also signs certificates for guests. Only those of hosts have the client-auth usage. */

@@ -86,6 +86,14 @@ test.each([Infinity, 1, 17])(
   },
 );
 
+test('concurrent guests of one relay host each keep their own endpoint', async () => {
+  const { ask, origins } = await start();
+  const names = Array.from({ length: 12 }, (_, at) => `guest${at}`);
+  const askAs = (Sid) => ask(proxyHeader({ policy: policyOf({ Sid }) }), { headers: { 'user-agent': Sid } });
+  expect(await Promise.all(names.map(askAs))).toEqual(names.map(() => 200));
+  for (const { userAgent: Sid, endpoint } of origins) expect(endpoint.policy).toBe(policyOf({ Sid }));
+});
+
 test('a header of the greatest size is served, and the guest may use TLS 1.2', async () => {
   const { ask, origins } = await start();
   const tlvs = tlvsOf({ policy: policyOf({}).padEnd(20_480) });
@@ -107,12 +115,13 @@ test('forwarding headers do not count, and the routes of the node are not served
 });
 
 test('only a relay with TLS 1.3 and a client-auth certificate of the CA is served', async () => {
-  const { ask, origins, reasons } = await start();
+  const { ask, origins, reasons, warnings } = await start();
   const stranger = await (await createAuthority()).issue('host');
   for (const relay of [{}, stranger, await authority.issue('guest'), await authority.issue('unspecified')])
     expect(await ask(proxyHeader(), { relay })).toBe('closed');
   expect(await ask(proxyHeader(), { relay: { ...host, maxVersion: 'TLSv1.2' } })).toBe('closed');
   expect(reasons).toEqual([...Array(4).fill('certificate'), 'tls']);
+  expect(warnings.map(({ peer }) => peer)).toEqual(['127.0.0.1', '127.0.0.1']);
   expect(origins).toEqual([]);
 });
 
