@@ -17,7 +17,7 @@ const WINDOW_BYTES = 512 * 1024;
 class Download {
   readonly #body: OutgoingBody;
   readonly #source: Pick<OutgoingBody, 'bytes'> & Required<Pick<OutgoingBody, 'fill'>>;
-  readonly #endRetention: (() => void) | undefined;
+  #endRetention: (() => void) | undefined;
   #leftBytes: number;
   #filling: Promise<unknown> = Promise.resolve();
 
@@ -25,11 +25,12 @@ class Download {
     const { lengthBytes, bytes, fill } = body;
     this.#body = body;
     this.#source = fill === undefined ? new BorrowedBufferBody(lengthBytes, bytes) : { bytes, fill };
-    this.#endRetention = body.retain?.();
     this.#leftBytes = lengthBytes;
   }
 
   async read(): Promise<DownloadPortion> {
+    // Not earlier: a body that nobody reads frees its reservation after a timeout, unless it is retained.
+    this.#endRetention ??= this.#body.retain?.();
     const window = movableBytes(Math.min(this.#leftBytes, this.#windowBytes));
     const filling = this.#source.fill(window);
     this.#filling = filling;

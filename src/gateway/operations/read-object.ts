@@ -34,8 +34,14 @@ export async function getObject(request: GatewayRequest): Promise<GatewayReply> 
     return reply;
   });
   const stream = body ?? { lengthBytes: 0, bytes: once(new Uint8Array(0)) };
-  assert(stream.lengthBytes === result.ContentLength, 'a body is as long as its reply says');
-  return { stream, ...headOf(request, result) };
+  try {
+    assert(stream.lengthBytes === result.ContentLength, 'a body is as long as its reply says');
+    return { stream, ...headOf(request, result) };
+  } catch (error) {
+    // The body holds open shards and a part of the memory budget.
+    await stream.bytes[Symbol.asyncIterator]().return?.();
+    throw error;
+  }
 }
 
 export async function headObject(request: GatewayRequest): Promise<GatewayReply> {

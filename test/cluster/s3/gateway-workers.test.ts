@@ -4,11 +4,18 @@ import { createHash, randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
+import { get } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { connect } from 'node:tls';
-import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import {
+  CreateBucketCommand,
+  GetObjectCommand,
+  ListObjectsV2Command,
+  PutBucketPolicyCommand,
+  PutObjectCommand,
+} from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { nativeCore } from '../../../src/native/addon.ts';
 import { ensureCertificates } from '../../../src/pki/certificates.ts';
@@ -109,6 +116,33 @@ test.each([0, 100, 65_536, 65_537, 3_000_000])(
   60_000,
 );
 
+test('a customer key, unusual text and the request to skip MD5 reach the store', async () => {
+  const s3 = cluster.s3(1);
+  const [Key, Body] = ['text/é 😀\u2028"\\', randomBytes(100_000)];
+  const secret = {
+    Bucket,
+    Key,
+    SSECustomerAlgorithm: 'AES256',
+    SSECustomerKey: randomBytes(32).toString('base64'),
+  };
+  await s3.send(new PutObjectCommand({ ...secret, Body, Metadata: { bytes: '1' } }));
+  const reply = await s3.send(new GetObjectCommand(secret));
+  expect(Body.equals(await reply.Body!.transformToByteArray())).toBe(true);
+  expect(reply.Metadata).toEqual({ bytes: '1' });
+  const { Contents } = await s3.send(
+    new ListObjectsV2Command({ Bucket, Prefix: 'text/', EncodingType: 'url' }),
+  );
+  expect(Contents!.map((entry) => decodeURIComponent(entry.Key!))).toEqual([Key]);
+  const headers = { 'x-spinifex-ebs': 'true', 'x-amz-checksum-crc64nvme': 'rosUhgp5mIg=' };
+  const chunk = await wire.send({
+    method: 'PUT',
+    path: `/${Bucket}/chunk`,
+    headers,
+    body: Buffer.from('123456789'),
+  });
+  expect(chunk.headers.etag).toBe('"ae8b14860a7998880000000000000009"');
+});
+
 test('an error keeps its code and its fields', async () => {
   const headers = { 'content-md5': createHash('md5').update('other').digest('base64') };
   const reply = await wire.send({
@@ -144,6 +178,17 @@ test('clients that go away release their memory', async () => {
   const { download, upload } = await stalledTransfers();
   download.close();
   upload.close();
+  await untilNothingIsHeld();
+}, 60_000);
+
+test('a GET that the gateway refuses after the store has answered releases its memory', async () => {
+  const Resource = `arn:aws:s3:::${Bucket}/large`;
+  const Statement = [{ Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource }];
+  await cluster.s3(1).send(new PutBucketPolicyCommand({ Bucket, Policy: JSON.stringify({ Statement }) }));
+  const url = `${cluster.endpoint(1)}/${Bucket}/large?response-content-type=text/plain`;
+  const ca = readFileSync(join(cluster.directory, 'certs', 'ca.pem'));
+  const [response] = (await once(get(url, { ca }), 'response')) as [IncomingMessage];
+  expect(response.resume().statusCode).toBe(400);
   await untilNothingIsHeld();
 }, 60_000);
 
