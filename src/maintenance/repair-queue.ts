@@ -14,8 +14,8 @@ import { LargeRecordRepair } from './large-record-repair.ts';
 import type { ShardRepairer } from './shard-repairer.ts';
 import { rowStateOf } from './shard-state.ts';
 
-/** One wait at the journal; a longer one costs nothing but the time to notice a lost connection. */
-const WAIT_MS = 20_000;
+/** One wait at the journal. Each costs every NATS server two synced writes (work-queue.ts). */
+const WAIT_MS = 10 * 60_000;
 const RETRY_MS = 2_000;
 const ALIVE_MS = 10_000;
 /** The other shards are usually on nodes that are about to come back. */

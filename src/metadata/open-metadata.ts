@@ -109,6 +109,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
       comparison,
       nodes: () => view.decoded.nodes(),
       room,
+      applied: () => view.position.applied,
       keep: options.streamMessages ?? STREAM_MESSAGES_DEFAULT,
     }),
   });
@@ -136,6 +137,7 @@ function repairJournal(options: MetadataOptions, admin: StreamAdmin): RepairJour
     queue: new WorkQueue({
       connection,
       admin,
+      clock,
       stream: REPAIR_STREAM,
       subject: repairSubject(self),
       name: `repair-${self}`,

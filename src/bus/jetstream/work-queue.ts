@@ -4,11 +4,15 @@
 // Invariants:
 //   1. A message that is neither acknowledged nor postponed is redelivered after REDELIVERY_MS, so a crash
 //      loses no work.
-//   2. The pull in `next` waits at most its limit plus REPLY_SLACK_MS, even if the connection is lost.
+//   2. `next` notices a lost pull after at most HEARTBEAT_MS plus REPLY_SLACK_MS, however long its limit is.
+//
+// The servers write the start and the end of every pull to the consumer's Raft log, with an fsync each.
+// Heartbeats are not written, so a long pull with heartbeats lets the disks of an idle cluster rest.
 
 import { AckPolicy, DeliverPolicy } from '@nats-io/jetstream';
-import type { Msg } from '@nats-io/transport-node';
-import { wrapError } from '../../core/errors.ts';
+import { createInbox, type Msg, type Subscription } from '@nats-io/transport-node';
+import { PredastoreError, wrapError } from '../../core/errors.ts';
+import type { TimeoutClock, Timer } from '../../platform/clock.ts';
 import type { BusConnection } from '../connection.ts';
 import type { StreamAdmin } from './stream-admin.ts';
 
@@ -19,10 +23,14 @@ const REDELIVERY_MS = 30_000;
 const PENDING_MAX = 10_000;
 /** What a request waits beyond the time the server was given. */
 const REPLY_SLACK_MS = 2_000;
+const HEARTBEAT_MS = 20_000;
+const HEARTBEAT_STATUS = 100;
+const NO_RESPONDERS_STATUS = 503;
 
 export interface WorkQueueOptions {
   readonly connection: BusConnection;
   readonly admin: StreamAdmin;
+  readonly clock: TimeoutClock;
   readonly stream: string;
   /** Only messages of this subject; no other consumer may have it. */
   readonly subject: string;
@@ -56,21 +64,51 @@ export class WorkQueue {
    * connection says.
    */
   async next(limitMs: number): Promise<WorkItem | undefined> {
-    const { connection, stream, name } = this.#options;
+    const { connection, name } = this.#options;
     if (!this.#ready) await this.#prepare();
-    const request = JSON.stringify({ batch: 1, expires: limitMs * NANOS_PER_MS });
     try {
-      const subject = `$JS.API.CONSUMER.MSG.NEXT.${stream}.${name}`;
-      // Deliveries come under the subject of the message, which an inbox shared by many requests cannot tell
-      // apart.
-      const options = { noMux: true, timeout: limitMs + REPLY_SLACK_MS };
-      const message = await connection.nats.request(subject, request, options);
-      return itemOf(message, connection);
+      return itemOf(await this.#pull(limitMs), connection);
     } catch (error) {
       // The consumer may be gone: it is made again, at no cost when it is there.
       this.#ready = false;
       throw wrapError('metadata-unavailable', `consumer ${name}`, error);
     }
+  }
+
+  /** Resolves with the first reply that is not a heartbeat. */
+  #pull(limitMs: number): Promise<Msg> {
+    const { connection, clock, stream, name } = this.#options;
+    // The server refuses a heartbeat interval of more than half the limit.
+    const hasHeartbeats = limitMs >= 2 * HEARTBEAT_MS;
+    const silenceMsMax = (hasHeartbeats ? HEARTBEAT_MS : limitMs) + REPLY_SLACK_MS;
+    const request = JSON.stringify({
+      batch: 1,
+      expires: limitMs * NANOS_PER_MS,
+      ...(hasHeartbeats && { idle_heartbeat: HEARTBEAT_MS * NANOS_PER_MS }),
+    });
+    // Deliveries come under the subject of the message, so each pull needs an inbox of its own.
+    const reply = createInbox(connection.inboxPrefix);
+    let subscription: Subscription | undefined;
+    let watchdog: Timer | undefined;
+    return new Promise<Msg>((resolve, reject) => {
+      const fail = (reason: string): void => reject(new PredastoreError('metadata-unavailable', reason));
+      const watch = (): void => {
+        watchdog?.cancel();
+        watchdog = clock.after(silenceMsMax, () => fail('the server does not answer'));
+      };
+      const onMessage = (message: Msg): void => {
+        const status = message.headers?.code;
+        if (status === HEARTBEAT_STATUS) watch();
+        else if (status === NO_RESPONDERS_STATUS) fail('no server has the consumer');
+        else resolve(message);
+      };
+      subscription = connection.subscribe(reply, { onMessage, onError: reject });
+      watch();
+      connection.nats.publish(`$JS.API.CONSUMER.MSG.NEXT.${stream}.${name}`, request, { reply });
+    }).finally(() => {
+      watchdog?.cancel();
+      subscription?.unsubscribe();
+    });
   }
 
   async #prepare(): Promise<void> {

@@ -50,6 +50,8 @@ export interface TruncationOptions {
   readonly self: NodeId;
   readonly nodes: () => readonly { readonly id: NodeId }[];
   readonly room: Pick<MetadataCapacity, 'isLow'>;
+  /** The last message that the local view has applied. */
+  readonly applied?: () => number;
   /** Messages that stay. */
   readonly keep: number;
   /** Messages that stay for those who are behind. Default: `keep`. */
@@ -68,6 +70,8 @@ export class StreamTruncation {
   /** Since when each node has neither applied nor fetched anything although the stream was further. */
   readonly #behind = new Map<NodeId, { readonly work: number; readonly sinceMs: number }>();
   readonly #startedMs: number;
+  /** The position of the view when the stream was last seen to need no truncation. */
+  #shortAt: number | undefined;
 
   constructor(options: TruncationOptions) {
     this.#options = options;
@@ -83,7 +87,7 @@ export class StreamTruncation {
     const { clock, logger } = this.#options;
     while (!signal.aborted) {
       try {
-        if (await this.look(signal)) continue;
+        if (this.#mayBeTooLong && (await this.look(signal))) continue;
       } catch (error) {
         logger.warn('the metadata stream could not be truncated', { reason: messageOf(error) });
       }
@@ -91,13 +95,22 @@ export class StreamTruncation {
     }
   }
 
+  /** The stream of an idle cluster does not grow, so the servers need not be asked. */
+  get #mayBeTooLong(): boolean {
+    const { applied, room } = this.#options;
+    return this.#shortAt === undefined || this.#shortAt !== applied?.() || room.isLow;
+  }
+
   /** One look; true when there may be more to do at once. */
   async look(signal?: AbortSignal): Promise<boolean> {
     const { admin, log, room, keep } = this.#options;
+    const applied = this.#options.applied?.();
     const state = await admin.state(METADATA_STREAM);
     if (state === undefined) return false;
     const wanted = room.isLow ? Math.min(keep, state.messages / 2) : keep;
-    if (state.messages <= wanted * (1 + SLACK)) return false;
+    const isShort = state.messages <= wanted * (1 + SLACK);
+    this.#shortAt = isShort ? applied : undefined;
+    if (isShort) return false;
     const positions = await this.#positions(state);
     const agreedTo = positions && (await this.#agreedPosition());
     if (positions === undefined || agreedTo === undefined) return false;

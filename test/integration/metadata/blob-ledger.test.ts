@@ -55,7 +55,7 @@ test('two damaged shards of one blob on one node are both journalled', async () 
 });
 
 test('a debt that arrives while somebody waits is handed out at once', async () => {
-  const waiting = plane.nextRepair(20_000);
+  const waiting = plane.nextRepair(600_000);
   await systemClock.sleep(300);
   const beganMs = Date.now();
   await plane.enqueueRepair({ v: 1, blob: someBlob({ missing: [0] }) });

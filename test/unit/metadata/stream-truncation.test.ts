@@ -122,3 +122,27 @@ test('records wait for a publisher that has not seen a notified bucket yet', asy
   const payload = Buffer.from(JSON.stringify({ v: 1, holder: '1.a', active: false, sequence: 30 }));
   expect(await leftOf({ publishedSequence: await positionIn({ read: async () => ({ payload }) }) })).toBe(30);
 });
+
+test('the servers are asked about a short stream only after it has grown, or when capacity is low', async () => {
+  const [clock, stopping, room] = [new ManualClock(), new AbortController(), { isLow: false }];
+  let [applied, asked] = [1, 0];
+  const state = async () => {
+    asked += 1;
+    return { messages: 0 };
+  };
+  const parts = { admin: { state }, applied: () => applied, room, keep: KEEP, clock };
+  const running = new StreamTruncation({ ...parts, logger: silentLogger, metrics: noMetrics }).run(
+    stopping.signal,
+  );
+  const askedInMinute = async () => {
+    await clock.advance(60_000);
+    return asked;
+  };
+  expect(await askedInMinute()).toBe(1);
+  applied += 1;
+  expect(await askedInMinute()).toBe(2);
+  room.isLow = true;
+  expect(await askedInMinute()).toBe(8);
+  stopping.abort();
+  await running;
+});
