@@ -1,8 +1,9 @@
-// Computes the health verdict on a node: periodically for the metrics, and on request for `s3.admin.health`.
+// Computes the health verdict on a node: on request for `s3.admin.health`, and periodically for the metrics
+// while somebody reads them. These rounds would otherwise be the largest part of an idle node's own traffic.
 
 import type { NodeId } from '../core/ids.ts';
 import { Barrier } from '../metadata/log/barrier.ts';
-import type { Clock } from '../platform/clock.ts';
+import { settledWithin, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import type { GaugeMetric, Metrics } from '../platform/metrics.ts';
 import { supervise } from '../platform/supervise.ts';
@@ -12,6 +13,10 @@ import { healthOf, type Health, type Membership } from './verdict.ts';
 const INTERVAL_MIN_MS = 15_000;
 /** Every node asks every other one. A longer interval in large clusters keeps the load per node constant. */
 const INTERVAL_PER_NODE_MS = 3_000;
+/** The periodic rounds end this long after the last scrape. */
+const SCRAPED_WITHIN_MS = 5 * 60_000;
+/** The first scrape after that waits this long for a round, and otherwise reports the verdict as unknown. */
+const SCRAPE_WAIT_MS = 1_000;
 /** The value of a gauge whose number is not known. */
 const UNKNOWN = -1;
 
@@ -34,6 +39,10 @@ export class HealthMonitor {
   readonly #toleratedMax: GaugeMetric;
   readonly #caughtUp: GaugeMetric;
   readonly #running: Promise<void>;
+  readonly #stopRefreshing: (() => void) | undefined;
+  #scrapedMs = -Infinity;
+  #judgedMs = -Infinity;
+  #resumed: Promise<void> = Promise.resolve();
 
   constructor(parts: MonitorParts) {
     const { metrics, logger } = parts;
@@ -51,6 +60,7 @@ export class HealthMonitor {
       '1 while all nodes are ready, have all their shards, and all metadata replicas are up to date',
     );
     this.#publish({ caught_up: false });
+    this.#stopRefreshing = metrics.beforeRender?.(() => this.#noteScrape());
     this.#running = this.#run();
     supervise(this.#running, logger, 'monitoring the health of the cluster');
   }
@@ -62,7 +72,24 @@ export class HealthMonitor {
 
   async stop(): Promise<void> {
     this.#stopping.abort();
+    this.#stopRefreshing?.();
     await this.#running;
+  }
+
+  get #isScraped(): boolean {
+    return this.#parts.clock.monotonicMs() - this.#scrapedMs < SCRAPED_WITHIN_MS;
+  }
+
+  #noteScrape(): Promise<void> {
+    const { clock, logger } = this.#parts;
+    if (!this.#isScraped) {
+      if (clock.monotonicMs() - this.#judgedMs >= INTERVAL_MIN_MS) this.#publish({ caught_up: false });
+      const round = this.health();
+      supervise(round, logger, 'checking the health of the cluster');
+      this.#resumed = settledWithin(clock, SCRAPE_WAIT_MS, round);
+    }
+    this.#scrapedMs = clock.monotonicMs();
+    return this.#resumed;
   }
 
   async #run(): Promise<void> {
@@ -72,7 +99,7 @@ export class HealthMonitor {
       const nodes = membersOf(configured, membership()).length;
       await clock.sleep(Math.max(INTERVAL_MIN_MS, nodes * INTERVAL_PER_NODE_MS), signal);
       if (signal.aborted) return;
-      await this.health();
+      if (this.#isScraped) await this.health();
     }
   }
 
@@ -82,6 +109,7 @@ export class HealthMonitor {
     const nodes = await Promise.all(membersOf(configured, membership).map((id) => observeNode(id, ask)));
     const health = healthOf({ membership, nodes });
     this.#publish(health);
+    this.#judgedMs = this.#parts.clock.monotonicMs();
     return health;
   }
 

@@ -34,6 +34,11 @@ export interface Metrics {
    * or `key`) is left out unless `withTenants` is set.
    */
   render(options?: { readonly withTenants: boolean }): Promise<string>;
+  /**
+   * Has `render` wait for `refresh` first, until the returned function is called. It is for values that are
+   * too expensive to keep current while nobody reads them.
+   */
+  beforeRender?(refresh: () => Promise<void>): () => void;
 }
 
 /** Latencies of an object store: half a millisecond to half a minute. */

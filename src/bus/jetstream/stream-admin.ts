@@ -101,6 +101,7 @@ export class StreamAdmin {
   readonly #connection: BusConnection;
   readonly #manager: JetStreamManager;
   readonly #clock: Clock | undefined;
+  readonly #ledMs = new Map<string, number>();
 
   private constructor(connection: BusConnection, manager: JetStreamManager, clock: Clock | undefined) {
     this.#connection = connection;
@@ -127,11 +128,17 @@ export class StreamAdmin {
   async look(stream: string): Promise<StreamState | 'leaderless' | 'unknown'> {
     try {
       const outcome = await this.#ask(stream);
-      if (outcome.kind === 'info') return stateOf(outcome.info);
-      return outcome.leaderless === true ? 'leaderless' : 'unknown';
+      if (outcome.kind !== 'info') return outcome.leaderless === true ? 'leaderless' : 'unknown';
+      if (this.#clock !== undefined) this.#ledMs.set(stream, this.#clock.monotonicMs());
+      return stateOf(outcome.info);
     } catch {
       return 'unknown'; // a closed connection, a refused subject: the user of the stream throws it
     }
+  }
+
+  /** When `look` last got an answer from the stream's leader, whoever called it. Needs the clock. */
+  ledMs(stream: string): number {
+    return this.#ledMs.get(stream) ?? -Infinity;
   }
 
   /** Verifies an existing stream; `undefined` when there is none. */
