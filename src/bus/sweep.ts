@@ -6,21 +6,21 @@ import type { TimeoutClock, Timer } from '../platform/clock.ts';
 
 export class Sweep {
   readonly #clock: TimeoutClock;
-  readonly #everyMs: number;
+  readonly #delayMs: () => number;
   readonly #look: (nowMs: number) => boolean;
   #timer: Timer | undefined;
 
   /** `look` returns whether there is anything left to come back for. */
-  constructor(clock: TimeoutClock, everyMs: number, look: (nowMs: number) => boolean) {
+  constructor(clock: TimeoutClock, everyMs: number | (() => number), look: (nowMs: number) => boolean) {
     this.#clock = clock;
-    this.#everyMs = everyMs;
+    this.#delayMs = typeof everyMs === 'number' ? () => everyMs : everyMs;
     this.#look = look;
   }
 
   /** Begins sweeping; nothing happens when it already does. */
   start(): void {
     if (this.#timer !== undefined) return;
-    this.#timer = this.#clock.after(this.#everyMs, () => {
+    this.#timer = this.#clock.after(this.#delayMs(), () => {
       this.#timer = undefined;
       if (this.#look(this.#clock.monotonicMs())) this.start();
     });

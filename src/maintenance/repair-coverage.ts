@@ -8,7 +8,7 @@
 
 import { messageOf } from '../core/errors.ts';
 import type { WriteId } from '../core/ids.ts';
-import type { Clock } from '../platform/clock.ts';
+import { untilTickMs, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { supervise } from '../platform/supervise.ts';
 import type { SweepReport } from './repair-sweep.ts';
@@ -108,7 +108,7 @@ export class SweepCoverage {
   async #run(): Promise<void> {
     const { signal } = this.#stopping;
     while (this.#parts.isRepairEnabled) {
-      await this.#parts.clock.sleep(TICK_MS, signal);
+      await this.#parts.clock.sleep(untilTickMs(this.#parts.clock, TICK_MS), signal);
       if (signal.aborted) return;
       this.#noticeAbsence();
       if (!this.#wasObstructed) this.#retryIfDue();

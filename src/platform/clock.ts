@@ -133,6 +133,17 @@ class SystemClock implements Clock {
 
 export const systemClock: Clock = new SystemClock();
 
+/** A timer may fire this much before its time, and must not be due again at once. */
+const EARLY_MS_MAX = 2;
+
+/**
+ * The delay until the next multiple of `periodMs`. Periodic checks that use it wake the process together. On
+ * an idle node, a wake-up costs more CPU time than the checks do.
+ */
+export function untilTickMs(clock: Pick<Clock, 'monotonicMs'>, periodMs: number): number {
+  return Math.ceil(periodMs + EARLY_MS_MAX - ((clock.monotonicMs() + EARLY_MS_MAX) % periodMs));
+}
+
 /**
  * Rejects with `makeError()` when `work` has not settled after `limitMs`, not counting the lag of the event
  * loop. The work itself goes on: pair it with a signal.

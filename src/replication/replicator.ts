@@ -9,6 +9,7 @@
 
 import { messageOf } from '../core/errors.ts';
 import { LEASE_RENEW_MS, type LeaderLease } from '../events/leader-lease.ts';
+import { untilTickMs } from '../platform/clock.ts';
 import { supervise } from '../platform/supervise.ts';
 import { LeaderTerm, type LeaderTermParts } from './leader-term.ts';
 import type { StatusReport } from './status/status-report.ts';
@@ -74,7 +75,7 @@ export class Replicator {
         const current = await sites.refresh();
         // A cluster that does not replicate holds no lease.
         if (current.length === 0 && !this.#hasRules) {
-          await clock.sleep(SITES_POLL_MS, signal);
+          await clock.sleep(untilTickMs(clock, SITES_POLL_MS), signal);
           continue;
         }
         report.follow(current);

@@ -28,7 +28,7 @@ import {
 } from '../../core/limits.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { subjectAtNode, type OperationName } from '../../contracts/operations.ts';
-import { settledWithin } from '../../platform/clock.ts';
+import { untilTickMs, settledWithin } from '../../platform/clock.ts';
 import { Limiter } from '../../platform/limiter.ts';
 import { LATENCY_BUCKETS_S, noMetrics, type HistogramMetric, type Metrics } from '../../platform/metrics.ts';
 import { settled, supervise } from '../../platform/supervise.ts';
@@ -110,7 +110,8 @@ export class OperationServer implements DirectCalls {
       publish: (subject, payload, headers) => this.#publish(subject, payload, headers),
     };
     this.#sweep = new Sweep(bus.clock, SWEEP_MS, (nowMs) => this.#sayAlive(nowMs));
-    this.#servingCheck = new Sweep(bus.clock, SERVING_CHECK_MS, () => {
+    const untilCheckMs = (): number => untilTickMs(bus.clock, SERVING_CHECK_MS);
+    this.#servingCheck = new Sweep(bus.clock, untilCheckMs, () => {
       this.#updateQueueGroups();
       return true;
     });

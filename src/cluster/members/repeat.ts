@@ -1,9 +1,11 @@
 // Repeats a step of background work, at once whenever the cluster record changes.
 
-import type { Clock } from '../../platform/clock.ts';
+import { untilTickMs, type Clock } from '../../platform/clock.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 
 const AFTER_FAILURE_MS = 2_000;
+/** Steps that repeat at this rate share their wake-up with the other periodic checks. */
+const SHARED_TICK_MS = 1_000;
 
 interface RepeatOptions {
   readonly layout: Pick<ClusterLayout, 'onChange'>;
@@ -25,7 +27,7 @@ export async function repeat(options: RepeatOptions, step: () => Promise<number>
       if (!signal.aborted) onFailure(error);
       return AFTER_FAILURE_MS;
     });
-    await clock.sleep(waitMs, wake.signal);
+    await clock.sleep(waitMs === SHARED_TICK_MS ? untilTickMs(clock, waitMs) : waitMs, wake.signal);
   }
   unsubscribe();
   signal.removeEventListener('abort', interrupt);

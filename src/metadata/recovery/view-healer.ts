@@ -12,6 +12,7 @@ import { StreamTail, type TailOptions } from '../../bus/jetstream/stream-tail.ts
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../../core/limits.ts';
+import { untilTickMs } from '../../platform/clock.ts';
 import { noMetrics, type Metrics } from '../../platform/metrics.ts';
 import { ViewFeed } from '../log/view-feed.ts';
 import type { FollowerParts, ViewFollower } from '../log/view-follower.ts';
@@ -42,7 +43,7 @@ export async function healView(parts: HealerParts): Promise<void> {
   let not = [self];
   let pauseMs = LOOK_MS;
   for (;;) {
-    await clock.sleep(pauseMs, signal);
+    await clock.sleep(pauseMs === LOOK_MS ? untilTickMs(clock, LOOK_MS) : pauseMs, signal);
     if (signal.aborted) return;
     gauge.set(Number(view.damage !== undefined));
     if (view.damage === undefined || trust.fenced || follower.fetch !== undefined) continue;
