@@ -11,7 +11,7 @@
 
 import { leaseStore, type KvSettings, type KvBucket } from '../bus/jetstream/kv-bucket.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { Clock } from '../platform/clock.ts';
+import { untilTickMs, type Clock } from '../platform/clock.ts';
 import { KvLease, type LeaseStore } from '../platform/kv-lease.ts';
 
 /** How often the position is written down while it moves, and the lease is renewed. */
@@ -69,7 +69,7 @@ export class LeaderLease {
       const known = this.#lease.record;
       const position = known !== undefined && isIdle(recordIn(known)) ? undefined : await this.#tryToTake();
       if (position !== undefined) return position;
-      await this.#parts.clock.sleep(POLL_MS, signal);
+      await this.#parts.clock.sleep(untilTickMs(this.#parts.clock, POLL_MS), signal);
     }
     return undefined;
   }

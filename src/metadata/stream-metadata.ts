@@ -151,8 +151,6 @@ export class StreamMetadata {
   readonly #tail: StreamTail;
   /** All that goes on until the node closes. */
   readonly #running: Promise<unknown>;
-  /** When a status request last found that the stream had a leader. */
-  #ledMs = -Infinity;
   #fetchedBytes = 0;
 
   constructor(parts: PlaneParts) {
@@ -392,11 +390,10 @@ export class StreamMetadata {
   async #lookAtStream(): Promise<{ readonly reachable: boolean; readonly state?: StreamState }> {
     const { admin, clock } = this.#parts;
     const seen = await admin.look(METADATA_STREAM);
-    const nowMs = clock.monotonicMs();
-    if (typeof seen === 'string')
-      return { reachable: seen === 'leaderless' && nowMs - this.#ledMs < ELECTION_MS };
-    this.#ledMs = nowMs;
-    return { reachable: true, state: seen };
+    if (typeof seen !== 'string') return { reachable: true, state: seen };
+    // The periodic capacity check keeps this time current while nobody asks for the status.
+    const unledMs = clock.monotonicMs() - admin.ledMs(METADATA_STREAM);
+    return { reachable: seen === 'leaderless' && unledMs < ELECTION_MS };
   }
 
   /**

@@ -3,7 +3,7 @@
 // Node's `monitorEventLoopDelay` has a fixed rate. At its 10 ms it caused most wake-ups of an idle node.
 
 import { createHistogram, type Histogram } from 'node:perf_hooks';
-import type { TimeoutClock } from './clock.ts';
+import { untilTickMs, type TimeoutClock } from './clock.ts';
 
 const BUSY_INTERVAL_MS = 10;
 const IDLE_INTERVAL_MS = 1_000;
@@ -20,9 +20,10 @@ export function sampleEventLoopDelay(clock: TimeoutClock, utilization: () => num
   let intervalMs = IDLE_INTERVAL_MS;
   let decidedMs = clock.monotonicMs();
   const schedule = (startMs: number): void => {
-    clock.after(intervalMs, () => {
+    const delayMs = intervalMs === IDLE_INTERVAL_MS ? untilTickMs(clock, intervalMs) : intervalMs;
+    clock.after(delayMs, () => {
       const nowMs = clock.monotonicMs();
-      const lateMs = Math.max(0, nowMs - startMs - intervalMs);
+      const lateMs = Math.max(0, nowMs - startMs - delayMs);
       histogram.record(Math.round((BUSY_INTERVAL_MS + lateMs) * NANOS_PER_MS));
       if (intervalMs === IDLE_INTERVAL_MS || nowMs - decidedMs >= IDLE_INTERVAL_MS) {
         intervalMs = utilization() >= BUSY_UTILIZATION ? BUSY_INTERVAL_MS : IDLE_INTERVAL_MS;

@@ -8,7 +8,7 @@
 //   2. Memory, heap and descriptor pressure end at a lower threshold than they begin at (hysteresis), so that
 //      admission does not flap.
 
-import type { Clock, Timer } from './clock.ts';
+import { untilTickMs, type Clock, type Timer } from './clock.ts';
 import type { Logger } from './log.ts';
 import type { Metrics } from './metrics.ts';
 
@@ -92,7 +92,7 @@ export class PressureWatch {
   #tickLater(nowMs: number): void {
     this.#unaskedTicks += 1;
     const isIdle = this.#unaskedTicks > IDLE_AFTER_TICKS && this.#lateTicks === 0;
-    const delayMs = isIdle ? READ_EVERY_MS : TICK_MS;
+    const delayMs = isIdle ? untilTickMs(this.#options.clock, READ_EVERY_MS) : TICK_MS;
     this.#expectedMs = nowMs + delayMs;
     this.#timer = this.#options.clock.after(delayMs, () => this.#tick());
   }

@@ -21,6 +21,7 @@ class PrometheusMetrics implements Metrics {
   readonly #public = new Registry();
   readonly #ofTenants = new Registry();
   readonly #ofSites = new Registry();
+  readonly #refreshers = new Set<() => Promise<void>>();
 
   constructor(prefix: string) {
     // prom-client cannot omit its monitor of the event loop, so it gets an interval that costs nothing.
@@ -51,7 +52,13 @@ class PrometheusMetrics implements Metrics {
     return { observe: (value, labels = {}) => metric.observe(labels, value) };
   }
 
+  beforeRender(refresh: () => Promise<void>): () => void {
+    this.#refreshers.add(refresh);
+    return () => this.#refreshers.delete(refresh);
+  }
+
   async render({ withTenants } = { withTenants: false }): Promise<string> {
+    await Promise.all([...this.#refreshers].map((refresh) => refresh()));
     const others = withTenants ? [this.#ofSites, this.#ofTenants] : [await totalsOverSites(this.#ofSites)];
     const pages = await Promise.all([this.#public, ...others].map((registry) => registry.metrics()));
     return pages.join('');

@@ -13,7 +13,7 @@ import { AckPolicy, DeliverPolicy, type ConsumerConfig } from '@nats-io/jetstrea
 import { createInbox, type Msg, type Subscription } from '@nats-io/transport-node';
 import { PredastoreError, wrapError } from '../../core/errors.ts';
 import { TAIL_PULL_BYTES, TAIL_PULL_MESSAGES } from '../../core/limits.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import { untilTickMs, type Clock, type Timer } from '../../platform/clock.ts';
 import type { StreamAdmin } from './stream-admin.ts';
 import type { BusConnection } from '../connection.ts';
 import { BATCH_ID_HEADER, MESSAGE_ID_HEADER, NOTE_HEADER } from './stream-client.ts';
@@ -186,7 +186,8 @@ export class StreamSession {
    * keep that clock ticking 40 times a second for as long as the node runs.
    */
   #watch(): void {
-    this.#watchdog = this.#options.clock.after(CHECK_MS, () => {
+    const { clock } = this.#options;
+    this.#watchdog = clock.after(untilTickMs(clock, CHECK_MS), () => {
       if (this.#failure !== undefined) return;
       // With messages waiting it is our side that is slow, and pulls may be paused.
       this.#silentChecks = this.#pending.length > 0 ? 0 : this.#silentChecks + 1;
