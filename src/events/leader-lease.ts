@@ -65,21 +65,24 @@ export class LeaderLease {
    * Nothing is sent while `isIdle` holds for the last checkpoint that this node has seen.
    */
   async take(signal: AbortSignal, isIdle: IdleCheck = () => false): Promise<EventPosition | undefined> {
+    let wasIdle = false;
     while (!signal.aborted) {
       const known = this.#lease.record;
-      const position = known !== undefined && isIdle(recordIn(known)) ? undefined : await this.#tryToTake();
+      const isIdleNow = known !== undefined && isIdle(recordIn(known));
+      wasIdle ||= isIdleNow;
+      const position = isIdleNow ? undefined : await this.#tryToTake(wasIdle);
       if (position !== undefined) return position;
       await this.#parts.clock.sleep(untilTickMs(this.#parts.clock, POLL_MS), signal);
     }
     return undefined;
   }
 
-  async #tryToTake(): Promise<EventPosition | undefined> {
+  async #tryToTake(wasIdle: boolean): Promise<EventPosition | undefined> {
     const own = this.#parts.holder;
     const hasExpired = await this.#lease.poll();
     const { holder, ...position } = recordIn(this.#lease.record);
-    // After a failure with work pending, a process lets its lease expire so that another node can take over.
-    const isOwn = holder === own ? !position.active : nodeOf(holder) === nodeOf(own);
+    // A process that was not idle has failed. It lets its lease expire so that another node can take over.
+    const isOwn = holder === own ? wasIdle : nodeOf(holder) === nodeOf(own);
     return (hasExpired || isOwn) && (await this.hold(position)) ? position : undefined;
   }
 

@@ -58,3 +58,28 @@ test('a lease with nothing to do is neither read nor written until there is work
   for (let second = 0; second < 3; second += 1) await clock.advance(1_000);
   expect(position).toEqual({ active: false, sequence: 7 });
 });
+
+test.each([
+  ['at once after it was idle', 7, { active: false, sequence: 7 }],
+  ['only after its expiry if it failed, so that another node can take over', 8, undefined],
+])('a process takes its lease again %s', async (_name, committedAtFirst, expected) => {
+  const clock = new ManualClock();
+  let kept;
+  const values = {
+    read: async () => kept,
+    write: async ({ value, expectedSequence }) => {
+      kept = { payload: value, sequence: expectedSequence + 1 };
+      return { kind: 'written', sequence: kept.sequence };
+    },
+  };
+  const lease = new LeaderLease({ values, clock, holder: 'n1.own' });
+  await lease.hold({ active: false, sequence: 7 });
+  let committed = committedAtFirst;
+  let position;
+  void lease
+    .take(new AbortController().signal, ({ sequence }) => committed === sequence)
+    .then((taken) => (position = taken));
+  committed = 8;
+  for (let second = 0; second < 10; second += 1) await clock.advance(1_000);
+  expect(position).toEqual(expected);
+});
