@@ -2,7 +2,7 @@
 //
 // Invariants:
 //   V1. The ring under which a blob was written or last moved causes no rebalancing of that blob, unless a
-//       node holds several of its shards.
+//       node holds several of its shards, or a failure domain holds several of its full copies.
 //   V2. A node receives a second shard of a blob only if every other node has one, and only if it has a disk
 //       for each.
 //   V3. Shards leave nodes that are draining or removed, and nodes and failure domains that hold more of the
@@ -35,15 +35,23 @@ export interface ShardMove {
 export function movesOf(blob: BlobRecord, ring: MoveRing): readonly ShardMove[] {
   const isSettled = blob.epoch >= ring.epoch;
   const isActive = (node: NodeId): boolean => ring.members.get(node)?.state === 'active';
-  if (isSettled && blob.nodes.every(isActive) && new Set(blob.nodes).size === blob.nodes.length) return [];
+  // A write replaces a node that fails with any other, so all copies can end up on one machine.
+  const isCrowded = blob.fullCopy === true && hasRepeats(blob.nodes.map((id) => domainOf(id, ring)));
+  if (isSettled && !isCrowded && blob.nodes.every(isActive) && !hasRepeats(blob.nodes)) return [];
   const plan = new MovePlan(blob, ring);
   plan.leaveInactiveNodes();
   plan.spreadOverNodes();
-  if (!isSettled) {
-    plan.spreadOverDomains();
-    plan.fillNewNodes();
-  }
+  if (!isSettled || isCrowded) plan.spreadOverDomains();
+  if (!isSettled) plan.fillNewNodes();
   return plan.moves;
+}
+
+function domainOf(id: NodeId, { members }: MoveRing): string | NodeId {
+  return members.get(id)?.domain ?? id;
+}
+
+function hasRepeats(values: readonly unknown[]): boolean {
+  return new Set(values).size < values.length;
 }
 
 /** Counts the shards of a node or of its failure domain, by default after the moves planned so far. */

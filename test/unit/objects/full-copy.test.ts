@@ -1,14 +1,17 @@
 // The code, the placement, the reads and the moves of blobs that are stored as full copies.
 
 import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { moveRingOf } from '../../../src/cluster/cluster-ring.ts';
 import { composeWriteId } from '../../../src/core/ids.ts';
 import { missingSupport } from '../../../src/fast-reads/fast-reads-admin.ts';
 import { FreeSpaceSurvey } from '../../../src/fast-reads/free-space-survey.ts';
 import { packBlobs, unpackBlobs } from '../../../src/metadata/records/blob-pack.ts';
+import { decodeBucket, decodeNode, decodeObject } from '../../../src/metadata/records/record-codec.ts';
+import { packRecord, unpackRecord } from '../../../src/metadata/view/packed-record.ts';
 import { planRead } from '../../../src/objects/read/read-plan.ts';
-import { movesOf } from '../../../src/objects/repair/shard-moves.ts';
+import { moved, movesOf } from '../../../src/objects/repair/shard-moves.ts';
 import { contextForKey } from '../../../src/objects/write/full-copy.ts';
 import { nextTurn, systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -95,10 +98,31 @@ test('the first copy stays when a node joins, and leaves when its node drains', 
   expect(sources(ringOf({ state: 'draining' }, {}, {}))).toEqual(new Set([1]));
 });
 
+test('copies that a write had to put on one machine are moved apart, and the first one stays', () => {
+  const blob = { ...blobOf(HASHES[0]), epoch: 2 };
+  const ring = ringOf({ domain: 'a' }, { domain: 'a' }, { domain: 'b' });
+  const moves = movesOf(blob, ring);
+  expect(moves).toEqual([{ index: 1, from: 2, to: 3 }]);
+  expect(movesOf(moved(blob, moves[0], ring), ring)).toEqual([]);
+  expect(movesOf(blob, ringOf({ domain: 'a' }, { domain: 'a' }, { domain: 'a' }))).toEqual([]);
+});
+
 test('a packed record tells full copies from other blobs with the same code', async () => {
   const { fullCopy: _mark, ...unmarked } = blobOf(HASHES[1]);
   const blobs = [blobOf(HASHES[0]), unmarked, blobOf(HASHES[2])];
   expect(unpackBlobs(await runInSlices(packBlobs({ blobs }))).blobs).toEqual(blobs);
+});
+
+test('the golden records are read, also after the view has packed them', () => {
+  const read = (name: string) =>
+    unpackRecord(packRecord(readFileSync(new URL(`../../golden/fast-read-records/${name}.json`, import.meta.url))));
+  expect(decodeObject(read('object-v1')).blobs).toMatchObject([{ k: 1, m: 1, nodes: [2, 1], fullCopy: true }]);
+  expect(decodeObject(read('packed-v1')).blobs.map(({ fullCopy }) => fullCopy)).toEqual([true, undefined]);
+  expect(decodeBucket(read('bucket-v1')).settings.fastReads).toEqual({
+    rules: [{ keys: '*/chunks/*', writeOnce: true, fullCopy: true }],
+    leaseMs: 100,
+  });
+  expect(decodeNode(read('node-v1')).supportsFastReads).toBe(true);
 });
 
 test('a node of an earlier or unknown release keeps the options from being set', () => {
