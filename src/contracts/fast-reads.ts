@@ -8,6 +8,11 @@ export type FastReadOption = 'writeOnce' | 'fullCopy';
 /** Decoded bucket records are immutable, so their patterns are compiled once. */
 const compiled = new WeakMap<FastReads, readonly PatternUnits[]>();
 
+/** Returns whether the bucket stores any new keys as full copies. */
+export function hasFullCopyRule(settings: BucketSettings | undefined): boolean {
+  return settings?.fastReads?.rules.some(({ fullCopy }) => fullCopy === true) === true;
+}
+
 /** Returns whether a rule of the bucket turns `option` on for `key`. */
 export function hasFastReadOption(
   settings: BucketSettings | undefined,

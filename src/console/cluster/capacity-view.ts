@@ -14,7 +14,7 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
   const code = data === undefined ? '' : ` at RS(${data},${parity ?? 0})`;
   const figures = [
     ['Raw', capacity.raw_bytes, 'size of all disks'],
-    ['Usable', capacity.usable_bytes, `for objects${code}`],
+    ['Usable', capacity.usable_bytes, `for objects${code}${asFullCopies(capacity.usable_full_copy_bytes)}`],
     ['Used', capacity.used_bytes, 'objects and parity'],
     ['Free', capacity.free_bytes, 'left on the disks'],
   ] as const;
@@ -41,6 +41,10 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
       missing > 0 ? ` The sums leave out ${countText(missing, 'node')}.` : undefined,
     ),
   ];
+}
+
+function asFullCopies(bytes: number | undefined): string {
+  return bytes === undefined ? '' : `, or ${bytesText(bytes)} as full copies`;
 }
 
 export function spaceCell(space: Space | undefined): Child {

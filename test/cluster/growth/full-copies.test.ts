@@ -1,6 +1,8 @@
-// Full copies on real nodes: `predastore fast-reads`, placement, the loss of a node, conversion, `rs set`,
-// and `s3d --viperblock`.
+// Full copies on real nodes: `predastore fast-reads`, placement, repair, the loss of a node, conversion,
+// `rs set`, and `s3d --viperblock`.
 
+import { open, readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import {
   CompleteMultipartUploadCommand,
   CreateBucketCommand,
@@ -14,7 +16,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import { decodeBucket, decodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { bucketSubject, METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -52,7 +54,7 @@ const copiesFrom = (home: number, m = 1) => ({
 
 beforeAll(async () => {
   const config = '[watermark]\nnear_full_fraction = 0.01\nfull_fraction = 0.01';
-  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config });
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config, s3: NO_READ_CACHE });
   bus = await cluster.nodeBus();
   const client = cluster.s3(1, 6);
   await client.send(new CreateBucketCommand({ Bucket }));
@@ -98,6 +100,7 @@ test(
     expect((await cluster.predastore('rs')).text).toMatch(
       /No stored object has another code[^]*Full copies 1\+1 {2}4/,
     );
+    expect((await cluster.predastore('status')).text).toMatch(/usable with RS\(2,1\) or .* as full copies/);
   },
   LIMIT_MS,
 );
@@ -122,6 +125,37 @@ test(
     expect(await cluster.predastore('rs', 'set', '2+1', '--force', '--wait')).toMatchObject({ code: 0 });
     expect(await blobOf('copy/2')).toMatchObject(copiesFrom(2));
     expect(await blobOf('coded')).toMatchObject({ k: 2, m: 1 });
+  },
+  LIMIT_MS,
+);
+
+test(
+  'copies that are lost with a disk, or corrupt, are read from another node and rebuilt',
+  async () => {
+    const store = join(cluster.directory, 'node-2', 'segments');
+    const repair = async () => (await cluster.ask(2, 'AdminMaintenance')).repair;
+    await cluster.stop(2);
+    await rm(store, { recursive: true });
+    await cluster.restart(2);
+    await until(async () => (await cluster.ask(2, 'AdminStatus')).caught_up === true, 60_000);
+    const refilled = (await repair()).rebuilt_shards;
+
+    await put(2, 'copy/corrupt');
+    const names = (await readdir(join(store, 'segments'))).filter((name) => name.endsWith('.seg'));
+    const segment = await open(join(store, 'segments', names.sort().at(-1)), 'r+');
+    await segment.write(Buffer.alloc(64), 0, 64, (await segment.stat()).size - 100_000);
+    await segment.close();
+    expect((await read(2, 'copy/corrupt')).equals(Body)).toBe(true);
+    // A read that is hedged under load may take the other copy and never see the damage.
+    await cluster.ask(2, 'AdminMaintenance', { start: 'scrub' });
+    await until(async () => (await repair()).rebuilt_shards > refilled, 60_000);
+
+    const keys = ['copy/1', 'copy/2', 'copy/3', 'copy/parts', 'copy/corrupt'];
+    for (const other of [1, 3]) {
+      await cluster.stop(other);
+      for (const key of keys) expect((await read(2, key)).equals(Body)).toBe(true);
+      await cluster.restart(other);
+    }
   },
   LIMIT_MS,
 );

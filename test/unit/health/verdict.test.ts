@@ -237,6 +237,15 @@ describe('with several disks', () => {
     const { capacity } = verdict(sizes.map((bytes, at) => up(at + 1, space(bytes))));
     expect(capacity).toMatchObject({ usable_bytes: usable, used_bytes: sizes.length });
   });
+
+  test.each([
+    [0, undefined],
+    [1, 450],
+  ])('with %i buckets of full copies, their usable capacity is %s', (buckets, usable) => {
+    const space = { ...alone, data_shards: 2, capacity_bytes: 300, full_copy_buckets: buckets };
+    const { capacity } = verdict([1, 2, 3].map((id) => up(id, space)));
+    expect([capacity.usable_bytes, capacity.usable_full_copy_bytes]).toEqual([600, usable]);
+  });
 });
 
 describe('while the metadata members change', () => {

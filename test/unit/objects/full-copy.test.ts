@@ -115,8 +115,12 @@ test('a packed record tells full copies from other blobs with the same code', as
 
 test('the golden records are read, also after the view has packed them', () => {
   const read = (name: string) =>
-    unpackRecord(packRecord(readFileSync(new URL(`../../golden/fast-read-records/${name}.json`, import.meta.url))));
-  expect(decodeObject(read('object-v1')).blobs).toMatchObject([{ k: 1, m: 1, nodes: [2, 1], fullCopy: true }]);
+    unpackRecord(
+      packRecord(readFileSync(new URL(`../../golden/fast-read-records/${name}.json`, import.meta.url))),
+    );
+  expect(decodeObject(read('object-v1')).blobs).toMatchObject([
+    { k: 1, m: 1, nodes: [2, 1], fullCopy: true },
+  ]);
   expect(decodeObject(read('packed-v1')).blobs.map(({ fullCopy }) => fullCopy)).toEqual([true, undefined]);
   expect(decodeBucket(read('bucket-v1')).settings.fastReads).toEqual({
     rules: [{ keys: '*/chunks/*', writeOnce: true, fullCopy: true }],
