@@ -80,6 +80,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     parity_shards: config.erasure.parityShards,
     ...redundancyOf(status, pending, sources),
     supports_reencoding: true,
+    full_copy_buckets: status.fullCopyBuckets,
     ...sources.reencoding?.(),
     ...vaultOf(sources),
     ...statusPortOf(sources),

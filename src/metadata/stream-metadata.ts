@@ -1,6 +1,7 @@
 // The metadata plane of one node. It provides the tables, which commit to the stream and read from the view,
 // and runs the background tasks that feed, verify and repair the view and truncate the stream.
 
+import { hasFullCopyRule } from '../contracts/fast-reads.ts';
 import type { StreamAdmin, StreamState } from '../bus/jetstream/stream-admin.ts';
 import type { BusConnection } from '../bus/connection.ts';
 import { StreamTail } from '../bus/jetstream/stream-tail.ts';
@@ -96,6 +97,7 @@ export interface PlaneStatus {
   readonly lastRevision: number;
   readonly objects: number;
   readonly buckets: number;
+  readonly fullCopyBuckets: number;
   readonly reclaimQueue: number;
   readonly room: CapacityReport;
 }
@@ -369,6 +371,7 @@ export class StreamMetadata {
   async status(): Promise<PlaneStatus> {
     const { view, trust, durability } = this.#parts;
     const { reachable, state } = await this.#lookAtStream();
+    const buckets = view.decoded.buckets.list();
     return {
       fenced: trust.fenced,
       fenceReason: view.fence,
@@ -381,7 +384,8 @@ export class StreamMetadata {
       leader: state?.leader ?? '',
       ...(state !== undefined && { replicas: votingReplicas(state), servers: state.servers }),
       objects: view.objectCount,
-      buckets: view.decoded.buckets.list().length,
+      buckets: buckets.length,
+      fullCopyBuckets: buckets.filter(({ record }) => hasFullCopyRule(record.settings)).length,
       reclaimQueue: view.reclaim.length,
       room: this.room.report,
     };

@@ -59,9 +59,11 @@ function capacityOf({ health: { capacity }, nodes }: ClusterState): readonly str
   const { data_shards: data, parity_shards: parity } = nodes.find(({ status }) => status)?.status ?? {};
   const code = data === undefined ? '' : ` with RS(${data},${parity})`;
   const isPartial = nodes.some(({ status, ready }) => status === undefined && !ready);
+  const { usable_full_copy_bytes: copyBytes } = capacity;
+  const asCopies = copyBytes === undefined ? '' : ` or ${bytesText(copyBytes)} as full copies`;
   const parts = [
     `${bytesText(capacity.raw_bytes)} raw`,
-    `${bytesText(capacity.usable_bytes)} usable${code}`,
+    `${bytesText(capacity.usable_bytes)} usable${code}${asCopies}`,
     `${bytesText(capacity.used_bytes)} used`,
     `${bytesText(capacity.free_bytes)} free`,
   ];

@@ -108,6 +108,7 @@ export const adminStatus = operation('AdminStatus', {
     data_shards: integer(SHARDS_MAX, 'K: shards that are needed to read an object written now.').optional(),
     parity_shards: integer(SHARDS_MAX, 'M: its parity shards.').optional(),
     supports_reencoding: flag('It can read re-encoded objects; absent in earlier releases.').optional(),
+    full_copy_buckets: counter('Buckets that store some new objects as full copies.').optional(),
     reencoding: reencodingStatus.optional(),
     metadata_replicas: integer(65_535, 'Configured replicas of the metadata stream.').optional(),
     metadata_replicas_following: integer(65_535, 'Replicas that are up to date.').optional(),
@@ -201,6 +202,9 @@ export const adminHealth = operation('AdminHealth', {
       {
         raw_bytes: counter('Size of the file systems that hold shards.'),
         usable_bytes: counter('Bytes of objects that fit into them with the current erasure code.'),
+        usable_full_copy_bytes: counter(
+          'The same for objects that are stored as full copies; absent if no bucket has that option.',
+        ).optional(),
         used_bytes: counter('Bytes of shards, parity included.'),
         free_bytes: counter('Free bytes of the file systems.'),
         nodes_reporting: counter('Nodes that these sums include.'),
