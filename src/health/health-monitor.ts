@@ -1,5 +1,5 @@
 // Computes the health verdict on a node: on request for `s3.admin.health`, and periodically for the metrics
-// while somebody reads them. These rounds would otherwise be the largest part of an idle node's own traffic.
+// while they are scraped. These rounds would otherwise be the largest part of an idle node's own traffic.
 
 import type { NodeId } from '../core/ids.ts';
 import { Barrier } from '../metadata/log/barrier.ts';
