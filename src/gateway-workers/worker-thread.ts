@@ -57,7 +57,15 @@ export class WorkerThread {
         for (const one of series) metrics.add(one);
         components().traffic?.add(traffic);
       },
-      logAccess: (record) => components().onAccess?.(record),
+      logAccess: (record) => {
+        const { onAccess, logger } = components();
+        try {
+          onAccess?.(record);
+        } catch (error) {
+          // The worker expects no answer, so an exception would end the process.
+          logger.error('logging an access failed', { error });
+        }
+      },
     };
   }
 }
