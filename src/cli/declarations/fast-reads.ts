@@ -15,7 +15,7 @@ export const FAST_READS = {
     ...JSON_OPTION,
   },
   details: `In a pattern, * is any run of characters and ? is one: '*/chunks/*'. The given options replace all
-earlier ones. With only --bucket, the command shows them. Setting them needs every node to be up.
+earlier ones. With only --bucket, the command shows them. Every node must run a release that has them.
 Without --convert, --full-copy and --remove affect only new objects.`,
   load: async () => (await import('../commands/fast-reads.ts')).fastReads,
 } as const;

@@ -43,7 +43,7 @@ export class LeasedBucket {
     const query = { bucketId: this.#name, prefix, delimiter: '', after: '', limit: 1_000 };
     const list = async () => ({ result: await plane.objects.list(query) });
     const { result } = await this.#serve(plane, 'ListObjectsV2', { Prefix: prefix }, list);
-    return new Map(result.entries.map(({ object }) => [object.key, object.record.request]));
+    return new Map(result.entries.map(({ object }) => [object.key, `v${object.record.size}`]));
   }
 
   /** Any write of the key. Unlike PutObject, these do not wait for their own commits, so they count as DeleteObject. */

@@ -502,14 +502,16 @@ function addressOf({ key }: Operation): { bucketId: string; key: string } {
 function recordOf(value: string, mark = ''): ObjectRecord {
   const nodes = [1, 2, 3].map(nodeId);
   const write = composeWriteId(EPOCH_MS, nodeId(1), Buffer.from(value.padStart(8, '0')));
+  // Listings do not show `request`, so the size also carries the value.
+  const size = Number(value.slice(1));
   return {
     v: 1,
-    size: 5,
+    size,
     etag: mark,
     modified: '2026-01-02T03:04:05.678Z',
     headers: {},
     meta: {},
-    blobs: [{ write, size: 5, k: 2, m: 1, cell: 65_536, epoch: 1, nodes }],
+    blobs: [{ write, size, k: 2, m: 1, cell: 65_536, epoch: 1, nodes }],
     request: value,
   };
 }
