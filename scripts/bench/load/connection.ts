@@ -12,6 +12,8 @@ export interface Answer {
   readonly errorText: string;
 }
 
+/** Stores send only XML in chunks, and that cannot contain these bytes. */
+const LAST_CHUNK = '\r\n0\r\n\r\n';
 const ERROR_TEXT_MAX = 500;
 /** All connections read into this: a fresh buffer for each record of TLS costs more than deciphering it. */
 const RECEIVED = Buffer.allocUnsafeSlow(256 * 1024);
@@ -26,6 +28,8 @@ export class LoadConnection {
   #left = -1;
   #received = 0;
   #errorText = '';
+  /** The last bytes of a chunked reply; undefined if the reply has a length. */
+  #tail: string | undefined;
 
   constructor(endpoint: URL, ca: Buffer | undefined) {
     this.#endpoint = endpoint;
@@ -86,13 +90,19 @@ export class LoadConnection {
       rest = bytes.subarray(bytes.length - (this.#head.length - end - 4));
       this.#status = Number(this.#head.slice(9, 12));
       const length = /\r\ncontent-length: *(\d+)/i.exec(this.#head.slice(0, end + 2));
-      this.#left = length === null ? 0 : Number(length[1]);
+      const isChunked = length === null && /\r\ntransfer-encoding: *chunked/i.test(this.#head.slice(0, end));
+      this.#tail = isChunked ? '\r\n' : undefined;
+      this.#left = isChunked ? Infinity : Number(length?.[1] ?? 0);
     }
     if (this.#status >= 300 && this.#errorText.length < ERROR_TEXT_MAX)
       this.#errorText += rest.toString('latin1', 0, ERROR_TEXT_MAX);
     this.#received += rest.length;
     this.#left -= rest.length;
-    if (this.#left <= 0) this.#finish(this.#status);
+    if (this.#tail !== undefined)
+      this.#tail = (this.#tail + rest.subarray(-LAST_CHUNK.length).toString('latin1')).slice(
+        -LAST_CHUNK.length,
+      );
+    if (this.#left <= 0 || this.#tail === LAST_CHUNK) this.#finish(this.#status);
   }
 
   #finish(status: number): void {

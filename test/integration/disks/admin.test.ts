@@ -97,7 +97,7 @@ test('unsuitable directories are refused, and nothing changes', async () => {
 test('a drain is refused without room, below what the erasure code needs, and for the last disk', async () => {
   node.spaces.set(node.path(1), { totalBytes: 2 ** 25, availableBytes: 2 ** 19 });
   await fill(2);
-  await expectRefusal({ action: 'drain', disk: '2' }, 'have room for 512.0 KiB');
+  await expectRefusal({ action: 'drain', disk: '2' }, 'have room for 512 KiB');
   await expectRefusal({ action: 'remove', disk: '2' }, 'still holds 100 shards');
   node.link.whyTooFew = (disks) => `${disks} are too few`;
   await expectRefusal({ action: 'drain', disk: '1' }, '1 are too few');
