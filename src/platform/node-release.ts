@@ -46,15 +46,3 @@ export function warningsAboutNode(version: string, nowMs: number): readonly stri
 export function v8FlagsFor(version: string): readonly string[] {
   return /^2[456]\./.test(version) ? ['--external-memory-accounted-in-global-limit'] : [];
 }
-
-/**
- * Makes V8 optimize a function after fewer calls, so that a new process is fast sooner
- * (docs/decisions/0037-cold-start.md). The flags differ between releases of V8, so only the releases that
- * were measured get any.
- */
-export function tierUpFlagsFor(version: string): readonly string[] {
-  if (version.startsWith('20.')) return ['--interrupt-budget=16000'];
-  if (version.startsWith('24.'))
-    return ['--invocation-count-for-maglev=40', '--minimum-invocations-after-ic-update=40'];
-  return [];
-}

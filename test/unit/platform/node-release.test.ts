@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from '@jest/globals';
-import { tierUpFlagsFor, v8FlagsFor, warningsAboutNode } from '../../../src/platform/node-release.ts';
+import { v8FlagsFor, warningsAboutNode } from '../../../src/platform/node-release.ts';
 
 const NOW_MS = Date.parse('2026-12-21');
 
@@ -28,13 +28,4 @@ test('a Node.js that does not count buffers with its heap by itself is told to, 
   const options = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' });
   const flag = /default: --no(-external-memory-accounted-in-global-limit)/.exec(options)?.[1];
   expect(v8FlagsFor(process.versions.node)).toEqual(flag === undefined ? [] : [`-${flag}`]);
-});
-
-test('the flags for early optimization are known to this V8, and lower than its defaults', () => {
-  const options = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' });
-  for (const flag of tierUpFlagsFor(process.versions.node)) {
-    const [name, value] = flag.split('=');
-    expect(Number(new RegExp(`default: ${name}=(\\d+)`).exec(options)?.[1])).toBeGreaterThan(Number(value));
-  }
-  expect(tierUpFlagsFor('99.0.0')).toEqual([]);
 });
