@@ -7,7 +7,7 @@ import { natsEnvironment } from '../nats-server/nats-environment.ts';
 import { NatsSupervisor } from '../nats-server/nats-supervisor.ts';
 import { startNodes } from '../host/node-process.ts';
 import type { RunningNode } from '../host/node.ts';
-import { tierUpFlagsFor, v8FlagsFor, warningsAboutNode } from '../platform/node-release.ts';
+import { v8FlagsFor, warningsAboutNode } from '../platform/node-release.ts';
 import type { Runtime } from '../config/node-settings.ts';
 import { startTracing } from '../observability/tracing/start-tracing.ts';
 import { predastoreVersion } from '../platform/version.ts';
@@ -25,8 +25,7 @@ import { EXIT } from './command.ts';
 const LAST_TRACES_MS = 2_000;
 
 export async function runNode(command: ResolvedSettings): Promise<void> {
-  const release = process.versions.node;
-  for (const flag of [...v8FlagsFor(release), ...tierUpFlagsFor(release)]) setFlagsFromString(flag);
+  for (const flag of v8FlagsFor(process.versions.node)) setFlagsFromString(flag);
   const { logLevel } = command;
   const natsServerEnvironment = natsEnvironment(process.env, {
     cores: availableParallelism(),
