@@ -47,13 +47,20 @@ export default tseslint.config(
   },
   {
     files: ['src/**/*.ts'],
-    ignores: ['src/platform/**', 'src/native/**', 'src/bin/**', 'src/cli/**', 'src/console/**'],
+    ignores: [
+      'src/platform/**',
+      'src/native/**',
+      'src/bin/**',
+      'src/cli/**',
+      'src/console/**',
+      'src/gateway-workers/worker-entry.ts',
+    ],
     rules: {
       'no-restricted-properties': [
         'error',
         banned('Date', 'now', 'Use the Clock from platform/.'),
         banned('Math', 'random', 'Use Random from platform/.'),
-        banned('process', 'env', 'Only src/bin and src/cli read the environment.'),
+        banned('process', 'env', 'Only entry points and src/cli read the environment.'),
         banned('performance', 'now', 'Use the Clock from platform/.'),
       ],
       'no-restricted-globals': ['error', ...bannedGlobals],

@@ -17,7 +17,7 @@ const RECENT_CONTEXTS = 256;
 export interface CallTarget {
   readonly client: S3Client;
   /** Whether an access log wants the requests for this bucket. */
-  isLogged(bucket: string): boolean;
+  readonly isLogged: (bucket: string) => boolean;
 }
 
 type MutableOptions = { -readonly [Name in keyof CallOptions]: CallOptions[Name] };

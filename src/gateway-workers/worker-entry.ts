@@ -18,5 +18,10 @@ const logger = createLogger(settings.logLevel, {
   part: 'gateway',
   worker: settings.worker,
 });
-const gateway = new WorkerGateway(settings, main, { clock: systemClock, random: systemRandom, logger });
+const gateway = new WorkerGateway(
+  settings,
+  main,
+  { clock: systemClock, random: systemRandom, logger },
+  process.env,
+);
 port.on('message', main.serve<WorkerMethods>(gateway));

@@ -46,6 +46,7 @@ export class WorkerGateway implements WorkerMethods {
   readonly #settings: WorkerSettings;
   readonly #main: Channel<MainMethods>;
   readonly #runtime: WorkerRuntime;
+  readonly #environment: NodeJS.ProcessEnv;
   readonly #gate: RequestGate;
   readonly #metrics: CollectedMetrics;
   readonly #uploads = new OfferedUploads();
@@ -57,10 +58,16 @@ export class WorkerGateway implements WorkerMethods {
   #releaseGate: (() => void) | undefined;
   #reportTimer: Timer | undefined;
 
-  constructor(settings: WorkerSettings, main: Channel<MainMethods>, runtime: WorkerRuntime) {
+  constructor(
+    settings: WorkerSettings,
+    main: Channel<MainMethods>,
+    runtime: WorkerRuntime,
+    environment: NodeJS.ProcessEnv,
+  ) {
     this.#settings = settings;
     this.#main = main;
     this.#runtime = runtime;
+    this.#environment = environment;
     this.#gate = new RequestGate(runtime.clock);
     this.#metrics = new CollectedMetrics(
       (options) => main.ask('renderMetrics', options),
@@ -128,7 +135,7 @@ export class WorkerGateway implements WorkerMethods {
 
   async #open(address: ListenAddress, tls: Certificate): Promise<Listener> {
     const { isTracing, node } = this.#settings;
-    if (isTracing) this.#tracing = await startTracing(process.env, node, this.#runtime.logger);
+    if (isTracing) this.#tracing = await startTracing(this.#environment, node, this.#runtime.logger);
     return createGateway(this.#options(), this.#gate).listen({
       ...address,
       tls,

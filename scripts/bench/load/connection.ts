@@ -88,11 +88,7 @@ export class LoadConnection {
       const end = this.#head.indexOf('\r\n\r\n');
       if (end < 0) return;
       rest = bytes.subarray(bytes.length - (this.#head.length - end - 4));
-      this.#status = Number(this.#head.slice(9, 12));
-      const length = /\r\ncontent-length: *(\d+)/i.exec(this.#head.slice(0, end + 2));
-      const isChunked = length === null && /\r\ntransfer-encoding: *chunked/i.test(this.#head.slice(0, end));
-      this.#tail = isChunked ? '\r\n' : undefined;
-      this.#left = isChunked ? Infinity : Number(length?.[1] ?? 0);
+      this.#parseHead(this.#head.slice(0, end + 2));
     }
     if (this.#status >= 300 && this.#errorText.length < ERROR_TEXT_MAX)
       this.#errorText += rest.toString('latin1', 0, ERROR_TEXT_MAX);
@@ -103,6 +99,14 @@ export class LoadConnection {
         -LAST_CHUNK.length,
       );
     if (this.#left <= 0 || this.#tail === LAST_CHUNK) this.#finish(this.#status);
+  }
+
+  #parseHead(head: string): void {
+    this.#status = Number(head.slice(9, 12));
+    const length = /\r\ncontent-length: *(\d+)/i.exec(head);
+    const isChunked = length === null && /\r\ntransfer-encoding: *chunked/i.test(head);
+    this.#tail = isChunked ? '\r\n' : undefined;
+    this.#left = isChunked ? Infinity : Number(length?.[1] ?? 0);
   }
 
   #finish(status: number): void {

@@ -40,7 +40,7 @@ const COMMA = codeOf(',');
 const ZERO = codeOf('0');
 const NINE = codeOf('9');
 const ASCII_MAX = 0x7f;
-const HEX_DIGITS = [...'0123456789abcdef'].map(codeOf);
+const HEX_DIGITS = Array.from('0123456789abcdef', codeOf);
 
 const phraseCode = (phrase: string): number => PACKED.firstPhrase + PACKED.phrases.indexOf(phrase);
 const SIZE = phraseCode('{"v":1,"size":');
@@ -182,7 +182,7 @@ class PackedReader {
 
   #moment(): string {
     let number = 0;
-    for (let left = PACKED.momentBytes; left > 0; left -= 1) number = 256 * number + this.#next();
+    for (let read = 0; read < PACKED.momentBytes; read += 1) number = 256 * number + this.#next();
     return unpackMoment(number);
   }
 

@@ -282,7 +282,8 @@ describe('a reply', () => {
     ['another access key', subjects.accessKeySubject('OTHER'), 'GetObject', '', false],
     ['a KMS key', subjects.kmsKeySubject('id'), 'GetObject', 'KMS.DisabledException', true],
     ['a KMS key', subjects.kmsKeySubject('id'), 'GetObject', '', false],
-  ])('after a change of %s (%s): %s %s', async (_, subject, operation, refusal, isExpected) => {
+  ])('after a change of %s (%s): %s %s', async (...row) => {
+    const [, subject, operation, refusal, isExpected] = row;
     deliver([[subject]]);
     expect(await waits(send(operation, { Bucket: 'plain', Key }, refusal))).toBe(isExpected);
   });

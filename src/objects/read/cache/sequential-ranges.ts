@@ -70,7 +70,10 @@ export class SequentialRanges {
     const known = this.#current.get(write);
     if (known !== undefined) return known;
     const streams = this.#previous.get(write) ?? [];
-    if (this.#current.size >= BLOBS_MAX) [this.#previous, this.#current] = [this.#current, new Map()];
+    if (this.#current.size >= BLOBS_MAX) {
+      this.#previous = this.#current;
+      this.#current = new Map();
+    }
     this.#current.set(write, streams);
     return streams;
   }
