@@ -126,13 +126,13 @@ test('short of descriptors a node answers SlowDown, and still its operator; with
   const pid = String(await cluster.pidOf(1));
   const client = cluster.s3(1);
   expect(await read(client, 'anywhere')).toBe(digest(body));
-  const open = readdirSync(`/proc/${pid}/fd`).length;
   const setLimit = (soft: number): Buffer => execFileSync('prlimit', ['--pid', pid, `--nofile=${soft}:`]);
   const before = Number(/^Max open files\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, 'utf8'))?.[1]);
-  setLimit(Math.ceil(open / 0.93));
   try {
     let refusal: unknown;
     await until(async () => {
+      // The margin is two descriptors, and idle connections of earlier tests close meanwhile.
+      setLimit(Math.ceil(readdirSync(`/proc/${pid}/fd`).length / 0.93));
       refusal = await read(client, 'anywhere').catch((error: unknown) => error);
       return typeof refusal !== 'string';
     });
