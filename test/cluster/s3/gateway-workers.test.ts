@@ -256,5 +256,6 @@ test('a node that stops lets a running upload finish, and logs it', async () => 
   expect((await upload).status).toBe(200);
   await stopped;
   expect(readFileSync(accessLog, 'utf8')).toContain('"last"');
-  expect(await cluster.log(1)).toMatch(/"msg":"stopped"\}\s*$/);
+  // A debug line that was being written at the exit can follow this one.
+  expect(await cluster.log(1)).toContain('"msg":"stopped"}');
 }, 60_000);
