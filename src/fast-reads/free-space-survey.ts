@@ -3,6 +3,7 @@
 // Those copies ignore the weights of the ring, so a node with busy clients would fill up before the others.
 // The survey asks the nodes for their free space in the background, and only while such blobs are written.
 
+import { sumOf } from '../core/amounts.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { AskNode } from '../health/observe.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -48,7 +49,7 @@ export class FreeSpaceSurvey {
       nodes().map(async (id) => ({ id, free: (await ask(id, 'AdminStatus'))?.free_fraction })),
     );
     const reports = answers.flatMap(({ id, free }) => (free === undefined ? [] : { id, free }));
-    const total = reports.reduce((sum, { free }) => sum + free, 0);
+    const total = sumOf(reports, ({ free }) => free);
     const others = Math.max(1, reports.length - 1);
     const crowded = reports.filter(
       ({ free }) => free < Math.max(fullFraction, (FREE_SHARE_MIN * (total - free)) / others),
