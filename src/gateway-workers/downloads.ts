@@ -29,7 +29,7 @@ class Download {
   }
 
   async read(): Promise<DownloadPortion> {
-    // Not earlier: a body that nobody reads frees its reservation after a timeout, unless it is retained.
+    // Not earlier: an unread body frees its reservation after a timeout, unless it is retained.
     this.#endRetention ??= this.#body.retain?.();
     const window = movableBytes(Math.min(this.#leftBytes, this.#windowBytes));
     const filling = this.#source.fill(window);
@@ -54,7 +54,7 @@ class Download {
     this.#endRetention?.();
     if (this.#leftBytes === 0) return;
     const stop = (): unknown => this.#source.bytes[Symbol.asyncIterator]().return?.();
-    settled(this.#filling.then(stop, stop), 'nobody reads the body any more');
+    settled(this.#filling.then(stop, stop), 'the worker has stopped reading the body');
   }
 
   get #windowBytes(): number {

@@ -395,7 +395,7 @@ export class StreamMetadata {
     const { admin, clock } = this.#parts;
     const seen = await admin.look(METADATA_STREAM);
     if (typeof seen !== 'string') return { reachable: true, state: seen };
-    // The periodic capacity check keeps this time current while nobody asks for the status.
+    // The periodic capacity check keeps this time current between status requests.
     const unledMs = clock.monotonicMs() - admin.ledMs(METADATA_STREAM);
     return { reachable: seen === 'leaderless' && unledMs < ELECTION_MS };
   }

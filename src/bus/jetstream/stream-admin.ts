@@ -136,7 +136,7 @@ export class StreamAdmin {
     }
   }
 
-  /** When `look` last got an answer from the stream's leader, whoever called it. Needs the clock. */
+  /** When `look` last got an answer from the stream's leader, for any caller. Needs the clock. */
   ledMs(stream: string): number {
     return this.#ledMs.get(stream) ?? -Infinity;
   }

@@ -116,8 +116,8 @@ test('forwarding headers do not count, and the routes of the node are not served
 
 test('only a relay with TLS 1.3 and a client-auth certificate of the CA is served', async () => {
   const { ask, origins, reasons, warnings } = await start();
-  const stranger = await (await createAuthority()).issue('host');
-  for (const relay of [{}, stranger, await authority.issue('guest'), await authority.issue('unspecified')])
+  const untrusted = await (await createAuthority()).issue('host');
+  for (const relay of [{}, untrusted, await authority.issue('guest'), await authority.issue('unspecified')])
     expect(await ask(proxyHeader(), { relay })).toBe('closed');
   expect(await ask(proxyHeader(), { relay: { ...host, maxVersion: 'TLSv1.2' } })).toBe('closed');
   expect(reasons).toEqual([...Array(4).fill('certificate'), 'tls']);
