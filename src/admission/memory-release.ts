@@ -10,7 +10,7 @@ export interface MemoryReleaseOptions {
   readonly reservedBytes: () => number;
   /** The fraction of the time since its last call in which the event loop was busy. */
   readonly utilization: () => number;
-  /** Empties the buffer pool, near the limit also the read cache, and collects garbage. */
+  /** Empties the buffer pool, near the limit also the read cache, and starts a garbage collection. */
   readonly collect: (isNearLimit: boolean) => void;
   /** Returns malloc's free memory to the system. */
   readonly trim: () => void;
@@ -20,6 +20,8 @@ const CALM_UTILIZATION = 0.3;
 /** Readings come once a second. */
 const CALM_READINGS = 10;
 const READINGS_BETWEEN_MIN = 10;
+/** The collection is incremental, and V8 frees the buffers on another thread some time after it. */
+const READINGS_UNTIL_TRIM = 2;
 const GROWTH_FACTOR = 1.2;
 /** Less than this is not worth a collection. */
 const WORTHWHILE_BYTES = 16 * 1024 * 1024;
@@ -42,8 +44,7 @@ export class MemoryRelease {
     const { collect, trim, utilization, reservedBytes } = this.#options;
     this.#calmReadings = utilization() < CALM_UTILIZATION ? this.#calmReadings + 1 : 0;
     this.#readingsSinceRelease += 1;
-    // V8 frees the buffers on another thread, some time after the collection.
-    if (this.#readingsSinceRelease === 1) trim();
+    if (this.#readingsSinceRelease === READINGS_UNTIL_TRIM) trim();
     this.#lowestBytes = Math.min(this.#lowestBytes, reading.memoryBytes);
     this.#reservedPeakBytes = Math.max(this.#reservedPeakBytes, reservedBytes());
     if (this.#readingsSinceRelease < READINGS_BETWEEN_MIN || !this.#isDue(reading)) return;

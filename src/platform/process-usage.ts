@@ -5,8 +5,7 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { performance } from 'node:perf_hooks';
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { getHeapStatistics } from 'node:v8';
 import { systemCodeOf } from '../core/errors.ts';
 import { nativeCore } from '../native/addon.ts';
 import type { ProcessReading } from './pressure.ts';
@@ -84,17 +83,6 @@ export function loopUtilizationMeter(): () => number {
     before = now;
     return utilization;
   };
-}
-
-let collector: (() => void) | undefined;
-
-/** Runs a full garbage collection, which blocks the event loop for some tens of milliseconds. */
-export function collectGarbage(): void {
-  if (collector === undefined) {
-    setFlagsFromString('--expose-gc');
-    collector = runInNewContext('gc') as () => void;
-  }
-  collector();
 }
 
 /** How often threads of this process have waited for a page of a mapped file. */

@@ -10,13 +10,14 @@ import { SHARD_OPERATIONS_PER_NODE_MAX, TRANSPORT_SOCKETS_MAX } from '../../core
 import type { Readiness } from '../../gateway/node-routes.ts';
 import { nativeCore } from '../../native/addon.ts';
 import { FragmentCache } from '../../objects/read/cache/fragment-cache.ts';
+import { collectGarbage } from '../../platform/garbage-collection.ts';
 import { PressureWatch } from '../../platform/pressure.ts';
 import {
-  collectGarbage,
   loopUtilizationMeter,
   memoryLimitBytes,
   readProcess,
 } from '../../platform/process-usage.ts';
+import { supervise } from '../../platform/supervise.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 
 export interface RunningAdmission {
@@ -39,7 +40,7 @@ export function startAdmission(config: Config, { clock, log, metrics }: Runtime)
     collect: (isNearLimit) => {
       if (isNearLimit) readCache.clear();
       bodyBuffers.clear();
-      collectGarbage();
+      supervise(collectGarbage(), log, 'collecting garbage');
     },
     trim: () => nativeCore?.trimMemory(),
   });
