@@ -12,11 +12,7 @@ import { nativeCore } from '../../native/addon.ts';
 import { FragmentCache } from '../../objects/read/cache/fragment-cache.ts';
 import { collectGarbage } from '../../platform/garbage-collection.ts';
 import { PressureWatch } from '../../platform/pressure.ts';
-import {
-  loopUtilizationMeter,
-  memoryLimitBytes,
-  readProcess,
-} from '../../platform/process-usage.ts';
+import { loopUtilizationMeter, memoryLimitBytes, readProcess } from '../../platform/process-usage.ts';
 import { supervise } from '../../platform/supervise.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 

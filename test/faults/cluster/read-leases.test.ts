@@ -2,7 +2,7 @@
 // received from another node.
 
 import { readFileSync } from 'node:fs';
-import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { ClusterAccess } from '../../../src/cli/commands/cluster-access.ts';
 import { NodeCalls } from '../../../src/cli/commands/node-calls.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
@@ -28,10 +28,25 @@ let calls: NodeCalls;
 let reader: number, writer: number, third: number;
 let at: Record<number, S3Wire>;
 
+/** Repeats the request, because healing or cutting a link can cause an election. */
 async function admin(operation, parameters) {
-  const answer = await calls.ask(writer, operation, parameters);
-  if (answer.kind === 'silent') throw new Error(answer.reason);
-  return answer.result;
+  const deadlineMs = systemClock.monotonicMs() + SILENCE_MS;
+  for (let isRetry = false; ; isRetry = true) {
+    const answer = await calls.ask(writer, operation, parameters, SILENCE_MS);
+    if (answer.kind !== 'silent') return answer.result;
+    // The first request may have revoked the key although it failed.
+    if (isRetry && operation === 'AdminRevokeKey' && answer.reason.includes(parameters.access_key_id))
+      return undefined;
+    if (!answer.reason.startsWith('ServiceUnavailable') || systemClock.monotonicMs() > deadlineMs)
+      throw new Error(answer.reason);
+    await systemClock.sleep(HEAL_AFTER_MS);
+  }
+}
+
+/** A node that was cut off may win the election that its return causes, so each test chooses again. */
+async function chooseRoles(): Promise<void> {
+  writer = await cluster.leader();
+  [reader, third] = cluster.nodes.filter((node) => node !== writer);
 }
 
 async function leasedReads(node: number): Promise<number> {
@@ -42,7 +57,7 @@ async function leasedReads(node: number): Promise<number> {
 async function createLeasedBucket(bucket: string, leaseMs: number): Promise<void> {
   await at[writer].send({ method: 'PUT', path: `/${bucket}` });
   const rules = [{ keys: '*', write_once: true }];
-  await until(() => admin('AdminFastReads', { bucket, rules, lease_ms: leaseMs }));
+  await admin('AdminFastReads', { bucket, rules, lease_ms: leaseMs });
 }
 
 /** Writes an object, and returns its read once the reader answers that under its lease. */
@@ -69,10 +84,10 @@ beforeAll(async () => {
   cluster = await FaultCluster.start({ ...shape, chance: new SeededChance('leases') });
   calls = await NodeCalls.connect(new ClusterAccess(cluster.cluster));
   at = Object.fromEntries(cluster.nodes.map((node) => [node, cluster.wire(node, SILENCE_MS)]));
-  writer = await cluster.leader();
-  [reader, third] = cluster.nodes.filter((node) => node !== writer);
+  await chooseRoles();
   await createLeasedBucket('leased', LEASE_MS);
 }, 180_000);
+beforeEach(chooseRoles, 120_000);
 afterEach(() => cluster.links.heal());
 afterAll(async () => {
   await calls?.close();
