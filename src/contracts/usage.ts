@@ -17,6 +17,9 @@ export interface Usage {
   readonly partBytes: number;
   /** Current and archived ones. */
   readonly deleteMarkers: number;
+  /** Replaced and deleted objects that snapshots retain. */
+  readonly snapshotObjects: number;
+  readonly snapshotBytes: number;
 }
 
 /** All as of the local view. */

@@ -33,6 +33,8 @@ import type { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import type { ViewComparison } from './quorum/view-comparison.ts';
 import { healView, type HealerParts } from './recovery/view-healer.ts';
 import { ViewSender, type ViewTransport } from './recovery/view-transfer.ts';
+import { SnapshotCollector } from './snapshots/snapshot-collector.ts';
+import { SnapshotTable } from './snapshots/snapshot-table.ts';
 import { KeyErasureSteps } from './space/key-erasure.ts';
 import type { MetadataCapacity, CapacityReport } from './space/metadata-capacity.ts';
 import type { ServerDisks } from './space/server-disks.ts';
@@ -141,6 +143,7 @@ export class StreamMetadata {
   readonly quotas: QuotaGate;
   readonly rateLimits: RateLimitTable;
   readonly sites: SiteTable;
+  readonly snapshots: SnapshotTable;
   readonly blobs: BlobLedger;
   readonly leases: { readonly records: LeasedRecords; readonly holds: ChangeHolds };
   /** Whether there is room for more metadata: asked before a body is taken. */
@@ -195,6 +198,7 @@ export class StreamMetadata {
     this.quotas = new QuotaGate({ view, writer: feed.unwritten, catchUp: tables.catchUp });
     this.rateLimits = rateLimitTable(tables);
     this.sites = siteTable(tables);
+    this.snapshots = new SnapshotTable({ ...parts, ...tables, barrier: () => this.#catchUp() });
     this.blobs = new BlobLedger({ ...parts, ...tables });
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
     const following = {
@@ -245,6 +249,7 @@ export class StreamMetadata {
       healView(healing),
       room.run(signal),
       truncation.run(signal),
+      new SnapshotCollector({ ...this.#parts, catchUp: () => this.#catchUpWritten() }, signal).run(),
     ]);
     supervise(running, logger, 'feeding the metadata view');
     return running;

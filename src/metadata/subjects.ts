@@ -5,6 +5,7 @@
 //   v.<bucket id>.<version id or `null`>.<key>   k.<access key id>, k.kms.<KMS key id>
 //   u.<bucket id>.<upload id>.<key>              _b.<node id>, _b.padding (barriers)
 //   p.<bucket id>.<upload id>.<part number>      _g.<node id>.<number> (guards)
+//   s.<bucket id>.<snapshot number>.<key>        _m.snapshot.<number>, _m.snapshot-counter
 //   _x.<write id> (orphan marks)                 _w.<store id> (earlier versions only)
 //   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster
 //   _m.quota.<account>, _m.rate.<account>, _m.site.<name>
@@ -16,6 +17,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import type { ObjectRecord } from '../contracts/records.ts';
+import { SNAPSHOT_NUMBER_MAX } from '../contracts/snapshots.ts';
 import { assert } from '../core/assert.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { isVersionId, NULL_VERSION, type NodeId, type WriteId } from '../core/ids.ts';
@@ -38,6 +40,8 @@ export const TRUNCATION_SUBJECT = '$KV.s3._m.truncation';
 export const PADDING_SUBJECT = '$KV.s3._b.padding';
 /** The tokens with which machines may join (tables/join-token-table.ts). */
 export const JOIN_TOKENS_SUBJECT = '$KV.s3._m.join';
+/** The highest number that a snapshot ever had. */
+export const SNAPSHOT_COUNTER_SUBJECT = '$KV.s3._m.snapshot-counter';
 /** Which nodes take new shards. */
 export const RING_SUBJECT = '$KV.s3.c.ring';
 /** The cluster record. It is a note because older views keep notes and drop unknown subjects. */
@@ -51,6 +55,7 @@ const OBJECTS = `${ROOT}o.`;
 const VERSIONS = `${ROOT}v.`;
 const UPLOADS = `${ROOT}u.`;
 const PARTS = `${ROOT}p.`;
+const RETAINED = `${ROOT}s.`;
 const NODES = `${ROOT}n.`;
 const ACCESS_KEYS = `${ROOT}k.`;
 const KMS_KEYS = 'kms/';
@@ -63,6 +68,7 @@ const NOTES = `${ROOT}_m.`;
 const QUOTAS = `${NOTES}quota.`;
 const RATE_LIMITS = `${NOTES}rate.`;
 const SITES = `${NOTES}site.`;
+const SNAPSHOTS = `${NOTES}snapshot.`;
 
 /** Every note of the cluster about itself. */
 export const ALL_NOTES: readonly string[] = [`${WITNESSES}>`, `${NOTES}>`];
@@ -74,6 +80,7 @@ const BUCKET_ID_PATTERN = /^[A-Za-z0-9_-]{1,64}$/;
 const NODE_ID_PATTERN = /^[0-9]{1,10}$/;
 const UPLOAD_ID_PATTERN = /^[0-9a-f]{32}$/;
 const PART_NUMBER_PATTERN = /^[1-9][0-9]{0,4}$/;
+const SNAPSHOT_NUMBER_PATTERN = /^[1-9][0-9]{0,9}$/;
 const PLAIN_SEGMENT = /^[A-Za-z0-9_-]+$/;
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const SLASH = 0x2f;
@@ -102,6 +109,8 @@ export type RecordName =
       readonly uploadId: string;
       readonly number: number;
     }
+  /** What a key was in a snapshot (snapshots/retained-rows.ts). */
+  | { readonly kind: 'retained'; readonly bucketId: string; readonly number: number; readonly key: Buffer }
   | { readonly kind: 'bucket'; readonly name: string }
   | { readonly kind: 'node'; readonly id: string }
   | { readonly kind: 'accessKey'; readonly id: string }
@@ -143,6 +152,28 @@ export function versionName({
 /** Whether a text can name a version: an id, or `null`. */
 export function isVersionName(text: string): boolean {
   return text === NULL_VERSION || isVersionId(text);
+}
+
+export function retainedSubject(bucketId: string, number: number, key: string): string {
+  assert(BUCKET_ID_PATTERN.test(bucketId), 'a bucket id is one subject token');
+  return `${RETAINED}${bucketId}.${number}.${encodeName(key)}`;
+}
+
+export const isRetainedSubject = (subject: string): boolean => subject.startsWith(RETAINED);
+
+export function snapshotSubject(number: number): string {
+  return SNAPSHOTS + String(number);
+}
+
+/** Which snapshot a subject names. */
+export function snapshotNumberOf(subject: string): number | undefined {
+  return subject.startsWith(SNAPSHOTS) ? parseSnapshotNumber(subject.slice(SNAPSHOTS.length)) : undefined;
+}
+
+function parseSnapshotNumber(digits: string): number | undefined {
+  return SNAPSHOT_NUMBER_PATTERN.test(digits) && Number(digits) <= SNAPSHOT_NUMBER_MAX
+    ? Number(digits)
+    : undefined;
 }
 
 export function uploadSubject(bucketId: string, uploadId: string, key: string): string {
@@ -236,7 +267,9 @@ export function siteNameOf(subject: string): string | undefined {
 
 /** Notes that an operator has set. Unlike the others, they belong in backups. */
 export const isOperatorNote = (subject: string): boolean =>
-  subject === CLUSTER_SUBJECT || [QUOTAS, RATE_LIMITS, SITES].some((start) => subject.startsWith(start));
+  subject === CLUSTER_SUBJECT ||
+  subject === SNAPSHOT_COUNTER_SUBJECT ||
+  [QUOTAS, RATE_LIMITS, SITES, SNAPSHOTS].some((start) => subject.startsWith(start));
 
 /** Where a write is marked as an orphan (blob-ledger.ts). */
 export function orphanMarkSubject(write: WriteId): string {
@@ -262,6 +295,7 @@ const FAMILIES: readonly (readonly [string, (rest: string) => RecordName])[] = [
   [VERSIONS, parseVersion],
   [UPLOADS, parseUpload],
   [PARTS, parsePart],
+  [RETAINED, parseRetained],
   [NODES, parseNode],
   [ACCESS_KEYS, parseAccessKey],
   [ORPHAN_MARKS, () => ({ kind: 'orphanMark' })],
@@ -301,6 +335,15 @@ function parseVersion(rest: string): RecordName {
     return { kind: 'foreign' };
   }
   return { kind: 'version', bucketId, version, key };
+}
+
+function parseRetained(rest: string): RecordName {
+  const [bucketId = '', digits = ''] = rest.split('.', 2);
+  const number = parseSnapshotNumber(digits);
+  const key = decodeName(rest.slice(bucketId.length + digits.length + 2));
+  if (key === undefined || number === undefined || !BUCKET_ID_PATTERN.test(bucketId))
+    return { kind: 'foreign' };
+  return { kind: 'retained', bucketId, number, key };
 }
 
 function parseUpload(rest: string): RecordName {

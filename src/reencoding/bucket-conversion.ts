@@ -127,24 +127,32 @@ class Conversion {
 
   /** Yields the objects that are not stored as their keys ask, one page of the listing at a time. */
   async *#groups(code: Code): AsyncGenerator<readonly Group[]> {
-    const { metadata, objects } = this.#parts;
+    const { metadata } = this.#parts;
     let markers = { keyMarker: '', versionMarker: '' };
     for (let hasMore = true; hasMore;) {
-      const { settings } = await existingBucket(metadata, this.bucket.name);
-      if (!isSameCode(code, objects.coding)) throw new Error('the erasure code of the cluster has changed');
+      const settings = await this.#settings(code);
       const page = await metadata.versions.list({ bucketId: this.bucket.id, ...PAGE, ...markers });
       const versions = page.entries.flatMap((entry) => (entry.kind === 'version' ? entry.version : []));
-      const groups = versions.map(async (version) => {
-        const fullCopy = hasFastReadOption(settings, 'fullCopy', version.key);
-        const blobs = await this.#blobsOf(version);
-        const others = blobs.filter((blob) => (blob.fullCopy === true) !== fullCopy);
-        return objectGroup(blobs, others).map((group) => ({ ...group, fullCopy }));
-      });
+      const groups = versions.map(async (version) =>
+        groupsOf(settings, version.key, await this.#blobsOf(version)),
+      );
       yield (await Promise.all(groups)).flat();
       const last = versions.at(-1);
       if (last !== undefined) markers = { keyMarker: last.key, versionMarker: versionName(last.record) };
       hasMore = page.truncated;
     }
+    // Records that snapshots retain come last, because an overwrite moves blobs there.
+    for (const page of metadata.snapshots.retainedBlobs(this.bucket.id)) {
+      const settings = await this.#settings(code);
+      yield page.flatMap(({ key, blobs }) => groupsOf(settings, key, blobs));
+    }
+  }
+
+  async #settings(code: Code): Promise<BucketRecord['settings']> {
+    const { metadata, objects } = this.#parts;
+    const { settings } = await existingBucket(metadata, this.bucket.name);
+    if (!isSameCode(code, objects.coding)) throw new Error('the erasure code of the cluster has changed');
+    return settings;
   }
 
   async #blobsOf({ key, record }: ListedVersion): Promise<readonly BlobRecord[]> {
@@ -164,6 +172,17 @@ class Conversion {
       problem,
     });
   }
+}
+
+/** The group of those blobs of an object that are not stored as its key asks, or none. */
+function groupsOf(
+  settings: BucketRecord['settings'],
+  key: string,
+  blobs: readonly BlobRecord[],
+): readonly Group[] {
+  const fullCopy = hasFastReadOption(settings, 'fullCopy', key);
+  const others = blobs.filter((blob) => (blob.fullCopy === true) !== fullCopy);
+  return objectGroup(blobs, others).map((group) => ({ ...group, fullCopy }));
 }
 
 async function existingBucket(metadata: MetadataPlane, name: string): Promise<BucketRecord> {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { VIEW_FILE } from '../../src/metadata/view/view-file.ts';
 import { decodedRow } from '../../src/metadata/view/view-rows.ts';
 import { ViewStore } from '../../src/metadata/view/view-store.ts';
-import { openRows, RECORD_TABLES, TABLES } from '../../src/metadata/view/view-tables.ts';
+import { openRows, RECORD_TABLES, SNAPSHOT_TABLES, TABLES } from '../../src/metadata/view/view-tables.ts';
 
 function plainRow(row) {
   const { record, revision } = decodedRow(row, (bytes) => bytes);
@@ -21,7 +21,9 @@ export async function downgradeView(directory, { state = {}, without = [] } = {}
   const { position, stream, fence } = store.state;
   const oldState = { format: 'predastore-view-4', position, stream, fence, knowsAccessKeys: true, ...state };
   await old.root.transaction(() => {
-    for (const name of TABLES.filter((table) => !['usage', 'notes', ...without].includes(table)))
+    for (const name of TABLES.filter(
+      (table) => !['usage', 'notes', ...SNAPSHOT_TABLES, ...without].includes(table),
+    ))
       for (const { key, value } of store.tables[name].getRange())
         old[name].putSync(key, RECORD_TABLES.includes(name) ? plainRow(value) : value);
     if (oldState.format !== 'predastore-view-4')

@@ -9,6 +9,7 @@ import { errorCodeOf, messageOf, PredastoreError } from '../../core/errors.ts';
 import { BackupDirectory } from '../../recovery/backup-directory.ts';
 import { rewriteBackupFile } from '../../recovery/backup-rewrite.ts';
 import { withoutSecrets, type DeletedKeys, type KeyErasureSteps } from '../../metadata/space/key-erasure.ts';
+import { FORMAT_9_FILE } from '../../metadata/view/view-upgrade.ts';
 import { kmsKeySubject } from '../../metadata/subjects.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { ifExists } from '../../platform/if-exists.ts';
@@ -98,7 +99,7 @@ export class FileErasure {
   #rewriterOf(path: string): Rewriter | undefined {
     const name = basename(path);
     if (name.endsWith('.copy')) return (deleted) => this.#rewriteBackup(path, deleted);
-    const isView = name === 'replaced.lmdb' || name === basename(this.#parts.steps.viewPath);
+    const isView = ['replaced.lmdb', FORMAT_9_FILE, basename(this.#parts.steps.viewPath)].includes(name);
     return isView ? (deleted) => this.#rewriteView(path, deleted) : undefined;
   }
 

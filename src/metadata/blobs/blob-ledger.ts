@@ -25,6 +25,8 @@ import { withBlobs } from '../records/record-codec.ts';
 
 /** How often a record that others keep changing is tried. */
 const REVISE_TRIES_MAX = 8;
+/** The repair sweep finds holders that appear later. */
+const HOLDER_LOOKUPS_MAX = 3;
 /** Limits concurrent orphan marks, so that they do not delay the commits of requests. */
 const ORPHAN_MARKS_AT_ONCE = 16;
 
@@ -64,18 +66,24 @@ export class BlobLedger extends ViewBlobs {
     change: (blob: BlobRecord) => BlobRecord,
     condition?: ViewCondition,
   ): Promise<{ readonly revised: number; readonly contended: number }> {
-    let revised = 0;
-    let contended = 0;
-    for (const subject of (await runInSlices(this.holdings(writes))).keys()) {
-      const ending = await this.#reviseAt(
-        subject,
-        (blob) => (writes.has(blob.write) ? change(blob) : blob),
-        condition,
-      );
-      if (ending === 'revised') revised += 1;
-      if (ending === 'contended') contended += 1;
+    const totals = { revised: 0, unchanged: 0, contended: 0 };
+    const changeOwn = (blob: BlobRecord): BlobRecord => (writes.has(blob.write) ? change(blob) : blob);
+    const visited = new Set<string>();
+    // A record that has changed since the holders were listed may have passed its blobs on to an archived
+    // version or a retained record. Those are listed only once the view has written that change.
+    for (let lookups = 0, isOutdated = true; isOutdated && lookups < HOLDER_LOOKUPS_MAX; lookups += 1) {
+      if (lookups > 0) await this.catchUp();
+      const listedAt = this.#parts.view.position.applied;
+      isOutdated = false;
+      for (const subject of (await runInSlices(this.holdings(writes))).keys()) {
+        if (visited.has(subject)) continue;
+        visited.add(subject);
+        const { ending, revision } = await this.#reviseAt(subject, changeOwn, condition);
+        totals[ending] += 1;
+        isOutdated ||= revision > listedAt;
+      }
     }
-    return { revised, contended };
+    return { revised: totals.revised, contended: totals.contended };
   }
 
   /** Makes the records that name these blobs name their replacements (blob-replacement.ts). */
@@ -110,21 +118,23 @@ export class BlobLedger extends ViewBlobs {
     await log.revokeGuards(lastMark);
   }
 
+  /** `revision` is that of the record as it was last read; `Infinity` if it is gone or keeps changing. */
   async #reviseAt(
     subject: string,
     change: (blob: BlobRecord) => BlobRecord,
     condition: ViewCondition | undefined,
-  ): Promise<'revised' | 'unchanged' | 'contended'> {
+  ): Promise<{ readonly ending: 'revised' | 'unchanged' | 'contended'; readonly revision: number }> {
     const { log, read } = this.#parts;
     for (let tries = 0; tries < REVISE_TRIES_MAX; tries += 1) {
       const kept = await read(subject);
-      if (kept === undefined) return 'unchanged';
+      if (kept === undefined) return { ending: 'unchanged', revision: Infinity };
+      const { revision } = kept;
       const record = await runInSlices(withBlobs(subject, kept.record, change));
-      if (record === undefined) return 'unchanged';
-      const expected = { revision: kept.revision };
+      if (record === undefined) return { ending: 'unchanged', revision };
+      const expected = { revision };
       const outcome = await log.commit({ subject, record, expected, note: REVISED, condition });
-      if (outcome.kind === 'committed') return 'revised';
+      if (outcome.kind === 'committed') return { ending: 'revised', revision };
     }
-    return 'contended';
+    return { ending: 'contended', revision: Infinity };
   }
 }

@@ -8,12 +8,13 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import { errorCodeOf } from '../../core/errors.ts';
 import { TimeSlice } from '../../platform/steps.ts';
 import { decodeObject, decodePart } from '../records/record-codec.ts';
+import { markIn } from '../snapshots/retained-rows.ts';
 import { storedRecord, UPLOAD_ID_BYTES } from '../view/view-rows.ts';
 import type { ViewTables } from '../view/view-tables.ts';
 import type { ReadView } from './blob-records.ts';
 
-/** Parts come first and archived versions last, which is the direction in which blobs usually move. */
-const TABLES = ['parts', 'objects', 'versions'] as const;
+/** In the direction in which blobs usually move. */
+const TABLES = ['parts', 'objects', 'versions', 'retained'] as const;
 const PAGE_ROWS = 200;
 const PART_NUMBER_BYTES = 2;
 const ZERO = Buffer.from([0]);
@@ -26,29 +27,43 @@ export interface ScannedRecord {
   readonly upload?: string;
 }
 
+type ScannedRow = ScannedRecord & { readonly rowKey: Buffer };
+
+interface Range {
+  readonly start?: Buffer;
+  readonly end?: Buffer;
+}
+
 interface Page {
-  readonly records: readonly ScannedRecord[];
+  readonly records: readonly ScannedRow[];
   /** The row key at which the next page begins; undefined at the end of the table. */
   readonly next: Buffer | undefined;
 }
 
 /** Pages may be empty. Each takes one time slice, or the time of one large record. */
 export function* scanRecords(view: ReadView): Generator<readonly ScannedRecord[], void> {
-  for (const table of TABLES) {
-    let start: Buffer | undefined;
-    do {
-      const page = view.read((tables) => readPage(tables, table, start));
-      start = page.next;
-      yield page.records;
-    } while (start !== undefined);
-  }
+  for (const table of TABLES) yield* scanRange(view, table, {});
 }
 
-function readPage(tables: ViewTables, table: Table, start: Buffer | undefined): Page {
+/** The same for a range of row keys in one table. */
+export function* scanRange(
+  view: ReadView,
+  table: Table,
+  range: Range,
+): Generator<readonly ScannedRow[], void> {
+  let { start } = range;
+  do {
+    const page = view.read((tables) => readPage(tables, table, { ...range, ...(start && { start }) }));
+    start = page.next;
+    yield page.records;
+  } while (start !== undefined);
+}
+
+function readPage(tables: ViewTables, table: Table, range: Range): Page {
   const slice = new TimeSlice();
-  const records: ScannedRecord[] = [];
+  const records: ScannedRow[] = [];
   let rows = 0;
-  for (const { key, value } of tables[table].getRange({ ...(start && { start }), limit: PAGE_ROWS })) {
+  for (const { key, value } of tables[table].getRange({ ...range, limit: PAGE_ROWS })) {
     const record = recordIn(table, key, value);
     if (record !== undefined) records.push(record);
     rows += 1;
@@ -57,12 +72,14 @@ function readPage(tables: ViewTables, table: Table, start: Buffer | undefined): 
   return { records, next: undefined };
 }
 
-function recordIn(table: Table, rowKey: Buffer, row: Buffer): ScannedRecord | undefined {
+function recordIn(table: Table, rowKey: Buffer, row: Buffer): ScannedRow | undefined {
   try {
-    if (table !== 'parts') return { blobs: decodeObject(storedRecord(row)).blobs };
+    const record = storedRecord(row);
+    if (table === 'retained' && markIn(record) !== undefined) return undefined;
+    if (table !== 'parts') return { rowKey, blobs: decodeObject(record).blobs };
     const end = rowKey.length - PART_NUMBER_BYTES;
     const upload = rowKey.toString('latin1', end - UPLOAD_ID_BYTES, end);
-    return { blobs: decodePart(storedRecord(row)).blobs, upload };
+    return { rowKey, blobs: decodePart(record).blobs, upload };
   } catch (error) {
     if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
     throw error;

@@ -38,7 +38,7 @@ import { newSequenceOf, SharedBarriers } from './shared-barriers.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
 import { StreamExtent, type ExtentOptions } from './stream-extent.ts';
 import type { StreamTrust } from './stream-trust.ts';
-import { barrierSubject, orphanMarkSubject, parseSubject } from '../subjects.ts';
+import { barrierSubject, isRetainedSubject, orphanMarkSubject, parseSubject } from '../subjects.ts';
 import type { CommitWatch, ViewFeed } from './view-feed.ts';
 
 const NO_PAYLOAD = new Uint8Array(0);
@@ -312,10 +312,12 @@ export class MetadataLog {
   }
 
   #firstPlace(commit: Commit): Place {
-    const { expected } = commit;
+    const { subject, expected } = commit;
     if (expected === 'any') return commit;
-    const hasLeft = expected !== 'absent' && expected.revision <= (this.#options.feed?.truncatedTo ?? 0);
-    return { ...commit, over: expected === 'absent' || hasLeft ? 0 : expected.revision };
+    // The view makes retained records itself, so their subjects have no message until they are rewritten.
+    if (expected === 'absent' || isRetainedSubject(subject)) return { ...commit, over: 0 };
+    const hasLeft = expected.revision <= (this.#options.feed?.truncatedTo ?? 0);
+    return { ...commit, over: hasLeft ? 0 : expected.revision };
   }
 
   /** After a refusal: a tombstone is in the way, or the expected record has left the stream, or has not. */

@@ -10,7 +10,7 @@
 //      as many votes.
 
 import { count, fields } from '../../contracts/stored-fields.ts';
-import { messageOf } from '../../core/errors.ts';
+import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 import { Barrier } from '../log/barrier.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
@@ -19,6 +19,8 @@ import { ViewPoll, type PollParts } from './view-poll.ts';
 const INTERVAL_MS = 30_000;
 /** Without a quorum the comparison is repeated sooner, because the other nodes may just be starting. */
 const FIRST_RETRY_MS = 1_000;
+/** A busy node may be too late for one comparison. */
+const CONFIRMATIONS_MAX = 3;
 
 /**
  * `agreed`: a majority has this digest. `leading`: no digest has a majority, but this one has the most votes.
@@ -36,7 +38,7 @@ export class ViewComparison {
   readonly #poll: ViewPoll<object, number>;
   readonly #rounds = new Barrier<number | undefined>(() => this.#compare());
   readonly #outcomes: CounterMetric;
-  #last: { readonly generation: number; readonly standing: Standing } | undefined;
+  #last: { readonly generation: number; readonly position: number; readonly standing: Standing } | undefined;
 
   constructor(parts: ComparisonParts) {
     this.#parts = parts;
@@ -59,6 +61,18 @@ export class ViewComparison {
    */
   compare(): Promise<number | undefined> {
     return this.#rounds.pass();
+  }
+
+  /** Compares now. Throws `metadata-unavailable` unless a majority of the members has this node's digest. */
+  async confirmOwnView(): Promise<void> {
+    for (let tries = 0; tries < CONFIRMATIONS_MAX; tries += 1) {
+      const position = (await this.compare()) ?? Infinity;
+      if (this.#standing === 'agreed' && (this.#last?.position ?? 0) >= position) return;
+    }
+    throw new PredastoreError(
+      'metadata-unavailable',
+      "a majority of the nodes must be up and confirm this node's metadata view",
+    );
   }
 
   /** Whether this node may hand its view to another one. */
@@ -119,7 +133,7 @@ export class ViewComparison {
       } else if (standing === 'contested' && this.#standing !== standing) {
         logger.error('The metadata views differ, and none has a majority (docs/operate.md).', fields);
       }
-      this.#last = { generation, standing };
+      this.#last = { generation, position, standing };
       this.#outcomes.add(1, { outcome: rivalVotes >= quorum ? 'diverged' : standing });
     }
     return hasQuorum ? position : undefined;

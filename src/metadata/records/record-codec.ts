@@ -317,8 +317,8 @@ export function isDeleteMarker(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).includes(MARKER_TEXT);
 }
 
-// Records that name blobs: objects, versions and parts. Extend this when a new kind names some; the code that
-// counts, repairs and moves blobs relies on it alone.
+// Records that name blobs: objects, versions, parts and retained records. Extend this when a new kind names
+// some; the code that counts, repairs and moves blobs relies on it alone.
 
 /**
  * What is under a subject: a record that names blobs, one that cannot be read and may name any, or nothing.
@@ -331,7 +331,7 @@ export type Naming = ObjectRecord | PartRecord | 'unreadable' | undefined;
  */
 export function namingRecord(subject: string, payload: Uint8Array): ObjectRecord | PartRecord {
   const { kind } = parseSubject(subject);
-  if (kind === 'object' || kind === 'version') return decodeObject(payload);
+  if (kind === 'object' || kind === 'version' || kind === 'retained') return decodeObject(payload);
   if (kind === 'part') return decodePart(payload);
   throw new PredastoreError('metadata-corrupt', `a record of kind ${kind} names no blobs`);
 }

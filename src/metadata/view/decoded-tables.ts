@@ -16,6 +16,7 @@ import type {
 import type { SiteRecord } from '../../contracts/sites.ts';
 import type { Versioned } from '../log/commits.ts';
 import * as codec from '../records/record-codec.ts';
+import { SnapshotCatalog } from '../snapshots/snapshot-catalog.ts';
 import {
   CLUSTER_SUBJECT,
   kmsKeyOf,
@@ -23,6 +24,7 @@ import {
   quotaAccount,
   rateLimitAccount,
   siteNameOf,
+  snapshotNumberOf,
   TRUNCATION_SUBJECT,
   type RecordName,
 } from '../subjects.ts';
@@ -48,6 +50,7 @@ export class DecodedTables {
   readonly rateLimits: DecodedRows<RateLimit>;
   /** By name. */
   readonly sites: DecodedRows<SiteRecord>;
+  readonly snapshots: SnapshotCatalog;
   readonly #nodes: DecodedRows<NodeRecord>;
   readonly #rings: DecodedRows<RingRecord>;
   readonly #cluster: DecodedRows<ClusterRecord>;
@@ -72,6 +75,8 @@ export class DecodedTables {
     this.quotas = table({ decode: codec.decodeQuota });
     this.rateLimits = table({ decode: codec.decodeRateLimit });
     this.sites = table({ decode: codec.decodeSite, keepsLastOnDamage: true });
+    this.snapshots = new SnapshotCatalog(onDamage);
+    this.#tables.push(this.snapshots);
     this.#nodes = table({ decode: codec.decodeNode });
     this.#rings = table({ decode: codec.decodeRing, keepsLastOnDamage: true });
     this.#cluster = table({ decode: codec.decodeCluster, keepsLastOnDamage: true });
@@ -137,6 +142,8 @@ export class DecodedTables {
     if (limited !== undefined) this.rateLimits.take(limited, row);
     const site = siteNameOf(subject);
     if (site !== undefined) this.sites.take(site, row);
+    const snapshot = snapshotNumberOf(subject);
+    if (snapshot !== undefined) this.snapshots.take(snapshot, row);
   }
 
   #take(name: RecordName, subject: string, row: Buffer | undefined): void {

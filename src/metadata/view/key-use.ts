@@ -10,15 +10,15 @@ import { storedRecord } from './view-rows.ts';
 import type { ViewTables } from './view-tables.ts';
 import type { View } from './view.ts';
 
-/** Open uploads count without their parts. */
-export type KeyUse = Omit<Usage, 'partBytes' | 'deleteMarkers'>;
+/** Open uploads count without their parts. Records that snapshots retain count as versions. */
+export type KeyUse = Omit<Usage, 'partBytes' | 'deleteMarkers' | 'snapshotObjects' | 'snapshotBytes'>;
 
 export interface KeyUsePage extends KeyUse {
   /** Where the next page begins; empty: this was the last. */
   readonly next: string;
 }
 
-const TABLES = ['objects', 'versions', 'uploads'] as const;
+const TABLES = ['objects', 'versions', 'uploads', 'retained'] as const;
 /** Requests wait for as long as these take. */
 const ROWS_PER_TURN = 1_000;
 const ROWS_PER_PAGE = 200_000;
@@ -69,13 +69,13 @@ function countTurn(
     last = key;
     const record = storedRecord(value);
     // Cheaper than reading it; the mark may still be in some text of a client.
-    if (record.includes(mark)) count(name, record, keyId, use);
+    if (record.includes(mark)) count(name === 'retained' ? 'versions' : name, record, keyId, use);
   }
   if (rows < ROWS_PER_TURN) return { table: table + 1, start: Buffer.alloc(0) };
   return { table, start: Buffer.concat([last, ZERO]) };
 }
 
-function count(name: (typeof TABLES)[number], record: Buffer, keyId: string, use: Counts): void {
+function count(name: 'objects' | 'versions' | 'uploads', record: Buffer, keyId: string, use: Counts): void {
   const { kms, size } = name === 'uploads' ? { ...decodeUpload(record), size: 0 } : decodeSummary(record);
   if (kms?.key.endsWith(`/${keyId}`) !== true) return;
   use[name] += 1;

@@ -19,6 +19,7 @@ import { ViewStore } from './view-store.ts';
 import {
   openRows,
   RECORD_TABLES,
+  SNAPSHOT_TABLES,
   TABLES,
   type ChangedTables,
   type Rows,
@@ -35,6 +36,7 @@ export const LEGACY_FORMATS = [
   'predastore-view-5',
 ];
 
+const LEGACY_TABLES = TABLES.filter((name) => !SNAPSHOT_TABLES.includes(name));
 const ROWS_PER_TRANSACTION = 10_000;
 const CHECKED_GROUP = Buffer.from([0xff, 0xff, 0xff, 0xff]);
 const UNCHECKED_GROUP = Buffer.from([0, 0, 0xff]);
@@ -99,9 +101,9 @@ async function copyTables(
   logger: Logger,
 ): Promise<ReadonlyMap<string, number>> {
   const markers = new Map<string, number>();
-  const source = openRows(from, TABLES);
+  const source = openRows(from, LEGACY_TABLES);
   try {
-    for (const name of TABLES) {
+    for (const name of LEGACY_TABLES) {
       if (name === 'usage' && format === UNCOUNTED_FORMAT) continue;
       const isRecord = RECORD_TABLES.some((table) => table === name);
       const hasMarkers = name === 'markers' || name === 'versions';

@@ -53,6 +53,10 @@ export class RowChanges {
     return [this.#count, this.#sum];
   }
 
+  get count(): number {
+    return this.#count;
+  }
+
   get sum(): number {
     return this.#sum;
   }
@@ -63,7 +67,7 @@ export class RowChanges {
     return row && (isChanged ? bytesOf(row[1]) : this.rows.verified(key, row));
   }
 
-  /** For a record that is about to be replaced: a corrupt value must not prevent that. */
+  /** For a record that is about to be replaced: a corrupt value must not prevent that, and is empty. */
   getReplaced(key: Buffer): Buffer | undefined {
     const { row } = this.#slotOf(key);
     try {

@@ -4,6 +4,7 @@ import type { Transaction } from 'lmdb';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { nodeId, NULL_VERSION } from '../../core/ids.ts';
 import { decodeSummary } from '../records/record-codec.ts';
+import { retainedRowKey, splitRetainedKey } from '../snapshots/retained-rows.ts';
 import {
   accessKeySubject,
   bucketSubject,
@@ -13,6 +14,7 @@ import {
   objectSubject,
   parseSubject,
   partSubject,
+  retainedSubject,
   RING_SUBJECT,
   uploadSubject,
   versionName,
@@ -65,6 +67,8 @@ export function storedRow(tables: ViewTables, subject: string): Buffer | undefin
     return tables.uploads.getBinary(uploadRowKey(name.bucketId, name.key, name.uploadId));
   if (name.kind === 'part')
     return tables.parts.getBinary(partRowKey(name.bucketId, name.uploadId, name.number));
+  if (name.kind === 'retained')
+    return tables.retained.getBinary(retainedRowKey(name.bucketId, name.number, name.key));
   const [table, rowKey] = smallTableLocation(name, subject) ?? [];
   return table && rowKey && tables[table].getBinary(rowKey);
 }
@@ -81,7 +85,10 @@ export function smallTableLocation(
   return name.kind === 'note' ? ['notes', Buffer.from(subject, 'latin1')] : undefined;
 }
 
-/** The record tables and the subject of each row. Uploads come before their parts. */
+/**
+ * The record tables and the subject of each row. Uploads come before their parts. The notes come last: an
+ * object that is applied after the note of a snapshot would count as created after that snapshot.
+ */
 const SUBJECTS: readonly (readonly [TableName, (rowKey: Buffer, record: Buffer) => string])[] = [
   ['buckets', (rowKey) => bucketSubject(rowKey.toString('utf8'))],
   ['objects', currentSubject],
@@ -89,6 +96,7 @@ const SUBJECTS: readonly (readonly [TableName, (rowKey: Buffer, record: Buffer) 
   ['versions', archivedSubject],
   ['uploads', openSubject],
   ['parts', uploadedSubject],
+  ['retained', retainedRowSubject],
   [
     'nodes',
     (rowKey) =>
@@ -155,6 +163,11 @@ function openSubject(rowKey: Buffer): string {
 function uploadedSubject(rowKey: Buffer): string {
   const { bucketId, rest } = split(rowKey);
   return partSubject(bucketId, rest.toString('latin1', 0, UPLOAD_ID_BYTES), partNumberOf(rowKey));
+}
+
+function retainedRowSubject(rowKey: Buffer): string {
+  const { bucketId, number, key } = splitRetainedKey(rowKey);
+  return retainedSubject(bucketId, number, key.toString('utf8'));
 }
 
 /** A row key begins with the id of a bucket and a zero. */

@@ -1,9 +1,9 @@
 // Maintains the usage counters of each bucket. They change in the same transaction as the records, so reading
 // them takes no scan.
 //
-// A row maps a bucket id to big-endian doubles in the order of NUMBERS. The last one is stored only if it is
-// positive, and an empty bucket has no row. Usage is logical: copies and versions that share bytes on disk
-// each count in full.
+// A row maps a bucket id to big-endian doubles in the order of NUMBERS. It ends before `deleteMarkers` or
+// `snapshotObjects` if the rest is zero, and an empty bucket has no row. Usage is logical: copies, versions
+// and retained records that share bytes on disk each count in full.
 
 import type { Usage } from '../../contracts/usage.ts';
 import type { Naming } from '../records/record-codec.ts';
@@ -17,16 +17,20 @@ const NUMBERS = [
   'uploads',
   'partBytes',
   'deleteMarkers',
+  'snapshotObjects',
+  'snapshotBytes',
 ] as const;
 const NUMBER_BYTES = 8;
 const NOTHING = Buffer.alloc(NUMBERS.length * NUMBER_BYTES);
 const MARKERS_AT = NUMBERS.indexOf('deleteMarkers') * NUMBER_BYTES;
+const SNAPSHOTS_AT = NUMBERS.indexOf('snapshotObjects') * NUMBER_BYTES;
 
 /** As what a record of each kind counts. */
 const COUNTED = {
   object: { count: 'objects', bytes: 'bytes' },
   version: { count: 'versions', bytes: 'versionBytes' },
   part: { count: undefined, bytes: 'partBytes' },
+  retained: { count: 'snapshotObjects', bytes: 'snapshotBytes' },
 } as const;
 
 /** Where a record counts, and as what. */
@@ -68,7 +72,9 @@ export function addUsage(
   const at = NUMBERS.indexOf(name) * NUMBER_BYTES;
   row.writeDoubleBE(row.readDoubleBE(at) + amount, at);
   // A row that was written without the number of markers does not know those of that time.
-  const length = row.readDoubleBE(MARKERS_AT) > 0 ? row.length : MARKERS_AT;
+  if (row.readDoubleBE(MARKERS_AT) < 0) row.writeDoubleBE(0, MARKERS_AT);
+  const isZeroFrom = (start: number): boolean => NOTHING.compare(row, start, row.length, start) === 0;
+  const length = [MARKERS_AT, SNAPSHOTS_AT].find(isZeroFrom) ?? row.length;
   const kept = row.subarray(0, length);
   rows.set(key, kept.equals(NOTHING.subarray(0, length)) ? undefined : kept);
 }

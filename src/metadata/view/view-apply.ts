@@ -33,6 +33,7 @@ interface AppliedView {
   readonly position: ViewState['position'];
   readonly changes: RecordChanges;
   readonly accountTotals: AccountTotals;
+  corruption: string | undefined;
   update(edit: ViewEdit): Promise<void>;
 }
 
@@ -69,7 +70,8 @@ function* gather(
   batch: ViewChanges,
   progress: Progress,
 ): Steps<Partial<ViewState>> {
-  const rows = new ViewBatch({ tables, logger, nowMs: clock.nowMs(), changes: view.changes });
+  const onCorruption = (reason: string): void => void (view.corruption ??= reason);
+  const rows = new ViewBatch({ tables, logger, nowMs: clock.nowMs(), changes: view.changes, onCorruption });
   progress.usage = tables.usage;
   const { applied, safe } = view.position;
   const sumOf = (name: keyof ChangedTables): number => tables[name].sum;

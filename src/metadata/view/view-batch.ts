@@ -5,6 +5,7 @@
 //      already.
 //   2. A blob that both a record and its replacement reference never appears unreferenced.
 //   3. A part is kept only while its upload is open (U1), and the end of an upload removes its parts (U2).
+//   4. A record that a snapshot retains gets its new subject before it loses the old one.
 
 import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
 import { messageOf } from '../../core/errors.ts';
@@ -14,7 +15,16 @@ import type { Steps } from '../../platform/steps.ts';
 import { ReferenceChanges } from '../blobs/blob-references.ts';
 import type { RecordChanges } from '../blobs/record-changes.ts';
 import { decodeSummary, isDeleteMarker, type Naming, namingRecord } from '../records/record-codec.ts';
-import { parseSubject, partSubject, type RecordName } from '../subjects.ts';
+import { CopyOnWrite, type RetainedChange } from '../snapshots/copy-on-write.ts';
+import { markIn } from '../snapshots/retained-rows.ts';
+import {
+  isRetainedSubject,
+  parseSubject,
+  partSubject,
+  retainedSubject,
+  snapshotNumberOf,
+  type RecordName,
+} from '../subjects.ts';
 import type { ChangedTables } from './view-tables.ts';
 import { smallTableLocation } from './stored-row.ts';
 import { addUsage, countRecord, type Counted } from './usage-rows.ts';
@@ -43,6 +53,8 @@ export interface BatchOptions {
   readonly nowMs: number;
   /** Absent while the view has no readers. */
   readonly changes?: RecordChanges;
+  /** Called when a snapshot loses a record because its row was corrupt. Other nodes still have it. */
+  readonly onCorruption?: (reason: string) => void;
 }
 
 export class ViewBatch {
@@ -50,9 +62,13 @@ export class ViewBatch {
   readonly tables: ChangedTables;
   readonly #references: ReferenceChanges;
   readonly #changes: RecordChanges | undefined;
+  readonly #copyOnWrite: CopyOnWrite;
+  readonly #onCorruption: BatchOptions['onCorruption'];
   #blobs = 0;
 
-  constructor({ tables, logger, nowMs, changes }: BatchOptions) {
+  constructor({ tables, logger, nowMs, changes, onCorruption }: BatchOptions) {
+    this.#copyOnWrite = new CopyOnWrite(tables);
+    this.#onCorruption = onCorruption;
     this.#changes = changes;
     this.#logger = logger;
     this.tables = tables;
@@ -73,18 +89,41 @@ export class ViewBatch {
     else if (name.kind === 'version') yield* this.#gatherVersion(name, message);
     else if (name.kind === 'upload') yield* this.#gatherUpload(name, message);
     else if (name.kind === 'part') yield* this.#gatherPart(name, message);
-    else if (name.kind === 'foreign')
+    else if (name.kind === 'retained') {
+      const isAbsent = markIn(message.payload) === 'absent';
+      yield* this.#gatherRetained({ row: rowOf(message), isAbsent, ...name }, message.sequence);
+    } else if (name.kind === 'foreign')
       this.#logger.warn('unknown subject in the metadata stream', { subject });
-    else {
-      const [table, rowKey] = smallTableLocation(name, subject) ?? [];
-      if (table !== undefined && rowKey !== undefined) this.tables[table].set(rowKey, rowOf(message));
-    }
+    else this.#gatherSmall(name, message);
+  }
+
+  #gatherSmall(name: RecordName, message: TailMessage): void {
+    const [table, rowKey] = smallTableLocation(name, message.subject) ?? [];
+    if (table === undefined || rowKey === undefined) return;
+    const rows = this.tables[table];
+    const snapshot = snapshotNumberOf(message.subject);
+    if (snapshot !== undefined) this.#copyOnWrite.applySnapshot(snapshot, rows.getReplaced(rowKey), message);
+    rows.set(rowKey, rowOf(message));
+  }
+
+  *#gatherRetained(change: RetainedChange, sequence: number): Steps {
+    const { bucketId, number, key, row, isAbsent } = change;
+    const before = this.#copyOnWrite.store(change);
+    if (before === undefined && (row === undefined || isAbsent)) return;
+    const subject = retainedSubject(bucketId, number, key.toString('utf8'));
+    const payload = row === undefined ? NO_PAYLOAD : storedRecord(row);
+    yield* this.#rename({ bucketId, kind: 'retained' }, before, { subject, payload, sequence });
   }
 
   *#gatherObject(name: NameOf<'object'>, message: TailMessage): Steps {
     const { objects, markers } = this.tables;
     const rowKey = viewKey(name.bucketId, name.key);
     const object = objects.getReplaced(rowKey);
+    const retained = this.#copyOnWrite.changeFor(name, object, message);
+    if (retained !== undefined) {
+      if (retained.isLost === true) this.#onCorruption?.('A row that a snapshot needs is corrupt');
+      yield* this.#gatherRetained(retained, message.sequence);
+    }
     const before = object ?? markers.getReplaced(rowKey);
     if (before !== undefined) (object === undefined ? markers : objects).set(rowKey, undefined);
     const row = rowOf(message);
@@ -93,7 +132,11 @@ export class ViewBatch {
   }
 
   /** The record at `subject` was `before` (a row) and becomes what the message says. */
-  *#rename(at: Counted, before: Buffer | undefined, { subject, payload, sequence }: TailMessage): Steps {
+  *#rename(
+    at: Counted,
+    before: Buffer | undefined,
+    { subject, payload, sequence }: Pick<TailMessage, 'subject' | 'payload' | 'sequence'>,
+  ): Steps {
     yield;
     const after = payload.length === 0 ? undefined : this.#naming(subject, () => payload);
     yield;
@@ -177,7 +220,10 @@ export class ViewBatch {
   /** Unpacking a row may fail as well as reading a record: neither must hold up the view. */
   #naming(subject: string, record: () => Uint8Array): Naming {
     try {
-      return namingRecord(subject, record());
+      const payload = record();
+      return isRetainedSubject(subject) && markIn(payload) !== undefined
+        ? undefined
+        : namingRecord(subject, payload);
     } catch (error) {
       this.#logger.error('an unreadable record in the metadata stream', {
         subject,

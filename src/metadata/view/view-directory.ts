@@ -15,11 +15,19 @@ import type { Logger } from '../../platform/log.ts';
 import { convertView, legacyStateOf } from './legacy-view.ts';
 import { canBeOpened, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
 import { isViewCorruption, ViewCorruptionError } from './view-rows.ts';
-import { BLANK_STATE } from './view-state.ts';
+import { BLANK_STATE, type ViewState } from './view-state.ts';
 import { ViewStore } from './view-store.ts';
+import { FORMAT_9_FILE, format9StateOf } from './view-upgrade.ts';
 
 /** The files of earlier versions, newest first. */
-const EARLIER_FILES = ['view-8.lmdb', 'rows.lmdb', 'records.lmdb', 'metadata.lmdb', 'view.lmdb'] as const;
+const EARLIER_FILES = [
+  FORMAT_9_FILE,
+  'view-8.lmdb',
+  'rows.lmdb',
+  'records.lmdb',
+  'metadata.lmdb',
+  'view.lmdb',
+] as const;
 /** A view that is being fetched, converted or created, also by an earlier version. It may be incomplete. */
 const TEMPORARY = /^(?:metadata|records)\.fetch(?:ed|ing)-[0-9]+\.lmdb(?:-lock)?$/;
 const REPLACED_FILE = 'replaced.lmdb';
@@ -107,15 +115,14 @@ async function takeEarlier(place: ViewDirectoryOptions, name: string): Promise<v
   await current?.close();
   let isOtherStream: boolean;
   try {
-    const state = (await canBeOpened(path)) ? await legacyStateOf(path) : undefined;
-    if (state === undefined) throw new ViewCorruptionError('The file');
+    const { state, convert } = await openEarlier(place, name);
     isOtherStream = current !== undefined && current.state.stream !== state.stream;
     if (!isOtherStream && isAhead(state.position, current)) {
       logger.warn(
         'Converting the metadata view of an earlier version. That version cannot read the result (docs/deploy.md, Upgrade).',
         { path },
       );
-      await install(place, (made) => convertView(path, state, made, logger));
+      await convert();
     }
   } catch (error) {
     if (isViewCorruption(error)) return setAside(place, name, messageOf(error));
@@ -123,6 +130,27 @@ async function takeEarlier(place: ViewDirectoryOptions, name: string): Promise<v
     throw wrapError('metadata-unavailable', `cannot convert the metadata view ${path} (${advice})`, error);
   }
   await (isOtherStream ? setAside(place, name, 'It follows another stream') : removeView(path));
+}
+
+/** `convert` makes it the current view. */
+async function openEarlier(
+  place: ViewDirectoryOptions,
+  name: string,
+): Promise<{
+  readonly state: Pick<ViewState, 'stream' | 'position'>;
+  readonly convert: () => Promise<void>;
+}> {
+  const path = join(place.directory, name);
+  if (!(await canBeOpened(path))) throw new ViewCorruptionError('The file');
+  // The file is renamed before `ViewStore.open` upgrades it, so no earlier version opens the result.
+  if (name === FORMAT_9_FILE)
+    return {
+      state: await format9StateOf(path),
+      convert: () => moveInto(place, path, join(place.directory, VIEW_FILE)),
+    };
+  const state = await legacyStateOf(path);
+  if (state === undefined) throw new ViewCorruptionError('The file');
+  return { state, convert: () => install(place, (made) => convertView(path, state, made, place.logger)) };
 }
 
 function isAhead({ applied }: TailPosition, current: ViewStore | undefined): boolean {
@@ -142,12 +170,17 @@ async function produce(
   const made = temporaryPath(place);
   try {
     await write(made);
-    await rm(`${path}-lock`, { force: true });
-    await rename(made, path);
-    await systemFiles.syncDirectory(place.directory);
+    await moveInto(place, made, path);
   } finally {
     await removeView(made);
   }
+}
+
+/** Renames a closed view durably. */
+async function moveInto({ directory }: ViewDirectoryOptions, from: string, to: string): Promise<void> {
+  for (const path of [from, to]) await rm(`${path}-lock`, { force: true });
+  await rename(from, to);
+  await systemFiles.syncDirectory(directory);
 }
 
 async function setAside(

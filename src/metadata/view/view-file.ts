@@ -13,7 +13,7 @@ import { systemFiles, type OpenFile } from '../../platform/files.ts';
 import { ifExists } from '../../platform/if-exists.ts';
 import { VIEW_PAGE_BYTES } from './view-tables.ts';
 
-export const VIEW_VERSION = 9;
+export const VIEW_VERSION = 10;
 /**
  * Earlier versions throw away a view that they do not understand, which may be the only place of its records.
  * So a format that they cannot read has a name that they do not look for.

@@ -9,7 +9,7 @@ import type { Totals } from './row-groups.ts';
 import { ViewCorruptionError } from './view-rows.ts';
 import type { Rows, TableName } from './view-tables.ts';
 
-export const VIEW_FORMAT = 'predastore-view-9';
+export const VIEW_FORMAT = 'predastore-view-10';
 export const STATE_KEY = Buffer.from('state');
 const CHECKSUM_BYTES = 4;
 
@@ -47,7 +47,7 @@ export const BLANK_STATE: ViewState = {
 };
 
 export function encodeState(state: StoredState): Buffer {
-  const row = Buffer.from(' '.repeat(CHECKSUM_BYTES) + JSON.stringify({ format: VIEW_FORMAT, ...state }));
+  const row = Buffer.from(' '.repeat(CHECKSUM_BYTES) + JSON.stringify({ ...state, format: VIEW_FORMAT }));
   row.writeUInt32BE(crc32(row.subarray(CHECKSUM_BYTES)));
   return row;
 }

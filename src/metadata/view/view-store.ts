@@ -21,6 +21,7 @@ import {
   type TableName,
   type ViewTables,
 } from './view-tables.ts';
+import { missingTables } from './view-upgrade.ts';
 
 /** Changes rows. The result, if any, is merged into the state. */
 export type ViewEdit = (
@@ -52,13 +53,8 @@ export class ViewStore {
   /** Creates an empty view at a path that does not exist yet. */
   static async create(path: string, state: ViewState): Promise<ViewStore> {
     const store = new ViewStore(openTables(path), state);
-    const empty = groupOf({ first: FIRST_KEY, next: NO_NEXT }, []);
-    const writes = TABLES.map((name) => {
-      const { seed } = store.tables[name];
-      return [name, new Map([[FIRST_KEY, encodeGroup(seed, empty)]])] as const;
-    });
     try {
-      await store.#commit(writes, encodeState({ ...state, totals: byTable(() => [0, 0]) }));
+      await store.#createTables(TABLES);
     } catch (error) {
       await store.close();
       throw error;
@@ -66,16 +62,32 @@ export class ViewStore {
     return store;
   }
 
+  /** Upgrades a view of format 9 (view-upgrade.ts). */
   static async open(path: string): Promise<ViewStore> {
     const tables = openTables(path);
     try {
       const { totals, ...state } = readState(tables.state);
-      for (const name of TABLES) tables[name].totals = totals[name];
-      return new ViewStore(tables, state);
+      const missing = missingTables(totals);
+      for (const name of TABLES) if (!missing.includes(name)) tables[name].totals = totals[name];
+      const store = new ViewStore(tables, state);
+      if (missing.length > 0) await store.#createTables(missing);
+      return store;
     } catch (error) {
       await tables.root.close();
       throw error;
     }
+  }
+
+  #createTables(names: readonly TableName[]): Promise<void> {
+    const { tables } = this;
+    const empty = groupOf({ first: FIRST_KEY, next: NO_NEXT }, []);
+    const writes = names.map(
+      (name) => [name, new Map([[FIRST_KEY, encodeGroup(tables[name].seed, empty)]])] as const,
+    );
+    return this.#commit(
+      writes,
+      encodeState({ ...this.#state, totals: byTable((name) => tables[name].totals) }),
+    );
   }
 
   get tables(): ViewTables {

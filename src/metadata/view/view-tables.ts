@@ -26,6 +26,7 @@ export const RECORD_TABLES = [
   'nodes',
   'accessKeys',
   'notes',
+  'retained',
 ] as const;
 
 /** The other tables are derived from the records, except `reclaim`, which also depends on their history. */
@@ -37,7 +38,12 @@ export const TABLES = [
   'references',
   'holders',
   'reclaim',
+  'retainedKeys',
+  'snapshotBuckets',
 ] as const;
+
+/** The tables that format 10 added (snapshots/retained-rows.ts). */
+export const SNAPSHOT_TABLES: readonly TableName[] = ['retained', 'retainedKeys', 'snapshotBuckets'];
 
 export type TableName = (typeof TABLES)[number];
 export type ViewTables = Readonly<Record<TableName, RowGroups>> & {

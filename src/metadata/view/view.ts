@@ -51,9 +51,10 @@ import { CorruptRowError, decodedRow, isViewCorruption } from './view-rows.ts';
 import { BLANK_STATE, readState, VIEW_FORMAT, type ViewState } from './view-state.ts';
 import { ViewStore, type ViewEdit } from './view-store.ts';
 import type { ViewTables } from './view-tables.ts';
+import { FORMAT_9 } from './view-upgrade.ts';
 
 /** Formats of views that another node may hand over. */
-export const FETCHED_FORMATS: readonly string[] = [VIEW_FORMAT, ...LEGACY_FORMATS];
+export const FETCHED_FORMATS: readonly string[] = [VIEW_FORMAT, FORMAT_9, ...LEGACY_FORMATS];
 /**
  * The next batch is prefetched if this one waited for the disk more often than both: in total, and per
  * message.

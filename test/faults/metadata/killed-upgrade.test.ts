@@ -42,17 +42,19 @@ test('kill -9 during the takeover loses nothing, and leaves nothing behind', asy
           bytes: 5,
           versions: 1,
           versionBytes: 4,
+          snapshotObjects: 0,
+          snapshotBytes: 0,
           uploads: 1,
           partBytes: 5,
           deleteMarkers: 0,
         },
-        files: ['view-9.lmdb', 'view-9.lmdb-lock'],
+        files: ['view-10.lmdb', 'view-10.lmdb-lock'],
       });
     } finally {
       await rm(directory, { recursive: true });
     }
   }
   expect([...namesAtDeath]).toEqual(
-    expect.arrayContaining(['view.lmdb', expect.stringMatching(/^records\.fetching-/), 'view-9.lmdb']),
+    expect.arrayContaining(['view.lmdb', expect.stringMatching(/^records\.fetching-/), 'view-10.lmdb']),
   );
 }, 120_000);

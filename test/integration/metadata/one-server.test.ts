@@ -273,7 +273,7 @@ describe('the view', () => {
     expect(await keysOf(one.plane, 'rebuild')).toEqual(['k']);
     await planes.close(one);
     const { writeFile } = await import('node:fs/promises');
-    await writeFile(`${one.directory}/view-9.lmdb`, Buffer.alloc(64 * 1024, 0x5a));
+    await writeFile(`${one.directory}/view-10.lmdb`, Buffer.alloc(64 * 1024, 0x5a));
     const again = await planes.open(nats.urls, 1, one.directory);
     expect(await keysOf(again.plane, 'rebuild')).toEqual(['k']);
   });

@@ -18,6 +18,8 @@ const NOTHING = {
   bytes: 0,
   versions: 0,
   versionBytes: 0,
+  snapshotObjects: 0,
+  snapshotBytes: 0,
   uploads: 0,
   partBytes: 0,
   deleteMarkers: 0,

@@ -146,7 +146,7 @@ test('where an earlier version was used again, the view that has more of the str
   await downgradeView(directory);
   await openWith({ 'records.lmdb': 'v6' });
   expect(JSON.parse(view.recordAt(CAT).record).size).toBe(9);
-  expect((await readdir(directory)).sort()).toEqual(['view-9.lmdb', 'view-9.lmdb-lock']);
+  expect((await readdir(directory)).sort()).toEqual(['view-10.lmdb', 'view-10.lmdb-lock']);
 });
 
 test('that there is no way back is said before a view is taken over, and only then', async () => {
@@ -163,8 +163,8 @@ test('that there is no way back is said before a view is taken over, and only th
 test('the view of a later version is named, and neither read nor touched', async () => {
   const said = [];
   const logger = { ...silentLogger, error: (message, { path }) => said.push([message, path]) };
-  await openWith({ 'view-10.lmdb': 'v8' }, logger);
-  const path = join(directory, 'view-10.lmdb');
+  await openWith({ 'view-11.lmdb': 'v8' }, logger);
+  const path = join(directory, 'view-11.lmdb');
   expect(said).toEqual([[expect.stringContaining('a later version'), path]]);
   expect(view.position.applied).toBe(0);
   expect((await readFile(path)).equals(await readFile(sampleOf('v8')))).toBe(true);
@@ -192,9 +192,9 @@ test('a view that cannot be read is kept beside the one that is made anew', asyn
   await openWith({});
   expect(view.position.applied).toBe(0);
   expect((await readdir(directory)).sort()).toEqual([
-    expect.stringMatching(/^damaged-\d+-view-9\.lmdb$/),
-    'view-9.lmdb',
-    'view-9.lmdb-lock',
+    expect.stringMatching(/^damaged-\d+-view-10\.lmdb$/),
+    'view-10.lmdb',
+    'view-10.lmdb-lock',
   ]);
 });
 
@@ -205,7 +205,7 @@ describe('a fetch', () => {
     await view.close();
     await openWith({});
     expect(view.recordAt(CAT)).toBeDefined();
-    expect((await readdir(directory)).sort()).toEqual(['view-9.lmdb', 'view-9.lmdb-lock']);
+    expect((await readdir(directory)).sort()).toEqual(['view-10.lmdb', 'view-10.lmdb-lock']);
   }
 
   test('that was killed halfway leaves the view as it was, also one of an earlier version', async () => {

@@ -1,0 +1,237 @@
+// Creates, changes, deletes and reads snapshots. This is `metadata.snapshots`.
+//
+// Methods that return a promise see every commit that was acknowledged before the call. The others answer
+// from the local view.
+//
+// Invariants:
+//   1. A snapshot is created in one atomic batch with a compare-and-set on the counter, so numbers ascend in
+//      stream order, and `decide` has seen every earlier snapshot.
+//   2. A snapshot is deleted only on a view that a majority of the nodes has confirmed.
+
+import { SNAPSHOT_NUMBER_MAX, type SnapshotRecord, type StoredSnapshot } from '../../contracts/snapshots.ts';
+import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
+import { assert } from '../../core/assert.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../core/limits.ts';
+import { Limiter } from '../../platform/limiter.ts';
+import type { Expectation, Versioned } from '../log/commits.ts';
+import type { ViewComparison } from '../quorum/view-comparison.ts';
+import { decoded, decodeObject } from '../records/record-codec.ts';
+import type { MetadataCapacity } from '../space/metadata-capacity.ts';
+import { SNAPSHOT_COUNTER_SUBJECT, snapshotSubject } from '../subjects.ts';
+import type { ObjectAddress } from '../tables/object-table.ts';
+import { commitAndAwaitView, type TableParts } from '../tables/table-parts.ts';
+import type { ListPage, ListQuery } from '../view/listing.ts';
+import { decodedRow } from '../view/view-rows.ts';
+import { decodeCounter, decodeSnapshot, encodeCounter, encodeSnapshot } from './snapshot-codec.ts';
+import { diffPage, type ChangesPage, type ChangesQuery } from './snapshot-diff.ts';
+import { limitExceededBy } from './snapshot-limits.ts';
+import { listSnapshot } from './snapshot-listing.ts';
+import { covers, locate, retainedAt, retainedBlobs, type Located } from './snapshot-lookup.ts';
+
+/** Each conflict means that another node has created a snapshot. */
+const CREATE_TRIES_MAX = 20;
+const CHANGE_TRIES_MAX = 5;
+const WAITING_CREATIONS_MAX = 256;
+
+export interface SnapshotAddress extends ObjectAddress {
+  readonly snapshot: number;
+}
+
+/** The snapshot does not exist (any more), or does not cover the bucket. */
+export type Gone = 'gone';
+
+export type CreateOutcome =
+  | { readonly kind: 'created'; readonly record: SnapshotRecord }
+  /** `reason` is a full sentence that names the limit and the remedy. */
+  | { readonly kind: 'refused'; readonly reason: string };
+
+export interface SnapshotParts extends TableParts {
+  /** Resolves when every commit acknowledged before the call was delivered. It need not be written. */
+  readonly barrier: () => Promise<unknown>;
+  readonly comparison: Pick<ViewComparison, 'confirmOwnView'>;
+  readonly room: Pick<MetadataCapacity, 'require'>;
+}
+
+export class SnapshotTable {
+  readonly #parts: SnapshotParts;
+  /** Creations of one node would only conflict with each other on the counter. */
+  readonly #creations = new Limiter(1, WAITING_CREATIONS_MAX);
+
+  constructor(parts: SnapshotParts) {
+    this.#parts = parts;
+  }
+
+  viewed(number: number): SnapshotRecord | undefined {
+    return this.#parts.view.decoded.snapshots.get(number);
+  }
+
+  /** In ascending order of their numbers. */
+  viewedAll(): readonly SnapshotRecord[] {
+    return this.#parts.view.decoded.snapshots.all();
+  }
+
+  /** The snapshots that cover a bucket, in ascending order of their numbers. */
+  viewedOf(bucketId: string): readonly SnapshotRecord[] {
+    return this.#parts.view.decoded.snapshots.of(bucketId);
+  }
+
+  async get(number: number): Promise<SnapshotRecord | undefined> {
+    await this.#parts.barrier();
+    return this.viewed(number);
+  }
+
+  async list(): Promise<readonly SnapshotRecord[]> {
+    await this.#parts.barrier();
+    return this.viewedAll();
+  }
+
+  /**
+   * `decide` gets the new number and all existing snapshots. It may be called several times, and may throw.
+   * The snapshot is in the local view when the promise resolves.
+   */
+  create(
+    decide: (number: number, existing: readonly SnapshotRecord[]) => SnapshotRecord,
+  ): Promise<CreateOutcome> {
+    return this.#creations.run(async () => {
+      for (let tries = 0; tries < CREATE_TRIES_MAX; tries += 1) {
+        const outcome = await this.#tryCreate(decide);
+        if (outcome !== undefined) return outcome;
+      }
+      throw new PredastoreError('metadata-unavailable', 'other nodes keep creating snapshots');
+    });
+  }
+
+  /** Returns undefined after a conflict. */
+  async #tryCreate(decide: Parameters<SnapshotTable['create']>[0]): Promise<CreateOutcome | undefined> {
+    const { log, read, view, barrier, delivered, room } = this.#parts;
+    room.require('change');
+    const counter = decoded(await read(SNAPSHOT_COUNTER_SUBJECT), decodeCounter);
+    // The counter may have been delivered without the snapshot that follows it in its batch.
+    await barrier();
+    const catalog = view.decoded.snapshots;
+    const number = Math.max(counter?.record ?? 0, catalog.highestNumber) + 1;
+    if (number > SNAPSHOT_NUMBER_MAX)
+      return { kind: 'refused', reason: 'The cluster has used all snapshot numbers.' };
+    const record = decide(number, catalog.all());
+    assert(record.number === number && record.buckets.length > 0, 'a snapshot has its number and a bucket');
+    const reason = limitExceededBy(record, catalog);
+    if (reason !== undefined) return { kind: 'refused', reason };
+    const expected: Expectation = counter === undefined ? 'absent' : { revision: counter.revision };
+    const outcome = await log.commitAll([
+      { subject: SNAPSHOT_COUNTER_SUBJECT, record: encodeCounter(number), expected },
+      { subject: snapshotSubject(number), record: encodeSnapshot(record), expected: 'absent' },
+    ]);
+    if (outcome.kind === 'conflict') return undefined;
+    await delivered.reached(outcome.revision + 1, METADATA_RETRY_TIMEOUT_MS);
+    return { kind: 'created', record };
+  }
+
+  /**
+   * Replaces the record by what `changed` returns, or deletes the snapshot if that is undefined. `changed`
+   * may be called several times, may throw, and returns its argument to change nothing. Resolves with the new
+   * or the deleted record, or with undefined if there is no such snapshot.
+   */
+  async change(
+    number: number,
+    changed: (record: SnapshotRecord) => SnapshotRecord | undefined,
+  ): Promise<SnapshotRecord | undefined> {
+    const { read, comparison, view } = this.#parts;
+    const subject = snapshotSubject(number);
+    for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
+      const { generation } = view;
+      const before = decoded(await read(subject), decodeSnapshot);
+      if (before === undefined || before.record.deleted === true) return undefined;
+      const after = changed(before.record);
+      if (after === before.record) return after;
+      if (after === undefined) await comparison.confirmOwnView();
+      if (view.generation !== generation) continue;
+      const { buckets } = before.record;
+      const next: StoredSnapshot = after
+        ? { ...after, number, buckets }
+        : { ...before.record, deleted: true };
+      const commit = { subject, record: encodeSnapshot(next), expected: { revision: before.revision } };
+      if ((await commitAndAwaitView(this.#parts, commit)).kind === 'committed') return after ?? before.record;
+    }
+    throw new PredastoreError('metadata-unavailable', `snapshot ${number} keeps changing`);
+  }
+
+  /**
+   * The record of a key in a snapshot. A key whose current version was a delete marker is absent. The
+   * revision changes whenever the blobs do.
+   */
+  async object(address: SnapshotAddress): Promise<Versioned<ObjectRecord> | undefined | Gone> {
+    const { barrier, catchUp } = this.#parts;
+    await barrier();
+    if (this.viewed(address.snapshot) === undefined) return 'gone';
+    // A snapshot never changes, so the rows need to be current only if its shards may have moved.
+    let found = this.#locate(address);
+    if (found === 'gone' || (found !== undefined && !this.#isLatest(found))) {
+      await catchUp();
+      found = this.#locate(address);
+    }
+    return typeof found === 'object' ? decodedRow(found.row, decodeObject) : found;
+  }
+
+  /** Like `object`, but from the rows as they are now. Undefined also if the snapshot is gone. */
+  peek(address: SnapshotAddress): Versioned<ObjectRecord> | undefined {
+    const found = this.#locate(address);
+    return typeof found === 'object' ? decodedRow(found.row, decodeObject) : undefined;
+  }
+
+  /**
+   * The `ViewCondition` of a commit that shares the blobs of a snapshot's record: whether the snapshot still
+   * has the record at this revision. It is also false for a moment after the live key has changed, so after a
+   * conflict the caller reads the record again.
+   */
+  isUnchanged(address: SnapshotAddress, revision: number): boolean {
+    const found = this.viewed(address.snapshot) && this.#locate(address);
+    return typeof found === 'object' && found.revision === revision && this.#isLatest(found);
+  }
+
+  /** Whether the next change of a key retains its current record. It may be true wrongly for a moment. */
+  wouldRetain({ bucketId, key }: ObjectAddress): boolean {
+    const newest = this.viewedOf(bucketId).at(-1)?.number;
+    if (newest === undefined) return false;
+    const retained = this.#parts.view.read((tables) => retainedAt(tables, bucketId, Buffer.from(key)));
+    return retained.every(({ number }) => number < newest);
+  }
+
+  async listObjects(snapshot: number, query: ListQuery): Promise<ListPage | Gone> {
+    if (!(await this.#isReadable(snapshot, query.bucketId))) return 'gone';
+    return listSnapshot(this.#parts.view, snapshot, query);
+  }
+
+  /** One page of the keys that differ between two snapshots, in key order. */
+  async changes(query: ChangesQuery): Promise<ChangesPage | Gone> {
+    await this.#parts.catchUp();
+    return diffPage(this.#parts.view, query);
+  }
+
+  /** The blobs of the records that snapshots retain of a bucket, in pages. Some pages may be empty. */
+  retainedBlobs(
+    bucketId: string,
+  ): Generator<readonly { readonly key: string; readonly blobs: readonly BlobRecord[] }[], void> {
+    return retainedBlobs(this.#parts.view, bucketId);
+  }
+
+  /** Waits for a transaction only if the snapshot is newer than the rows. */
+  async #isReadable(snapshot: number, bucketId: string): Promise<boolean> {
+    const { barrier, catchUp, view } = this.#parts;
+    await barrier();
+    if (this.viewed(snapshot) === undefined) return false;
+    if (!view.read((tables) => covers(tables, snapshot, bucketId))) await catchUp();
+    return true;
+  }
+
+  #locate({ snapshot, bucketId, key }: SnapshotAddress): Located | undefined | Gone {
+    return this.#parts.view.read((tables) =>
+      covers(tables, snapshot, bucketId) ? locate(tables, snapshot, bucketId, Buffer.from(key)) : 'gone',
+    );
+  }
+
+  /** False if a message for the row was delivered and is not written yet. */
+  #isLatest({ subject, revision }: Located): boolean {
+    return this.#parts.peek(subject)?.revision === revision;
+  }
+}
