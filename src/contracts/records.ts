@@ -205,7 +205,9 @@ export interface NodeRecord {
   /** The total size and the number of its active disks, as last observed. */
   readonly capacityBytes?: number;
   readonly disks?: number;
-  /** It obeys the `fastReads` setting of buckets. While a member lacks this, no node uses a read lease. */
+  /** The features that its release supports (capabilities.ts). Unknown names are ignored. */
+  readonly capabilities?: readonly string[];
+  /** Read in records without `capabilities`, where it stands for `fast-reads`. No longer written. */
   readonly supportsFastReads?: boolean;
 }
 

@@ -5,11 +5,11 @@
 
 import type { BucketStore } from '../buckets/bucket-store.ts';
 import type { FastReads } from '../contracts/bucket-settings.ts';
+import { missingSupport } from '../contracts/capabilities.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import { FAST_READ_LIMITS } from '../contracts/fast-read-limits.ts';
 import type { NodeRecord } from '../contracts/records.ts';
 import type { NodeId } from '../core/ids.ts';
-import { nodeList } from '../health/phrases.ts';
 import type { Logger } from '../platform/log.ts';
 import { currentBucket, storeSetting } from '../service/bucket-settings.ts';
 import { invalidRequest } from '../service/handler.ts';
@@ -30,7 +30,8 @@ export async function answerFastReads(parts: FastReadsParts, request: Request): 
   const setting = settingIn(request);
   const bucket = await currentBucket(parts, request.bucket);
   if (request.rules === undefined) return replyOf(bucket.name, bucket.settings?.fastReads);
-  const refusal = setting === undefined ? undefined : missingSupport(parts);
+  const refusal =
+    setting === undefined ? undefined : missingSupport('fast-reads', parts.members(), parts.nodes());
   if (refusal !== undefined) throw invalidRequest(refusal);
   await storeSetting(parts, bucket, 'fastReads', setting);
   parts.logger.info('an operator changed the fast-read options of a bucket', {
@@ -38,20 +39,6 @@ export async function answerFastReads(parts: FastReadsParts, request: Request): 
     setting: JSON.stringify(setting ?? null),
   });
   return replyOf(bucket.name, setting);
-}
-
-/**
- * Returns why the cluster cannot take the setting yet, or undefined. The caller must have passed a barrier.
- * A node of an earlier release knows neither read leases nor full copies.
- */
-export function missingSupport({ nodes, members }: FastReadsParts): string | undefined {
-  const records = members();
-  const outdated = records.filter(({ supportsFastReads }) => supportsFastReads !== true);
-  if (outdated.length > 0)
-    return `The release on ${nodeList(outdated.map(({ id }) => id))} does not support fast reads. Upgrade every node first.`;
-  const unknown = nodes().filter((node) => !records.some(({ id }) => id === node));
-  if (unknown.length === 0) return undefined;
-  return `The release on ${nodeList(unknown)} is unknown. Start every node once, or remove a lost one with predastore node remove --force.`;
 }
 
 /** Returns undefined for a request without rules. Throws if a part of the request would have no effect. */

@@ -6,11 +6,12 @@
 // Invariant: a setting that the bucket already has is never changed.
 
 import type { FastReads } from '../contracts/bucket-settings.ts';
+import { missingSupport } from '../contracts/capabilities.ts';
 import { FAST_READ_LIMITS } from '../contracts/fast-read-limits.ts';
 import { messageOf } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';
 import { changeBucket, withSetting } from '../service/bucket-settings.ts';
-import { missingSupport, type FastReadsParts } from './fast-reads-admin.ts';
+import type { FastReadsParts } from './fast-reads-admin.ts';
 
 const BUCKET = 'predastore';
 const CHUNK_KEYS = '*/chunks/chunk.*.bin';
@@ -50,7 +51,7 @@ async function tryToApply(parts: FastReadsParts): Promise<string | undefined> {
     reportStored(parts, stored);
     return undefined;
   }
-  const refusal = missingSupport(parts);
+  const refusal = missingSupport('fast-reads', parts.members(), parts.nodes());
   if (refusal !== undefined) return refusal;
   const outcome = await changeBucket(parts, bucket, (current) =>
     current.settings?.fastReads === undefined ? withSetting(current, 'fastReads', PRESET) : undefined,

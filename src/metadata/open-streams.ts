@@ -19,7 +19,6 @@ import type { NodeId } from '../core/ids.ts';
 import {
   METADATA_CONSUMERS_MAX,
   METADATA_HISTORY,
-  METADATA_HISTORY_UNTRUNCATED,
   METADATA_RECORD_BYTES_MAX,
   METADATA_REQUEST_TIMEOUT_MS,
 } from '../core/limits.ts';
@@ -118,8 +117,8 @@ function streamSettings(replicas: number): StreamSettings {
     subjects: [METADATA_SUBJECTS],
     replicas,
     purpose: 'key-value',
-    history: METADATA_HISTORY_UNTRUNCATED,
-    historyMin: METADATA_HISTORY,
+    history: METADATA_HISTORY,
+    keepsAllMessages: true,
     // Headers count; the largest record has 64 KiB of room.
     messageBytesMax: METADATA_RECORD_BYTES_MAX + 64 * 1024,
     duplicateWindowMs: DUPLICATE_WINDOW_MS,

@@ -20,6 +20,7 @@ import { PredastoreError, wrapError } from '../../core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { BusConnection } from '../connection.ts';
+import { completeFromOf, hasUnlimitedHistory, NEVER_REACHED, unlimitedHistory } from './history-limits.ts';
 import { StreamClient, type InfoOutcome } from './stream-client.ts';
 
 /** Where this many servers have joined, a stream is never created with fewer replicas. */
@@ -45,8 +46,8 @@ export interface StreamSettings {
   readonly purpose: 'key-value' | 'work-queue' | 'log';
   /** Messages kept of one subject (key-value only). */
   readonly history: number;
-  /** One that is there already may keep as few. Default: `history`. */
-  readonly historyMin?: number;
+  /** A new stream keeps every message, and `history` is the minimum for an existing one. Default false. */
+  readonly keepsAllMessages?: boolean;
   readonly messageBytesMax: number;
   readonly duplicateWindowMs: number;
   readonly consumersMax: number;
@@ -72,6 +73,8 @@ export interface StreamState {
   readonly lastSequence: number;
   /** Present if the stream was created with a `startSequence`. */
   readonly startSequence?: number;
+  /** Present if the stream keeps every message of a subject: the sequence from which it has done so. */
+  readonly completeFrom?: number;
   readonly leader: string;
   readonly replicas: { readonly configured: number; readonly following: number };
   /** Names of the servers that have a copy. */
@@ -102,6 +105,7 @@ export class StreamAdmin {
   readonly #manager: JetStreamManager;
   readonly #clock: Clock | undefined;
   readonly #ledMs = new Map<string, number>();
+  readonly #lastStates = new Map<string, StreamState>();
 
   private constructor(connection: BusConnection, manager: JetStreamManager, clock: Clock | undefined) {
     this.#connection = connection;
@@ -121,7 +125,18 @@ export class StreamAdmin {
   /** The stream's state from its leader; `undefined` when there is no such stream. */
   async state(stream: string): Promise<StreamState | undefined> {
     const info = await this.#info(stream);
-    return info === undefined ? undefined : stateOf(info);
+    return info === undefined ? undefined : this.#observe(stream, info);
+  }
+
+  /** The last state that any caller has received. */
+  lastState(stream: string): StreamState | undefined {
+    return this.#lastStates.get(stream);
+  }
+
+  #observe(stream: string, info: StreamInfo): StreamState {
+    const state = stateOf(info);
+    this.#lastStates.set(stream, state);
+    return state;
   }
 
   /** The same for reports, which are made whatever happens: why there is no state is told, not thrown. */
@@ -130,7 +145,7 @@ export class StreamAdmin {
       const outcome = await this.#ask(stream);
       if (outcome.kind !== 'info') return outcome.leaderless === true ? 'leaderless' : 'unknown';
       if (this.#clock !== undefined) this.#ledMs.set(stream, this.#clock.monotonicMs());
-      return stateOf(outcome.info);
+      return this.#observe(stream, outcome.info);
     } catch {
       return 'unknown'; // a closed connection, a refused subject: the user of the stream throws it
     }
@@ -149,7 +164,7 @@ export class StreamAdmin {
     if (settings.purpose === 'key-value' && info.config.allow_atomic !== true) {
       await this.#manager.streams.update(settings.name, { ...info.config, allow_atomic: true });
     }
-    return stateOf(info);
+    return this.#observe(settings.name, info);
   }
 
   /** Makes the stream (safe against several nodes doing it at once) or verifies the one that is there. */
@@ -251,11 +266,25 @@ export class StreamAdmin {
     if (error !== undefined) throw new PredastoreError('metadata-unavailable', error.description);
   }
 
-  /** Keeps at most so many messages of one subject from now on. */
+  /** Keeps at most so many messages of one subject from now on, unless the limit was lifted. */
   async limitHistory(stream: string, history: number): Promise<void> {
     const { config } = await this.#manager.streams.info(stream);
-    if (config.max_msgs_per_subject > history)
-      await this.#manager.streams.update(stream, { ...config, max_msgs_per_subject: history });
+    if (config.max_msgs_per_subject > history && !hasUnlimitedHistory(config))
+      await this.#manager.streams.update(stream, { max_msgs_per_subject: history });
+  }
+
+  /** Keeps every message of every subject from now on. */
+  async liftHistoryLimit(stream: string): Promise<void> {
+    const { config } = await this.#manager.streams.info(stream);
+    if (!hasUnlimitedHistory(config))
+      await this.#manager.streams.update(stream, unlimitedHistory(undefined, config.metadata));
+  }
+
+  /** Does nothing if the stream has such a sequence already, or if its history is limited again. */
+  async recordCompleteFrom(stream: string, sequence: number): Promise<void> {
+    const { config } = await this.#manager.streams.info(stream);
+    if (hasUnlimitedHistory(config) && completeFromOf(config) === undefined)
+      await this.#manager.streams.update(stream, unlimitedHistory(sequence, config.metadata));
   }
 
   /**
@@ -350,11 +379,13 @@ function stateOf(info: StreamInfo): StreamState {
   const { messages, bytes } = info.state;
   const bytesMax = limitOf(info.config.max_bytes);
   const { leader = '', replicas = [] } = info.cluster ?? {};
+  const completeFrom = completeFromOf(info.config);
   return {
     created: info.created,
     firstSequence: info.state.first_seq,
     lastSequence: info.state.last_seq,
     ...(info.config.first_seq > 0 && { startSequence: info.config.first_seq }),
+    ...(completeFrom !== undefined && { completeFrom }),
     leader,
     servers: [leader, ...replicas.map(({ name }) => name)],
     behind: replicas.filter((peer) => !follows(peer)).map(({ name }) => name),
@@ -394,6 +425,7 @@ function configOf(settings: StreamSettings): Partial<StreamConfig> & { name: str
     deny_delete: false,
     deny_purge: false,
     ...(settings.startSequence !== undefined && { first_seq: settings.startSequence }),
+    ...(settings.keepsAllMessages === true && unlimitedHistory(settings.startSequence ?? 1)),
   };
 }
 
@@ -424,7 +456,8 @@ function requireCompatibleConfig(settings: StreamSettings, config: StreamConfig)
   const ageMaxMs = settings.ageMaxMs ?? 0;
   if (ageMaxMs === 0) expect(config.max_age === 0, 'max_age must be 0: records must not expire');
   else expect(config.max_age >= ageMaxMs * NANOS_PER_MS, `max_age must be ${ageMaxMs} ms or more`);
-  if (settings.messagesMax === undefined) expect(config.max_msgs <= 0, 'max_msgs must be unlimited');
+  if (settings.messagesMax === undefined)
+    expect(limitOf(config.max_msgs) >= NEVER_REACHED, 'max_msgs must be unlimited');
   if (settings.whenFull !== 'forget')
     expect(
       config.discard === DiscardPolicy.New,
@@ -442,8 +475,8 @@ function requireCompatibleConfig(settings: StreamSettings, config: StreamConfig)
   if (keyValue) {
     expect(!config.allow_direct, 'allow_direct must be false: any replica would answer reads');
     expect(
-      config.max_msgs_per_subject >= (settings.historyMin ?? settings.history),
-      `max_msgs_per_subject must be ${settings.historyMin ?? settings.history} or more`,
+      config.max_msgs_per_subject >= settings.history,
+      `max_msgs_per_subject must be ${settings.history} or more`,
     );
     expect(!config.deny_purge, 'deny_purge must be false: old records are purged');
   }

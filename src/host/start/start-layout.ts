@@ -4,6 +4,7 @@ import type { CapacityPublisher } from '../../cluster/layout/capacity-publisher.
 import { RemovedNodeError, type ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import { logConfigConflicts, selfDescription } from '../../cluster/layout/config-conflicts.ts';
 import type { Runtime } from '../../config/node-settings.ts';
+import { CAPABILITIES } from '../../contracts/capabilities.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import { withStartupRetry } from '../../platform/startup-retry.ts';
@@ -20,7 +21,7 @@ export async function startMember(
   { layout, weights, members, record, clusterKey }: MemberPlan,
   runtime: Runtime,
 ): Promise<{ stop(): Promise<void> }> {
-  const described = { ...record, ...selfDescription(layout, clusterKey), supportsFastReads: true };
+  const described = { ...record, ...selfDescription(layout, clusterKey), capabilities: CAPABILITIES };
   await withStartupRetry(runtime, 'joining', () => members.register(described));
   await withStartupRetry(runtime, 'announcing the address', () => layout.announce());
   if (layout.isRemoved) {

@@ -10,6 +10,7 @@ import type { TicketRegistry } from '../../bus/body/ticket-registry.ts';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import type { Config } from '../../config/config.ts';
 import type { OperationHandler } from '../../bus/rpc/operation.ts';
+import { membersWithout } from '../../contracts/capabilities.ts';
 import { operationNames, operations, type ReplyOf } from '../../contracts/operations.ts';
 import { validateRequest } from '../../contracts/validators.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -69,7 +70,7 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
     region: config.region,
-    nodesKnowCrcEtags: () => plan.metadata.members.list().every(({ machine }) => machine !== undefined),
+    nodesKnowCrcEtags: () => membersWithout('crc-etags', plan.metadata.members.list()).length === 0,
     blockPublicAccess: config.s3.blockPublicAccess,
     blockCustomerKeys: config.s3.blockCustomerKeys,
     objectOwnership: config.s3.objectOwnership,

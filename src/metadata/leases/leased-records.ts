@@ -1,6 +1,7 @@
 // Finds the records that this node may serve without a read barrier: the current versions of write-once keys,
 // while its read lease is unexpired (docs/decisions/0033-read-leases.md).
 
+import { membersWithout } from '../../contracts/capabilities.ts';
 import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
@@ -84,10 +85,10 @@ export class LeasedRecords {
   /** A node of an earlier release may have joined, or have been downgraded, since the setting was stored. */
   #checkMembers(): boolean {
     const { view, logger } = this.#parts;
-    const outdated = view.decoded.nodes().filter(({ supportsFastReads }) => supportsFastReads !== true);
+    const outdated = membersWithout('fast-reads', view.decoded.nodes());
     if (outdated.length === 0) return true;
     logger.warn('write-once keys are read with a quorum until these nodes are upgraded or removed', {
-      nodes: outdated.map(({ id }) => id),
+      nodes: outdated,
     });
     return false;
   }

@@ -11,12 +11,11 @@
 //   S1. A stream is replaced only if it is empty or holds nothing but an unfinished restore.
 //   S2. No node follows the successor before its succession record exists. Every step can be repeated.
 //   S3. A view that goes further than the restored one is never given up: its node refuses to start.
-//   S4. Earlier versions refuse the successor, by its history limit or by version 2 of the succession record.
+//   S4. Earlier versions refuse the successor, by its message limits or by version 2 of the succession record.
 
 import type { StreamAdmin, StreamSettings, StreamState } from '../../bus/jetstream/stream-admin.ts';
 import type { SuccessionRecord } from '../../contracts/records.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
-import { METADATA_HISTORY } from '../../core/limits.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { decodeSuccession, encodeRecord } from '../records/record-codec.ts';
@@ -133,7 +132,7 @@ export async function restore(parts: RestoreParts, existing: StreamState | undef
   const startSequence = upTo + 1;
   if (existing !== undefined) await clearWay(parts, existing, startSequence);
   logger.warn('restoring the metadata stream from the view', { lost: from, applied });
-  const state = await admin.ensure({ ...settings, history: METADATA_HISTORY, startSequence });
+  const state = await admin.ensure({ ...settings, startSequence });
   if (state.startSequence !== startSequence)
     throw new PredastoreError(
       'metadata-unavailable',

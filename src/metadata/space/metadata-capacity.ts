@@ -7,8 +7,8 @@
 // Invariants:
 //   R1. New objects are accepted up to the limit. Changes to records may use part of the reserve, and
 //       deletions almost all of it.
-//   R2. Read barriers and the cluster's own bookkeeping records are never refused, because each replaces an
-//       older message.
+//   R2. Read barriers and the cluster's own bookkeeping records are never refused. They are small, and
+//       while changes are refused, each barrier purges the older ones of its node.
 //   R3. Growth that the view observes triggers an early check, so that no threshold is passed unnoticed
 //       between two periodic checks.
 

@@ -1,4 +1,5 @@
-// Truncates the metadata stream to its newest `keep` messages. Older records then exist only in the views.
+// Truncates the metadata stream to its newest `keep` messages, or to fewer if they are large. Older records
+// then exist only in the views.
 //
 // The stream must stay small because nats-server keeps every subject in memory and reads every message again
 // after a crash. A node that lacks truncated records fetches the view of another node
@@ -41,6 +42,10 @@ const SLACK = 0.1;
 const STEP_MESSAGES = 100_000;
 const PAUSE_MS = 1_000;
 const COMPARISONS_MAX = 3;
+/** The stream keeps this many bytes for each message that it may keep. A typical record has a third of it. */
+const BYTES_PER_MESSAGE = 2 * 1024;
+/** However few messages are kept, some of the largest records fit. */
+const KEPT_BYTES_MIN = 64 * 1024 * 1024;
 
 export interface TruncationOptions {
   readonly log: Pick<MetadataLog, 'last' | 'commit'>;
@@ -107,7 +112,7 @@ export class StreamTruncation {
     const applied = this.#options.applied?.();
     const state = await admin.state(METADATA_STREAM);
     if (state === undefined) return false;
-    const wanted = room.isLow ? Math.min(keep, state.messages / 2) : keep;
+    const wanted = Math.min(withinByteLimit(state, keep), room.isLow ? state.messages / 2 : Infinity);
     const isShort = state.messages <= wanted * (1 + SLACK);
     this.#shortAt = isShort ? applied : undefined;
     if (isShort) return false;
@@ -203,7 +208,8 @@ export class StreamTruncation {
     wanted: number,
     positions: readonly ViewPosition[],
   ): Promise<number> {
-    const { nodes, room, publishedSequence, keepForStragglers: most = wanted } = this.#options;
+    const { nodes, room, publishedSequence, keepForStragglers } = this.#options;
+    const most = keepForStragglers === undefined ? wanted : withinByteLimit(state, keepForStragglers);
     const upTo = Math.min(boundaryOf(state, wanted), ...positions.map(({ applied }) => applied));
     if (room.isLow) return upTo;
     const unneededTo = positions.length < nodes().length ? 0 : ((await publishedSequence?.()) ?? Infinity);
@@ -281,6 +287,15 @@ export class StreamTruncation {
     this.#behind.set(node, { work, sinceMs });
     return stream === state.created && !isStalled && nowMs - sinceMs < VIEW_ABSENCE_TIMEOUT_MS;
   }
+}
+
+/**
+ * Lowers a number of messages to keep if the stream has more bytes than that number allows. Only the average
+ * size is known, and the large messages may be the oldest, so bytes never remove more than half at once.
+ */
+function withinByteLimit({ messages, bytes }: StreamState, keep: number): number {
+  const bytesMax = Math.max(KEPT_BYTES_MIN, keep * BYTES_PER_MESSAGE);
+  return bytes > bytesMax ? Math.min(keep, messages * Math.max(0.5, bytesMax / bytes)) : keep;
 }
 
 /**

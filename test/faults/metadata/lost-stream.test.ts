@@ -228,7 +228,7 @@ describe('a stream that was lost as a whole', () => {
       subjects_filter: '>',
     });
     expect(Object.keys(state.subjects!).filter((subject) => !subject.startsWith('$KV.s3._'))).toEqual([]);
-    expect(config.max_msgs_per_subject).toBe(7);
+    expect(restored.plane.history.completeFrom()).toBe(config.first_seq);
     // Everything works again, at once and after another start.
     await restored.plane.objects.put(
       { bucketId: 'b', key: 'later' },

@@ -270,6 +270,22 @@ test('a form upload is a Post, or a Put for who asks for that alone; filters mat
   }
 });
 
+test('rapid overwrites of one key lose no event while the publisher is away', async () => {
+  const bucket = notified('overwritten', ['s3:ObjectCreated:*']);
+  await plane.buckets.put(bucket, 'absent');
+  const sizes = Array.from({ length: 30 }, (_, size) => size);
+  for (const size of sizes)
+    await plane.objects.put({ bucketId: bucket.id, key: 'key' }, someObject({ size }), 'any');
+  const running = publisher('late');
+  running.start();
+  try {
+    const events = await told('s3.events.overwritten.', sizes.length);
+    expect(events.map(({ object }) => object['size'])).toEqual(sizes);
+  } finally {
+    await running.stop();
+  }
+});
+
 function revisionOf(outcome: { readonly kind: string; readonly revision?: number }): number {
   if (outcome.revision === undefined) throw new Error(outcome.kind);
   return outcome.revision;

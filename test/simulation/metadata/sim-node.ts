@@ -2,6 +2,7 @@
 
 import { cpSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { CAPABILITIES } from '../../../src/contracts/capabilities.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { openMetadata, type MetadataOptions } from '../../../src/metadata/open-metadata.ts';
@@ -122,7 +123,7 @@ export class SimNode {
       port: id,
       peerId: `p${id}`,
       startedAt,
-      supportsFastReads: true,
+      capabilities: CAPABILITIES,
     });
     if (process.isAlive) this.plane = plane;
     this.#parts.time.note(`ready ${id}`);

@@ -345,3 +345,25 @@ describe('a commit that was refused', () => {
     expect(await few.outcome(few.log.commit(overRevision5))).toEqual({ kind: 'conflict' });
   });
 });
+
+test.each([
+  [false, 0],
+  [true, 1],
+])('where capacity refuses changes: %s, a barrier purges older ones %i times', async (isRefused, purges) => {
+  const purged = [];
+  const log = new MetadataLog({
+    client: {
+      append: async () => ({ kind: 'stored', sequence: 9 }),
+      thin: async (subject) => (purged.push(subject), { kind: 'thinned' }),
+    },
+    self: 1,
+    trust: { throwIfFenced: () => undefined, applied: 0, check: async () => undefined },
+    room: { refuses: () => isRefused },
+    clock: new ManualClock(),
+    random: systemRandom,
+    logger: silentLogger,
+    metrics: noMetrics,
+  });
+  expect(await log.mark()).toBe(9);
+  expect(purged).toEqual(Array(purges).fill('$KV.s3._b.1'));
+});

@@ -1,0 +1,38 @@
+// Defines the settings of a key-value stream that keeps every message of every subject.
+//
+// The sequence from which the stream has done so is stored in its `metadata` setting. JetStream replaces all
+// settings in one update, so an update from an outdated copy reverts that sequence together with the limits.
+
+import type { StreamConfig } from '@nats-io/jetstream';
+
+/** Go KV clients refuse a bucket whose `max_msgs_per_subject` is below 1, so -1 cannot be used. */
+export const NEVER_REACHED = Number.MAX_SAFE_INTEGER;
+const COMPLETE_FROM = 'predastore.history_complete_from';
+
+type HistoryLimits = Pick<StreamConfig, 'max_msgs_per_subject' | 'max_msgs' | 'metadata'>;
+
+/**
+ * Earlier releases refuse a stream with a positive `max_msgs`. `completeFrom` is undefined while the limit is
+ * being lifted, because the sequence is known only afterwards.
+ */
+export function unlimitedHistory(
+  completeFrom: number | undefined,
+  metadata: HistoryLimits['metadata'] = {},
+): HistoryLimits {
+  const { [COMPLETE_FROM]: _outdated, ...others } = metadata;
+  return {
+    max_msgs_per_subject: NEVER_REACHED,
+    max_msgs: NEVER_REACHED,
+    metadata: { ...others, ...(completeFrom !== undefined && { [COMPLETE_FROM]: String(completeFrom) }) },
+  };
+}
+
+export function hasUnlimitedHistory(config: HistoryLimits): boolean {
+  return config.max_msgs_per_subject >= NEVER_REACHED && config.max_msgs >= NEVER_REACHED;
+}
+
+/** Undefined if the stream may drop the older messages of a subject, or has only just stopped doing so. */
+export function completeFromOf(config: HistoryLimits): number | undefined {
+  const sequence = Number(config.metadata?.[COMPLETE_FROM]);
+  return hasUnlimitedHistory(config) && Number.isSafeInteger(sequence) ? sequence : undefined;
+}

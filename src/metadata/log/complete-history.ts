@@ -1,0 +1,115 @@
+// Makes the metadata stream keep every message until truncation, and reports from which sequence it does.
+//
+// A stream that an earlier release created keeps 7 or 8 messages of each subject, so a follower that lags can
+// miss overwrites. The change feed and snapshots need all of them. New and restored streams have no such
+// limit (open-streams.ts).
+//
+// Invariants:
+//   H1. The limit is lifted only when every member supports that. Earlier releases refuse the stream from then
+//       on.
+//   H2. From `completeFrom` on, only truncation removes a record of a bucket, an object or a snapshot. Other
+//       messages (barriers, guards, earlier records of KMS keys) may be purged, so sequences can have gaps.
+//   H3. If someone lowers the limit, it is lifted again and `completeFrom` moves forward.
+
+import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
+import { missingSupport } from '../../contracts/capabilities.ts';
+import type { NodeRecord } from '../../contracts/records.ts';
+import { messageOf } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { untilTickMs, type Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/log.ts';
+import { METADATA_STREAM } from '../subjects.ts';
+import type { MetadataLog } from './metadata-log.ts';
+
+const INCOMPLETE_INTERVAL_MS = 1_000;
+const COMPLETE_INTERVAL_MS = 10_000;
+/** Each NATS server applies new settings by itself, and may do so a moment after the stream's leader. */
+const REPLICA_UPDATE_MS = 1_000;
+
+interface HistoryParts {
+  readonly self: NodeId;
+  readonly admin: Pick<StreamAdmin, 'state' | 'lastState' | 'liftHistoryLimit' | 'recordCompleteFrom'>;
+  readonly log: Pick<MetadataLog, 'mark'>;
+  /** As of the local view. */
+  readonly members: () => readonly NodeRecord[];
+  /** A read barrier. It rejects while the node is fenced. */
+  readonly catchUp: () => Promise<unknown>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class CompleteHistory {
+  readonly #parts: HistoryParts;
+  /** Why the last attempt to lift the limit failed. */
+  #failure: string | undefined;
+
+  constructor(parts: HistoryParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * The first sequence from which the stream keeps every message, as this node last saw the stream. The
+   * capacity check looks every 10 s. Undefined while the stream may drop overwritten records.
+   */
+  completeFrom(): number | undefined {
+    return this.#parts.admin.lastState(METADATA_STREAM)?.completeFrom;
+  }
+
+  /** Why the change feed and snapshots cannot be used yet, with the remedy; undefined if they can. */
+  problem(): string | undefined {
+    const outdated = missingSupport('complete-history', this.#parts.members());
+    if (outdated !== undefined || this.completeFrom() !== undefined) return outdated;
+    const cause = this.#failure ?? 'The nodes are changing its settings. Try again in a few seconds.';
+    return `The metadata stream does not keep every change yet. ${cause}`;
+  }
+
+  /** Lifts the limit whenever that is needed and allowed, until `signal` fires. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#parts;
+    while (!signal.aborted) {
+      if (this.completeFrom() === undefined && this.#isSupported()) await this.#attempt(signal);
+      const isComplete = this.completeFrom() !== undefined;
+      if (isComplete) this.#failure = undefined;
+      await clock.sleep(
+        isComplete ? untilTickMs(clock, COMPLETE_INTERVAL_MS) : INCOMPLETE_INTERVAL_MS,
+        signal,
+      );
+    }
+  }
+
+  #isSupported(): boolean {
+    const { self, members } = this.#parts;
+    return missingSupport('complete-history', members(), [self]) === undefined;
+  }
+
+  async #attempt(signal: AbortSignal): Promise<void> {
+    const failure = await this.#liftLimit(signal).catch(
+      (error: unknown) =>
+        `The settings of ${METADATA_STREAM} could not be changed (${messageOf(error)}). Check the NATS servers.`,
+    );
+    if (failure !== undefined && failure !== this.#failure && !signal.aborted)
+      this.#parts.logger.warn('the change feed and snapshots are not available yet', { reason: failure });
+    this.#failure = failure;
+  }
+
+  /** Several nodes may do this at once. Returns what prevents it, if anything. */
+  async #liftLimit(signal: AbortSignal): Promise<string | undefined> {
+    const { admin, log, catchUp, clock, logger } = this.#parts;
+    await catchUp();
+    const state = await admin.state(METADATA_STREAM);
+    if (state === undefined || state.completeFrom !== undefined || !this.#isSupported()) return undefined;
+    // A server that returns later could apply the old limit to the messages that it has missed.
+    if (state.behind.length > 0)
+      return `Its replica on ${state.behind.join(', ')} is behind. Start or replace that NATS server.`;
+    await admin.liftHistoryLimit(METADATA_STREAM);
+    await clock.sleep(REPLICA_UPDATE_MS, signal);
+    if (signal.aborted) return undefined;
+    await admin.recordCompleteFrom(METADATA_STREAM, await log.mark());
+    const completeFrom = (await admin.state(METADATA_STREAM))?.completeFrom;
+    if (completeFrom !== undefined)
+      logger.info('the metadata stream keeps every change from now on, and earlier releases refuse it', {
+        completeFrom,
+      });
+    return undefined;
+  }
+}
