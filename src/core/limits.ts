@@ -389,13 +389,11 @@ export const METADATA_RECORD_BYTES_MAX = 768 * KIB;
  * MB.
  */
 export const METADATA_PACK_BYTES_MAX = 8 * MIB;
-/** Messages kept of one key at least: a view that lags by fewer never sees a gap. */
-export const METADATA_HISTORY = 7;
 /**
- * The history of a stream that was never truncated. Earlier releases cannot handle truncation, and they
- * reject a stream with a shorter history.
+ * Messages of one subject that a stream of an earlier release keeps at least, until every node is upgraded. A
+ * view that lags by fewer never sees a gap.
  */
-export const METADATA_HISTORY_UNTRUNCATED = 8;
+export const METADATA_HISTORY = 7;
 /**
  * Messages that the stream keeps when it is truncated. A NATS server reads them all after a crash, before
  * its elections begin: a million cost it 600 MB of memory and seconds of every start.

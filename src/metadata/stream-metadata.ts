@@ -24,6 +24,7 @@ import type { QueuedRepair, RepairEntry, RepairJournal } from './blobs/repair-jo
 import { ChangeHolds } from './leases/change-holds.ts';
 import { LeasedRecords } from './leases/leased-records.ts';
 import type { Versioned } from './log/commits.ts';
+import { CompleteHistory } from './log/complete-history.ts';
 import type { MetadataLog } from './log/metadata-log.ts';
 import type { StreamTrust } from './log/stream-trust.ts';
 import type { ViewFeed } from './log/view-feed.ts';
@@ -134,6 +135,7 @@ export class StreamMetadata {
   readonly buckets: BucketTable;
   readonly uploads: UploadTable;
   readonly members: MemberTable;
+  readonly history: CompleteHistory;
   readonly joinTokens: JoinTokenTable;
   readonly accessKeys: AccessKeyTable;
   readonly kmsKeys: KmsKeyTable;
@@ -185,6 +187,7 @@ export class StreamMetadata {
     this.objects = objectTable(tables);
     this.versions = versionTable(tables);
     this.members = memberTable(tables);
+    this.history = new CompleteHistory({ ...parts, members: this.members.list, catchUp: tables.catchUp });
     this.leases = this.#openLeases();
     const { holds } = this.leases;
     this.buckets = bucketTable({ log, view, holds, catchUp: () => this.#catchUp() });
@@ -250,6 +253,7 @@ export class StreamMetadata {
       room.run(signal),
       truncation.run(signal),
       new SnapshotCollector({ ...this.#parts, catchUp: () => this.#catchUpWritten() }, signal).run(),
+      this.history.run(signal),
     ]);
     supervise(running, logger, 'feeding the metadata view');
     return running;

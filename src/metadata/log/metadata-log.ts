@@ -342,7 +342,7 @@ export class MetadataLog {
    * call.
    */
   async mark(subject = barrierSubject(this.#options.self)): Promise<number> {
-    const { client, trust } = this.#options;
+    const { client, trust, room } = this.#options;
     const attempt = this.#begin('barrier');
     for (;;) {
       this.#refuse();
@@ -350,6 +350,8 @@ export class MetadataLog {
       const outcome = await client.append({ subject, payload: NO_PAYLOAD }, attempt.timeoutMs());
       if (outcome.kind === 'stored') {
         await trust.check(outcome.sequence, appliedBefore);
+        // Reads must not use up the reserve while truncation waits. The next barrier repeats a lost purge.
+        if (room.refuses('change')) await client.thin(subject, attempt.timeoutMs());
         return outcome.sequence;
       }
       const passed = outcome.kind === 'full' ? await this.#passWithoutRoom(subject, attempt) : undefined;
@@ -460,7 +462,7 @@ function messageFor({ subject, record, note, over, asOf }: Place): OutgoingMessa
 }
 
 /**
- * Deletions free space, and the cluster's bookkeeping records replace older ones (R1, R2 in
+ * Deletions free space, and the cluster's bookkeeping records are small and rare (R1, R2 in
  * metadata-capacity.ts).
  */
 function requireRoom(room: LogOptions['room'], commits: readonly Omit<Commit, 'expected'>[]): void {

@@ -179,6 +179,7 @@ const member = fields(
     settings: texts,
     capacityBytes: count,
     disks: count,
+    capabilities: list(text),
     supportsFastReads: flag,
   },
 );
