@@ -155,6 +155,8 @@ export const S3_ERRORS = {
     status: 404,
     message: 'The public access block configuration was not found.',
   },
+  NoSuchSnapshot: { status: 404, message: 'The specified snapshot does not exist.' },
+  NoSuchSnapshotSchedule: { status: 404, message: 'The specified snapshot schedule does not exist.' },
   NoSuchTagSet: { status: 404, message: 'The TagSet does not exist.' },
   NoSuchUpload: {
     status: 404,
@@ -214,6 +216,13 @@ export const S3_ERRORS = {
       'The request signature we calculated does not match the signature you provided. Check your key and signing method.',
   },
   SlowDown: { status: 503, message: 'Please reduce your request rate.' },
+  SnapshotAlreadyExists: {
+    status: 409,
+    message:
+      'The account already has a snapshot with this name. Choose another name, or delete that snapshot.',
+  },
+  SnapshotLocked: { status: 403, message: 'The snapshot is locked.' },
+  TooManySnapshots: { status: 400, message: 'The limit of snapshots is reached. Delete some first.' },
   TooManyBuckets: { status: 400, message: 'You have attempted to create more buckets than are allowed.' },
   UnexpectedContent: { status: 400, message: 'This request does not support content.' },
   UnresolvableGrantByEmailAddress: {

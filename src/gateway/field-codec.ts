@@ -120,13 +120,13 @@ function choiceOf(text: string, name: string, choices: readonly string[]): strin
   throw invalidValue(name, text);
 }
 
-/** Each of them once, in the order of the declaration; undefined: there is none. */
+/** A comma-separated list. Fixed choices come once each, in declared order. Undefined if it is empty. */
 function choicesOf(text: string, name: string, items: AnyShape | undefined): readonly string[] | undefined {
   const words = text
     .split(',')
     .map(trimmed)
     .filter((word) => word !== '');
-  const choices = (items?.schema['enum'] ?? []) as readonly string[];
+  const choices = (items?.schema['enum'] ?? [...new Set(words)]) as readonly string[];
   if (!words.every((word) => choices.includes(word))) throw invalidValue(name, words.join(','));
   return words.length === 0 ? undefined : choices.filter((choice) => words.includes(choice));
 }

@@ -22,6 +22,7 @@ const SPECIAL: Partial<Record<OperationName, Handler>> = {
   CompleteMultipartUpload: completeMultipartUpload,
   CopyObject: copyObject,
   DeleteObjects: deleteObjects,
+  DiffSnapshots: lister('DiffSnapshots'),
   GetBucketAcl: aclReader('GetBucketAcl'),
   GetBucketLocation: getBucketLocation,
   GetBucketPolicy: getBucketPolicy,
@@ -92,7 +93,7 @@ export function routedOperations(): readonly string[] {
  */
 const SUB_RESOURCES: Readonly<Record<RequestTarget['level'], ReadonlySet<string>>> = {
   // No one's but this store's.
-  service: new Set(['usage']),
+  service: new Set(['snapshot-diff', 'snapshot-lock', 'snapshot-schedules', 'snapshots', 'usage']),
   bucket: new Set([
     ...['abac', 'accelerate', 'acl', 'analytics', 'cors', 'delete', 'encryption', 'intelligent-tiering'],
     ...['inventory', 'lifecycle', 'list-type', 'location', 'logging', 'metadataAnnotationTable'],
@@ -231,7 +232,9 @@ function unknownParameter(
   // AWS overlooks values that it does not know: beside a sub-resource that says which operation it is
   // (minio-go's `withUpdatedAt=true`), and when something is only read (a page that a form redirects to,
   // `allow-unordered=true` of Ceph).
-  const overlooks = subResource !== undefined || method === 'GET' || method === 'HEAD';
+  // Changes at the service level are this store's own operations, and a misspelled option must not be lost.
+  const overlooks =
+    (subResource !== undefined && level !== 'service') || method === 'GET' || method === 'HEAD';
   for (const [name, value] of query) {
     if (name === subResource || parameters.includes(name)) continue;
     const isDetail = overlooks && value !== '' && !SUB_RESOURCES[level].has(name);

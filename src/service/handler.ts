@@ -14,6 +14,7 @@ import type { ChangeHolds, LeasedRecords, ObjectStore } from '../objects/object-
 import type { CounterMetric } from '../platform/metrics.ts';
 import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
+import type { SnapshotParts } from './snapshots/snapshot-parts.ts';
 
 type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
 
@@ -133,6 +134,8 @@ export interface ServiceParts {
   readonly adminMembership: (request: RequestOf<'AdminMembership'>) => Promise<ReplyOf<'AdminMembership'>>;
   /** Usage and quotas. Absent: usage is not tracked. */
   readonly usage?: UsageTable;
+  /** Absent: the snapshot operations are refused. */
+  readonly snapshots?: SnapshotParts;
   /** Absent: no account or bucket has a rate limit. */
   readonly rateLimits?: RateLimiter;
   /** Access keys that are made while the cluster runs, for `s3.admin.createkey` and the others. */

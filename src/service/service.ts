@@ -21,6 +21,7 @@ import { quotaOperations } from './quota/operations.ts';
 import { rateLimitOperations } from './rate-limits/operations.ts';
 import { replicationOperations } from './replication/operations.ts';
 import { replicationStatusOperations } from './replication-status/operations.ts';
+import { snapshotOperations } from './snapshots/operations.ts';
 import { taggingOperations } from './tagging/operations.ts';
 import { versioningOperations } from './versioning/operations.ts';
 import { websiteOperations } from './website/operations.ts';
@@ -58,6 +59,7 @@ export function createService(parts: ServiceParts): OperationTable {
     ...rateLimitOperations(parts),
     ...replicationOperations(parts),
     ...replicationStatusOperations(parts),
+    ...snapshotOperations(parts),
     ...taggingOperations(parts),
     ...versioningOperations(parts),
     ...websiteOperations(parts),

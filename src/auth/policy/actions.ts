@@ -21,6 +21,12 @@ const BUCKET_ACTIONS = [
   'PutMetricsConfiguration PutReplicationConfiguration',
 ];
 
+/** Extensions of this store, at the bucket level. No pattern such as `s3:Put*` or `s3:Delete*` matches them. */
+const SNAPSHOT_ACTIONS = [
+  'ListSnapshotChanges ListSnapshots SnapshotCreate SnapshotDelete SnapshotFork SnapshotLock SnapshotRestore',
+  'SnapshotSchedule',
+];
+
 const OBJECT_ACTIONS = [
   'AbortMultipartUpload BypassGovernanceRetention DeleteObject DeleteObjectTagging DeleteObjectVersion',
   'DeleteObjectVersionTagging GetObject GetObjectAcl GetObjectAttributes GetObjectLegalHold GetObjectRetention',
@@ -42,12 +48,19 @@ function table(level: ActionLevel, lines: readonly string[]): [string, ActionLev
 const LEVELS: ReadonlyMap<string, ActionLevel> = new Map([
   ...table('service', SERVICE_ACTIONS),
   ...table('bucket', BUCKET_ACTIONS),
+  ...table('bucket', SNAPSHOT_ACTIONS),
   ...table('object', OBJECT_ACTIONS),
 ]);
 
 /** What an action (in lower case) is done to; undefined: unknown. */
 export function levelOfAction(action: string): ActionLevel | undefined {
   return LEVELS.get(action);
+}
+
+/** Whether a pattern matches snapshot actions and no others. Earlier releases reject such a bucket policy. */
+export function isOnlyOfSnapshots(matches: (action: string) => boolean): boolean {
+  const own = new Map(table('bucket', SNAPSHOT_ACTIONS));
+  return [...LEVELS.keys()].filter(matches).every((action) => own.has(action));
 }
 
 /** The known actions that a pattern names, in lower case. */

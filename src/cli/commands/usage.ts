@@ -1,17 +1,13 @@
 // `predastore du` shows the storage usage of buckets, and `predastore quota` sets bucket and account quotas.
 
-import { readFile } from 'node:fs/promises';
 import { bytesText } from '../../core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { isS3Error } from '../../contracts/s3-errors.ts';
-import type { Environment, Store } from '../../client/index.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { trustedAuthorities } from '../../platform/trusted-authorities.ts';
+import type { Environment } from '../../client/index.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, notFound, report } from '../command.ts';
-import { commandErrorOf } from './admin-errors.ts';
 import { hasClusterLogin } from './cluster-access.ts';
 import { allPages, withCalls } from './node-calls.ts';
+import { pagesOf, withTenantCalls } from './tenant-calls.ts';
 
 type Page = ReplyOf<'AdminUsage'>;
 type BucketUsage = Page['buckets'][number];
@@ -110,59 +106,14 @@ function limitsOf({ quota_bytes: bytes, quota_objects: objects }: Quota): string
 }
 
 type OwnPage = ReplyOf<'ListBucketUsage'>;
-type UsageRequest = Parameters<Store['listBucketUsage']>[0];
 
-/**
- * Fetches the usage of the caller's own buckets, without any cluster key. It uses NATS if NATS_URL is set,
- * like the object commands, and otherwise the S3 endpoint, like AWS tools.
- */
-async function ownUsage(bucket: string | undefined, environment: Environment): Promise<OwnPage['Buckets']> {
-  const { ask, close } = environment['NATS_URL'] ? await overNats(environment) : await overHttps(environment);
+/** Fetches the usage of the caller's own buckets, without any cluster key. */
+function ownUsage(bucket: string | undefined, environment: Environment): Promise<OwnPage['Buckets']> {
   const only = bucket === undefined ? {} : { BucketName: bucket };
-  try {
+  return withTenantCalls(environment, async (ask) => {
     const buckets: OwnPage['Buckets'] = [];
-    for (let token: string | undefined = undefined; ;) {
-      const page: OwnPage = await ask({ ...only, ...(token !== undefined && { ContinuationToken: token }) });
+    for await (const page of pagesOf((cursor) => ask('ListBucketUsage', { ...only, ...cursor })))
       buckets.push(...page.Buckets);
-      token = page.ContinuationToken;
-      if (token === undefined) return buckets;
-    }
-  } catch (error) {
-    throw isS3Error(error) ? commandErrorOf(error) : error;
-  } finally {
-    await close();
-  }
-}
-
-interface UsageClient {
-  readonly ask: (request: UsageRequest) => Promise<OwnPage>;
-  readonly close: () => Promise<void> | void;
-}
-
-async function overNats(environment: Environment): Promise<UsageClient> {
-  const { openStore } = await import('../store/store-command.ts');
-  const store = await openStore({}, environment);
-  return { ask: (request) => store.listBucketUsage(request), close: () => store.close() };
-}
-
-async function overHttps(environment: Environment): Promise<UsageClient> {
-  const { AWS_ENDPOINT_URL: endpoint, AWS_ACCESS_KEY_ID: accessKeyId } = environment;
-  const { AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_SESSION_TOKEN: sessionToken } = environment;
-  if (!endpoint || !accessKeyId || !secretAccessKey || !URL.canParse(endpoint))
-    throw new PredastoreError(
-      'invalid-config',
-      'no credentials found. Set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or NATS_URL; see predastore du --help',
-    );
-  const { S3Source } = await import('../store/import/s3-source.ts');
-  const caFile = environment['AWS_CA_BUNDLE'];
-  const source = new S3Source({
-    endpoint: new URL(endpoint),
-    region: environment['AWS_REGION'] ?? environment['AWS_DEFAULT_REGION'] ?? 'us-east-1',
-    accessKeyId,
-    secretAccessKey,
-    ...(sessionToken && { sessionToken }),
-    authorities: `${await trustedAuthorities()}\n${caFile ? await readFile(caFile, 'utf8') : ''}`,
-    connectionsMax: 1,
+    return buckets;
   });
-  return { ask: (request) => source.usage(request), close: () => source.close() };
 }

@@ -1,16 +1,30 @@
 // Provides the tables for the cluster's own records ("notes"): the lease for running lifecycle rules,
-// replication sites, and the quotas and rate limits of accounts. The usage table also reports the usage of
-// buckets.
+// replication sites, snapshot schedules, and the quotas and rate limits of accounts. The usage table also
+// reports the usage of buckets.
 
 import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
-import { decoded, decodeLifecycle, decodeSite, encodeRecord } from '../records/record-codec.ts';
-import { LIFECYCLE_SUBJECT, quotaSubject, rateLimitSubject, siteSubject } from '../subjects.ts';
+import {
+  decoded,
+  decodeLifecycle,
+  decodeSchedule,
+  decodeSite,
+  encodeRecord,
+} from '../records/record-codec.ts';
+import type { MetadataCapacity } from '../space/metadata-capacity.ts';
+import {
+  LIFECYCLE_SUBJECT,
+  quotaSubject,
+  rateLimitSubject,
+  scheduleSubject,
+  siteSubject,
+} from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
-import type { SiteTable } from '../../contracts/sites.ts';
+import type { SiteRecord, SiteTable } from '../../contracts/sites.ts';
+import type { ScheduleRecord, ScheduleTable } from '../../contracts/snapshot-schedules.ts';
 import { PredastoreError } from '../../core/errors.ts';
 
 /** How long a report waits for the stream before it answers from the view as it is. */
@@ -95,21 +109,43 @@ export function siteTable(parts: TableParts): SiteTable {
     list: () => [...view.decoded.sites.records().values()],
     buckets: () => [...view.decoded.buckets.records().values()],
     catchUp: parts.catchUp,
-    change: async (name, changed) => {
-      const subject = siteSubject(name);
-      for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
-        const before = decoded(await parts.read(subject), decodeSite);
-        const after = changed(before?.record);
-        if (after === before?.record) return;
-        const expected = before === undefined ? 'absent' : { revision: before.revision };
-        const outcome = await commitAndAwaitView(parts, {
-          subject,
-          record: after && encodeRecord(after),
-          expected,
-        });
-        if (outcome.kind === 'committed') return;
-      }
-      throw new PredastoreError('metadata-unavailable', `site ${name} keeps changing`);
-    },
+    change: (name, changed) => changeNote(parts, siteSubject(name), decodeSite, changed),
   };
+}
+
+export function scheduleTable(parts: TableParts, room: Pick<MetadataCapacity, 'require'>): ScheduleTable {
+  const { view } = parts;
+  return {
+    viewedAll: () => [...view.decoded.schedules.values()].map(({ record }) => record),
+    viewed: (account, name) => view.decoded.schedules.get(scheduleSubject(account, name))?.record,
+    change: (account, name, changed) =>
+      changeNote(parts, scheduleSubject(account, name), decodeSchedule, (before) => {
+        const after = changed(before);
+        // Commits of notes skip the capacity check, but tenants create these.
+        if (before === undefined) room.require('change');
+        return after;
+      }),
+  };
+}
+
+/** Creates, replaces or removes a note by compare-and-set. The change is in the view when this resolves. */
+async function changeNote<Note extends ScheduleRecord | SiteRecord>(
+  parts: TableParts,
+  subject: string,
+  decode: (bytes: Uint8Array) => Note,
+  changed: (before: Note | undefined) => Note | undefined,
+): Promise<void> {
+  for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
+    const before = decoded(await parts.read(subject), decode);
+    const after = changed(before?.record);
+    if (after === before?.record) return;
+    const expected = before === undefined ? 'absent' : { revision: before.revision };
+    const outcome = await commitAndAwaitView(parts, {
+      subject,
+      record: after && encodeRecord(after),
+      expected,
+    });
+    if (outcome.kind === 'committed') return;
+  }
+  throw new PredastoreError('metadata-unavailable', `the record ${subject} keeps changing`);
 }

@@ -1,13 +1,14 @@
 // Handles the operations on a bucket policy. Only the account that owns the bucket may read, set or delete
 // the policy, which is returned exactly as it was set.
 
+import { isOnlyOfSnapshots } from '../../auth/policy/actions.ts';
 import { parseBucketPolicy, PolicyProblem, type Policy } from '../../auth/policy/document.ts';
 import { isPublicPolicy } from '../../auth/policy/public-policy.ts';
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { accessOf, authorizeOwnBucket } from '../access/access.ts';
 import { notConfigured, onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
-import type { ServiceParts } from '../handler.ts';
+import { invalidRequest, type ServiceParts } from '../handler.ts';
 
 export const policyOperations = (parts: ServiceParts) => ({
   ...onBucket(
@@ -18,6 +19,7 @@ export const policyOperations = (parts: ServiceParts) => ({
         const policy = readPolicy(parts, request.Policy, bucket.name);
         if (accessOf(parts, bucket).block.BlockPublicPolicy && isPublicPolicy(policy))
           throw new S3Error('AccessDenied');
+        requireReadableEverywhere(parts, policy);
         return storeSetting(parts, bucket, 'policy', request.Policy);
       },
       DeleteBucketPolicy: (bucket) => storeSetting(parts, bucket, 'policy', undefined),
@@ -31,6 +33,15 @@ export const policyOperations = (parts: ServiceParts) => ({
     },
   }),
 });
+
+/** A node that cannot read a policy denies every request in the bucket. */
+function requireReadableEverywhere({ snapshots }: ServiceParts, { statements }: Policy): void {
+  const problem = snapshots?.historyProblem();
+  if (problem === undefined) return;
+  const patterns = statements.flatMap(({ actions }) => actions.entries);
+  if (patterns.some((pattern) => isOnlyOfSnapshots((action) => pattern.matches(action, () => undefined))))
+    throw invalidRequest(`A policy cannot name snapshot actions yet. ${problem}`);
+}
 
 function readPolicy({ accounts }: ServiceParts, text: string, bucket: string): Policy {
   if (isNestedTooDeeply(text)) throw new S3Error('MalformedPolicy', 'The policy is nested too deeply.');

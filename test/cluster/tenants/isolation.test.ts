@@ -43,6 +43,28 @@ const ADMIN_OPERATIONS = Object.values(operations).filter(({ subject }) => subje
 /** Operations without a bucket or without a route. Each has a test of its own below. */
 const TESTED_BY_NAME = ['ListBuckets', 'ListBucketUsage', 'OptionsObject', 'ResolveWebsite'];
 
+/** Each request names the owner's bucket, snapshot or schedule. `otherTenant` is what another account gets. */
+const SNAPSHOT_REQUESTS = {
+  CreateSnapshot: { request: ({ Bucket }) => ({ Buckets: [Bucket] }), otherTenant: 'AccessDenied' },
+  ListSnapshots: { request: ({ Snapshot }) => ({ Snapshot }), otherTenant: 'NoSuchSnapshot' },
+  DeleteSnapshot: { request: ({ Snapshot }) => ({ Snapshot }), otherTenant: 'NoSuchSnapshot' },
+  LockSnapshot: {
+    request: ({ Snapshot }) => ({ Snapshot, LockedUntil: new Date(Date.now() + 3_600_000).toISOString() }),
+    otherTenant: 'NoSuchSnapshot',
+  },
+  DiffSnapshots: {
+    request: ({ Bucket, Snapshot }) => ({ BucketName: Bucket, From: Snapshot }),
+    otherTenant: 'NoSuchSnapshot',
+  },
+  PutSnapshotSchedule: { request: ({ Bucket }) => scheduleOf(Bucket), otherTenant: 'AccessDenied' },
+  ListSnapshotSchedules: { request: () => ({}), otherTenant: 'ok' },
+  DeleteSnapshotSchedule: {
+    request: ({ Bucket }) => ({ Name: Bucket }),
+    otherTenant: 'NoSuchSnapshotSchedule',
+  },
+};
+const scheduleOf = (Bucket) => ({ Name: Bucket, Buckets: [Bucket], IntervalSeconds: 86_400, KeepCount: 1 });
+
 /** Where the foreign tenant is not told AccessDenied, or the owner gets an error that follows authorization. */
 const OUTCOMES = {
   CreateBucket: { otherTenant: 'BucketAlreadyExists', owner: 'BucketAlreadyOwnedByYou' },
@@ -71,6 +93,7 @@ const ADMIN_REQUESTS = {
   AdminReplicationList: ({ Bucket }) => ({ bucket: Bucket }),
   AdminReplicationRetry: ({ Bucket }) => ({ bucket: Bucket }),
   AdminRevokeKey: ({ accessKeyId }) => ({ access_key_id: accessKeyId }),
+  AdminSnapshots: ({ Bucket }) => ({ CreateSnapshot: { Buckets: [Bucket] } }),
   AdminSetQuota: ({ Bucket }) => ({ bucket: Bucket, quota_bytes: 1_000_000 }),
   AdminSetRateLimit: ({ Bucket }) => ({ bucket: Bucket, requests_per_second: 100_000 }),
   AdminSetSite: ({ site }) => ({ name: site, accounts: ['*'] }),
@@ -124,7 +147,9 @@ afterAll(() => sites.close(), 60_000);
 test('every operation is generated or has a test of its own', () => {
   const admin = ADMIN_OPERATIONS.filter(({ name, readOnly }) => readOnly || name in ADMIN_REQUESTS);
   const covered = [...BUCKET_OPERATIONS, ...admin].map(({ name }) => name);
-  expect([...covered, ...TESTED_BY_NAME].sort()).toEqual(Object.keys(operations).sort());
+  expect([...covered, ...TESTED_BY_NAME, ...Object.keys(SNAPSHOT_REQUESTS)].sort()).toEqual(
+    Object.keys(operations).sort(),
+  );
 });
 
 test('every request member that can name the resource of another account has a row', () => {
@@ -296,6 +321,26 @@ describe.each(TRANSPORTS)('over %s', (transport) => {
     expect(await outcomeOf(usage(undefined))).toBe('AccessDenied');
     expect(await usage(OWNER)).toContain(Bucket);
   });
+
+  test.each(Object.keys(SNAPSHOT_REQUESTS))(
+    '%s is for the owner, whatever the bucket policy grants',
+    async (name) => {
+      const { request, otherTenant: outcome } = SNAPSHOT_REQUESTS[name];
+      const Bucket = await createBucket(owner.nats, 'victim');
+      await allowOtherTenant(Bucket, ['s3:*', 's3:Snapshot*']);
+      const { Number: number } = await owner.nats('CreateSnapshot', { Buckets: [Bucket], Name: Bucket });
+      await owner.nats('PutSnapshotSchedule', scheduleOf(Bucket));
+      for (const Snapshot of [String(number), Bucket]) {
+        expect(await outcomeOf(otherTenant[transport](name, request({ Bucket, Snapshot })))).toBe(outcome);
+        expect(await outcomeOf(anonymous[transport](name, request({ Bucket, Snapshot })))).toBe(
+          'AccessDenied',
+        );
+      }
+      expect(await otherTenant[transport]('ListSnapshots', {})).toEqual({ Snapshots: [] });
+      expect(await otherTenant[transport]('ListSnapshotSchedules', {})).toEqual({ Schedules: [] });
+      expect(await outcomeOf(owner[transport](name, request({ Bucket, Snapshot: Bucket })))).toBe('ok');
+    },
+  );
 
   test("access to a bucket does not include the owner's KMS key", async () => {
     const { Bucket, Key } = await newVictim();

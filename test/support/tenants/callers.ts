@@ -13,6 +13,8 @@ import { headers as natsHeaders } from '@nats-io/transport-node';
 import { signHeaders } from '../../../src/auth/signer.ts';
 import { messageSigner } from '../../../src/client/request-signer.ts';
 import { operations } from '../../../src/contracts/operations.ts';
+import { readElement } from '../../../src/gateway/document-codec.ts';
+import { parseXml } from '../../../src/gateway/xml-parser.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { TEST_REGION } from '../cluster.ts';
 
@@ -63,6 +65,7 @@ export function overHttp(cluster, keys) {
       const call = { method: 'POST', path: `/-/admin/${operation}`, query: 'node=1' };
       return JSON.parse(await httpText(cluster, keys, { ...call, body: JSON.stringify(request) }));
     }
+    if (sdk[`${operation}Command`] === undefined) return askExtension(cluster, keys, operation, request);
     const command = new sdk[`${operation}Command`](withDates(request));
     command.middlewareStack.add(addingOwnHeaders(operation, request), { step: 'build' });
     try {
@@ -77,6 +80,19 @@ export function overHttp(cluster, keys) {
       throw refusal(isDeniedHead ? 'AccessDenied' : error.name, error.message);
     }
   };
+}
+
+/** An operation that the SDK lacks. Its members are `Bucket` or query parameters. */
+async function askExtension(cluster, keys, operation, { Bucket = '', ...request }) {
+  const { http, request: shape, reply, replyDocument } = operations[operation];
+  const [method, , subResource] = http.split(/[ ?]/);
+  const members = Object.entries(request).map(([name, value]) => [
+    shape.parts.members[name].place.query,
+    value,
+  ]);
+  const query = String(new URLSearchParams([[subResource, ''], ...members]));
+  const answer = await httpText(cluster, keys, { method, path: `/${Bucket}`, query });
+  return replyDocument === undefined ? {} : readElement(parseXml(answer, replyDocument), reply);
 }
 
 function withDates(value, name = '') {

@@ -23,8 +23,9 @@ async function start() {
   return bench;
 }
 
-/** These three have tests of their own. */
-const UNUSUAL = /^(Admin|OptionsObject$|DeleteObjects$|ListBucketUsage$)/;
+/** These have tests of their own. */
+const UNUSUAL =
+  /^(Admin|OptionsObject$|DeleteObjects$|ListBucketUsage$|(Create|List|Delete|Lock|Diff|Put)Snapshot)/;
 
 test.each(operationNames.filter((name) => !UNUSUAL.test(name)))('%s needs an Allow', async (name) => {
   const file = name.replace(/(?<=[a-z])(?=[A-Z])/g, '-').toLowerCase();

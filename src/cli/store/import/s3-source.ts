@@ -1,4 +1,4 @@
-// The operations that an import reads from its source. `predastore du --own` uses them too.
+// The operations that an import reads from its source.
 //
 // Sources deviate from AWS: ETags that are not digests, impossible dates, and listings with a million keys in
 // one response. Responses are therefore streamed as they arrive, and copier.ts validates them.
@@ -7,8 +7,6 @@ import { Agent as HttpAgent, type IncomingMessage } from 'node:http';
 import { Agent } from 'node:https';
 import type { SigningIdentity } from '../../../auth/signer.ts';
 import { PredastoreError } from '../../../core/errors.ts';
-import { operations, type ReplyOf, type RequestOf } from '../../../contracts/operations.ts';
-import { readElement } from '../../../gateway/document-codec.ts';
 import { parseXml } from '../../../gateway/xml-parser.ts';
 import type { XmlElement } from '../../../gateway/xml.ts';
 import { readText } from '../../../outbound/http.ts';
@@ -56,16 +54,6 @@ export class S3Source {
     const root = await this.#getDocument({ headers }, 'ListAllMyBucketsResult');
     const buckets = root.child('Buckets')?.children('Bucket') ?? [];
     return buckets.map((bucket) => bucket.child('Name')?.text ?? '').filter((name) => name !== '');
-  }
-
-  /** The usage of the caller's buckets. Only Predastore has this operation. */
-  async usage(question: RequestOf<'ListBucketUsage'>): Promise<ReplyOf<'ListBucketUsage'>> {
-    const { BucketName: bucket, ContinuationToken: token } = question;
-    const only = { ...(bucket && { bucket }), ...(token && { 'continuation-token': token }) };
-    const { reply, replyDocument = '' } = operations.ListBucketUsage;
-    const root = await this.#getDocument({ query: { usage: '', ...only } }, replyDocument);
-    // It was written by the very shape that this type is inferred from.
-    return readElement(root, reply) as ReplyOf<'ListBucketUsage'>;
   }
 
   /**

@@ -1,0 +1,33 @@
+// Connects the snapshot operations to the metadata, and runs the scheduler as long as the service does.
+
+import type { OperationServer } from '../../bus/rpc/operation-server.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { ServiceParts } from '../../service/handler.ts';
+import { SnapshotScheduler } from '../../service/snapshots/scheduler.ts';
+import type { SnapshotParts } from '../../service/snapshots/snapshot-parts.ts';
+
+export function snapshotParts(metadata: MetadataPlane): SnapshotParts {
+  return {
+    catalog: metadata.snapshots,
+    schedules: metadata.schedules,
+    historyProblem: () => metadata.history.problem(),
+    allBuckets: async () => (await metadata.buckets.list()).map(({ record }) => record),
+    viewedBucket: (name) => metadata.viewedBucket(name)?.record,
+    streamTimeMs: () => metadata.kmsKeys.streamTimeMs(),
+  };
+}
+
+export function withScheduler(
+  server: OperationServer,
+  parts: ServiceParts,
+  { clock, log, metrics }: Runtime,
+): Pick<OperationServer, 'direct' | 'stop'> {
+  const scheduler = new SnapshotScheduler(parts, { clock, metrics, log: log.child({ part: 'schedules' }) });
+  return {
+    direct: server.direct.bind(server),
+    stop: async (drainMs) => {
+      await Promise.all([scheduler.stop(), server.stop(drainMs)]);
+    },
+  };
+}

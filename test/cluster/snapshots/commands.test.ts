@@ -1,0 +1,73 @@
+// `predastore snapshot` against a real node: as an operator, and as a tenant over HTTPS and over NATS.
+
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { PREDASTORE, TEST_CREDENTIALS, TEST_KEYS, TestCluster } from '../../support/cluster.ts';
+import { caFileOf, httpText, outcomeOf, overHttp } from '../../support/tenants/callers.ts';
+import { clientEnvironment } from '../../support/tenants/two-sites.ts';
+import { until } from '../../support/until.ts';
+
+jest.setTimeout(120_000);
+let cluster;
+let s3;
+let callers;
+
+const tenant =
+  (variables) =>
+  (...args) =>
+    new Promise((resolve) => {
+      const env = { PATH: process.env.PATH, PREDA_DIR: join(cluster.directory, 'none'), ...variables };
+      execFile(process.execPath, [PREDASTORE, 'snapshot', ...args], { env }, (error, stdout, stderr) =>
+        resolve({ code: error?.code ?? 0, text: stdout + stderr }),
+      );
+    });
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
+  s3 = overHttp(cluster, TEST_CREDENTIALS);
+  callers = {
+    operator: (...args) => cluster.predastore('snapshot', ...args),
+    https: tenant({ ...TEST_KEYS, AWS_ENDPOINT_URL: cluster.endpoint(1), AWS_CA_BUNDLE: caFileOf(cluster) }),
+    nats: tenant(await clientEnvironment(cluster)),
+  };
+});
+afterAll(() => cluster?.close());
+
+test.each(['operator', 'https', 'nats'])('%s creates, compares, locks and deletes', async (Bucket) => {
+  const snapshot = callers[Bucket];
+  await s3('CreateBucket', { Bucket });
+  await s3('PutObject', { Bucket, Key: 'gone', Body: 'x' });
+  const created = await snapshot('create', '--bucket', Bucket, '--name', Bucket);
+  expect(created).toEqual({ code: 0, text: expect.stringMatching(`s3://${Bucket}-snap-\\d+-s3alias`) });
+  await s3('DeleteObject', { Bucket, Key: 'gone' });
+  await s3('PutObject', { Bucket, Key: 'new 100%+\u0001', Body: 'x' });
+  expect(await snapshot('diff', Bucket, Bucket)).toEqual({ code: 0, text: '- gone\n+ "new 100%+\\u0001"\n' });
+  expect((await snapshot('lock', Bucket, '1h')).code).toBe(0);
+  expect(await snapshot('delete', Bucket)).toEqual({
+    code: 4,
+    text: expect.stringContaining('is locked until'),
+  });
+});
+
+test('a schedule runs, survives a restart, and keeps its snapshot when it is deleted', async () => {
+  const snapshot = callers.https;
+  for (const Bucket of ['one', 'two']) await s3('CreateBucket', { Bucket });
+  const scope = ['--bucket', 'one', '--bucket', 'two'];
+  expect((await snapshot('schedule', 'yearly', ...scope, '--every', '365d', '--keep', '2')).code).toBe(0);
+  await until(async () => (await s3('ListSnapshotSchedules', {})).Schedules[0].LastSnapshot !== undefined);
+  await cluster.stop(1);
+  await cluster.restart(1);
+  const text = expect.stringMatching(/one two every 365d, keep 2\n {2}last run .*: snapshot \d+/);
+  expect(await callers.operator('schedules')).toEqual({ code: 0, text });
+  expect((await snapshot('unschedule', 'yearly')).code).toBe(0);
+  const { Snapshots } = JSON.parse((await snapshot('list', '--bucket', 'two', '--json')).text);
+  expect(Snapshots).toMatchObject([{ Schedule: 'yearly' }]);
+  const number = String(Snapshots[0].Number);
+  expect([(await snapshot('delete', number)).code, (await snapshot('delete', number)).code]).toEqual([0, 3]);
+});
+
+test('a misspelled parameter is refused instead of ignored', async () => {
+  const request = { method: 'POST', path: '/', query: 'snapshots=&all=true&locked-untill=2031-01-01' };
+  expect(await outcomeOf(httpText(cluster, TEST_CREDENTIALS, request))).toBe('NotImplemented');
+});

@@ -1,0 +1,132 @@
+// The snapshot operations and schedulers of two nodes, over real metadata on one nats-server. Tests set the
+// clocks, and step the schedulers.
+
+import { parseIdentityPolicy } from '../../src/auth/policy/document.ts';
+import { createBucketStore } from '../../src/buckets/stored-buckets.ts';
+import { snapshotParts } from '../../src/host/start/start-snapshot-schedules.ts';
+import { systemClock } from '../../src/platform/clock.ts';
+import { silentLogger } from '../../src/platform/log.ts';
+import { noMetrics } from '../../src/platform/metrics.ts';
+import { systemRandom } from '../../src/platform/random.ts';
+import { SnapshotScheduler } from '../../src/service/snapshots/scheduler.ts';
+import { MetadataPlanes, someObject } from './metadata-planes.ts';
+import { startNats } from './nats-server.ts';
+import { REGION, ServiceBench } from './service-bench.ts';
+
+export const START_MS = Date.parse('2030-01-01T00:00:00Z');
+
+export class SnapshotService {
+  nodes = [];
+  /** The time of the stream's leader, and of every node without `skewMs`. */
+  nowMs = START_MS;
+  /** Policy texts by principal ARN. */
+  policies = new Map();
+  /** The error codes that the schedulers have counted. */
+  failures = [];
+  #planes = new MetadataPlanes();
+  #nats;
+  #accounts = 0;
+
+  async start() {
+    this.#nats = await startNats();
+    for (const id of [1, 2])
+      this.nodes.push(this.#node((await this.#planes.open(this.#nats.urls, id)).plane));
+  }
+
+  async stop() {
+    await Promise.all(this.nodes.map(({ scheduler }) => scheduler.stop()));
+    await this.#planes.closeAll();
+    await this.#nats.stop();
+  }
+
+  #node(plane) {
+    const node = { plane, skewMs: 0, wake: undefined, onIdle: undefined };
+    node.snapshots = {
+      ...snapshotParts(plane),
+      historyProblem: () => undefined,
+      streamTimeMs: async () => this.nowMs,
+    };
+    const parts = {
+      buckets: createBucketStore({ metadata: plane, clock: systemClock, random: systemRandom }),
+      view: plane.buckets,
+      snapshots: node.snapshots,
+      identities: { identityOf: (accountId, arn) => this.#identity(accountId, arn) },
+      accounts: { principalOf: () => undefined, accountOf: () => undefined, displayNameOf: String },
+      region: REGION,
+      nowMs: () => this.nowMs + node.skewMs,
+    };
+    const sleep = (_delayMs, signal) =>
+      new Promise((resolve) => {
+        node.wake = resolve;
+        signal.onabort = resolve;
+        node.onIdle?.();
+      });
+    const metrics = {
+      ...noMetrics,
+      counter: () => ({ add: (_amount, { code }) => this.failures.push(code) }),
+    };
+    node.bench = new ServiceBench(parts);
+    node.scheduler = new SnapshotScheduler(parts, { clock: { sleep }, log: silentLogger, metrics });
+    return node;
+  }
+
+  #identity(accountId, arn) {
+    if (!this.policies.has(arn)) return undefined;
+    const caller = { accountId, arns: [arn], actsAsAccount: false };
+    return { caller, policies: [parseIdentityPolicy(this.policies.get(arn))] };
+  }
+
+  /** Moves the time, and lets the schedulers look once, concurrently. */
+  async tick(byMs = 0, nodes = this.nodes) {
+    this.nowMs += byMs;
+    await Promise.all(nodes.map(({ plane }) => plane.buckets.list()));
+    const looks = nodes.map((node) => new Promise((resolve) => (node.onIdle = resolve)));
+    for (const node of nodes) node.wake();
+    await Promise.all(looks);
+  }
+
+  /** Returns `ask(operation, request, node)`. */
+  caller(asked) {
+    return async (name, request = {}, node = 0) =>
+      (await this.nodes[node].bench.ask(name, request, asked)).result;
+  }
+
+  operator(Account) {
+    const ask = this.caller({ account: undefined });
+    return async (name, request = {}) =>
+      (await ask('AdminSnapshots', { ...(Account && { Account }), [name]: request }))[name];
+  }
+
+  /** A new account with the buckets `a` and `b`. `key(policy)` makes a caller with that policy. */
+  async tenant() {
+    this.#accounts += 1;
+    const account = String(100_000_000_000 + this.#accounts);
+    const ask = this.caller({ account });
+    const [a, b] = [`a-${account}`, `b-${account}`];
+    for (const Bucket of [a, b]) await ask('CreateBucket', { Bucket });
+    const key = (policy, origin) => {
+      const principalArn = `arn:aws:iam::${account}:user/key${this.policies.size}`;
+      this.policies.set(principalArn, policy);
+      return Object.assign(this.caller({ account, principalArn, origin }), { principalArn });
+    };
+    return { account, ask, a, b, key };
+  }
+
+  /** Commits a record of this size, or deletes the key. */
+  async write(bucket, key, size) {
+    const { plane } = this.nodes[0];
+    const address = { bucketId: (await plane.buckets.get(bucket)).record.id, key };
+    if (size === undefined) await plane.objects.remove(address, '', 'any');
+    else await plane.objects.put(address, someObject({ size }), 'any');
+  }
+}
+
+export const allowing = (Action, Resource = '*') =>
+  JSON.stringify({ Statement: [{ Effect: 'Allow', Action, Resource }] });
+
+/** `ok`, or the code of the refusal. */
+export const outcomeOf = (reply) =>
+  reply.then(
+    () => 'ok',
+    (error) => error.code ?? Promise.reject(error),
+  );
