@@ -22,6 +22,8 @@ export type Work = Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects'> &
 export interface Store extends Pick<LoadOptions, 'ca' | 'identity'> {
   readonly name: string;
   readonly endpoint: URL;
+  /** Default: BUCKET. */
+  readonly bucket?: string;
   /** Of its server processes. */
   readonly pids: readonly string[];
   /** Objects that it has already: the loads use these. */
@@ -51,12 +53,12 @@ function cpuMsOf(pids: readonly string[]): number {
 
 /** The function that it answers with measures one turn. */
 export async function prepareTurns(
-  { endpoint, pids, ca, identity, stored }: Store,
+  { endpoint, pids, ca, identity, stored, bucket = BUCKET }: Store,
   { beside, ...work }: Work,
   durationMs: number,
 ): Promise<(warmUpMs: number) => Promise<Sample>> {
   let cpuMs = 0;
-  const common = { identity, bucket: BUCKET, durationMs, readShare: 1, signedPayload: false, rangeBytes: 0 };
+  const common = { identity, bucket, durationMs, readShare: 1, signedPayload: false, rangeBytes: 0 };
   const place = { ...common, endpoint: endpoint.href, ca: ca?.toString() };
   const options: LoadOptions = {
     ...common,
@@ -81,7 +83,7 @@ export async function prepareTurns(
   };
 }
 
-function median(numbers: readonly number[]): number {
+export function median(numbers: readonly number[]): number {
   return numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)] ?? NaN;
 }
 
