@@ -15,6 +15,7 @@ import { FAST_READS } from './declarations/fast-reads.ts';
 import { METADATA } from './declarations/metadata.ts';
 import { NODE } from './declarations/node.ts';
 import { RS } from './declarations/rs.ts';
+import { SNAPSHOT } from './declarations/snapshot.ts';
 import { completionScript } from './help.ts';
 import { REBUILD_OPTIONS } from './s3d-flags.ts';
 import { ACCESS, JSON_OPTION, OPERATOR, STORE } from './shared-options.ts';
@@ -110,6 +111,7 @@ export const COMMANDS = {
     shared: STORE,
     load: async () => (await import('./store/buckets.ts')).rb,
   },
+  snapshot: SNAPSHOT,
   import: {
     summary: 'migrate from another S3 store; later runs copy only changes',
     options: {

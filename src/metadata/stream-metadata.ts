@@ -8,6 +8,7 @@ import { StreamTail } from '../bus/jetstream/stream-tail.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { RateLimitTable } from '../contracts/rate-limits.ts';
 import type { SiteTable } from '../contracts/sites.ts';
+import type { ScheduleTable } from '../contracts/snapshot-schedules.ts';
 import type { UsageTable } from '../contracts/usage.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -48,6 +49,7 @@ import { memberTable, type MemberTable } from './tables/member-table.ts';
 import {
   lifecycleTable,
   rateLimitTable,
+  scheduleTable,
   siteTable,
   usageTable,
   type LifecycleTable,
@@ -146,6 +148,7 @@ export class StreamMetadata {
   readonly rateLimits: RateLimitTable;
   readonly sites: SiteTable;
   readonly snapshots: SnapshotTable;
+  readonly schedules: ScheduleTable;
   readonly blobs: BlobLedger;
   readonly leases: { readonly records: LeasedRecords; readonly holds: ChangeHolds };
   /** Whether there is room for more metadata: asked before a body is taken. */
@@ -202,6 +205,7 @@ export class StreamMetadata {
     this.rateLimits = rateLimitTable(tables);
     this.sites = siteTable(tables);
     this.snapshots = new SnapshotTable({ ...parts, ...tables, barrier: () => this.#catchUp() });
+    this.schedules = scheduleTable(tables, room);
     this.blobs = new BlobLedger({ ...parts, ...tables });
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
     const following = {

@@ -8,7 +8,7 @@
 //   s.<bucket id>.<snapshot number>.<key>        _m.snapshot.<number>, _m.snapshot-counter
 //   _x.<write id> (orphan marks)                 _w.<store id> (earlier versions only)
 //   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster
-//   _m.quota.<account>, _m.rate.<account>, _m.site.<name>
+//   _m.quota.<account>, _m.rate.<account>, _m.site.<name>, _m.schedule.<account>.<name>
 //
 // In a name, '/' becomes '.', `[A-Za-z0-9_-]` stay as they are, every other UTF-8 byte becomes `=HH`, and an
 // empty segment becomes `=`. The encoding is injective and keeps directories as subject prefixes. It turns
@@ -69,6 +69,7 @@ const QUOTAS = `${NOTES}quota.`;
 const RATE_LIMITS = `${NOTES}rate.`;
 const SITES = `${NOTES}site.`;
 const SNAPSHOTS = `${NOTES}snapshot.`;
+const SCHEDULES = `${NOTES}schedule.`;
 
 /** Every note of the cluster about itself. */
 export const ALL_NOTES: readonly string[] = [`${WITNESSES}>`, `${NOTES}>`];
@@ -265,11 +266,17 @@ export function siteNameOf(subject: string): string | undefined {
   return subject.startsWith(SITES) ? decodeName(subject.slice(SITES.length))?.toString('utf8') : undefined;
 }
 
+export function scheduleSubject(account: string, name: string): string {
+  return `${SCHEDULES}${encodeName(account)}.${encodeName(name)}`;
+}
+
+export const isScheduleSubject = (subject: string): boolean => subject.startsWith(SCHEDULES);
+
 /** Notes that an operator has set. Unlike the others, they belong in backups. */
 export const isOperatorNote = (subject: string): boolean =>
   subject === CLUSTER_SUBJECT ||
   subject === SNAPSHOT_COUNTER_SUBJECT ||
-  [QUOTAS, RATE_LIMITS, SITES, SNAPSHOTS].some((start) => subject.startsWith(start));
+  [QUOTAS, RATE_LIMITS, SITES, SCHEDULES, SNAPSHOTS].some((start) => subject.startsWith(start));
 
 /** Where a write is marked as an orphan (blob-ledger.ts). */
 export function orphanMarkSubject(write: WriteId): string {

@@ -32,6 +32,7 @@ import { predastoreVersion } from '../../platform/version.ts';
 import type { AccessLog } from './start-access-log.ts';
 import type { Identities } from './start-identities.ts';
 import type { Stores } from './start-objects.ts';
+import { snapshotParts, withScheduler } from './start-snapshot-schedules.ts';
 
 interface ServerPlan {
   readonly config: Config;
@@ -61,7 +62,10 @@ export interface ServicePlan extends ServerPlan {
   readonly rateLimits: NonNullable<ServiceParts['rateLimits']>;
 }
 
-export function startService(plan: ServicePlan, runtime: Runtime): Promise<OperationServer> {
+export async function startService(
+  plan: ServicePlan,
+  runtime: Runtime,
+): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
   const { config, stores } = plan;
   const parts: ServiceParts & ClusterSource = {
     ...stores,
@@ -92,6 +96,7 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
     sites: plan.sites,
     explicitReplicaPermission: config.s3.explicitReplicaPermission,
     usage: plan.usage,
+    snapshots: snapshotParts(plan.metadata),
     rateLimits: plan.rateLimits,
   };
   const table = withNoEffectWarnings(createService(parts), {
@@ -105,7 +110,7 @@ export function startService(plan: ServicePlan, runtime: Runtime): Promise<Opera
   plan.accessLog.deliverWith(logDelivery(checked.PutObject));
   // What was done while there was room is answered again without any.
   const answered = withIdempotency(checked, startAnswerBook(plan, runtime));
-  return serve(plan, withAccessLog(answered, plan.accessLog), runtime);
+  return withScheduler(await serve(plan, withAccessLog(answered, plan.accessLog), runtime), parts, runtime);
 }
 
 /**

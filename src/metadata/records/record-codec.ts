@@ -28,6 +28,7 @@ import type {
   UploadRecord,
 } from '../../contracts/records.ts';
 import { siteFields, type SiteRecord } from '../../contracts/sites.ts';
+import { scheduleFields, type ScheduleRecord } from '../../contracts/snapshot-schedules.ts';
 import {
   anyFields,
   checked,
@@ -71,6 +72,7 @@ export function encodeRecord(
     | QuotaRecord
     | RateLimitRecord
     | RingRecord
+    | ScheduleRecord
     | SiteRecord
     | SuccessionRecord
     | TruncationRecord
@@ -266,6 +268,8 @@ export const decodeQuota = (bytes: Uint8Array) =>
 export const decodeRateLimit = (bytes: Uint8Array) =>
   (decode('rate limit', fields({ rateLimit }, {}), bytes) as RateLimitRecord).rateLimit;
 export const decodeSite = (bytes: Uint8Array) => decode('site', siteFields, bytes) as SiteRecord;
+export const decodeSchedule = (bytes: Uint8Array) =>
+  decode('snapshot schedule', scheduleFields, bytes) as ScheduleRecord;
 
 /** The record in these bytes: `check` takes it, and `read` makes something of it. */
 export function decode(

@@ -14,11 +14,13 @@ import type {
   RingRecord,
 } from '../../contracts/records.ts';
 import type { SiteRecord } from '../../contracts/sites.ts';
+import type { ScheduleRecord } from '../../contracts/snapshot-schedules.ts';
 import type { Versioned } from '../log/commits.ts';
 import * as codec from '../records/record-codec.ts';
 import { SnapshotCatalog } from '../snapshots/snapshot-catalog.ts';
 import {
   CLUSTER_SUBJECT,
+  isScheduleSubject,
   kmsKeyOf,
   parseSubject,
   quotaAccount,
@@ -51,6 +53,8 @@ export class DecodedTables {
   /** By name. */
   readonly sites: DecodedRows<SiteRecord>;
   readonly snapshots: SnapshotCatalog;
+  /** By subject. */
+  readonly schedules: DecodedRows<ScheduleRecord>;
   readonly #nodes: DecodedRows<NodeRecord>;
   readonly #rings: DecodedRows<RingRecord>;
   readonly #cluster: DecodedRows<ClusterRecord>;
@@ -77,6 +81,7 @@ export class DecodedTables {
     this.sites = table({ decode: codec.decodeSite, keepsLastOnDamage: true });
     this.snapshots = new SnapshotCatalog(onDamage);
     this.#tables.push(this.snapshots);
+    this.schedules = table({ decode: codec.decodeSchedule });
     this.#nodes = table({ decode: codec.decodeNode });
     this.#rings = table({ decode: codec.decodeRing, keepsLastOnDamage: true });
     this.#cluster = table({ decode: codec.decodeCluster, keepsLastOnDamage: true });
@@ -144,6 +149,7 @@ export class DecodedTables {
     if (site !== undefined) this.sites.take(site, row);
     const snapshot = snapshotNumberOf(subject);
     if (snapshot !== undefined) this.snapshots.take(snapshot, row);
+    if (isScheduleSubject(subject)) this.schedules.take(subject, row);
   }
 
   #take(name: RecordName, subject: string, row: Buffer | undefined): void {
