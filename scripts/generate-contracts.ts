@@ -1,4 +1,4 @@
-// Writes what the source declares: schemas/ and subjects/ from its operations, and tables in docs/ from its settings, flags and metrics.
+// Writes what the source declares: schemas/ and subjects/ from its operations, and tables in docs/ from its settings and metrics.
 // With --check it writes nothing and fails on drift.
 
 import { readFile, writeFile } from 'node:fs/promises';

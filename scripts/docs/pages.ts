@@ -1,9 +1,7 @@
-// The parts of docs/ that the source itself says: settings, flags, metrics, operations. They stand between two marks in their page.
+// Generates the lists of settings, metrics and operations in docs/. Each is between two marks in its page.
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { columns } from '../../src/cli/help.ts';
-import { S3D_OPTIONS } from '../../src/cli/s3d-flags.ts';
 import type { Options, Settings } from '../../src/config/schema.ts';
 import { SETTINGS } from '../../src/config/settings/config-file.ts';
 import { operationNames, operations } from '../../src/contracts/operations.ts';
@@ -11,10 +9,7 @@ import { operationNames, operations } from '../../src/contracts/operations.ts';
 /** The pages as they should be, by file. */
 export async function renderPages(root: string): Promise<ReadonlyMap<string, string>> {
   const parts = {
-    'docs/configuration.md': {
-      settings: settingLists(),
-      flags: `\`\`\`text\n${columns(S3D_OPTIONS)}\n\`\`\`\n`,
-    },
+    'docs/configuration.md': { settings: settingLists() },
     'docs/monitoring.md': { metrics: await metricList(root) },
     'docs/s3-compatibility.md': { operations: operationLists() },
   };
@@ -86,7 +81,10 @@ async function metricList(root: string): Promise<string> {
   );
   const items = sources
     .flatMap((source) => [...source.matchAll(METRIC)])
-    .map(([, kind = '', name = '', , help = '']) => `\`${name}\` (${kind}): ${help.replace(/\.$/, '')}.`);
+    .map(([, kind = '', name = '', , help = '']) => {
+      const implied = name.endsWith('_total') ? 'counter' : 'gauge';
+      return `\`${name}\`${kind === implied ? '' : ` (${kind})`}: ${help.replace(/\.$/, '')}.`;
+    });
   return list(items.sort());
 }
 

@@ -8,7 +8,7 @@ import { nearestWord } from '../core/nearest-word.ts';
 import { namesOf, parseOptions, suggest, misuse, type Flags, type FlagsOf, type Options } from './command.ts';
 import { columns, commandList } from './help.ts';
 
-export const S3D_OPTIONS = {
+const S3D_OPTIONS = {
   '--config FILE': 'cluster configuration (TOML)',
   '--config-dir DIR':
     'without --config: run the node that `predastore init` or `join`\nhas set up in DIR; default /etc/predastore',
