@@ -17,7 +17,7 @@ import type { SignatureV2Use } from '../auth/sigv2.ts';
 import { SignatureVerifier, UNSIGNED_PAYLOAD, type Authentication } from '../auth/sigv4.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { isS3Error, S3Error, type S3ErrorDetail } from '../contracts/s3-errors.ts';
-import { bucketNameProblem } from '../core/bucket-name.ts';
+import { isReadableBucketName } from '../contracts/snapshot-buckets.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { BODY_IDLE_TIMEOUT_MS } from '../core/limits.ts';
 import type { PressureGauge } from '../platform/pressure.ts';
@@ -434,7 +434,7 @@ function attributesOf({ operation, method, bucket, requestId }: InFlight, status
     'http.response.status_code': status,
     'aws.request_id': requestId,
     // An invalid name can be a presigned URL whose `?` was encoded.
-    ...(bucketNameProblem(bucket) === undefined && { 'aws.s3.bucket': bucket }),
+    ...(isReadableBucketName(bucket) && { 'aws.s3.bucket': bucket }),
   };
 }
 
@@ -460,8 +460,7 @@ function checkAccess(operation: Operation, target: RequestTarget, authentication
   // No policy of a bucket that does not exist can allow it.
   if (authentication.kind === 'anonymous' && operation.name === 'CreateBucket')
     throw new S3Error('AccessDenied', 'Anonymous users cannot invoke this API. Please authenticate.');
-  const problem = bucketNameProblem(target.bucket);
-  if (problem !== undefined) {
+  if (!isReadableBucketName(target.bucket)) {
     throw new S3Error('InvalidBucketName', undefined, { fields: { BucketName: target.bucket } });
   }
 }

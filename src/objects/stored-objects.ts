@@ -1,7 +1,9 @@
 // Builds the ObjectStore by binding each operation to the module that implements it.
 
+import { isSnapshotBucket } from '../contracts/snapshot-buckets.ts';
 import { listPage } from './read/find-record.ts';
 import { EarlyReads, getObject, headObject, type ReadContext } from './read/get-object.ts';
+import { listSnapshot, listSnapshotVersions } from './read/snapshot-records.ts';
 import { putObject } from './write/put-object.ts';
 import { removeObject } from './commit/remove-object.ts';
 import { reviseObject } from './commit/revise-object.ts';
@@ -15,9 +17,14 @@ export function createObjectStore(context: ReadContext): ObjectStore {
     head: (request) => headObject(context, request),
     remove: (request) => removeObject(context, request),
     revise: (request) => reviseObject(context, request),
-    list: (request) => listPage(context, request, context.metadata.objects),
+    list: (request) =>
+      isSnapshotBucket(request.bucket)
+        ? listSnapshot(context, request.bucket, request)
+        : listPage(context, request, context.metadata.objects),
     listVersions: (request) => listPage(context, request, context.metadata.versions),
     listVersionsBriefly: (request) =>
-      listPage(context, request, { list: context.metadata.versions.listBriefly }),
+      isSnapshotBucket(request.bucket)
+        ? listSnapshotVersions(context, request.bucket, request)
+        : listPage(context, request, { list: context.metadata.versions.listBriefly }),
   };
 }

@@ -8,6 +8,7 @@ import type { RateLimitTable } from '../contracts/rate-limits.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import { isS3Error } from '../contracts/s3-errors.ts';
 import type { OutgoingBody } from '../core/body.ts';
+import { isSnapshotBucketName } from '../contracts/snapshot-buckets.ts';
 import { errorCodeOf } from '../core/errors.ts';
 import { RequestMeter, type MeterParts } from './request-meter.ts';
 
@@ -56,6 +57,8 @@ export class RateLimiter {
     if (isInternal(origin)) return false;
     const { table } = this.#parts;
     const { Bucket: name, CopySource: source } = parameters;
+    // The limits of a snapshot are those of its source, which is known only after the name is resolved.
+    if (typeof name === 'string' && isSnapshotBucketName(name)) return true;
     const bucket = typeof name === 'string' ? table.bucket(name) : undefined;
     // The bucket of a copy's source is known only after parsing.
     if (bucket?.settings?.rateLimit !== undefined || source !== undefined) return true;

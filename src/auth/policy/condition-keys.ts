@@ -19,6 +19,9 @@ interface KeyRule {
   readonly addresses?: true;
 }
 
+/** An extension: whether the request reads a snapshot of the bucket. */
+export const IS_SNAPSHOT_KEY = 'predastore:issnapshot';
+
 const LISTINGS = ['s3:listbucket', 's3:listbucketversions'];
 const ACL_WRITES = [
   's3:createbucket',
@@ -82,6 +85,7 @@ const RULES: ReadonlyMap<string, KeyRule> = new Map([
   ),
   ...known(true, undefined, 'aws:sourcearn', 'aws:sourceaccount', 'aws:principalisawsservice'),
   ...known(true, undefined, 'aws:principalservicename', 'aws:principalservicenameslist'),
+  ...known(true, undefined, IS_SNAPSHOT_KEY),
   ['aws:sourceip', { supported: true, addresses: true }],
   // Without `addresses`: a stored policy with a malformed address here must stay readable.
   ...known(true, undefined, 'aws:sourcevpc', 'aws:sourcevpce', 'aws:vpcsourceip'),

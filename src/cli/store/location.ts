@@ -1,7 +1,7 @@
 // Parses a command-line location, `photos/2026/cat.jpg` or `s3://photos/2026/cat.jpg`, into bucket and key.
 
 import { basename } from 'node:path';
-import { isBucketName } from '../../core/bucket-name.ts';
+import { isReadableBucketName } from '../../contracts/snapshot-buckets.ts';
 import { misuse } from '../command.ts';
 
 export interface Location {
@@ -15,7 +15,7 @@ export function parseLocation(text: string | undefined, what: string): Location 
   const path = text.replace(/^s3:\/\//, '').replace(/^\//, '');
   const slash = path.indexOf('/');
   const bucket = slash < 0 ? path : path.slice(0, slash);
-  if (!isBucketName(bucket)) throw misuse(`"${bucket}" in "${text}" is not the name of a bucket`);
+  if (!isReadableBucketName(bucket)) throw misuse(`"${bucket}" in "${text}" is not the name of a bucket`);
   return { bucket, key: slash < 0 ? '' : path.slice(slash + 1) };
 }
 

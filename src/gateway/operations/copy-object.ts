@@ -4,7 +4,7 @@ import { invalidSource, parseCopySource } from '../../contracts/copy-source.ts';
 import { contentHeaders } from '../../contracts/members.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { invalidArgument } from '../../contracts/s3-errors.ts';
-import { bucketNameProblem } from '../../core/bucket-name.ts';
+import { isReadableBucketName } from '../../contracts/snapshot-buckets.ts';
 import { declaredReply } from '../declared-operation.ts';
 import { readFields } from '../field-codec.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
@@ -45,8 +45,7 @@ function checkedSource(header: string | undefined): string {
   // An empty header counts as none where a request is read.
   const source = (header ?? '').replaceAll('+', '%20');
   const { bucketName, key } = parseCopySource(source);
-  if (bucketNameProblem(bucketName) !== undefined)
-    throw invalidSource('Invalid copy source bucket name', source);
+  if (!isReadableBucketName(bucketName)) throw invalidSource('Invalid copy source bucket name', source);
   checkKey(key);
   return source;
 }

@@ -6,8 +6,10 @@ import { JsonLines } from '../../access-log/json-lines.ts';
 import { LogQueues } from '../../access-log/log-queues.ts';
 import { answerFlushRequests, flushPeers, type Peers } from '../../access-log/peer-flush.ts';
 import type { AccessSink } from '../../access-log/service-calls.ts';
+import { createSnapshotBuckets } from '../../buckets/snapshot-buckets.ts';
 import type { LogDelivery } from '../../contracts/access-log.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
+import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { isPredastoreError, PredastoreError } from '../../core/errors.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../platform/clock.ts';
@@ -20,7 +22,7 @@ export interface AccessLogPlan {
   /** A path, or `-` for standard output; absent: none. */
   readonly file: string | undefined;
   /** Absent: this process has no view of the buckets, and logs into none. */
-  readonly metadata?: Pick<MetadataPlane, 'viewedBucket' | 'usage'>;
+  readonly metadata?: Pick<MetadataPlane, 'viewedBucket' | 'usage' | 'snapshots'>;
   readonly peers?: Peers;
 }
 
@@ -45,7 +47,8 @@ export function startAccessLog({ file, metadata, peers }: AccessLogPlan, runtime
     logger,
     metrics,
   });
-  const addToBuckets = metadata && bucketLogWriter((name) => bucketIn(metadata, name), queues);
+  const bucketOf = metadata && loggedBuckets(metadata);
+  const addToBuckets = bucketOf && bucketLogWriter(bucketOf, queues);
   const flush = (): Promise<void> => settledWithin(clock, FLUSH_LIMIT_MS, queues.flush());
   const stopAnswering = peers && answerFlushRequests(peers, flush, logger);
   const flushCluster = async (): Promise<void> => {
@@ -60,8 +63,7 @@ export function startAccessLog({ file, metadata, peers }: AccessLogPlan, runtime
       if (record.via !== 'gateway') json?.add(record);
       addToBuckets?.(record);
     },
-    isLogged: (bucket) =>
-      json !== undefined || (metadata && bucketIn(metadata, bucket))?.settings?.logging !== undefined,
+    isLogged: (bucket) => json !== undefined || bucketOf?.(bucket)?.settings?.logging !== undefined,
     deliverWith: (delivery) => {
       deliver = delivery;
     },
@@ -74,13 +76,20 @@ export function startAccessLog({ file, metadata, peers }: AccessLogPlan, runtime
   };
 }
 
-function bucketIn(metadata: Pick<MetadataPlane, 'viewedBucket'>, name: string): BucketRecord | undefined {
-  try {
-    return metadata.viewedBucket(name)?.record;
-  } catch (error) {
-    // The view is unusable or corrupt, which it reports itself. The node refuses the bucket's requests
-    // meanwhile.
-    if (isPredastoreError(error)) return undefined;
-    throw error;
-  }
+/** Finds the bucket whose log takes a request. For a snapshot, that is its source. */
+function loggedBuckets(
+  metadata: NonNullable<AccessLogPlan['metadata']>,
+): (name: string) => BucketRecord | undefined {
+  // The region applies only to deleted buckets, which have no log.
+  const snapshots = createSnapshotBuckets(metadata, '');
+  return (name) => {
+    try {
+      return isSnapshotBucketName(name) ? snapshots.viewed(name) : metadata.viewedBucket(name)?.record;
+    } catch (error) {
+      // The view is unusable or corrupt, which it reports itself. The node refuses the bucket's requests
+      // meanwhile.
+      if (isPredastoreError(error)) return undefined;
+      throw error;
+    }
+  };
 }

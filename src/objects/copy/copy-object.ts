@@ -15,6 +15,7 @@ import { findSource, letGo, openSource, waitForLeases } from '../read/read-sourc
 import { versionName } from '../../metadata/subjects.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
+import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import type { DigestAlgorithm } from '../../core/body.ts';
 import type { CopyOutcome, CopyRequest, CopySource, SourceRefusal } from '../multipart/multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -79,6 +80,12 @@ async function tryToCopy(
 }
 
 function isUnchanged({ metadata }: ObjectContext, request: CopyRequest, source: FoundRecord): boolean {
+  const { bucket, key } = request.source;
+  if (isSnapshotBucket(bucket))
+    return metadata.snapshots.isUnchanged(
+      { snapshot: bucket.snapshot, bucketId: bucket.id, key },
+      source.revision,
+    );
   const archivedAs = source.isCurrent ? undefined : versionName(source.record);
   return metadata.objects.isUnchanged(addressOf(request.source), source.revision, archivedAs);
 }
@@ -103,7 +110,7 @@ function isPointless(context: ObjectContext, request: CopyRequest): boolean {
 }
 
 function isOntoItself({ bucket, key, source }: CopyRequest): boolean {
-  return source.bucket.id === bucket.id && source.key === key;
+  return source.bucket.id === bucket.id && source.key === key && !isSnapshotBucket(source.bucket);
 }
 
 function copyOf(

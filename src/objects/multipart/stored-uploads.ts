@@ -2,6 +2,7 @@
 // ListParts) are implemented here, and the others in modules of their own.
 
 import { listPage } from '../read/find-record.ts';
+import { listSnapshotUploads } from '../read/snapshot-records.ts';
 import { completeUpload } from './complete-upload.ts';
 import { copyObject, copyThrough } from '../copy/copy-object.ts';
 import { reencryptObject } from '../copy/reencrypt-object.ts';
@@ -21,6 +22,7 @@ import { newKeyRecord } from '../customer-key.ts';
 import { bucketSurvivedCommit } from '../commit/bucket-condition.ts';
 import { commitUploadWithinQuota } from '../commit/within-quota.ts';
 import type { UploadRecord } from '../../contracts/records.ts';
+import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 
 const CHANCE_BYTES = 8;
 
@@ -32,7 +34,10 @@ export function createMultipartStore(context: ObjectContext): MultipartStore {
     complete: (request) => completeUpload(context, request),
     abort: (request) => abortUpload(context, request),
     listParts: (request, after, limit) => listParts(context, request, after, limit),
-    listUploads: (request) => listPage(context, request, context.metadata.uploads),
+    listUploads: (request) =>
+      isSnapshotBucket(request.bucket)
+        ? listSnapshotUploads(context, request.bucket)
+        : listPage(context, request, context.metadata.uploads),
     copy: (request, signal) =>
       request.customerKey === undefined && request.source.customerKey === undefined
         ? copyObject(context, request, signal)

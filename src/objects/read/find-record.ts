@@ -1,6 +1,8 @@
 // Looks up the record of a key or of one of its versions, or reports why there is none, and lists records.
 
 import { isLive } from '../commit/next-version.ts';
+import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
+import { assert } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -18,6 +20,7 @@ import type {
   ObjectLocator,
   VersionLocator,
 } from '../object-store.ts';
+import { findInSnapshot } from './snapshot-records.ts';
 
 const LOOKS_MAX = 16;
 /** Most keys have few versions, and a page also has those of keys that begin with this one. */
@@ -33,8 +36,12 @@ export async function findRecord(
   context: ObjectContext,
   object: VersionLocator,
 ): Promise<FoundRecord | NotFound> {
-  const { leased } = object;
+  const { leased, bucket } = object;
   if (leased !== undefined) return { isCurrent: true, record: leased.record, revision: leased.revision };
+  if (isSnapshotBucket(bucket)) {
+    const preserved = await findInSnapshot(context, bucket, object);
+    return 'kind' in preserved ? preserved : { isCurrent: true, ...preserved };
+  }
   const found = await findVersion(context, object);
   if ('kind' in found || isLive(found.record)) return found;
   return { kind: 'delete-marker', marker: found.record, isNamed: object.versionId !== undefined };
@@ -82,8 +89,37 @@ export async function lookUpVersion(
   );
 }
 
+/** The address of a live object. Every commit uses it, so none can reach the source of a snapshot. */
 export function addressOf({ bucket, key }: ObjectLocator): ObjectAddress {
+  assert(!isSnapshotBucket(bucket), 'an object of a snapshot has no live address');
   return { bucketId: bucket.id, key };
+}
+
+/** Where a read found its record: in the live bucket, or in the snapshot with this number. */
+export interface ReadAddress extends ObjectAddress {
+  readonly snapshot?: number;
+}
+
+export function readAddressOf(object: ObjectLocator): ReadAddress {
+  const { bucket, key } = object;
+  return isSnapshotBucket(bucket)
+    ? { snapshot: bucket.snapshot, bucketId: bucket.id, key }
+    : addressOf(object);
+}
+
+/** The record in the local view. `version` names an archived version, of which a snapshot has none. */
+export function peekRecord(
+  { objects, snapshots }: MetadataStore,
+  address: ReadAddress,
+  version: string | undefined,
+): Versioned<ObjectRecord> | undefined {
+  const { snapshot, bucketId, key } = address;
+  if (snapshot === undefined) return objects.peek(address, version);
+  try {
+    return version === undefined ? snapshots.peek({ snapshot, bucketId, key }) : undefined;
+  } catch {
+    return undefined; // as in `objects.peek`: a damaged row gives no hint, and the next lookup reports it
+  }
 }
 
 /** Lists the versions of one key, newest first. */
@@ -111,6 +147,7 @@ export async function listPage<Request extends { readonly bucket: BucketRecord }
   { bucket, ...query }: Request,
   table: { list(query: Omit<Request, 'bucket'> & { readonly bucketId: string }): Promise<Page> },
 ): Promise<ListOutcome<Page>> {
+  assert(!isSnapshotBucket(bucket), 'a snapshot is not listed from the live tables');
   const page = await table.list({ bucketId: bucket.id, ...query });
   // The listing's barrier has passed, so the view knows of a deletion of the bucket that came before it.
   const viewed = metadata.viewedBucket(bucket.name);

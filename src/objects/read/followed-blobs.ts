@@ -5,17 +5,18 @@
 
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
-import type { ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
+import type { Versioned } from '../../metadata/metadata-store.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectContext } from '../object-context.ts';
+import { peekRecord, type ReadAddress } from './find-record.ts';
 import { fateOfShards } from './shard-references.ts';
 
 export class FollowedBlobs {
   readonly #context: ObjectContext;
-  readonly #address: ObjectAddress;
+  readonly #address: ReadAddress;
   #found: Versioned<ObjectRecord>;
 
-  constructor(context: ObjectContext, address: ObjectAddress, found: Versioned<ObjectRecord>) {
+  constructor(context: ObjectContext, address: ReadAddress, found: Versioned<ObjectRecord>) {
     this.#context = context;
     this.#address = address;
     this.#found = found;
@@ -28,9 +29,8 @@ export class FollowedBlobs {
 
   /** Looks for newer blobs in the local view. Returns false if no record of the key has the bytes. */
   refresh(): boolean {
-    const { objects } = this.#context.metadata;
     for (const version of [undefined, versionName(this.#found.record)]) {
-      const found = objects.peek(this.#address, version);
+      const found = peekRecord(this.#context.metadata, this.#address, version);
       if (found === undefined || !haveSameOrigins(found.record.blobs, this.blobs)) continue;
       this.#found = found;
       return true;

@@ -18,7 +18,7 @@
 import { PredastoreError } from '../../core/errors.ts';
 import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlock, unlockObject } from '../customer-key.ts';
-import { addressOf, findRecord } from './find-record.ts';
+import { addressOf, findRecord, readAddressOf } from './find-record.ts';
 import { isLive } from '../commit/next-version.ts';
 import type { CachedReads } from './cache/cached-reads.ts';
 import { openDownload } from './download.ts';
@@ -27,6 +27,7 @@ import { applyRange, rangeOfPart } from './range-header.ts';
 import { FollowedBlobs } from './followed-blobs.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
+import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { FoundObject, GetOutcome, GetRequest, HeadOutcome, ReadRefusal } from '../object-store.ts';
@@ -62,6 +63,7 @@ export async function getObject(
 
 /** Opens the shards of what the local view has, while the leader is asked what there is. */
 function beginEarly(context: ReadContext, request: GetRequest): EarlyRead | undefined {
+  if (isSnapshotBucket(request.bucket)) return undefined;
   const guess = context.metadata.objects.peek(addressOf(request));
   if (guess === undefined || !isAskedFor(request, guess.record)) return undefined;
   const verdict = judge(request, guess);
@@ -96,7 +98,7 @@ async function readFound(
 
 function open(context: ReadContext, request: GetRequest, found: FoundObject): Promise<OpenRange> {
   const { record, range = { start: 0, end: record.size } } = found;
-  const followed = new FollowedBlobs(context, addressOf(request), found);
+  const followed = new FollowedBlobs(context, readAddressOf(request), found);
   const isReplaced = (): boolean => followed.isReplaced();
   // The node's own reads have no admission. They must see what the shards hold.
   const reads = request.admission && context.cachedReads;

@@ -3,7 +3,7 @@
 import { PredastoreError } from '../../core/errors.ts';
 import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlockObject } from '../customer-key.ts';
-import { addressOf, findRecord, type FoundRecord } from './find-record.ts';
+import { findRecord, readAddressOf, type FoundRecord } from './find-record.ts';
 import { FollowedBlobs } from './followed-blobs.ts';
 import { READ_TRIES_MAX } from './get-object.ts';
 import { openRange } from './open-range.ts';
@@ -73,7 +73,7 @@ export async function openSource<R extends { readonly kind: string }>(
     const cipher = await unlockObject(context.kmsSecrets, record, source);
     if (isKeyRefusal(cipher)) return { kind: 'source', refusal: cipher };
     await source.admission?.reserveUpload(copyBytes(lengthBytes), lengthBytes);
-    const followed = new FollowedBlobs(context, addressOf(source), found);
+    const followed = new FollowedBlobs(context, readAddressOf(source), found);
     const opened = await openRange(context, record.blobs, range, followed);
     if (opened.kind !== 'open') continue;
     const body = opened.read(cipher);

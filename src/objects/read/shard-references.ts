@@ -10,8 +10,9 @@ import { LRUCache } from 'lru-cache';
 import { versionName } from '../../metadata/subjects.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
-import type { MetadataStore, ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
+import type { MetadataStore, Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
+import { peekRecord, type ReadAddress } from './find-record.ts';
 
 /**
  * How long downloads share one read of the view. It delays their reaction, so it is far below the reclaim
@@ -41,12 +42,12 @@ const digests = new WeakMap<readonly BlobRecord[], Digest>();
  */
 export function fateOfShards(
   context: ObjectContext,
-  address: ObjectAddress,
+  address: ReadAddress,
   opened: Versioned<ObjectRecord>,
 ): 'kept' | 'reencoded' | 'lost' {
   const { record, revision } = opened;
   try {
-    if (context.metadata.objects.isUnchanged(address, revision)) return 'kept';
+    if (isUnchanged(context.metadata, address, revision)) return 'kept';
     const { shards, writes, origins } = digestOf(record.blobs);
     for (const version of [versionName(record), undefined]) {
       const digest = check(context, address, version)?.digest;
@@ -62,17 +63,17 @@ export function fateOfShards(
 /** The state of an archived version in the local view, or without `version` that of the current record. */
 function check(
   { metadata, clock }: ObjectContext,
-  address: ObjectAddress,
+  address: ReadAddress,
   version: string | undefined,
 ): Check | undefined {
   const checks = checksByStore.get(metadata) ?? new LRUCache<string, Check>({ max: CHECKS_MAX });
   checksByStore.set(metadata, checks);
-  const name = `${address.bucketId} ${version ?? ''} ${address.key}`;
+  const name = `${address.bucketId} ${address.snapshot ?? ''} ${version ?? ''} ${address.key}`;
   const nowMs = clock.monotonicMs();
   const known = checks.get(name);
   if (known !== undefined && known.expiresMs > nowMs) return known;
   checks.delete(name);
-  const isValid = known !== undefined && metadata.objects.isUnchanged(address, known.revision, version);
+  const isValid = known !== undefined && isUnchanged(metadata, address, known.revision, version);
   const found = isValid ? known : read(metadata, address, version);
   if (found === undefined) return undefined;
   const renewed = { ...found, expiresMs: nowMs + CHECK_LIFETIME_MS };
@@ -80,12 +81,22 @@ function check(
   return renewed;
 }
 
-function read(
+/** Always false for a snapshot, whose record must be read to learn its revision. */
+function isUnchanged(
   { objects }: MetadataStore,
-  address: ObjectAddress,
+  address: ReadAddress,
+  revision: number,
+  version?: string,
+): boolean {
+  return address.snapshot === undefined && objects.isUnchanged(address, revision, version);
+}
+
+function read(
+  metadata: MetadataStore,
+  address: ReadAddress,
   version: string | undefined,
 ): Omit<Check, 'expiresMs'> | undefined {
-  const found = objects.peek(address, version);
+  const found = peekRecord(metadata, address, version);
   return found && { revision: found.revision, digest: digestOf(found.record.blobs) };
 }
 

@@ -12,6 +12,7 @@
 import type { CallContext, OperationCall } from '../../bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import type { BucketRecord, KmsUse, ObjectRecord } from '../../contracts/records.ts';
+import { isSnapshotBucket, isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { isBucketName } from '../../core/bucket-name.ts';
 import {
   authorize,
@@ -28,6 +29,8 @@ import { endpointPolicyOf } from '../../auth/policy/endpoint-policy.ts';
 import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../auth/policy/principal.ts';
 import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
+import { decidingRecords } from '../snapshot-reads/current-grants.ts';
+import { requireSnapshotRead, resolveReadable, sourceNameOf } from '../snapshot-reads/snapshot-names.ts';
 import { accessDenied } from './access-denied.ts';
 import { requestValuesOf, type KeyUse, encryptionOfUpload, kmsKeyOfWrite } from './request-values.ts';
 import { isAclWaived, requiredActions } from './required-actions.ts';
@@ -46,8 +49,19 @@ export async function authorizeBucket(
   request: BucketRequest,
   action: string,
 ): Promise<BucketRecord> {
-  requireBucketName(request.Bucket);
-  return admit(parts, call, { request, action, bucket: await parts.buckets.resolve(request.Bucket) });
+  requireNameFor(call, request.Bucket);
+  return admit(parts, call, { request, action, bucket: await resolveReadable(parts, request.Bucket) });
+}
+
+/** Authorizes reading the source of a copy, which may be in a snapshot although the operation writes. */
+export async function authorizeSourceBucket(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: BucketRequest,
+): Promise<BucketRecord> {
+  if (!isSnapshotBucketName(request.Bucket)) requireBucketName(request.Bucket);
+  const bucket = await resolveReadable(parts, request.Bucket);
+  return admit(parts, call, { request, action: 's3:GetObject', bucket });
 }
 
 /** Like `authorizeBucket`, but with an up-to-date record, for operations on the bucket itself. */
@@ -57,6 +71,8 @@ export async function authorizeCurrentBucket(
   request: BucketRequest,
   action: string,
 ): Promise<BucketRecord> {
+  // Snapshots are only read, and current-view.ts repeats a read that was answered from an outdated view.
+  if (isSnapshotBucketName(request.Bucket)) return authorizeBucket(parts, call, request, action);
   requireBucketName(request.Bucket);
   return admit(parts, call, { request, action, bucket: await parts.buckets.head(request.Bucket) });
 }
@@ -78,8 +94,12 @@ export async function authorizeOwnBucket(
 }
 
 /** Resolves the bucket without authorizing anything. The caller then checks each key (`isAllowedOnKey`). */
-export async function findBucket(parts: ServiceParts, request: BucketRequest): Promise<BucketRecord> {
-  requireBucketName(request.Bucket);
+export async function findBucket(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: BucketRequest,
+): Promise<BucketRecord> {
+  requireNameFor(call, request.Bucket);
   const bucket = await parts.buckets.resolve(request.Bucket);
   if (bucket === undefined) throw noSuchBucket(request.Bucket);
   requireExpectedOwner(bucket, request);
@@ -167,6 +187,11 @@ export function requireBucketName(name: string): void {
     throw new S3Error('InvalidBucketName', undefined, { fields: { BucketName: name } });
 }
 
+function requireNameFor({ operation }: OperationCall, name: string): void {
+  if (isSnapshotBucketName(name)) requireSnapshotRead(operation, name);
+  else requireBucketName(name);
+}
+
 export function noSuchBucket(name: string): S3Error {
   return new S3Error('NoSuchBucket', undefined, { fields: { BucketName: name } });
 }
@@ -241,8 +266,9 @@ export async function concealed(
   // AWS's websites answer 404 to any caller who could read the key. The headers would reveal a deleted key.
   if (call.context.origin?.website === true)
     return new S3Error(error.code, error.message, { fields: error.fields }, error);
-  const bucket = await parts.buckets.resolve(bucketName);
-  if (bucket === undefined) return error;
+  const bucket = await resolveReadable(parts, bucketName);
+  // The snapshot was deleted during the request, and the caller's right to list it is unknown.
+  if (bucket === undefined) return isSnapshotBucketName(bucketName) ? noSuchBucket(bucketName) : error;
   const refusal = await refusalOnKey(parts, call, bucket, { action: 's3:ListBucket', Prefix: key });
   return refusal === undefined ? error : accessDenied(refusal, error);
 }
@@ -387,6 +413,13 @@ async function refusalOfObject(
   question: Question,
 ): Promise<AccessRequest | undefined> {
   const object = await storedObject(parts, call, question);
+  const { bucket } = question;
+  if (object !== undefined && isSnapshotBucket(bucket)) {
+    const records = await decidingRecords(parts.objects, bucket, String(question.request['Key']), object);
+    return records
+      .map((one) => questionOf(parts, call, question, one))
+      .find((one) => authorize(one) !== 'allow');
+  }
   const asked = questionOf(parts, call, question, object);
   if (authorize(asked) === 'allow') return undefined;
   if (object !== undefined || endpointVerdict(asked) !== 'allow') return asked;
@@ -471,6 +504,7 @@ function valuesOf(
     region: parts.region,
     nowMs: parts.nowMs(),
     writtenUnder: () => kmsKeyOfWrite(parts, sources),
+    sourceNameOf: (name) => sourceNameOf(parts, name),
   });
 }
 

@@ -6,8 +6,10 @@ import type { BucketAccess } from '../../auth/bucket-access.ts';
 import { mayAllowAnonymous } from '../../auth/policy/statement.ts';
 import { operations, type OperationName } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import type { ServiceParts } from '../handler.ts';
 import { currentBucket } from '../bucket-settings.ts';
+import { requireSnapshotRead } from '../snapshot-reads/snapshot-names.ts';
 import { accessOf } from './access.ts';
 import { NEEDS_ACCOUNT } from './guards.ts';
 
@@ -18,6 +20,7 @@ export async function admitAnonymousDocument(
 ): Promise<void> {
   const message = NEEDS_ACCOUNT.get(operation);
   if (message !== undefined) throw new S3Error('AccessDenied', message);
+  if (isSnapshotBucketName(bucketName)) requireSnapshotRead(operation, bucketName);
   // Not `resolve`: the policy may have been set a moment ago, through another node.
   const access = accessOf(parts, await currentBucket(parts, bucketName));
   const action = (operations[operation].action ?? '').toLowerCase();

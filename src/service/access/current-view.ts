@@ -12,6 +12,7 @@
 import type { OperationCall, OperationHandler, OperationReply } from '../../bus/rpc/operation.ts';
 import { operations } from '../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { leasing } from '../fast-reads/leased-reads.ts';
 import {
   discardReply,
@@ -31,8 +32,8 @@ export function withCurrentView(parts: ServiceParts, table: OperationTable): Ope
   return mapHandlers(table, (handler, name) => {
     const { readOnly, queueGroup } = operations[name];
     if (leases !== undefined && (name === 'GetObject' || name === 'HeadObject'))
-      return leasing(leases.records, handler, reading(view, handler));
-    if (!name.startsWith('Admin')) return readOnly ? reading(view, handler) : writing(view, handler);
+      return leasing(leases.records, handler, reading(parts, view, handler));
+    if (!name.startsWith('Admin')) return readOnly ? reading(parts, view, handler) : writing(view, handler);
     // Reports, and what is asked of every node, must also work while the metadata is unavailable.
     return readOnly || queueGroup === undefined ? handler : operating(parts, view, handler);
   });
@@ -69,22 +70,22 @@ function operating(parts: ServiceParts, view: LocalView, handler: OperationHandl
   };
 }
 
-function reading(view: LocalView, handler: OperationHandler): OperationHandler {
+function reading(parts: ServiceParts, view: LocalView, handler: OperationHandler): OperationHandler {
   return async (call) => {
     const barrier = view.barrier();
-    const before = accessStateOf(view, call);
+    const before = accessStateOf(parts, view, call);
     let reply: OperationReply;
     try {
       reply = await handler(call);
     } catch (error) {
       if (!isRefusal(error)) throw error;
       await barrier.pass();
-      if (accessStateOf(view, call) === before) throw error;
+      if (accessStateOf(parts, view, call) === before) throw error;
       return handler(call);
     }
     try {
       await barrier.pass();
-      if (accessStateOf(view, call) === before) return reply;
+      if (accessStateOf(parts, view, call) === before) return reply;
     } catch (error) {
       await discardReply(reply);
       throw error;
@@ -94,9 +95,13 @@ function reading(view: LocalView, handler: OperationHandler): OperationHandler {
   };
 }
 
-function accessStateOf(view: LocalView, call: OperationCall): string {
+/** The state of a snapshot is that of its source bucket. It also changes when the snapshot is deleted. */
+function accessStateOf({ snapshotBuckets }: ServiceParts, view: LocalView, call: OperationCall): string {
   const { Bucket: bucket } = call.parameters;
-  return view.accessState(typeof bucket === 'string' ? bucket : '', accessKeyIdOf(call));
+  const name = typeof bucket === 'string' ? bucket : '';
+  if (!isSnapshotBucketName(name)) return view.accessState(name, accessKeyIdOf(call));
+  const source = snapshotBuckets?.viewed(name);
+  return `${source?.id ?? ''} ${view.accessState(source?.name ?? '', accessKeyIdOf(call))}`;
 }
 
 /** The last part of the caller's ARN. For an access key that was created at run time, that is its id. */

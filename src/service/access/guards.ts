@@ -6,9 +6,10 @@ import type { OperationCall } from '../../bus/rpc/operation.ts';
 import { parseCopySource } from '../../contracts/copy-source.ts';
 import { type OperationName, operations } from '../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
-import { isBucketName } from '../../core/bucket-name.ts';
+import { isReadableBucketName } from '../../contracts/snapshot-buckets.ts';
 import { withHeldReplies } from '../fast-reads/held-replies.ts';
 import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
+import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
 import { concealed, type Hidden } from './access.ts';
 import { withCurrentView } from './current-view.ts';
 
@@ -77,8 +78,8 @@ async function isCharged(parts: ServiceParts, { context, parameters }: Operation
   const { Bucket: bucket, CopySource: source } = parameters;
   const names = [bucket, typeof source === 'string' ? parseCopySource(source).bucketName : undefined];
   for (const name of names) {
-    if (typeof name !== 'string' || !isBucketName(name)) continue;
-    const record = await parts.buckets.resolve(name);
+    if (typeof name !== 'string' || !isReadableBucketName(name)) continue;
+    const record = await resolveReadable(parts, name);
     if (record?.settings?.requestPayment === undefined || record.account === context.accountId) continue;
     if (parts.everyAccountPrincipals?.has(context.principalArn ?? '') !== true) return true;
   }

@@ -7,7 +7,9 @@ import type { CallContext } from '../../bus/rpc/operation.ts';
 import { parseCopySource } from '../../contracts/copy-source.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
+import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import type { Identity } from '../../auth/identity.ts';
+import { IS_SNAPSHOT_KEY } from '../../auth/policy/condition-keys.ts';
 import type { RequestValue, RequestValues } from '../../auth/policy/pattern.ts';
 import { parseTagging } from '../tagging/tags.ts';
 import { DAY_MS } from '../../platform/clock.ts';
@@ -30,6 +32,8 @@ export interface ValueSources {
   readonly keyUse?: KeyUse;
   /** The ARN of the KMS key that would encrypt the write. */
   readonly writtenUnder?: () => string | undefined;
+  /** Maps the name of a snapshot to that of its source bucket, which is the name that policies use. */
+  readonly sourceNameOf?: (bucketName: string) => string;
 }
 
 export interface KeyUse {
@@ -92,6 +96,7 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['aws:requestedregion', ({ region }) => region],
   ['aws:resourceaccount', ({ bucket }) => bucket?.account],
   ['s3:resourceaccount', ({ bucket }) => bucket?.account],
+  [IS_SNAPSHOT_KEY, ({ bucket }) => flag(bucket !== undefined && isSnapshotBucket(bucket))],
   ['s3:authtype', ({ context }) => context.origin?.authType],
   [
     's3:signatureversion',
@@ -110,7 +115,7 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['s3:x-amz-grant-write-acp', parameter('GrantWriteACP')],
   ['s3:x-amz-grant-full-control', parameter('GrantFullControl')],
   ['s3:versionid', parameter('VersionId')],
-  ['s3:x-amz-copy-source', ({ request }) => copySourceOf(request['CopySource'])],
+  ['s3:x-amz-copy-source', copySourceOf],
   ['s3:x-amz-metadata-directive', parameter('MetadataDirective')],
   ['s3:x-amz-storage-class', parameter('StorageClass')],
   ['s3:if-match', parameter('IfMatch')],
@@ -172,11 +177,12 @@ function principalTypeOf(identity: Identity | undefined): string {
 }
 
 /** `bucket/key`, decoded, as policies write it. */
-function copySourceOf(value: unknown): string | undefined {
+function copySourceOf({ request, sourceNameOf }: ValueSources): string | undefined {
+  const value = request['CopySource'];
   if (typeof value !== 'string') return undefined;
   try {
     const { bucketName, key } = parseCopySource(value);
-    return `${bucketName}/${key}`;
+    return `${sourceNameOf?.(bucketName) ?? bucketName}/${key}`;
   } catch {
     // The handler rejects it with its own error.
     return value;

@@ -6,7 +6,9 @@ import type { BucketSettings, CorsRule } from '../../contracts/bucket-settings.t
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { CORS_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../core/limits.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { noSuchBucket, requireBucketName } from '../access/access.ts';
+import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
 
 export const corsOperations = (parts: ServiceParts) => ({
   ...onBucket(parts, {
@@ -79,10 +81,10 @@ const ANY_ORIGIN = '*';
 function optionsObject(parts: ServiceParts): TypedHandler<'OptionsObject'> {
   return async (request) => {
     const { Bucket: name, Origin: origin, RequestMethod: method, RequestHeaders: headers = [] } = request;
-    requireBucketName(name);
+    if (!isSnapshotBucketName(name)) requireBucketName(name);
     if (!METHODS.has(method))
       throw new S3Error('BadRequest', `Invalid Access-Control-Request-Method: ${method}`);
-    const bucket = await parts.buckets.resolve(name);
+    const bucket = await resolveReadable(parts, name);
     if (bucket === undefined) throw noSuchBucket(name);
     const rules = bucket.settings?.cors?.CORSRules;
     if (rules === undefined) throw forbidden(request, 'CORSResponse: CORS is not enabled for this bucket.');

@@ -11,6 +11,7 @@ import { isS3Error } from '../../contracts/s3-errors.ts';
 import type { Revealed } from '../../objects/object-store.ts';
 import { accessKeyIdOf, isRefusal } from '../access/current-view.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
+import { sourceNameOf } from '../snapshot-reads/snapshot-names.ts';
 
 type ReplyHolds = NonNullable<ServiceParts['leases']>['holds'];
 
@@ -28,36 +29,48 @@ const LISTINGS: ReadonlySet<string> = new Set<OperationName>([
 const ALREADY_NOTED: ReadonlySet<string> = new Set<OperationName>(['PutObject', 'UploadPart']);
 
 export function withHeldReplies(
-  { leases }: Pick<ServiceParts, 'leases'>,
+  parts: Pick<ServiceParts, 'leases' | 'snapshotBuckets'>,
   table: OperationTable,
 ): OperationTable {
+  const { leases } = parts;
   if (leases === undefined) return table;
+  // A snapshot reveals the objects and settings of its source, and the holds are on the name of the source.
+  const wait: ReplyHolds['wait'] = (revealed) => {
+    const { bucket } = revealed;
+    const source = bucket === undefined ? undefined : sourceNameOf(parts, bucket);
+    return leases.holds.wait(source === bucket ? revealed : { ...revealed, bucket: source });
+  };
   return mapHandlers(table, (handler, name) => {
     const { readOnly, queueGroup } = operations[name];
     // What is asked of every node is about the node itself.
     if (queueGroup === undefined) return handler;
-    return holding(leases.holds, handler, !readOnly && !ALREADY_NOTED.has(name));
+    return holding(leases.holds, wait, handler, !readOnly && !ALREADY_NOTED.has(name));
   });
 }
 
-function holding(holds: ReplyHolds, handler: OperationHandler, mayCommit: boolean): OperationHandler {
+function holding(
+  holds: ReplyHolds,
+  wait: ReplyHolds['wait'],
+  handler: OperationHandler,
+  mayCommit: boolean,
+): OperationHandler {
   return async (call) => {
     let reply: OperationReply;
     try {
       reply = await handler(call);
     } catch (error) {
-      if (isRefusal(error) && holds.isHolding) await waitFor(holds, call, isAboutKmsKey(error));
+      if (isRefusal(error) && holds.isHolding) await waitFor(wait, call, isAboutKmsKey(error));
       throw error;
     }
     const noting = mayCommit ? holds.noted() : undefined;
     if (noting !== undefined) await noting;
-    if (holds.isHolding) await waitFor(holds, call, false);
+    if (holds.isHolding) await waitFor(wait, call, false);
     return reply;
   };
 }
 
-async function waitFor(holds: ReplyHolds, call: OperationCall, kmsKeys: boolean): Promise<void> {
-  const waits = revealedBy(call, kmsKeys).flatMap((revealed) => holds.wait(revealed) ?? []);
+async function waitFor(wait: ReplyHolds['wait'], call: OperationCall, kmsKeys: boolean): Promise<void> {
+  const waits = revealedBy(call, kmsKeys).flatMap((revealed) => wait(revealed) ?? []);
   if (waits.length === 0) return;
   call.admission?.yieldSlot();
   await Promise.all(waits);

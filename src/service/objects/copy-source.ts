@@ -6,7 +6,7 @@ import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import type { CopySource, SourceRefusal } from '../../objects/multipart/multipart-store.ts';
-import { authorizeBucket, isAllowedOnKey, noSuchBucket } from '../access/access.ts';
+import { authorizeSourceBucket, isAllowedOnKey, noSuchBucket } from '../access/access.ts';
 import { conditionsOf, preconditionFailed } from '../reading/object-reading.ts';
 import { keyErrorOf, sourceKeyOf } from '../encryption/customer-key.ts';
 import { kmsPermit } from '../encryption/kms.ts';
@@ -37,7 +37,7 @@ export async function authorizeCopySource(
     ExpectedBucketOwner: request.ExpectedSourceBucketOwner,
     ...(versionId === undefined ? {} : { VersionId: versionId }),
   };
-  const bucket = await authorizeBucket(parts, call, entrance, 's3:GetObject');
+  const bucket = await authorizeSourceBucket(parts, call, entrance);
   const conditions = conditionsOf(conditionFieldsOf(request));
   return {
     bucket,
@@ -46,7 +46,7 @@ export async function authorizeCopySource(
     conditions,
     admission: call.admission,
     ...sourceKeyOf(request),
-    ...kmsPermit(parts, call, { bucketName, key }),
+    ...kmsPermit(parts, call, { bucketName: bucket.name, key }),
     ...parts.rateLimits?.copyPacing(call),
   };
 }

@@ -20,7 +20,7 @@ type Failed = NonNullable<ReplyOf<'DeleteObjects'>['Errors']>;
 
 export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'> {
   return async (request, call) => {
-    const bucket = await findBucket(parts, request);
+    const bucket = await findBucket(parts, call, request);
     const { requestId } = call.context;
     const { Objects: targets, Quiet: quiet = false } = request.Delete;
     const keys = targets.map(({ Key, VersionId, ...rest }) => ({

@@ -30,7 +30,7 @@ export function getObjectAttributes(parts: ServiceParts): TypedHandler<'GetObjec
       ...key,
     });
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
-    const object = { bucketName: request.Bucket, key: request.Key };
+    const object = { bucketName: bucket.name, key: request.Key };
     const isOpen = await mayDecrypt(parts, call, outcome.record, object);
     const record = isOpen ? outcome.record : withoutChecksums(outcome.record);
     const facts = new Set(request.ObjectAttributes);

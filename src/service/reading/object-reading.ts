@@ -226,7 +226,7 @@ export function headObject(parts: ServiceParts): TypedHandler<'HeadObject'> {
     const outcome = await parts.objects.head(question);
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
     const { ChecksumMode: mode, ...plain } = request;
-    const object = { bucketName: request.Bucket, key: request.Key };
+    const object = { bucketName: bucket.name, key: request.Key };
     const showsChecksums = mode !== undefined && (await mayDecrypt(parts, call, outcome.record, object));
     return { result: describeFound(outcome, showsChecksums ? request : plain, { bucket, visibility }) };
   };

@@ -15,10 +15,10 @@ export const websiteOperations = (parts: ServiceParts) => ({
       storeSetting(parts, bucket, 'website', checkedWebsite(request.WebsiteConfiguration)),
     DeleteBucketWebsite: (bucket) => storeSetting(parts, bucket, 'website', undefined),
   }),
-  ResolveWebsite: untyped<'ResolveWebsite'>(async (request, { context }) => {
+  ResolveWebsite: untyped<'ResolveWebsite'>(async (request, call) => {
     // Only a gateway can state an origin.
-    if (context.origin?.website !== true) throw new S3Error('AccessDenied');
-    return { result: websiteOf(await findBucket(parts, request)) };
+    if (call.context.origin?.website !== true) throw new S3Error('AccessDenied');
+    return { result: websiteOf(await findBucket(parts, call, request)) };
   }),
 });
 
