@@ -40,14 +40,26 @@ export function startUsageGauges(
   };
 }
 
-type Gauges = Readonly<Record<keyof Used | 'bucketQuota' | 'accountQuota', GaugeMetric>>;
+type Gauges = Readonly<
+  Record<keyof Used | 'snapshotObjects' | 'snapshotBytes' | 'bucketQuota' | 'accountQuota', GaugeMetric>
+>;
 
 function gaugesOf(metrics: Metrics): Gauges {
   return {
     objects: metrics.gauge('predastore_bucket_objects', 'Objects and versions in a bucket', ['bucket']),
     bytes: metrics.gauge(
       'predastore_bucket_bytes',
-      'Bytes of the objects, versions and open uploads of a bucket',
+      'Bytes of the objects, versions and open uploads of a bucket, and those that its snapshots retain',
+      ['bucket'],
+    ),
+    snapshotObjects: metrics.gauge(
+      'predastore_bucket_snapshot_objects',
+      'Overwritten and deleted objects that the snapshots of a bucket retain',
+      ['bucket'],
+    ),
+    snapshotBytes: metrics.gauge(
+      'predastore_bucket_snapshot_bytes',
+      'Bytes of the overwritten and deleted objects that the snapshots of a bucket retain',
       ['bucket'],
     ),
     bucketQuota: metrics.gauge('predastore_bucket_quota_used_fraction', "Used fraction of a bucket's quota", [
@@ -63,9 +75,12 @@ function gaugesOf(metrics: Metrics): Gauges {
 }
 
 function update(gauges: Gauges, usage: UsageTable): void {
-  const buckets = usage.buckets().map(({ id, name, account, settings }) => {
-    const used = bucketCharge(usage.of(id));
-    return { labels: { bucket: name }, account, used, quota: settings?.quota };
+  const deleted = usage
+    .deletedBuckets()
+    .map(({ id, alias, account }) => ({ id, name: alias, account, settings: undefined }));
+  const buckets = [...usage.buckets(), ...deleted].map(({ id, name, account, settings }) => {
+    const counts = usage.of(id);
+    return { labels: { bucket: name }, account, counts, used: bucketCharge(counts), quota: settings?.quota };
   });
   const accounts = new Map<string, Used>();
   for (const { account, used } of buckets) {
@@ -76,6 +91,12 @@ function update(gauges: Gauges, usage: UsageTable): void {
     const samples = buckets.map(({ used, labels }): Sample => [used[unit], labels]);
     replace(gauges[unit], samples);
   }
+  const retaining = buckets.filter(({ counts }) => counts.snapshotObjects > 0);
+  for (const name of ['snapshotObjects', 'snapshotBytes'] as const)
+    replace(
+      gauges[name],
+      retaining.map(({ counts, labels }): Sample => [counts[name], labels]),
+    );
   const ofBuckets = buckets.flatMap(({ used, quota, labels }) => fractionsOf(used, quota, labels));
   replace(gauges.bucketQuota, ofBuckets);
   const ofAccounts = [...usage.quotas()].flatMap(([account, quota]) =>

@@ -9,6 +9,11 @@ const COUNT = Number.MAX_SAFE_INTEGER;
 const bucketName = text(255, 'The bucket.');
 const accountId = text(64, 'The account.');
 
+const SNAPSHOT_OBJECTS = 'Overwritten and deleted objects that snapshots retain; absent: none.';
+const SNAPSHOT_BYTES = 'Their bytes, which count towards quotas; absent: none.';
+const DELETED =
+  'Set for a deleted bucket that still has snapshots: the name it had. The entry is named after its newest snapshot.';
+
 const quota = {
   quota_bytes: integer(COUNT, 'Maximum bytes; absent: unlimited.').optional(),
   quota_objects: integer(COUNT, 'Maximum objects and versions; absent: unlimited.').optional(),
@@ -37,6 +42,9 @@ export const adminUsage = operation('AdminUsage', {
         version_bytes: integer(COUNT, 'Noncurrent bytes.'),
         uploads: integer(COUNT, 'Open uploads.'),
         part_bytes: integer(COUNT, 'Open upload bytes.'),
+        snapshot_objects: integer(COUNT, SNAPSHOT_OBJECTS).optional(),
+        snapshot_bytes: integer(COUNT, SNAPSHOT_BYTES).optional(),
+        deleted_bucket: text(255, DELETED).optional(),
         ...quota,
       }),
       'By name.',
@@ -78,6 +86,9 @@ export const listBucketUsage = operation('ListBucketUsage', {
         VersionBytes: integer(COUNT, 'Noncurrent bytes.'),
         Uploads: integer(COUNT, 'Open uploads.'),
         PartBytes: integer(COUNT, 'Open upload bytes.'),
+        SnapshotObjects: integer(COUNT, SNAPSHOT_OBJECTS).optional(),
+        SnapshotBytes: integer(COUNT, SNAPSHOT_BYTES).optional(),
+        DeletedBucket: text(255, DELETED).optional(),
         QuotaBytes: integer(COUNT, 'Maximum bytes; absent: unlimited.').optional(),
         QuotaObjects: integer(COUNT, 'Maximum objects and versions; absent: unlimited.').optional(),
       }),

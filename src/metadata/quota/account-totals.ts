@@ -1,15 +1,16 @@
 // Sums the usage rows of each account's buckets, so that checking an account's quota reads only the rows that
 // changed.
 //
-// The sums are kept in memory, and only for accounts that were asked for.
+// The sums are kept in memory, and only for accounts that were asked for. A deleted bucket counts while
+// a snapshot covers it, and after that until its row changes.
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { Usage } from '../../contracts/usage.ts';
-import type { DecodedRows } from '../view/decoded-rows.ts';
 import { bucketCharge, minus, NO_CHARGE, plus, type Charge } from './charge.ts';
+import { deletedBucketsIn, isCharged, type BucketsAndSnapshots } from './deleted-buckets.ts';
 
 interface Source {
-  readonly decoded: { readonly buckets: DecodedRows<BucketRecord> };
+  readonly decoded: BucketsAndSnapshots;
   usage(bucketId: string): Usage;
 }
 
@@ -25,6 +26,8 @@ interface Account {
 export class AccountTotals {
   readonly #view: Source;
   readonly #accounts = new Map<string, Account>();
+  /** The account of each bucket that is counted or stale, by bucket id. It also knows deleted buckets. */
+  readonly #owners = new Map<string, Account>();
 
   constructor(view: Source) {
     this.#view = view;
@@ -36,38 +39,54 @@ export class AccountTotals {
     for (const bucketId of account.stale) {
       const charge = bucketCharge(this.#view.usage(bucketId));
       uncount(account, bucketId);
+      if (!isCharged(this.#view.decoded, bucketId)) {
+        this.#owners.delete(bucketId);
+        continue;
+      }
       account.counted.set(bucketId, charge);
       account.total = plus(account.total, charge);
     }
     return account.total;
   }
 
+  /** Whether snapshots retain bytes of the account. It reads the row of every counted bucket. */
+  hasSnapshotBytes(accountId: string): boolean {
+    const bucketIds = [...(this.#accounts.get(accountId)?.counted.keys() ?? [])];
+    return bucketIds.some((id) => this.#view.usage(id).snapshotBytes > 0);
+  }
+
   /** A transaction has changed the rows of these buckets. */
   invalidate(bucketIds: Iterable<string>): void {
     if (this.#accounts.size === 0) return;
-    for (const bucketId of bucketIds) {
-      const bucket = this.#view.decoded.buckets.named(bucketId)?.record;
-      if (bucket !== undefined) this.#accounts.get(bucket.account)?.stale.add(bucketId);
-    }
+    for (const bucketId of bucketIds) this.#owners.get(bucketId)?.stale.add(bucketId);
   }
 
   /** The record under a bucket name has changed; undefined: there is none. */
   readonly replaceBucket = (before: BucketRecord | undefined, after: BucketRecord | undefined): void => {
-    const account = before && this.#accounts.get(before.account);
-    if (before !== undefined && account !== undefined) uncount(account, before.id);
-    if (after !== undefined) this.invalidate([after.id]);
+    if (before !== undefined) this.#markStale(before);
+    if (after !== undefined) this.#markStale(after);
   };
 
   clear(): void {
     this.#accounts.clear();
+    this.#owners.clear();
   }
 
   #track(accountId: string): Account {
     const account: Account = { total: NO_CHARGE, counted: new Map(), stale: new Set() };
-    for (const { record } of this.#view.decoded.buckets.values())
-      if (record.account === accountId) account.stale.add(record.id);
+    const { decoded } = this.#view;
     this.#accounts.set(accountId, account);
+    const live = [...decoded.buckets.values()].map(({ record }) => record);
+    for (const bucket of [...live, ...deletedBucketsIn(decoded)])
+      if (bucket.account === accountId) this.#markStale(bucket);
     return account;
+  }
+
+  #markStale({ id, account: accountId }: Pick<BucketRecord, 'id' | 'account'>): void {
+    const account = this.#accounts.get(accountId);
+    if (account === undefined) return;
+    this.#owners.set(id, account);
+    account.stale.add(id);
   }
 }
 

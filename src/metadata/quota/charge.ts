@@ -5,7 +5,7 @@ import type { Usage } from '../../contracts/usage.ts';
 
 /** An amount of what quotas limit. As a difference, its members can be negative. */
 export interface Charge {
-  /** Of objects, versions and parts. */
+  /** Of objects, versions and parts, and of the records that snapshots retain. */
   readonly bytes: number;
   /** Current objects and older versions. */
   readonly objects: number;
@@ -27,7 +27,7 @@ export function partCharge(bytes: number): Charge {
 
 export function bucketCharge(usage: Usage): Charge {
   return {
-    bytes: usage.bytes + usage.versionBytes + usage.partBytes,
+    bytes: usage.bytes + usage.versionBytes + usage.partBytes + usage.snapshotBytes,
     objects: usage.objects + usage.versions,
     markersAndUploads: usage.deleteMarkers + usage.uploads,
   };

@@ -13,13 +13,14 @@
 //   3. A write that adds nothing is admitted, also above the quota.
 //   4. A reservation keeps later writes from taking the room of a body that is being received. It admits no
 //      commit.
+//   5. What a snapshot retains of a write's predecessor counts as added by that write.
 
 import type { Quota } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { settled } from '../../platform/supervise.ts';
 import type { View } from '../view/view.ts';
-import { bucketCharge, minus, NO_CHARGE, plus, positivePart, type Charge } from './charge.ts';
+import { bucketCharge, minus, NO_CHARGE, partCharge, plus, positivePart, type Charge } from './charge.ts';
 import { UnwrittenUsage, type UnwrittenMessages } from './unwritten-usage.ts';
 
 /** Delete markers and open uploads together may exceed the limit of objects by this many. */
@@ -35,6 +36,8 @@ export interface QuotaWrite {
   readonly added: Charge;
   /** What the write removes, as far as the view has been delivered at the time of the call. */
   readonly replaced: () => Charge;
+  /** The bytes of the current record of the key, if a snapshot will retain it because of this write. */
+  readonly retainedBytes?: () => number;
 }
 
 export interface Reservation {
@@ -166,11 +169,12 @@ export class QuotaGate {
     for (const waiter of waiters) {
       const { claim, resolve, reject } = waiter;
       try {
-        const growth = minus(claim.write.added, claim.write.replaced());
+        const added = plus(claim.write.added, partCharge(claim.write.retainedBytes?.() ?? 0));
+        const growth = minus(added, claim.write.replaced());
         const refusal = this.#refusalOf(scope, claim, growth, isCounted);
         if (refusal === undefined) {
           const isCommit = claim.commitEnded !== undefined;
-          scope.held.set(claim, isCommit ? claim.write.added : positivePart(growth));
+          scope.held.set(claim, isCommit ? added : positivePart(growth));
           claim.reservation?.release();
           // What the commit replaces is known for certain only when it has ended.
           if (isCommit) isExact = false;
@@ -192,15 +196,21 @@ export class QuotaGate {
     if (ofBucket !== undefined) {
       const unwritten = isCounted ? NO_CHARGE : this.#unwritten.ofBucket(bucket.id);
       const pending = plus(unwritten, heldAgainst(scope, claim, bucket.id));
-      const limit = exceededLimit(ofBucket, plus(bucketCharge(view.usage(bucket.id)), pending), growth);
-      if (limit !== undefined) return refusalText('bucket', limit);
+      const usage = view.usage(bucket.id);
+      const limit = exceededLimit(ofBucket, plus(bucketCharge(usage), pending), growth);
+      if (limit !== undefined) return refusalText('bucket', limit, usage.snapshotBytes > 0 || retains(claim));
     }
     const ofAccount = view.decoded.quotas.get(bucket.account)?.record;
     if (ofAccount === undefined) return undefined;
     const unwritten = isCounted ? NO_CHARGE : this.#unwritten.ofAccount(bucket.account);
     const pending = plus(unwritten, heldAgainst(scope, claim));
     const limit = exceededLimit(ofAccount, plus(view.accountTotals.of(bucket.account), pending), growth);
-    return limit && refusalText('account', limit);
+    if (limit === undefined) return undefined;
+    return refusalText(
+      'account',
+      limit,
+      view.accountTotals.hasSnapshotBytes(bucket.account) || retains(claim),
+    );
   }
 
   /** As the view has it by now: the request may have looked the bucket up before a long body. */
@@ -239,12 +249,20 @@ function exceededLimit(
   return addsRecord && hasTooMany ? 'markersAndUploads' : undefined;
 }
 
+function retains({ write }: Claim): boolean {
+  return (write.retainedBytes?.() ?? 0) > 0;
+}
+
+const HELD_BY_SNAPSHOTS =
+  ' Snapshots hold some of the space: an object in a snapshot still counts after it is overwritten or deleted, until that snapshot is deleted.';
+
 /** Names no figures, because the writer may belong to another account. */
-function refusalText(owner: 'bucket' | 'account', limit: keyof Charge): string {
+function refusalText(owner: 'bucket' | 'account', limit: keyof Charge, hasSnapshotBytes: boolean): string {
   const [what, remedy] = {
     bytes: ['size', 'Delete objects or versions, abort uploads'],
     objects: ['number of objects', 'Delete objects or versions'],
     markersAndUploads: ['number of delete markers and open uploads', 'Remove delete markers, abort uploads'],
   }[limit];
-  return `The request would exceed the ${owner}'s quota for the ${what}. ${remedy}, or have the quota raised.`;
+  const snapshots = limit === 'bytes' && hasSnapshotBytes ? HELD_BY_SNAPSHOTS : '';
+  return `The request would exceed the ${owner}'s quota for the ${what}. ${remedy}, or have the quota raised.${snapshots}`;
 }

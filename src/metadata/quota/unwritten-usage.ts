@@ -1,5 +1,6 @@
 // An upper bound of what the usage rows lack: the records that were delivered to the view and wait for its
-// next transaction (view/view-writer.ts). Each counts in full, whatever it replaces.
+// next transaction (view/view-writer.ts). Each counts in full, whatever it replaces. That also covers
+// what snapshots retain: a replaced record was counted before, and an archived one is written again.
 //
 // Nothing is computed until a quota is checked, and only the records of that bucket or account are decoded.
 

@@ -133,7 +133,14 @@ function objectWrite(context: ObjectContext, object: ObjectLocator, record: NewR
       const replaced = replacedVersion(context, object, record);
       return replaced === undefined ? NO_CHARGE : objectCharge(replaced);
     },
+    // A delete marker must not be refused for the bytes that it hides.
+    retainedBytes: () => (isLive(record) ? retainedBytes(context, object) : 0),
   };
+}
+
+function retainedBytes({ metadata }: ObjectContext, object: ObjectLocator): number {
+  const address = addressOf(object);
+  return metadata.snapshots.wouldRetain(address) ? (metadata.objects.peek(address)?.record.size ?? 0) : 0;
 }
 
 /**

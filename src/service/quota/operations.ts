@@ -24,18 +24,11 @@ export const quotaOperations = (parts: ServiceParts) => ({
     AdminUsage: async ({ bucket, account, after = '' }) => {
       const source = sourceOf(parts);
       await source.tryCatchUp();
-      const wanted = source
-        .buckets()
-        .filter(
-          (record) =>
-            record.name > after &&
-            (bucket === undefined || record.name === bucket) &&
-            (account === undefined || record.account === account),
-        );
+      const wanted = reportedBuckets(parts, { name: bucket, account, after });
       const page = wanted.slice(0, USAGE_PER_PAGE_MAX);
       const accounts = [...source.quotas()].filter(([id]) => account === undefined || id === account);
       return {
-        buckets: page.map((record) => described(source, record)),
+        buckets: page.map((reported) => described(source, reported)),
         accounts: accounts.map(([id, quota]) => ({ account: id, ...fieldsOf(quota) })),
         next: wanted.length > page.length ? (page.at(-1)?.name ?? '') : '',
       };
@@ -57,6 +50,36 @@ function sourceOf({ usage }: ServiceParts): UsageTable {
   return present(usage, 'a node knows how much there is');
 }
 
+interface Reported {
+  /** For a deleted bucket, the name of its newest snapshot. */
+  readonly name: string;
+  readonly bucket: BucketRecord;
+}
+
+interface Selection {
+  /** Also selects the deleted buckets that had this name. */
+  readonly name: string | undefined;
+  readonly account: string | undefined;
+  readonly after: string;
+}
+
+/** The selected buckets by name, including deleted ones that still have snapshots. */
+function reportedBuckets(parts: ServiceParts, { name, account, after }: Selection): readonly Reported[] {
+  const source = sourceOf(parts);
+  const deleted = source.deletedBuckets().flatMap(({ alias }) => {
+    const bucket = parts.snapshotBuckets?.viewed(alias);
+    return bucket === undefined ? [] : [{ name: alias, bucket }];
+  });
+  return [...source.buckets().map((bucket) => ({ name: bucket.name, bucket })), ...deleted]
+    .filter(
+      (one) =>
+        one.name > after &&
+        (name === undefined || name === one.name || name === one.bucket.name) &&
+        (account === undefined || account === one.bucket.account),
+    )
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
 function quotaIn({
   quota_bytes: bytes,
   quota_objects: objects,
@@ -69,8 +92,10 @@ function fieldsOf(quota: Quota | undefined): { quota_bytes?: number; quota_objec
   return definedFields({ quota_bytes: quota?.bytes, quota_objects: quota?.objects });
 }
 
-function described(source: UsageTable, { name, id, account, settings }: BucketRecord) {
-  const { objects, bytes, versions, versionBytes, uploads, partBytes } = source.of(id);
+function described(source: UsageTable, { name, bucket }: Reported) {
+  const { id, account, settings } = bucket;
+  const { objects, bytes, versions, versionBytes, uploads, partBytes, snapshotObjects, snapshotBytes } =
+    source.of(id);
   return {
     bucket: name,
     account,
@@ -80,6 +105,8 @@ function described(source: UsageTable, { name, id, account, settings }: BucketRe
     version_bytes: versionBytes,
     uploads,
     part_bytes: partBytes,
+    ...(snapshotObjects > 0 && { snapshot_objects: snapshotObjects, snapshot_bytes: snapshotBytes }),
+    ...(name !== bucket.name && { deleted_bucket: bucket.name }),
     ...fieldsOf(settings?.quota),
   };
 }
@@ -97,29 +124,25 @@ function listBucketUsage(parts: ServiceParts): TypedHandler<'ListBucketUsage'> {
     if (usage === undefined) return { result: { Buckets: [] } };
     const after = token === '' ? '' : decodeToken(token);
     await usage.catchUp();
-    const own = usage
-      .buckets()
-      .filter(
-        (bucket) =>
-          bucket.account === account && bucket.name > after && (only === undefined || bucket.name === only),
-      );
-    const listed: BucketRecord[] = [];
-    for (const bucket of own) {
+    const listed: Reported[] = [];
+    for (const own of reportedBuckets(parts, { name: only, account, after })) {
       if (listed.length > USAGE_PER_PAGE_MAX) break;
-      if (await isAllowedOnKey(parts, call, bucket, { action: 's3:ListBucket' })) listed.push(bucket);
+      if (await isAllowedOnKey(parts, call, own.bucket, { action: 's3:ListBucket' })) listed.push(own);
     }
     const page = listed.slice(0, USAGE_PER_PAGE_MAX);
     const last = listed.length > page.length ? page.at(-1) : undefined;
     return {
       result: definedFields<ReplyOf<'ListBucketUsage'>>({
-        Buckets: page.map((bucket) => ownUsageOf(bucket, usage.of(bucket.id))),
+        Buckets: page.map((own) => ownUsageOf(own, usage.of(own.bucket.id))),
         ContinuationToken: last === undefined ? undefined : encodeToken(last.name),
       }),
     };
   };
 }
 
-function ownUsageOf({ name, settings }: BucketRecord, usage: Usage): BucketUsage {
+function ownUsageOf({ name, bucket }: Reported, usage: Usage): BucketUsage {
+  const { settings } = bucket;
+  const { snapshotObjects, snapshotBytes } = usage;
   return definedFields<BucketUsage>({
     Name: name,
     Objects: usage.objects,
@@ -128,6 +151,8 @@ function ownUsageOf({ name, settings }: BucketRecord, usage: Usage): BucketUsage
     VersionBytes: usage.versionBytes,
     Uploads: usage.uploads,
     PartBytes: usage.partBytes,
+    ...(snapshotObjects > 0 && { SnapshotObjects: snapshotObjects, SnapshotBytes: snapshotBytes }),
+    DeletedBucket: name === bucket.name ? undefined : bucket.name,
     QuotaBytes: settings?.quota?.bytes,
     QuotaObjects: settings?.quota?.objects,
   });

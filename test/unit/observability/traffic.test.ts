@@ -49,10 +49,20 @@ test('the last hour is a bar for each minute, and nothing where nobody counted',
 test('usage gauges follow buckets and quotas, and only the full page has them', async () => {
   const metrics = createMetrics();
   const bucket = (name, quota) => ({ id: name, name, account: '111122223333', settings: { quota } });
-  let buckets = [bucket('photos', { bytes: 400, objects: 0 }), bucket('deleted', { bytes: 1 })];
+  let buckets = [bucket('photos', { bytes: 800, objects: 0 }), bucket('deleted', { bytes: 1 })];
   const usage = {
     buckets: () => buckets,
-    of: () => ({ objects: 2, versions: 1, bytes: 70, versionBytes: 20, uploads: 1, partBytes: 10 }),
+    deletedBuckets: () => [{ id: 'gone', alias: 'gone-snap-1-s3alias', account: '444455556666' }],
+    of: () => ({
+      objects: 2,
+      versions: 1,
+      bytes: 70,
+      versionBytes: 20,
+      uploads: 1,
+      partBytes: 10,
+      snapshotObjects: 1,
+      snapshotBytes: 100,
+    }),
     quotas: () => new Map([['111122223333', { objects: 12 }]]),
   };
   const clock = { sleep: (_ms, signal) => systemClock.sleep(1, signal) };
@@ -61,7 +71,8 @@ test('usage gauges follow buckets and quotas, and only the full page has them', 
   try {
     expect((await fullPage()).split('\n')).toEqual(
       expect.arrayContaining([
-        'predastore_bucket_bytes{bucket="photos"} 100',
+        'predastore_bucket_bytes{bucket="photos"} 200',
+        'predastore_bucket_snapshot_bytes{bucket="gone-snap-1-s3alias"} 100',
         'predastore_bucket_objects{bucket="deleted"} 3',
         'predastore_bucket_quota_used_fraction{unit="bytes",bucket="photos"} 0.25',
         'predastore_bucket_quota_used_fraction{unit="objects",bucket="photos"} 1',

@@ -12,6 +12,7 @@ async function benchWith(used = {}) {
       of: () => ({ ...NOTHING, ...used }),
       catchUp: async () => undefined,
       buckets: () => bench.known,
+      deletedBuckets: () => [],
       quotaOf: (account) => quotas.get(account),
       quotas: () => quotas,
       setQuota: async (account, quota) => void quotas.set(account, quota),
