@@ -22,6 +22,12 @@ export interface Usage {
   readonly snapshotBytes: number;
 }
 
+/** A deleted bucket whose objects are still in snapshots. They count towards the quota of its account. */
+export interface DeletedBucket extends Pick<BucketRecord, 'id' | 'name' | 'account'> {
+  /** The derived name of its newest snapshot. Reports use it, because a new bucket may have taken `name`. */
+  readonly alias: string;
+}
+
 /** All as of the local view. */
 export interface UsageTable {
   /** Lags behind acknowledged writes by a fraction of a second, unless `catchUp` was awaited. */
@@ -32,6 +38,7 @@ export interface UsageTable {
   tryCatchUp(): Promise<void>;
   /** Buckets by name. */
   buckets(): readonly BucketRecord[];
+  deletedBuckets(): readonly DeletedBucket[];
   quotaOf(account: string): Quota | undefined;
   quotas(): ReadonlyMap<string, Quota>;
   /** Undefined: any number. In the view when it resolves. */

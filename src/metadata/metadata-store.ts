@@ -32,5 +32,13 @@ export type { ListedVersion, VersionEntry, VersionPage, VersionQuery } from './v
 /** What `objects/` and `buckets/` may ask. */
 export type MetadataStore = Pick<
   StreamMetadata,
-  'objects' | 'versions' | 'buckets' | 'uploads' | 'quotas' | 'enqueueRepair' | 'reached' | 'viewedBucket'
+  | 'objects'
+  | 'versions'
+  | 'buckets'
+  | 'uploads'
+  | 'snapshots'
+  | 'quotas'
+  | 'enqueueRepair'
+  | 'reached'
+  | 'viewedBucket'
 >;

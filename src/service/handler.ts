@@ -4,6 +4,7 @@
 import type { OperationCall, OperationHandler, OperationReply } from '../bus/rpc/operation.ts';
 import type { ObjectOwnership, ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../contracts/records.ts';
+import type { SnapshotBuckets } from '../contracts/snapshot-buckets.ts';
 import type { UsageTable } from '../contracts/usage.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { AccountDirectory, IdentitySource } from '../auth/identity.ts';
@@ -90,6 +91,8 @@ export interface ServiceParts {
   readonly objects: ObjectStore;
   readonly multipart: MultipartStore;
   readonly buckets: BucketStore;
+  /** Absent: there are no snapshots to read. */
+  readonly snapshotBuckets?: SnapshotBuckets;
   /** Absent: `buckets` and `identities` never lag. */
   readonly view?: LocalView;
   /** Reads of write-once keys without a barrier, and the waits that they need. Absent: there are none. */

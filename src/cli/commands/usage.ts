@@ -71,6 +71,9 @@ function rowOf(usage: ReplyOf<'ListBucketUsage'>['Buckets'][number]): Row {
     version_bytes: usage.VersionBytes,
     uploads: usage.Uploads,
     part_bytes: usage.PartBytes,
+    ...(usage.SnapshotObjects !== undefined && { snapshot_objects: usage.SnapshotObjects }),
+    ...(usage.SnapshotBytes !== undefined && { snapshot_bytes: usage.SnapshotBytes }),
+    ...(usage.DeletedBucket !== undefined && { deleted_bucket: usage.DeletedBucket }),
     ...(usage.QuotaBytes !== undefined && { quota_bytes: usage.QuotaBytes }),
     ...(usage.QuotaObjects !== undefined && { quota_objects: usage.QuotaObjects }),
   };
@@ -84,15 +87,24 @@ function* tableOf(buckets: readonly Row[], accounts: Page['accounts']): Generato
     yield `${bucket.padEnd(width)}  ${bytesText(bytes).padStart(10)}  ${String(objects).padStart(10)}  ${otherUsageOf(usage)}`.trimEnd();
   }
   const total = buckets.reduce((sum, usage) => sum + usage.bytes + usage.version_bytes + usage.part_bytes, 0);
-  yield `${buckets.length} ${buckets.length === 1 ? 'bucket' : 'buckets'}, ${bytesText(total)} with versions and uploads`;
+  const retained = buckets.reduce((sum, usage) => sum + (usage.snapshot_bytes ?? 0), 0);
+  const kinds = retained === 0 ? 'versions and uploads' : 'versions, uploads and snapshots';
+  yield `${buckets.length} ${buckets.length === 1 ? 'bucket' : 'buckets'}, ${bytesText(total + retained)} with ${kinds}`;
   for (const account of accounts) yield `account ${account.account}: ${limitsOf(account)}`;
 }
 
 function otherUsageOf(usage: Row): string {
   const { versions, version_bytes: versionBytes, uploads, part_bytes: partBytes } = usage;
+  const {
+    snapshot_objects: retained = 0,
+    snapshot_bytes: retainedBytes = 0,
+    deleted_bucket: deleted,
+  } = usage;
   return [
+    ...(deleted === undefined ? [] : [`deleted bucket ${deleted}`]),
     ...(versions === 0 ? [] : [`${versions} versions of ${bytesText(versionBytes)}`]),
     ...(uploads === 0 ? [] : [`${uploads} uploads of ${bytesText(partBytes)}`]),
+    ...(retained === 0 ? [] : [`${retained} objects of ${bytesText(retainedBytes)} in snapshots`]),
     ...(limitsOf(usage) === '' ? [] : [limitsOf(usage)]),
   ].join(', ');
 }

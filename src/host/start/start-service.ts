@@ -4,6 +4,7 @@ import { withAccessLog } from '../../access-log/service-calls.ts';
 import type { Admission } from '../../admission/admission.ts';
 import { principalArnOf } from '../../auth/credentials.ts';
 import { SignatureVerifier } from '../../auth/sigv4.ts';
+import { createSnapshotBuckets } from '../../buckets/snapshot-buckets.ts';
 import type { Bus } from '../../bus/connection.ts';
 import { serveOperations, type OperationServer } from '../../bus/rpc/operation-server.ts';
 import type { TicketRegistry } from '../../bus/body/ticket-registry.ts';
@@ -69,6 +70,7 @@ export async function startService(
   const { config, stores } = plan;
   const parts: ServiceParts & ClusterSource = {
     ...stores,
+    snapshotBuckets: createSnapshotBuckets(plan.metadata, config.region),
     leases: plan.metadata.leases,
     identities: plan.identities.identities,
     accounts: plan.identities.accounts,

@@ -6,6 +6,7 @@ import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import type { Clock } from '../../platform/clock.ts';
+import { deletedBucketsIn } from '../quota/deleted-buckets.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
 import {
   decoded,
@@ -78,6 +79,7 @@ export function usageTable(parts: TableParts, clock: Clock): UsageTable {
         catchUp().then(end, end);
       }),
     buckets: () => [...view.decoded.buckets.records().values()],
+    deletedBuckets: () => deletedBucketsIn(view.decoded),
     quotaOf: (account) => view.decoded.quotas.get(account)?.record,
     quotas: () => view.decoded.quotas.records(),
     setQuota: async (account, quota) => {

@@ -2,6 +2,7 @@
 // the policy, which is returned exactly as it was set.
 
 import { isOnlyOfSnapshots } from '../../auth/policy/actions.ts';
+import { IS_SNAPSHOT_KEY } from '../../auth/policy/condition-keys.ts';
 import { parseBucketPolicy, PolicyProblem, type Policy } from '../../auth/policy/document.ts';
 import { isPublicPolicy } from '../../auth/policy/public-policy.ts';
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
@@ -20,6 +21,7 @@ export const policyOperations = (parts: ServiceParts) => ({
         if (accessOf(parts, bucket).block.BlockPublicPolicy && isPublicPolicy(policy))
           throw new S3Error('AccessDenied');
         requireReadableEverywhere(parts, policy);
+        requireKnownOnAllNodes(parts, policy);
         return storeSetting(parts, bucket, 'policy', request.Policy);
       },
       DeleteBucketPolicy: (bucket) => storeSetting(parts, bucket, 'policy', undefined),
@@ -41,6 +43,17 @@ function requireReadableEverywhere({ snapshots }: ServiceParts, { statements }: 
   const patterns = statements.flatMap(({ actions }) => actions.entries);
   if (patterns.some((pattern) => isOnlyOfSnapshots((action) => pattern.matches(action, () => undefined))))
     throw invalidRequest(`A policy cannot name snapshot actions yet. ${problem}`);
+}
+
+/** A node of an earlier release cannot parse a policy with the snapshot key, and would deny every request. */
+function requireKnownOnAllNodes({ snapshots }: ServiceParts, { statements }: Policy): void {
+  if (!statements.some(({ conditions }) => conditions.some(({ key }) => key === IS_SNAPSHOT_KEY))) return;
+  const problem = snapshots?.historyProblem();
+  if (problem !== undefined)
+    throw new S3Error(
+      'MalformedPolicy',
+      `The condition key predastore:IsSnapshot is not available yet. ${problem}`,
+    );
 }
 
 function readPolicy({ accounts }: ServiceParts, text: string, bucket: string): Policy {

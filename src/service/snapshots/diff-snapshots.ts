@@ -4,6 +4,7 @@
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import type { SnapshotBucketRecord } from '../../contracts/snapshot-buckets.ts';
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import { LIST_KEYS_MAX, LIST_PAGE_BYTES_MAX } from '../../core/limits.ts';
 import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
@@ -56,8 +57,10 @@ async function authorizedSides(
   const from = await findSnapshot(parts, caller, request.From);
   const to = request.To === undefined ? undefined : await findSnapshot(parts, caller, request.To);
   const { bucket, isDeleted } = findSource(parts, caller, from, request.BucketName);
+  // A policy that denies listing snapshots also denies this.
+  const listed: SnapshotBucketRecord = { ...bucket, snapshot: from.number };
   for (const action of ACTIONS) {
-    if (!(await caller.may(action, bucket, request.Prefix)))
+    if (!(await caller.may(action, listed, request.Prefix)))
       throw new S3Error('AccessDenied', `A diff needs ${action} on the bucket.`);
   }
   if (caller.call !== undefined) parts.rateLimits?.admitTo(caller.call, bucket, true);
