@@ -84,6 +84,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     ...sources.reencoding?.(),
     ...vaultOf(sources),
     ...statusPortOf(sources),
+    ...webhooksOf(sources),
     ...conflictsOf(sources),
     ...(viewProblem !== undefined && { view_problem: viewProblem }),
     ...(certificate === undefined
@@ -107,6 +108,11 @@ function conflictsOf({ layout, metadata }: StatusSources): StatusFields {
 function statusPortOf({ statusPort }: StatusSources): StatusFields {
   const problem = statusPort?.problem;
   return problem === undefined ? {} : { node_status_problem: problem.slice(0, 1024) };
+}
+
+function webhooksOf({ metadata }: StatusSources): StatusFields {
+  const webhooks = metadata.webhooks.list().length;
+  return webhooks === 0 ? {} : { webhooks };
 }
 
 function vaultOf({ vault }: StatusSources): StatusFields {

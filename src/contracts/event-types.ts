@@ -12,7 +12,7 @@ export const EVENT_NAMES = [
   'LifecycleExpiration:DeleteMarkerCreated',
 ] as const;
 
-/** Topics and queues such as `arn:predastore:nats:::events` receive events; no other target does. */
+/** Topics and queues such as `arn:predastore:nats:::events` receive events over NATS. */
 export function isNatsTarget(arn: string): boolean {
   return arn.startsWith('arn:predastore:nats:');
 }

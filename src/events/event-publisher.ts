@@ -1,4 +1,5 @@
-// Publishes bucket events by following the metadata stream.
+// Publishes bucket events by following the metadata stream. An event goes to the event stream, or to the
+// backlog of a webhook (src/webhooks/). The publisher never waits for the endpoint of a webhook.
 //
 // Request handlers do not publish events. The stream has the commits of all nodes in order, so an event is
 // not lost when a node crashes right after its commit.
@@ -10,7 +11,8 @@
 //   3. The cluster has one publisher (leader-lease.ts). After a failover, the next resumes at the
 //      checkpoint.
 //   4. While no bucket has notifications, the publisher does not read the stream. It polls the bucket
-//      list every few seconds, and only while there are commits behind its checkpoint.
+//      records every few seconds, and only while there are commits behind its checkpoint.
+//   5. A commit has the events that its bucket's configuration asked for at that point of the stream.
 //
 // Events can be lost in two cases. If a key is overwritten more often than the stream keeps history
 // (METADATA_HISTORY) before the publisher reads it, the oldest writes have no events. Also, truncation waits
@@ -19,10 +21,11 @@
 import { createHash } from 'node:crypto';
 import { decodeNote } from '../metadata/log/event-note.ts';
 import { decodeBucket, decodeObject } from '../metadata/records/record-codec.ts';
-import { METADATA_STREAM, METADATA_SUBJECTS, parseSubject } from '../metadata/subjects.ts';
+import { METADATA_STREAM, METADATA_SUBJECTS, parseSubject, type RecordName } from '../metadata/subjects.ts';
 import type { BucketTable, ChangeHolds } from '../metadata/metadata-store.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { BusConnection } from '../bus/connection.ts';
+import { StreamClient } from '../bus/jetstream/stream-client.ts';
 import type { TailMessage } from '../bus/jetstream/stream-session.ts';
 import type { StreamAdmin } from '../bus/jetstream/stream-admin.ts';
 import { StreamTail, type TailBatch } from '../bus/jetstream/stream-tail.ts';
@@ -32,6 +35,7 @@ import type { Logger } from '../platform/log.ts';
 import type { CounterMetric, Metrics } from '../platform/metrics.ts';
 import type { Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
+import { notifiedAt, wasNotifiedAfter } from './bucket-history.ts';
 import { eventDocument, eventNameOf, eventSubject, type ObjectChange } from './event-document.ts';
 import type { EventLog, OutgoingEvent } from './event-log.ts';
 import { deliveriesOf, NotifiedBuckets } from './event-targets.ts';
@@ -40,6 +44,23 @@ import { LEASE_RENEW_MS, type EventPosition, type LeaderLease } from './leader-l
 const AFTER_FAILURE_MS = 1_000;
 /** Events on their way to the stream at once; of one key at most one. */
 const IN_FLIGHT_MAX = 64;
+
+export interface WebhookEvent {
+  /** The name of the webhook. */
+  readonly webhook: string;
+  /** The owner of the bucket. */
+  readonly account: string;
+  /** The same from every publisher and in every attempt. */
+  readonly id: string;
+  /** Equal for the events of one key. */
+  readonly orderedBy: string;
+  readonly document: object;
+}
+
+export interface WebhookSink {
+  /** Resolves when a quorum has stored the event, and rejects when that is not known. */
+  append(event: WebhookEvent): Promise<void>;
+}
 
 export interface EventPublisherParts {
   readonly connection: BusConnection;
@@ -51,6 +72,7 @@ export interface EventPublisherParts {
   readonly localSequence: () => number;
   readonly lease: LeaderLease;
   readonly events: EventLog;
+  readonly webhooks: WebhookSink;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -58,10 +80,10 @@ export interface EventPublisherParts {
 }
 
 /** Changes of one key leave one after the other. */
-interface OrderedEvent extends OutgoingEvent {
+type OrderedEvent = (OutgoingEvent | WebhookEvent) & {
   readonly orderedBy: string;
   readonly change: ObjectChange;
-}
+};
 
 export class EventPublisher {
   readonly #parts: EventPublisherParts;
@@ -127,14 +149,20 @@ export class EventPublisher {
 
   /** Follows the stream while there is anything to publish, else notes how far there was nothing. */
   async #step(position: EventPosition): Promise<EventPosition | 'lease lost'> {
-    const { admin, buckets } = this.#parts;
+    const { admin, buckets, connection } = this.#parts;
     const state = await (await admin()).state(METADATA_STREAM);
     const sequence = state?.lastSequence ?? position.sequence;
     const records = (await buckets.list()).map(({ record }) => record);
-    const notified = new NotifiedBuckets(records);
-    if (notified.size === 0 && !position.active) return { active: false, sequence };
+    const stream = new StreamClient(connection, METADATA_STREAM);
+    const isNeeded =
+      position.active ||
+      new NotifiedBuckets(records).size > 0 ||
+      (await wasNotifiedAfter(stream, position.sequence));
+    if (!isNeeded) return { active: false, sequence };
     // Before the first notified bucket there is no position; the stream tells where that bucket begins.
-    const known = position.active ? notified : new NotifiedBuckets();
+    const known = position.active
+      ? await notifiedAt(stream, position.sequence, records)
+      : new NotifiedBuckets();
     const reached = await this.#follow(known, position.sequence, sequence);
     return reached === 'lease lost' ? reached : { active: false, sequence: reached };
   }
@@ -162,8 +190,9 @@ interface Stretch {
 /** One run along the metadata stream. */
 class Following {
   readonly #parts: EventPublisherParts;
-  readonly #notified: NotifiedBuckets;
   readonly #stretch: Stretch;
+  /** As of `#position`. */
+  #notified: NotifiedBuckets;
   #tail: StreamTail | undefined;
   #position: number;
   #lostLease = false;
@@ -235,20 +264,25 @@ class Following {
 
   async #apply({ messages, applied }: TailBatch): Promise<void> {
     let waiting: OrderedEvent[] = [];
+    // A batch that fails is applied again, and must then start with the same configurations.
+    let notified = this.#notified;
     for (const message of messages) {
-      waiting.push(...this.#eventsOf(message));
+      const name = parseSubject(message.subject);
+      if (name.kind === 'bucket' && notified === this.#notified) notified = notified.copy();
+      waiting.push(...this.#eventsOf(message, name, notified));
       if (waiting.length < IN_FLIGHT_MAX) continue;
       await this.#publish(waiting);
       waiting = [];
     }
     await this.#publish(waiting);
     this.#position = applied;
+    this.#notified = notified;
     if (this.#notified.size === 0 && applied >= this.#stretch.until) this.stop();
   }
 
   /** Different keys at once, the events of one key after each other. */
   async #publish(waiting: readonly OrderedEvent[]): Promise<void> {
-    const { events, holds } = this.#parts;
+    const { events, webhooks, holds } = this.#parts;
     await holds.noted(waiting.at(-1)?.change.sequence ?? 0);
     const lines = new Map<string, OrderedEvent[]>();
     for (const event of waiting) {
@@ -260,22 +294,21 @@ class Following {
       [...lines.values()].map(async (line) => {
         const change = line[0]?.change;
         if (change !== undefined) await holds.wait({ bucket: change.bucket.name, keys: [change.key] });
-        for (const event of line) await events.publish(event);
+        for (const event of line) await ('webhook' in event ? webhooks.append(event) : events.publish(event));
       }),
     );
     this.#stretch.count(waiting.length);
   }
 
-  #eventsOf(message: TailMessage): OrderedEvent[] {
-    const name = parseSubject(message.subject);
+  #eventsOf(message: TailMessage, name: RecordName, notified: NotifiedBuckets): OrderedEvent[] {
     try {
       if (name.kind === 'bucket') {
         const record = message.payload.length === 0 ? undefined : decodeBucket(message.payload);
-        this.#notified.changed(name.name, record);
+        notified.changed(name.name, record);
         return [];
       }
       if (name.kind !== 'object' && name.kind !== 'version') return [];
-      const bucket = this.#notified.find(name.bucketId);
+      const bucket = notified.find(name.bucketId);
       const change = bucket && this.#changeOf(message, bucket, name);
       return change === undefined ? [] : outgoing(change);
     } catch (error) {
@@ -305,17 +338,22 @@ class Following {
 function outgoing(change: ObjectChange): OrderedEvent[] {
   const name = eventNameOf(change);
   if (name === undefined) return [];
-  const { bucket, key, sequence } = change;
-  const subject = eventSubject(bucket.name, name);
+  const { bucket, key, sequence, storedMs } = change;
   const orderedBy = JSON.stringify([bucket.id, key]);
-  return deliveriesOf(bucket.settings, name, key).map(({ id, name: delivered }) => ({
-    subject,
-    orderedBy,
-    change,
-    // The same from every publisher and at every try: the stream drops repetitions.
-    messageId: createHash('sha256')
-      .update(JSON.stringify([bucket.id, id, sequence]))
-      .digest('base64url'),
-    document: eventDocument(change, delivered, id),
-  }));
+  return deliveriesOf(bucket.settings, name, key).map(({ id, name: delivered, webhook }) => {
+    const document = eventDocument(change, delivered, id);
+    // The ids are the same from every publisher and in every attempt, so the streams drop repetitions.
+    if (webhook === undefined) {
+      const messageId = digestOf([bucket.id, id, sequence]);
+      return { subject: eventSubject(bucket.name, name), messageId, orderedBy, change, document };
+    }
+    // A receiver may remember ids for ever, and a metadata stream that is restored from a backup reuses
+    // sequences.
+    const eventId = `msg_${digestOf([bucket.id, id, sequence, storedMs])}`;
+    return { webhook, account: bucket.account, id: eventId, orderedBy, change, document };
+  });
+}
+
+function digestOf(parts: readonly (string | number)[]): string {
+  return createHash('sha256').update(JSON.stringify(parts)).digest('base64url');
 }

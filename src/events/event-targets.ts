@@ -1,26 +1,30 @@
-// Matches an event against the notification configurations of its bucket that have a NATS target.
+// Matches an event against the notification configurations of its bucket that name NATS or a webhook.
 
 import { unescape } from 'node:querystring';
 import type { BucketSettings, NotificationFilter } from '../contracts/bucket-settings.ts';
 import { coversEvent, isNatsTarget } from '../contracts/event-types.ts';
 import type { BucketRecord } from '../contracts/records.ts';
+import { webhookNameOf } from '../contracts/webhooks.ts';
 import type { EventName } from './event-document.ts';
 
 interface Target {
   readonly Id: string;
   readonly Events: readonly string[];
   readonly Filter?: NotificationFilter;
+  readonly arn: string;
 }
 
 /** Whether a bucket has any target that we deliver to. */
-function isNotified(settings: BucketSettings | undefined): boolean {
-  return natsTargets(settings).length > 0;
+export function isNotified(settings: BucketSettings | undefined): boolean {
+  return targetsOf(settings).length > 0;
 }
 
 /** A configuration that wants an event, and the name under which it gets it. */
 interface Delivery {
   readonly id: string;
   readonly name: EventName;
+  /** Undefined: the target is NATS. */
+  readonly webhook: string | undefined;
 }
 
 /**
@@ -28,19 +32,19 @@ interface Delivery {
  * `Put` still gets it unless some configuration asks for `Post`.
  */
 export function deliveriesOf(settings: BucketSettings | undefined, name: EventName, key: string): Delivery[] {
-  const deliveries = natsTargets(settings)
+  const deliveries = targetsOf(settings)
     .filter(({ Events, Filter }) => Events.some((wanted) => coversEvent(wanted, name)) && passes(Filter, key))
-    .map(({ Id }) => ({ id: Id, name }));
+    .map(({ Id, arn }) => ({ id: Id, name, webhook: webhookNameOf(arn) }));
   const fallsBack = deliveries.length === 0 && name === 'ObjectCreated:Post';
   return fallsBack ? deliveriesOf(settings, 'ObjectCreated:Put', key) : deliveries;
 }
 
-function natsTargets(settings: BucketSettings | undefined): readonly Target[] {
+function targetsOf(settings: BucketSettings | undefined): readonly Target[] {
   const { TopicConfigurations = [], QueueConfigurations = [] } = settings?.notification ?? {};
   return [
-    ...TopicConfigurations.filter(({ TopicArn }) => isNatsTarget(TopicArn)),
-    ...QueueConfigurations.filter(({ QueueArn }) => isNatsTarget(QueueArn)),
-  ];
+    ...TopicConfigurations.map((topic) => ({ arn: topic.TopicArn, ...topic })),
+    ...QueueConfigurations.map((queue) => ({ arn: queue.QueueArn, ...queue })),
+  ].filter(({ arn }) => isNatsTarget(arn) || webhookNameOf(arn) !== undefined);
 }
 
 /** AWS wants the value of a rule URL-encoded, and other stores take it literally. Both spellings match. */
@@ -66,6 +70,10 @@ export class NotifiedBuckets {
 
   get size(): number {
     return this.#byId.size;
+  }
+
+  copy(): NotifiedBuckets {
+    return new NotifiedBuckets([...this.#byId.values()]);
   }
 
   find(id: string): BucketRecord | undefined {

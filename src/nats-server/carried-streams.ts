@@ -1,6 +1,6 @@
 // Carries the streams other than the metadata from a single NATS server over into a cluster: events with
-// their consumers, replies to idempotent requests, and the leases with the state of replication. Snapshots of
-// them wait in `nats/carried/` between the two servers (single-server-store.ts).
+// their consumers, the backlog of webhooks, replies to idempotent requests, and the leases with the state of
+// replication. Snapshots of them wait in `nats/carried/` between the two servers (single-server-store.ts).
 //
 // The repair journal is not carried over, because every node sweeps its shards after a start.
 //
@@ -21,7 +21,7 @@ import { messageOf } from '../core/errors.ts';
 import { METADATA_STREAM } from '../metadata/subjects.ts';
 import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
 
-const CARRIED_STREAMS = ['S3_EVENTS', 'KV_s3_answers', 'KV_s3_events'];
+const CARRIED_STREAMS = ['S3_EVENTS', 'S3_WEBHOOKS', 'KV_s3_answers', 'KV_s3_events'];
 const DIRECTORY_MODE = 0o700;
 const headFields = fields({ config: anyFields, state: anyFields }, {});
 

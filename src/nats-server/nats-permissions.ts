@@ -30,7 +30,14 @@ interface NatsPermissions {
 }
 
 /** The streams that nodes make and keep. */
-export const OWN_STREAMS = ['KV_s3', 'KV_s3_answers', 'KV_s3_events', 'S3_REPAIR', 'S3_EVENTS'];
+export const OWN_STREAMS = [
+  'KV_s3',
+  'KV_s3_answers',
+  'KV_s3_events',
+  'S3_REPAIR',
+  'S3_EVENTS',
+  'S3_WEBHOOKS',
+];
 const IAM_STREAMS = Object.values(IAM_BUCKETS).map((bucket) => `KV_${bucket}`);
 /** Operations and their old names, discovery, and the pieces of body streams. */
 const CALLS = ['s3.*', 's3.multipart.*', 's3.io.>', '$SRV.>'];
@@ -76,6 +83,7 @@ const PERMISSIONS: Readonly<Record<NatsRole, NatsPermissions>> = {
       'spinifex.storage.config',
       '$JS.API.INFO',
       ...OWN_STREAMS.flatMap(owned),
+      '$JS.API.STREAM.MSG.DELETE.S3_WEBHOOKS',
       ...IAM_STREAMS.flatMap(followed),
     ],
     subscribe: [

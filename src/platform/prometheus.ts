@@ -1,6 +1,6 @@
 // Metrics in Prometheus form. Those that identify tenants are kept in a registry of their own.
 //
-// A replication site can belong to one tenant, so the public page has only the totals over all sites.
+// A replication site or a webhook can belong to one tenant, so the public page has only their totals.
 
 import { AggregatorRegistry, Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
 import { DAY_MS, systemClock } from './clock.ts';
@@ -77,7 +77,7 @@ class PrometheusMetrics implements Metrics {
 
   #registryFor(labelNames: readonly string[]): Registry {
     if (labelNames.some((name) => TENANT_LABEL.test(name))) return this.#ofTenants;
-    return labelNames.includes('site') ? this.#ofSites : this.#public;
+    return labelNames.includes('site') || labelNames.includes('webhook') ? this.#ofSites : this.#public;
   }
 }
 
@@ -110,7 +110,10 @@ function replaceLoopDelayGauges(registry: Registry, prefix: string): void {
 async function totalsOverSites(registry: Registry): Promise<Registry> {
   const metrics = (await registry.getMetricsAsJSON()).map((metric) => ({
     ...metric,
-    values: metric.values.map(({ value, labels: { site: _site, ...labels } }) => ({ value, labels })),
+    values: metric.values.map(({ value, labels: { site: _site, webhook: _webhook, ...labels } }) => ({
+      value,
+      labels,
+    })),
   }));
   return AggregatorRegistry.aggregate([metrics]);
 }

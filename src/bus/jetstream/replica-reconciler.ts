@@ -28,8 +28,8 @@ export interface ReplicaPlan {
 
 interface ReplicaReconcilerOptions {
   readonly admin: Pick<StreamAdmin, 'state' | 'resize' | 'moveTo'>;
+  /** This and `plan` may be getters: they are read at every step. */
   readonly streams: readonly string[];
-  /** May be a getter: it is read at every step. */
   readonly plan: ReplicaPlan;
   /** The servers are embedded, so any placement of a stream was set here and may be dropped. */
   readonly ownsPlacement: boolean;
@@ -42,7 +42,7 @@ export async function reconcileReplicas(
   options: ReplicaReconcilerOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const { streams, clock, logger } = options;
+  const { clock, logger } = options;
   const lastFailures = new Map<string, string>();
   const isSettled = async (stream: string): Promise<boolean> => {
     try {
@@ -56,7 +56,7 @@ export async function reconcileReplicas(
     }
   };
   while (!signal.aborted) {
-    const settled = await Promise.all(streams.map(isSettled));
+    const settled = await Promise.all(options.streams.map(isSettled));
     await clock.sleep(settled.every(Boolean) ? IDLE_INTERVAL_MS : BUSY_INTERVAL_MS, signal);
   }
 }

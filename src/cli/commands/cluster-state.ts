@@ -15,6 +15,7 @@ import { endpointOf, probeEndpoint, READY_PATH, type ProbeOutcome } from '../loc
 import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls } from './node-calls.ts';
 import { sumOf, trafficIn, type Traffic } from './traffic.ts';
+import type { WebhookReport } from './webhook-text.ts';
 
 const METRICS_PATH = '/-/metrics';
 const TRAFFIC_TIMEOUT_MS = 2_000;
@@ -93,6 +94,14 @@ export class ClusterWatcher {
     const calls = await this.#connected();
     // Nodes of an earlier version do not count, and a frozen one may have been asked.
     return calls?.askAny('AdminTraffic', {}, TRAFFIC_TIMEOUT_MS).catch(() => undefined);
+  }
+
+  /** The state of the webhooks, or why it is unknown. Undefined if no ready node knows of a webhook. */
+  async webhooks({ nodes }: ClusterState): Promise<readonly WebhookReport[] | string | undefined> {
+    const node = nodes.find(({ status }) => status?.ready === true && status.webhooks !== undefined);
+    const answer =
+      node && (await this.#calls?.ask<ReplyOf<'AdminListWebhooks'>>(node.id, 'AdminListWebhooks', {}));
+    return answer?.kind === 'answer' ? answer.result.webhooks : answer?.reason;
   }
 
   /** Why NATS could not be asked at the last look. */

@@ -7,10 +7,13 @@ import { bytesText } from '../../core/amounts.ts';
 import { counted, nodeList } from '../../health/phrases.ts';
 import type { Health, Membership } from '../../health/verdict.ts';
 import { describeNode, type ClusterState, type NodeState } from './cluster-state.ts';
+import { webhookStatusLines, type WebhookReport } from './webhook-text.ts';
 
 export interface StatusFindings extends ClusterState {
   readonly natsProblem: string | undefined;
   readonly hasConfig: boolean;
+  /** A string says why they could not be listed. */
+  readonly webhooks?: readonly WebhookReport[] | string | undefined;
 }
 
 type Status = NonNullable<NodeState['status']>;
@@ -29,6 +32,7 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     ...capacityOf(findings),
     ...rebalancingOf(findings),
     ...reencodingOf(nodes),
+    ...webhookStatusLines(findings.webhooks),
     '',
     ...nodes.flatMap((node) => [describeNode(node), ...detailsOf(node, findings).map((line) => `  ${line}`)]),
     '',

@@ -16,7 +16,13 @@ export async function status(input: Input<'status'>): Promise<number> {
   try {
     const cluster = await watcher.assess();
     const { nodes, health } = cluster;
-    const findings = { ...cluster, natsProblem: watcher.natsProblem, hasConfig: access.config !== undefined };
+    const webhooks = await watcher.webhooks(cluster);
+    const findings = {
+      ...cluster,
+      webhooks,
+      natsProblem: watcher.natsProblem,
+      hasConfig: access.config !== undefined,
+    };
     report(flags, documentOf(findings), statusLines(findings));
     const isAtRisk = health.unprotected_objects === true && !allowsUnprotected;
     const isBehind = waits && (!health.caught_up || isAtRisk);
@@ -31,7 +37,7 @@ export async function status(input: Input<'status'>): Promise<number> {
  * `s3.admin.status`, and `health` has the form of the reply of `s3.admin.health`.
  */
 function documentOf(findings: StatusFindings): object {
-  const { nodes, health, natsProblem } = findings;
+  const { nodes, health, natsProblem, webhooks } = findings;
   return {
     summary: summaryOf(findings),
     ready: nodes.every((node) => node.ready),
@@ -42,5 +48,6 @@ function documentOf(findings: StatusFindings): object {
     }),
     health,
     nats_problem: natsProblem,
+    ...(typeof webhooks === 'string' ? { webhooks_problem: webhooks } : { webhooks }),
   };
 }

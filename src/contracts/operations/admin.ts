@@ -136,6 +136,7 @@ export const adminStatus = operation('AdminStatus', {
       'Whether it last found Vault reachable and unsealed; absent without `[vault]`.',
     ).optional(),
     vault_problem: text(1024, 'Why it cannot use Vault; absent if it can.').optional(),
+    webhooks: counter('Webhooks in its metadata view; absent if there are none.').optional(),
     node_status_problem: text(
       1024,
       "Why it cannot answer Spinifex's NodeStatus probe, and the remedy; absent if it can or need not.",

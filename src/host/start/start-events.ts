@@ -6,7 +6,7 @@ import { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
 import type { Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { EventLog } from '../../events/event-log.ts';
-import { EventPublisher } from '../../events/event-publisher.ts';
+import { EventPublisher, type WebhookSink } from '../../events/event-publisher.ts';
 import { NotifiedBuckets } from '../../events/event-targets.ts';
 import { LeaderLease, leaseSettings, publishedSequence } from '../../events/leader-lease.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
@@ -41,7 +41,11 @@ export async function hasPublishedEvents(
   );
 }
 
-export function startEvents(plan: EventsPlan, runtime: Runtime): Promise<EventPublisher> {
+export function startEvents(
+  plan: EventsPlan,
+  webhooks: WebhookSink,
+  runtime: Runtime,
+): Promise<EventPublisher> {
   const { clock, random, metrics } = runtime;
   const connection = plan.bus.control;
   const replicas = streamReplicas(plan.config);
@@ -55,6 +59,7 @@ export function startEvents(plan: EventsPlan, runtime: Runtime): Promise<EventPu
     localSequence: () => plan.metadata.localSequence,
     lease: new LeaderLease({ values, clock, holder }),
     events: new EventLog(connection, replicas),
+    webhooks,
     clock,
     random,
     log: runtime.log.child({ part: 'events' }),

@@ -23,6 +23,7 @@ import { storageOfServers, syncsEveryWrite } from '../../nats-server/nats-monito
 import { OWN_STREAMS } from '../../nats-server/nats-permissions.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import { natsServers, replicaNotices, streamReplicas } from '../../nats-server/stream-replicas.ts';
+import { BACKLOG_STREAM } from '../../webhooks/backlog-stream.ts';
 import { leaseBucket } from './start-events.ts';
 
 /**
@@ -100,19 +101,23 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     await rm(restoreMarker, { force: true });
   }
   if (streamReplicas(config) > 1)
-    supervise(runReplicaKeeper(plan, runtime), runtime.log, 'keeping stream replicas');
+    supervise(runReplicaKeeper(plan, plane, runtime), runtime.log, 'keeping stream replicas');
   return plane;
 }
 
 /** Runs until the connection closes. */
 async function runReplicaKeeper(
   { config, layout, bus }: MetadataPlan,
+  { webhooks }: MetadataPlane,
   { clock, log }: Runtime,
 ): Promise<void> {
   const closed = new AbortController();
   const options = {
     admin: await StreamAdmin.open(bus.control),
-    streams: OWN_STREAMS,
+    // External NATS servers need to grant access to the backlog only once there are webhooks.
+    get streams() {
+      return OWN_STREAMS.filter((stream) => stream !== BACKLOG_STREAM || webhooks.list().length > 0);
+    },
     get plan() {
       return replicaPlanOf(layout);
     },

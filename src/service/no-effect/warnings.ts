@@ -11,6 +11,7 @@ import { mapHandlers, type OperationTable } from '../handler.ts';
 import type { AccountDirectory } from '../../auth/identity.ts';
 import { parseBucketPolicy } from '../../auth/policy/document.ts';
 import { coversEvent, EVENT_NAMES, isNatsTarget } from '../../contracts/event-types.ts';
+import { isWebhookTarget } from '../../contracts/webhooks.ts';
 import { claimedChecksum } from '../objects/checksums.ts';
 import { STORAGE_CLASS_DEFAULT } from '../objects/object-headers.ts';
 
@@ -95,7 +96,7 @@ const NO_EFFECT = {
   'log-event-time': 'Access logs are partitioned by the time of delivery, not by EventTime.',
   'notification-event': `An event type is never published. The store publishes ${EVENT_NAMES.join(', ')}.`,
   'notification-target':
-    'A target receives nothing. Use a topic or queue with the ARN arn:predastore:nats:::events.',
+    'A target receives nothing. Use a topic or queue with the ARN arn:predastore:nats:::events or that of a webhook.',
   'policy-condition':
     'A statement has a condition that the store cannot evaluate. As Allow it grants nothing; as Deny it takes that condition to be true.',
   'remove-self-access': 'The account that owns a bucket can always change its policy.',
@@ -175,7 +176,7 @@ const RULES: Rules = {
     return {
       'notification-event': !events.every((wanted) => EVENT_NAMES.some((name) => coversEvent(wanted, name))),
       'notification-target':
-        !arns.every(isNatsTarget) ||
+        !arns.every((arn) => isNatsTarget(arn) || isWebhookTarget(arn)) ||
         LambdaFunctionConfigurations.length > 0 ||
         EventBridgeConfiguration !== undefined,
     };

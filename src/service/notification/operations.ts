@@ -8,8 +8,9 @@ import type { NotificationSettings } from '../../contracts/bucket-settings.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { NOTIFICATIONS_MAX, RULE_ID_CHARACTERS_MAX } from '../../core/limits.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
+import { requireUsableWebhooks, type WebhookSource } from './webhook-operations.ts';
 
-export const notificationOperations = (parts: ServiceParts) =>
+export const notificationOperations = (parts: ServiceParts & WebhookSource) =>
   onBucket(parts, {
     GetBucketNotificationConfiguration: ({ settings }) => {
       const { EventBridgeConfiguration: everything, ...targets } = settings?.notification ?? {};
@@ -17,6 +18,7 @@ export const notificationOperations = (parts: ServiceParts) =>
     },
     PutBucketNotificationConfiguration: (bucket, request) => {
       const notification = checkedNotification(request.NotificationConfiguration);
+      requireUsableWebhooks(parts, bucket.account, notification);
       const isEmpty = Object.keys(notification).length === 0;
       return storeSetting(parts, bucket, 'notification', isEmpty ? undefined : notification);
     },

@@ -6,6 +6,7 @@ import { cp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   CreateBucketCommand,
+  DeleteObjectCommand,
   GetObjectCommand,
   PutBucketNotificationConfigurationCommand,
   PutObjectCommand,
@@ -25,10 +26,12 @@ import { VerifyingClient } from '../../support/growth/client.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { until } from '../../support/until.ts';
+import { WebhookReceiver } from '../../support/webhook-receiver.ts';
 
 jest.setTimeout(400_000);
 
 const client = new VerifyingClient(new SeededChance('metadata members'));
+const receiver = new WebhookReceiver();
 let machines: Machines;
 let first: Machine, second: Machine, third: Machine, fourth: Machine, fifth: Machine;
 
@@ -85,6 +88,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
+  await receiver.stop();
   await client.stop();
   await machines.close();
 });
@@ -92,14 +96,18 @@ afterAll(async () => {
 test('two machines keep one member, and the third makes three without a failed request or a lost event', async () => {
   const [s3, Bucket] = [first.s3(3), 'notified'];
   const topic = { TopicArn: 'arn:predastore:nats:::events', Events: ['s3:ObjectCreated:*' as const] };
+  const queue = { QueueArn: 'arn:predastore:webhook:::hook', Events: ['s3:ObjectRemoved:*' as const] };
+  receiver.answer = () => 503;
+  await first.json('webhook', 'add', 'hook', '--url', (await receiver.start()).url, '--account', '*');
   await s3.send(new CreateBucketCommand({ Bucket }));
   await s3.send(
     new PutBucketNotificationConfigurationCommand({
       Bucket,
-      NotificationConfiguration: { TopicConfigurations: [topic] },
+      NotificationConfiguration: { TopicConfigurations: [topic], QueueConfigurations: [queue] },
     }),
   );
   await s3.send(new PutObjectCommand({ Bucket, Key: 'before', Body: 'one member' }));
+  await s3.send(new DeleteObjectCommand({ Bucket, Key: 'before' }));
   client.start();
   await joinAndServe(second);
   await untilMembers(second, [1]);
@@ -114,6 +122,8 @@ test('two machines keep one member, and the third makes three without a failed r
   expect(await pendingEvents()).toBe(before);
   await s3.send(new PutObjectCommand({ Bucket, Key: 'after', Body: 'three members' }));
   await until(async () => (await pendingEvents()) === before + 1);
+  receiver.answer = () => 200;
+  await until(() => Promise.resolve(receiver.accepted.some(({ key }) => key === 'before')));
   expect(await second.log()).not.toContain('orphan collection is suspended');
 });
 

@@ -11,6 +11,7 @@ import {
   DeleteObjectCommand,
   GetObjectCommand,
   ListObjectsV2Command,
+  PutBucketNotificationConfigurationCommand,
   PutBucketVersioningCommand,
   PutObjectCommand,
   UploadPartCommand,
@@ -33,6 +34,8 @@ import { busOptions, patternBytes } from '../../support/bus-fixture.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import { SpinifexIam, statement } from '../../support/spinifex-iam.ts';
+import { until } from '../../support/until.ts';
+import { WebhookReceiver } from '../../support/webhook-receiver.ts';
 
 const MASTER = Buffer.alloc(32, 5);
 const ADMIN = deriveNkey(Buffer.alloc(32, 6), 'node');
@@ -146,6 +149,32 @@ test('a node does all of its work under its template', async () => {
   expect(Contents?.map(({ Key }) => Key)).toEqual(['b']);
 });
 
+test('a node delivers to a webhook under it', async () => {
+  const receiver = await new WebhookReceiver().start();
+  try {
+    const { arn } = await cluster.ask(1, 'AdminAddWebhook', {
+      name: 'hook',
+      url: receiver.url,
+      accounts: ['*'],
+    });
+    const QueueConfigurations = [{ QueueArn: arn, Events: ['s3:ObjectCreated:*'] }];
+    const s3 = cluster.s3();
+    await s3.send(new CreateBucketCommand({ Bucket: 'hooked' }));
+    await s3.send(
+      new PutBucketNotificationConfigurationCommand({
+        Bucket: 'hooked',
+        NotificationConfiguration: { QueueConfigurations },
+      }),
+    );
+    // The second event of a key is sent only after the first was deleted from the backlog.
+    for (const Body of ['1', '2']) await s3.send(new PutObjectCommand({ Bucket: 'hooked', Key: 'a', Body }));
+    await until(() => Promise.resolve(receiver.accepted.length === 2));
+    expect(await cluster.ask(1, 'AdminRemoveWebhook', { name: 'hook' })).toHaveProperty('discarded');
+  } finally {
+    await receiver.stop();
+  }
+}, 90_000);
+
 test('identities of Spinifex are read under it', async () => {
   const eve = cluster.s3(1, 1, USER_KEYS);
   const { Contents } = await eve.send(new ListObjectsV2Command({ Bucket: 'photos' }));
@@ -187,13 +216,24 @@ describe.each(['client', 'gateway', 'operator'] as const)('a %s', (role) => {
       '$KV.s3_events.x',
       's3.journal.repair.1',
       's3.events.photos.created',
+      's3.webhooks.id.111122223333',
+      '$JS.API.STREAM.MSG.DELETE.S3_WEBHOOKS',
     ];
     const api = ['$JS.API.STREAM.DELETE.KV_s3', '$JS.API.STREAM.PURGE.KV_s3', '$JS.API.STREAM.UPDATE.KV_s3'];
     const others = ['_INBOX_node.x', '_INBOX_client.x', '_INBOX.x', '$KV.spinifex-iam-users.x'];
     for (const subject of [...never, ...api, ...others]) {
       expect([subject, await ask(connection, subject)]).toEqual([subject, 'refused']);
     }
-    for (const subject of ['s3.>', 's3.putobject', 's3.io.>', '$KV.s3.>', '>', '_INBOX_node.>', '$SRV.>']) {
+    for (const subject of [
+      's3.>',
+      's3.webhooks.>',
+      's3.putobject',
+      's3.io.>',
+      '$KV.s3.>',
+      '>',
+      '_INBOX_node.>',
+      '$SRV.>',
+    ]) {
       expect([subject, await hears(connection, subject)]).toEqual([subject, 'refused']);
     }
   });

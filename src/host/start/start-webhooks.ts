@@ -1,0 +1,60 @@
+// Starts the webhooks of a node: it answers operators, and delivers events while it holds the lease.
+
+import { SecretCipher } from '../../auth/secret-cipher.ts';
+import type { Bus } from '../../bus/connection.ts';
+import { storageNodes, type Config } from '../../config/config.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import { missingSupport } from '../../contracts/capabilities.ts';
+import { WEBHOOK_BACKLOG_EVENTS_MAX } from '../../contracts/webhooks.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { LeaderLease } from '../../events/leader-lease.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { streamReplicas } from '../../nats-server/stream-replicas.ts';
+import { deriveSecret } from '../../platform/master-key.ts';
+import { BacklogStream } from '../../webhooks/backlog-stream.ts';
+import { DISPATCHER_LEASE, WebhookDispatcher } from '../../webhooks/dispatcher.ts';
+import { WebhookAdmin } from '../../webhooks/webhook-admin.ts';
+import { WebhookMetrics } from '../../webhooks/webhook-metrics.ts';
+import { StatusStore } from '../../webhooks/webhook-status.ts';
+import { leaseBucket } from './start-events.ts';
+
+export interface WebhooksPlan {
+  readonly config: Config;
+  readonly self: NodeId;
+  readonly bus: Bus;
+  readonly metadata: Pick<MetadataPlane, 'webhooks' | 'members'>;
+  readonly clusterKey: Uint8Array;
+}
+
+export interface Webhooks {
+  readonly admin: WebhookAdmin;
+  readonly backlog: BacklogStream;
+  stop(): Promise<void>;
+}
+
+export function startWebhooks(plan: WebhooksPlan, runtime: Runtime): Webhooks {
+  const { config, self, metadata, clusterKey } = plan;
+  const { clock, random } = runtime;
+  const connection = plan.bus.control;
+  const table = metadata.webhooks;
+  const values = leaseBucket(plan, runtime);
+  const backlog = new BacklogStream({ connection, table, replicas: streamReplicas(config) });
+  const cipher = new SecretCipher(deriveSecret(clusterKey, 'webhook secrets v1'));
+  const log = runtime.log.child({ part: 'webhooks' });
+  const common = { table, backlog, cipher, statuses: new StatusStore(values), clock, random, log };
+  const holder = `${self}.${random.bytes(6).toString('hex')}`;
+  const dispatcher = new WebhookDispatcher({
+    ...common,
+    connection,
+    lease: new LeaderLease({ values, clock, holder, key: DISPATCHER_LEASE }),
+    metrics: new WebhookMetrics(runtime.metrics),
+    eventsMax: WEBHOOK_BACKLOG_EVENTS_MAX,
+  });
+  dispatcher.start();
+  const required = (): NodeId[] => storageNodes(config).map(({ id }) => id);
+  const admin = new WebhookAdmin({
+    ...common,
+    missingSupport: () => missingSupport('webhooks', metadata.members.list(), required()),
+  });
+  return { admin, backlog, stop: () => dispatcher.stop() };
+}
