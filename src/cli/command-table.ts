@@ -16,6 +16,7 @@ import { METADATA } from './declarations/metadata.ts';
 import { NODE } from './declarations/node.ts';
 import { RS } from './declarations/rs.ts';
 import { SNAPSHOT } from './declarations/snapshot.ts';
+import { WEBHOOK } from './declarations/webhook.ts';
 import { completionScript } from './help.ts';
 import { REBUILD_OPTIONS } from './s3d-flags.ts';
 import { ACCESS, JSON_OPTION, OPERATOR, STORE } from './shared-options.ts';
@@ -372,6 +373,7 @@ For a [[site]] of the configuration file, site set changes only accounts and buc
       '--refill also sends back the replicas that came from that site, even those deleted there on purpose.',
     load: async () => (await import('./commands/replication.ts')).replication,
   },
+  webhook: WEBHOOK,
   'rebuild-metadata': {
     args: '[CLUSTER]',
     summary: 'recover lost JetStream metadata of a stopped cluster; a dry run without --apply',

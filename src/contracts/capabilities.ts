@@ -13,6 +13,8 @@ const FEATURES = {
   'crc-etags': 'CRC ETags',
   /** The node accepts a metadata stream that keeps every message, and its view applies snapshots. */
   'complete-history': 'the change feed and snapshots',
+  /** The node's event publisher appends events to the backlog of webhooks. */
+  webhooks: 'webhooks',
 } as const;
 
 export type Capability = keyof typeof FEATURES;

@@ -33,6 +33,7 @@ import * as replicationStatus from './operations/replication-status.ts';
 import * as snapshots from './operations/snapshots.ts';
 import * as tagging from './operations/tagging.ts';
 import * as versioning from './operations/versioning.ts';
+import * as webhooks from './operations/webhooks.ts';
 import * as website from './operations/website.ts';
 import type { DescribedOperation } from './declaration.ts';
 
@@ -68,6 +69,7 @@ const declared = [
   ...Object.values(snapshots),
   ...Object.values(tagging),
   ...Object.values(versioning),
+  ...Object.values(webhooks),
   ...Object.values(website),
 ];
 

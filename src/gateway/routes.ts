@@ -107,6 +107,8 @@ const SUB_RESOURCES: Readonly<Record<RequestTarget['level'], ReadonlySet<string>
     ...['notification', 'object-lock', 'ownershipControls', 'policy', 'policyStatus', 'publicAccessBlock'],
     ...['replication', 'requestPayment', 'session', 'tagging', 'uploads', 'versioning', 'versions'],
     'website',
+    // An extension of this store.
+    'webhooks',
   ]),
   object: new Set([
     ...['acl', 'annotation', 'append', 'attributes', 'encryption', 'legal-hold', 'renameObject', 'restore'],

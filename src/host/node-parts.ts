@@ -133,7 +133,10 @@ export class NodeParts {
       (started) => started.stop(),
     );
     const members = present(this.#members, 'the metadata members');
-    await services.start({ ...planes, members }, { ...made, identities, sites, enrollment });
+    await services.start(
+      { ...planes, members },
+      { ...made, identities, sites, enrollment, clusterKey: keys.clusterKey },
+    );
     const leader = observeThroughView(metadata, this.#layout);
     await this.#answerProbes(leader, {
       checks: checksOfStorageNode({ layout: this.#layout, leader }, planes),

@@ -52,6 +52,7 @@ import { startStorageConfig } from './start/start-storage-config.ts';
 import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
 import type { RunningDisks } from './start/start-disks.ts';
 import { startTickets } from './start/start-tickets.ts';
+import { startWebhooks, type Webhooks } from './start/start-webhooks.ts';
 import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
 import type { TrafficExchange } from '../observability/traffic/traffic-exchange.ts';
 import { startReplication } from './start/start-replication.ts';
@@ -78,6 +79,7 @@ export interface Planes {
 interface Authorities extends ClusterKeys {
   readonly identities: Identities;
   readonly sites: Sites;
+  readonly clusterKey: Uint8Array;
   readonly enrollment: Enrollment;
 }
 
@@ -192,7 +194,14 @@ export class NodeServices {
       () => startReplication({ ...edges, objects: replicated, sites: sites.connections }, this.#runtime),
       (started) => started.stop(),
     );
-    const made = { adminKeys, keyService, sites, adminReplication: replication.answer };
+    const webhooks = await this.#startWebhooks(planes, authorities);
+    const made = {
+      adminKeys,
+      keyService,
+      sites,
+      webhooks: webhooks.admin,
+      adminReplication: replication.answer,
+    };
     const rateLimits = await this.#startRateLimits({ bus, metadata });
     const { layout } = this.#ground;
     const plan = { ...edges, ...tickets, ...admin, ...made, layout, rateLimits, usage: metadata.usage };
@@ -221,12 +230,21 @@ export class NodeServices {
     );
     await this.#parts.start(
       'events',
-      () => startEvents({ config, self, bus, metadata }, this.#runtime),
+      () => startEvents({ config, self, bus, metadata }, webhooks.backlog, this.#runtime),
       (events) => events.stop(),
     );
     await this.#startReclaimer({ metadata, shards });
     await this.#startViperblockPreset({ config, metadata, ring, buckets: stores.buckets });
     enrollment.enterRing(admin.adminMembership);
+  }
+
+  #startWebhooks({ bus, metadata }: Planes, { clusterKey }: Authorities): Promise<Webhooks> {
+    const { config, node } = this.#settings;
+    return this.#parts.start(
+      'webhooks',
+      () => startWebhooks({ config, self: node.id, bus, metadata, clusterKey }, this.#runtime),
+      (started) => started.stop(),
+    );
   }
 
   async #startViperblockPreset(plan: FastReadsPlan): Promise<void> {

@@ -9,6 +9,7 @@ import type { BucketRecord } from '../contracts/records.ts';
 import type { RateLimitTable } from '../contracts/rate-limits.ts';
 import type { SiteTable } from '../contracts/sites.ts';
 import type { ScheduleTable } from '../contracts/snapshot-schedules.ts';
+import type { WebhookTable } from '../contracts/webhooks.ts';
 import type { UsageTable } from '../contracts/usage.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -58,6 +59,7 @@ import { objectTable, type ObjectTable } from './tables/object-table.ts';
 import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
 import { versionTable, type VersionTable } from './tables/version-table.ts';
+import { webhookTable } from './tables/webhook-table.ts';
 import { warmView, type ViewMaintenance } from './view/view-maintenance.ts';
 import type { View, ViewSnapshot } from './view/view.ts';
 
@@ -149,6 +151,7 @@ export class StreamMetadata {
   readonly sites: SiteTable;
   readonly snapshots: SnapshotTable;
   readonly schedules: ScheduleTable;
+  readonly webhooks: WebhookTable;
   readonly blobs: BlobLedger;
   readonly leases: { readonly records: LeasedRecords; readonly holds: ChangeHolds };
   /** Whether there is room for more metadata: asked before a body is taken. */
@@ -206,6 +209,7 @@ export class StreamMetadata {
     this.sites = siteTable(tables);
     this.snapshots = new SnapshotTable({ ...parts, ...tables, barrier: () => this.#catchUp() });
     this.schedules = scheduleTable(tables, room);
+    this.webhooks = webhookTable(tables, () => this.#catchUp());
     this.blobs = new BlobLedger({ ...parts, ...tables });
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
     const following = {

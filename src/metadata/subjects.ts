@@ -8,7 +8,7 @@
 //   s.<bucket id>.<snapshot number>.<key>        _m.snapshot.<number>, _m.snapshot-counter
 //   _x.<write id> (orphan marks)                 _w.<store id> (earlier versions only)
 //   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster
-//   _m.quota.<account>, _m.rate.<account>, _m.site.<name>, _m.schedule.<account>.<name>
+//   _m.quota.<account>, _m.rate.<account>, _m.site.<name>, _m.schedule.<account>.<name>, _m.webhook.<name>
 //
 // In a name, '/' becomes '.', `[A-Za-z0-9_-]` stay as they are, every other UTF-8 byte becomes `=HH`, and an
 // empty segment becomes `=`. The encoding is injective and keeps directories as subject prefixes. It turns
@@ -70,9 +70,12 @@ const RATE_LIMITS = `${NOTES}rate.`;
 const SITES = `${NOTES}site.`;
 const SNAPSHOTS = `${NOTES}snapshot.`;
 const SCHEDULES = `${NOTES}schedule.`;
+const WEBHOOKS = `${NOTES}webhook.`;
 
 /** Every note of the cluster about itself. */
 export const ALL_NOTES: readonly string[] = [`${WITNESSES}>`, `${NOTES}>`];
+
+export const ANY_BUCKET = `${BUCKETS}>`;
 
 /** Finds the last record of any access key. */
 export const ANY_ACCESS_KEY = `${ACCESS_KEYS}>`;
@@ -272,11 +275,22 @@ export function scheduleSubject(account: string, name: string): string {
 
 export const isScheduleSubject = (subject: string): boolean => subject.startsWith(SCHEDULES);
 
+export function webhookSubject(name: string): string {
+  return `${WEBHOOKS}${encodeName(name)}`;
+}
+
+/** Which webhook a subject names. */
+export function webhookIn(subject: string): string | undefined {
+  return subject.startsWith(WEBHOOKS)
+    ? decodeName(subject.slice(WEBHOOKS.length))?.toString('utf8')
+    : undefined;
+}
+
 /** Notes that an operator has set. Unlike the others, they belong in backups. */
 export const isOperatorNote = (subject: string): boolean =>
   subject === CLUSTER_SUBJECT ||
   subject === SNAPSHOT_COUNTER_SUBJECT ||
-  [QUOTAS, RATE_LIMITS, SITES, SCHEDULES, SNAPSHOTS].some((start) => subject.startsWith(start));
+  [QUOTAS, RATE_LIMITS, SITES, SCHEDULES, SNAPSHOTS, WEBHOOKS].some((start) => subject.startsWith(start));
 
 /** Where a write is marked as an orphan (blob-ledger.ts). */
 export function orphanMarkSubject(write: WriteId): string {

@@ -13,6 +13,7 @@ import { lifecycleOperations } from './lifecycle/operations.ts';
 import { loggingOperations } from './logging/operations.ts';
 import { minorSettingOperations } from './minor-settings/operations.ts';
 import { notificationOperations } from './notification/operations.ts';
+import { webhookOperations } from './notification/webhook-operations.ts';
 import { objectLockOperations } from './object-lock/operations.ts';
 import { ownershipOperations } from './ownership/operations.ts';
 import { policyOperations } from './policy/operations.ts';
@@ -62,6 +63,7 @@ export function createService(parts: ServiceParts): OperationTable {
     ...snapshotOperations(parts),
     ...taggingOperations(parts),
     ...versioningOperations(parts),
+    ...webhookOperations(parts),
     ...websiteOperations(parts),
     AbortMultipartUpload: untyped(abortMultipartUpload(parts)),
     CompleteMultipartUpload: untyped(completeMultipartUpload(parts)),

@@ -25,6 +25,7 @@ import { withCapacityCheck } from '../../service/access/guards.ts';
 import type { KeyService } from '../../service/handler.ts';
 import { logDelivery } from '../../service/logging/delivery.ts';
 import { withNoEffectWarnings } from '../../service/no-effect/warnings.ts';
+import type { WebhookSource } from '../../service/notification/webhook-operations.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../service/service.ts';
 import { tracedHandler } from '../../observability/tracing/traced-parts.ts';
 import { streamReplicas } from '../../nats-server/stream-replicas.ts';
@@ -59,6 +60,7 @@ export interface ServicePlan extends ServerPlan {
   readonly keyService: KeyService;
   readonly adminReplication: NonNullable<ServiceParts['adminReplication']>;
   readonly sites: NonNullable<ServiceParts['sites']>;
+  readonly webhooks: NonNullable<WebhookSource['webhooks']>;
   readonly usage: NonNullable<ServiceParts['usage']>;
   readonly rateLimits: NonNullable<ServiceParts['rateLimits']>;
 }
@@ -68,7 +70,7 @@ export async function startService(
   runtime: Runtime,
 ): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
   const { config, stores } = plan;
-  const parts: ServiceParts & ClusterSource = {
+  const parts: ServiceParts & ClusterSource & WebhookSource = {
     ...stores,
     snapshotBuckets: createSnapshotBuckets(plan.metadata, config.region),
     leases: plan.metadata.leases,
@@ -96,6 +98,7 @@ export async function startService(
     keyService: plan.keyService,
     adminReplication: plan.adminReplication,
     sites: plan.sites,
+    webhooks: plan.webhooks,
     explicitReplicaPermission: config.s3.explicitReplicaPermission,
     usage: plan.usage,
     snapshots: snapshotParts(plan.metadata),

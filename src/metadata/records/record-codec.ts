@@ -29,6 +29,7 @@ import type {
 } from '../../contracts/records.ts';
 import { siteFields, type SiteRecord } from '../../contracts/sites.ts';
 import { scheduleFields, type ScheduleRecord } from '../../contracts/snapshot-schedules.ts';
+import { webhookFields, type WebhookRecord } from '../../contracts/webhooks.ts';
 import {
   anyFields,
   checked,
@@ -76,7 +77,8 @@ export function encodeRecord(
     | SiteRecord
     | SuccessionRecord
     | TruncationRecord
-    | UploadRecord,
+    | UploadRecord
+    | WebhookRecord,
 ): Buffer {
   return bounded(Buffer.from(JSON.stringify('blobs' in record ? withFormatVersion(record) : record)));
 }
@@ -270,6 +272,7 @@ export const decodeRateLimit = (bytes: Uint8Array) =>
 export const decodeSite = (bytes: Uint8Array) => decode('site', siteFields, bytes) as SiteRecord;
 export const decodeSchedule = (bytes: Uint8Array) =>
   decode('snapshot schedule', scheduleFields, bytes) as ScheduleRecord;
+export const decodeWebhook = (bytes: Uint8Array) => decode('webhook', webhookFields, bytes) as WebhookRecord;
 
 /** The record in these bytes: `check` takes it, and `read` makes something of it. */
 export function decode(

@@ -5,6 +5,7 @@
 import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
+import type { WebhookRecord } from '../../contracts/webhooks.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { deletedBucketsIn } from '../quota/deleted-buckets.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
@@ -131,7 +132,7 @@ export function scheduleTable(parts: TableParts, room: Pick<MetadataCapacity, 'r
 }
 
 /** Creates, replaces or removes a note by compare-and-set. The change is in the view when this resolves. */
-async function changeNote<Note extends ScheduleRecord | SiteRecord>(
+export async function changeNote<Note extends ScheduleRecord | SiteRecord | WebhookRecord>(
   parts: TableParts,
   subject: string,
   decode: (bytes: Uint8Array) => Note,

@@ -15,6 +15,7 @@ import type {
 } from '../../contracts/records.ts';
 import type { SiteRecord } from '../../contracts/sites.ts';
 import type { ScheduleRecord } from '../../contracts/snapshot-schedules.ts';
+import type { WebhookRecord } from '../../contracts/webhooks.ts';
 import type { Versioned } from '../log/commits.ts';
 import * as codec from '../records/record-codec.ts';
 import { SnapshotCatalog } from '../snapshots/snapshot-catalog.ts';
@@ -28,6 +29,7 @@ import {
   siteNameOf,
   snapshotNumberOf,
   TRUNCATION_SUBJECT,
+  webhookIn,
   type RecordName,
 } from '../subjects.ts';
 import { DecodedRows, type DecodedRowsOptions } from './decoded-rows.ts';
@@ -55,6 +57,8 @@ export class DecodedTables {
   readonly snapshots: SnapshotCatalog;
   /** By subject. */
   readonly schedules: DecodedRows<ScheduleRecord>;
+  /** By name. */
+  readonly webhooks: DecodedRows<WebhookRecord>;
   readonly #nodes: DecodedRows<NodeRecord>;
   readonly #rings: DecodedRows<RingRecord>;
   readonly #cluster: DecodedRows<ClusterRecord>;
@@ -82,6 +86,7 @@ export class DecodedTables {
     this.snapshots = new SnapshotCatalog(onDamage);
     this.#tables.push(this.snapshots);
     this.schedules = table({ decode: codec.decodeSchedule });
+    this.webhooks = table({ decode: codec.decodeWebhook, keepsLastOnDamage: true });
     this.#nodes = table({ decode: codec.decodeNode });
     this.#rings = table({ decode: codec.decodeRing, keepsLastOnDamage: true });
     this.#cluster = table({ decode: codec.decodeCluster, keepsLastOnDamage: true });
@@ -150,6 +155,8 @@ export class DecodedTables {
     const snapshot = snapshotNumberOf(subject);
     if (snapshot !== undefined) this.snapshots.take(snapshot, row);
     if (isScheduleSubject(subject)) this.schedules.take(subject, row);
+    const webhook = webhookIn(subject);
+    if (webhook !== undefined) this.webhooks.take(webhook, row);
   }
 
   #take(name: RecordName, subject: string, row: Buffer | undefined): void {

@@ -97,6 +97,11 @@ const ADMIN_REQUESTS = {
   AdminSetQuota: ({ Bucket }) => ({ bucket: Bucket, quota_bytes: 1_000_000 }),
   AdminSetRateLimit: ({ Bucket }) => ({ bucket: Bucket, requests_per_second: 100_000 }),
   AdminSetSite: ({ site }) => ({ name: site, accounts: ['*'] }),
+  AdminAddWebhook: ({ site }) => webhookRequest(`${site}-more`),
+  AdminSetWebhook: ({ site }) => ({ name: site, accounts: ['*'] }),
+  AdminTestWebhook: ({ site }) => ({ name: site }),
+  AdminDiscardWebhookEvents: ({ site }) => ({ name: site }),
+  AdminRemoveWebhook: ({ site }) => ({ name: site }),
 };
 
 const sites = new TwoSites();
@@ -110,6 +115,8 @@ let kmsKey;
 let sharedVictim;
 
 const newVictim = () => createVictim(owner.nats, kmsKey);
+
+const webhookRequest = (name) => ({ name, url: sites.remote.endpoint(1), accounts: [OWNER.accountId] });
 
 /** The remote cluster as a site that signs with the foreign tenant's key. */
 const siteRequest = (name, accounts = [OTHER_TENANT.accountId]) => ({
@@ -193,6 +200,7 @@ describe('tenants are refused the admin operation', () => {
       operator.nats('AdminListKeys', {}),
       operator.nats('AdminKms', {}),
       operator.nats('AdminRateLimits', {}),
+      operator.nats('AdminListWebhooks', {}),
       operator.nats('AdminListSites', {}),
       owner.nats('ListBucketUsage', { BucketName: sharedVictim.Bucket }),
     ]);
@@ -204,6 +212,7 @@ describe('tenants are refused the admin operation', () => {
         const key = await operator.nats('AdminCreateKey', { account: OWNER.accountId });
         const site = `${name}-${transport}`;
         if (name.includes('Site')) await operator.nats('AdminAddSite', siteRequest(site));
+        if (name.includes('Webhook')) await operator.nats('AdminAddWebhook', webhookRequest(site));
         const target = { ...sharedVictim, accessKeyId: key.access_key_id, site };
         const request = ADMIN_REQUESTS[name]?.(target) ?? exampleOf(operation);
         const before = await adminState();

@@ -148,6 +148,7 @@ const ROWS: readonly Row[] = [
     ...K,
     ObjectEncryption: { SSEKMS: { KMSKeyArn: 'none' } },
   }),
+  row('ListBucketWebhooks', 'PutBucketNotification', B),
   row('PutObject', 'PutObject', { ...K, Body: '' }),
   row('PutObject', 'PutObject PutObjectTagging', { ...K, Body: '', Tagging: 'a=b' }),
   row('PutObject', 'PutObject PutObjectAcl', { ...K, Body: '', ACL: 'private' }),

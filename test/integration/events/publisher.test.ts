@@ -58,6 +58,7 @@ function publisher(holder: string, events = new EventLog(bus.control, 1)): Event
     // The lease of a dead holder ends in a second instead of sixteen.
     lease: new LeaderLease({ values, clock: fastClock(16), holder }),
     events,
+    webhooks: { append: () => Promise.reject(new Error('these buckets have no webhooks')) },
     log: silentLogger,
     metrics: noMetrics,
   });
