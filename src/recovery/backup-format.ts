@@ -4,10 +4,13 @@
 // A backup is a gzip stream of frames. Lengths are big-endian:
 //   kind (1 byte) ‖ subject length (2) ‖ payload length (4) ‖ subject ‖ payload
 //
-//   1 head      JSON { "v": 1, "node", "stream", "applied", "takenMs" }; the first frame, exactly once
+//   1 head      JSON { "v", "node", "stream", "applied", "takenMs" }; the first frame, exactly once
 //   2 record    the subject and payload of a message of the metadata stream
 //   3 replaced  16 bytes: the id of a write that no record referenced any more
 //   4 end       JSON { "records", "replaced", "sha256" }, covering all earlier frames; the last frame
+//
+// Version 2 has the same frames. It is written once the cluster has taken a snapshot, because earlier releases
+// would skip the retained records and then restore their objects as live ones.
 //
 // Invariants:
 //   1. The reader rejects a file that is truncated, modified or has trailing data, with `metadata-corrupt`.
@@ -27,7 +30,7 @@ import { node } from '../metadata/records/blob-pack.ts';
 import type { ViewSnapshot } from '../metadata/view/view.ts';
 
 export interface BackupHeader {
-  readonly v: 1;
+  readonly v: 1 | 2;
   /** Which made it. */
   readonly node: NodeId;
   /** When the pictured stream was made. */
@@ -145,7 +148,13 @@ async function* chunksOf(
 ): AsyncGenerator<Buffer> {
   const hash = createHash('sha256');
   const { stream, position } = snapshot.state;
-  const head: BackupHeader = { v: 1, node, stream, applied: position.applied, takenMs };
+  const head: BackupHeader = {
+    v: snapshot.hasSnapshotCounter ? 2 : 1,
+    node,
+    stream,
+    applied: position.applied,
+    takenMs,
+  };
   let waiting: Buffer[] = [];
   let waitingBytes = 0;
   for (const bytes of framesOf(snapshot, head, counts)) {
@@ -254,7 +263,7 @@ async function* itemsOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<BackupIte
   return { ...head, ...counts };
 }
 
-const version: Check<1> = is((value) => value === 1);
+const version: Check<1 | 2> = is((value) => value === 1 || value === 2);
 const copyHead = fields({ v: version, node, stream: text, applied: count, takenMs: count }, {});
 const copyEnd = fields({ records: count, replaced: count, sha256: text }, {});
 

@@ -16,12 +16,21 @@ import {
   encodeObject,
   encodeRecord,
 } from '../metadata/records/record-codec.ts';
-import { kmsKeyOf, objectSubject, parseSubject, versionName, versionSubject } from '../metadata/subjects.ts';
+import { markIn } from '../metadata/snapshots/retained-rows.ts';
+import {
+  kmsKeyOf,
+  objectSubject,
+  parseSubject,
+  versionName,
+  versionSubject,
+  type RecordName,
+} from '../metadata/subjects.ts';
 import { withDeletionCancelled } from '../metadata/tables/key-tables.ts';
 import { newestVersion } from '../metadata/view/version-listing.ts';
 import type { View } from '../metadata/view/view.ts';
 import type { FoundBlobs } from './found-blobs.ts';
 import { NameList } from './name-list.ts';
+import { SnapshotLoader } from './snapshot-loader.ts';
 import type { ViewFiller } from './view-filler.ts';
 
 /** A copy that was read through once: it is whole. */
@@ -84,12 +93,14 @@ export class BackupLoader {
   readonly keptKeys = new NameList();
   /** Writes that the view may not have yet. */
   readonly #recent = new Set<WriteId>();
+  readonly snapshots: SnapshotLoader;
   records = 0;
   droppedParts = 0;
   droppedVersions = 0;
 
   constructor(parts: CopyParts) {
     this.#parts = parts;
+    this.snapshots = new SnapshotLoader(parts.view, parts.filler);
     this.#believesAbsence = [...parts.copy.members].every((node) => parts.asked.has(node));
   }
 
@@ -99,6 +110,7 @@ export class BackupLoader {
       if (item.kind === 'record') await this.#take(item.subject, item.payload);
     }
     await filler.flush();
+    await this.snapshots.finish(this.#dropped);
     await this.#promote();
   }
 
@@ -135,12 +147,29 @@ export class BackupLoader {
       const partName = (): string => `part ${record.number} of upload ${name.uploadId}`;
       if (this.#stands(record, partName)) await filler.put(subject, encodeRecord(blobs.relocated(record)));
       else this.droppedParts += 1;
+    } else if (name.kind === 'retained') {
+      await this.#takeRetained(subject, payload, name);
     } else if (name.kind === 'accessKey' && kmsKeyOf(name.id) !== undefined) {
       await filler.put(subject, this.#withoutDeletion(payload));
     } else {
       if (name.kind === 'bucket') this.#bucketNames.set(decodeBucket(payload).id, name.name);
       await filler.put(subject, payload);
     }
+  }
+
+  async #takeRetained(
+    subject: string,
+    payload: Buffer,
+    name: RecordName & { readonly kind: 'retained' },
+  ): Promise<void> {
+    const { filler, blobs } = this.#parts;
+    const row = { ...name, key: name.key.toString('utf8') };
+    const mark = markIn(payload);
+    if (mark === 'absent') return filler.put(subject, payload);
+    const record = mark === 'lost' ? undefined : decodeObject(payload);
+    const nameInSnapshot = (): string => `${this.nameOf(row.bucketId, row.key)} in snapshot ${row.number}`;
+    if (record === undefined || !this.#stands(record, nameInSnapshot)) return this.snapshots.markLost(row);
+    return filler.put(subject, encodeObject(blobs.relocated(record)));
   }
 
   /** The deletion may have been cancelled after the copy, and the key used again. */

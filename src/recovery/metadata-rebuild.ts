@@ -21,6 +21,7 @@
 //   - A write that began before the backup and is not in it was in progress or never committed. It is added
 //     if it is the newest of its key, and reported.
 //   - An upload that began before the backup and is not open in it had already ended.
+//   - The snapshots of the backup keep their contents (snapshot-loader.ts).
 //
 // Invariants:
 //   R1. The rebuild writes only to a view that was empty.
@@ -64,6 +65,7 @@ import { checksumOfParts } from '../objects/multipart/part-checksums.ts';
 import { BackupLoader, type VerifiedBackup } from './backup-loader.ts';
 import { FoundBlobs } from './found-blobs.ts';
 import { NameList, type NamedKeys } from './name-list.ts';
+import type { SnapshotsReport } from './snapshot-loader.ts';
 import { ViewFiller } from './view-filler.ts';
 
 export interface RebuildPlan {
@@ -123,6 +125,7 @@ export interface BackupRestoreReport {
   readonly unproven: NamedKeys;
   /** Ids of KMS keys that were pending deletion, and are disabled instead. */
   readonly keptKeys: NamedKeys;
+  readonly snapshots: SnapshotsReport;
 }
 
 type Counts = Record<Exclude<keyof RebuildReport, 'copied'>, number>;
@@ -202,7 +205,7 @@ class MetadataRebuild {
       droppedVersions,
       droppedParts,
     };
-    return { ...this.#counts, copied: { ...copied, ...told } };
+    return { ...this.#counts, copied: { ...copied, ...told, snapshots: this.#copied.snapshots.report() } };
   }
 
   /**
@@ -221,6 +224,7 @@ class MetadataRebuild {
   async #restoreBuckets(): Promise<void> {
     const known = this.#plan.view.decoded.buckets.list().map(({ record }) => record);
     this.#nameBuckets();
+    const deleted: string[] = [];
     for (const [id, sealed] of this.#buckets) {
       const before = known.find(({ name }) => name === sealed.name);
       // Settings are not sealed: those of the copy stay, but for what newer writes say of versions.
@@ -228,7 +232,9 @@ class MetadataRebuild {
         before?.id === id ? { ...before, ...versioningOf(sealed) } : { ...sealed, id, state: 'active' };
       await this.#filler.put(bucketSubject(bucket.name), encodeRecord(bucket));
       if (before === undefined) this.#counts.buckets += 1;
+      else if (before.id !== id && before.created < sealed.created) deleted.push(before.id);
     }
+    await this.#copied?.snapshots.emptyDeletedBuckets(deleted);
     const named = new Set([...this.#buckets.values()].map(({ name }) => name));
     for (const bucket of known) if (!named.has(bucket.name)) this.#buckets.set(bucket.id, bucket);
     await this.#filler.flush();

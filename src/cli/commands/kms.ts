@@ -79,7 +79,9 @@ function useText(use: Use): string {
   const { objects, bytes, versions, version_bytes: versionBytes, uploads, buckets } = use;
   const under = [
     ...(objects === 0 ? [] : [`${counted(objects, 'object')} of ${bytesText(bytes)}`]),
-    ...(versions === 0 ? [] : [`${counted(versions, 'older version')} of ${bytesText(versionBytes)}`]),
+    ...(versions === 0
+      ? []
+      : [`${counted(versions, 'older version')} of ${bytesText(versionBytes)} (in buckets or snapshots)`]),
     ...(uploads === 0 ? [] : [counted(uploads, 'open upload')]),
   ].join(', ');
   const text = under === '' ? 'nothing is under this key' : `under this key: ${under}`;

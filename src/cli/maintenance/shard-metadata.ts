@@ -255,10 +255,12 @@ export function describeShardMetadata(report: ShardMetadataReport): string {
 const LOST_WITHOUT_COPY = [
   'Not known to shards: settings of buckets, copies, empty objects, tags and ACLs set later, delete markers, which uploads were completed,',
   'and deletions of the last minutes (until shards are reclaimed): such objects may be back.',
+  'Snapshots are lost. Deleted objects whose shards a snapshot kept are back as live objects.',
 ];
 const LOST_WITH_COPY = [
   'Not known of the time after the copy: settings of buckets, copies, empty objects, tags and ACLs, delete markers (the version under one is',
   'current again), which uploads were completed, and deletions of the last minutes (until shards are reclaimed): such objects may be back.',
+  'Snapshots taken after the copy are lost. An object that was deleted after the copy is back if a snapshot kept its shards.',
 ];
 const NAMES_SHOWN = 20;
 
@@ -287,6 +289,7 @@ function describeCopied(copied: BackupRestoreReport): readonly string[] {
   return [
     `The counts above are added to the copy of node ${node} of ${new Date(takenMs).toISOString()}, ${records} records up to change ${applied} (${path}).`,
     `Of the copy, ${copied.replacedSince} objects were replaced since, ${copied.droppedVersions} older versions and ${copied.droppedParts} parts are gone.`,
+    ...describeSnapshots(copied.snapshots),
     ...lists
       .filter(([{ count }]) => count > 0)
       .flatMap(([{ count, names }, what]) => [
@@ -294,6 +297,19 @@ function describeCopied(copied: BackupRestoreReport): readonly string[] {
         ...names.slice(0, NAMES_SHOWN).map((name) => `  ${name}`),
         ...(count > NAMES_SHOWN ? [`  … (s3d rebuild-metadata --json names up to 1000)`] : []),
       ]),
+  ];
+}
+
+function describeSnapshots({ restored, incomplete }: BackupRestoreReport['snapshots']): readonly string[] {
+  if (restored === 0) return [];
+  const lines = [`Snapshots restored from the copy: ${restored}.`];
+  if (incomplete.length === 0) return lines;
+  const numbers =
+    incomplete.slice(0, NAMES_SHOWN).join(', ') + (incomplete.length > NAMES_SHOWN ? ', …' : '');
+  return [
+    ...lines,
+    `Snapshots with objects whose shards are gone: ${numbers}. Reading or listing those objects fails.`,
+    'If you deleted such a snapshot after the copy, delete it again with `predastore snapshot delete`.',
   ];
 }
 

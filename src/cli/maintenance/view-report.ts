@@ -3,7 +3,14 @@
 
 import type { NodeId } from '../../core/ids.ts';
 import { whileClaimed, type DataDirectory } from '../../data-directory/data-directory.ts';
-import { parseSubject, quotaAccount } from '../../metadata/subjects.ts';
+import { markIn } from '../../metadata/snapshots/retained-rows.ts';
+import {
+  parseSubject,
+  quotaAccount,
+  SNAPSHOT_COUNTER_SUBJECT,
+  snapshotNumberOf,
+} from '../../metadata/subjects.ts';
+import type { ViewRecord } from '../../metadata/view/stored-row.ts';
 import { View } from '../../metadata/view/view.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { createLogger } from '../../platform/json-logger.ts';
@@ -56,11 +63,22 @@ async function look(directory: string, node: NodeId): Promise<ViewReport> {
 
 function countRecords(view: View): Record<string, number> {
   const records: Record<string, number> = {};
-  for (const { subject } of view.records()) {
-    const kind = quotaAccount(subject) === undefined ? parseSubject(subject).kind : 'quota';
-    records[kind] = (records[kind] ?? 0) + 1;
+  for (const record of view.records()) {
+    const kind = kindOf(view, record);
+    if (kind !== undefined) records[kind] = (records[kind] ?? 0) + 1;
   }
   return records;
+}
+
+/** Undefined for a record that stands for nothing that a user would count. */
+function kindOf(view: View, { subject, payload }: ViewRecord): string | undefined {
+  if (subject === SNAPSHOT_COUNTER_SUBJECT) return undefined;
+  if (quotaAccount(subject) !== undefined) return 'quota';
+  const snapshot = snapshotNumberOf(subject);
+  if (snapshot !== undefined) return view.decoded.snapshots.get(snapshot) && 'snapshot';
+  const { kind } = parseSubject(subject);
+  if (kind !== 'retained') return kind;
+  return markIn(payload) === undefined ? 'snapshotObject' : undefined;
 }
 
 export function describeView({ stream, applied, fence, records, damage, unusable }: ViewReport): string {

@@ -128,8 +128,8 @@ export const adminKmsUse = operation('AdminKmsUse', {
     arn: text(2048, 'ARN of the key.'),
     objects: counter('Current objects.'),
     bytes: counter('Current object bytes.'),
-    versions: counter('Noncurrent versions.'),
-    version_bytes: counter('Noncurrent bytes.'),
+    versions: counter('Noncurrent versions, and objects that snapshots retain.'),
+    version_bytes: counter('Their bytes.'),
     uploads: counter('Open uploads.'),
     buckets: list(
       KEY_BUCKETS_MAX,

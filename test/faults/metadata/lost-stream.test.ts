@@ -180,7 +180,10 @@ describe('a stream that was lost as a whole', () => {
   async function fill({ plane }: TestPlane): Promise<void> {
     await plane.buckets.put(bucket, 'absent');
     await plane.objects.put(address, someObject({ etag: 'plain' }), 'any');
-    await plane.objects.put({ bucketId: 'b', key: 'gone' }, someObject(), 'any');
+    await plane.objects.put({ bucketId: 'b', key: 'gone' }, someObject({ etag: 'retained' }), 'any');
+    const { account, created } = bucket;
+    const buckets = [{ id: 'b', name: 'b', account }];
+    await plane.snapshots.create((number) => ({ v: 1, number, account, created, buckets }));
     await plane.objects.remove({ bucketId: 'b', key: 'gone' }, 'r', 'any');
     const versioned = { bucketId: 'b', key: 'a/versioned \u0000 ü' };
     const first = await plane.objects.put(versioned, someObject({ etag: 'first' }), 'absent');
@@ -202,6 +205,8 @@ describe('a stream that was lost as a whole', () => {
     expect(await keysOf(plane, 'b')).toEqual(['a/versioned \u0000 ü', 'k']);
     expect((await plane.objects.get(address))?.record.etag).toBe('plain');
     expect(await plane.objects.get({ bucketId: 'b', key: 'gone' })).toBeUndefined();
+    const retained = await plane.snapshots.object({ snapshot: 1, bucketId: 'b', key: 'gone' });
+    expect(retained).toMatchObject({ record: { etag: 'retained' } });
     const versioned = { bucketId: 'b', key: 'a/versioned \u0000 ü' };
     expect((await plane.objects.get(versioned))?.record.etag).toBe('second');
     expect((await plane.versions.get({ ...versioned, version: 'null' }))?.record.etag).toBe('first');
@@ -235,6 +240,10 @@ describe('a stream that was lost as a whole', () => {
       someObject({ etag: 'later' }),
       'absent',
     );
+    const later = { snapshot: 1, bucketId: 'b', key: 'later' };
+    expect(await followed.plane.snapshots.object(later)).toBeUndefined();
+    const next = await followed.plane.snapshots.create((number, [first]) => ({ ...first!, number }));
+    expect(next).toMatchObject({ record: { number: 2 } });
     await planes.close(followed);
     const again = await planes.open(nats.urls, 2, two.directory);
     expect((await again.plane.objects.get({ bucketId: 'b', key: 'later' }))?.record.etag).toBe('later');
