@@ -27,6 +27,7 @@ import { queuedBlob } from '../blobs/blob-references.ts';
 import { ReclaimQueue } from '../blobs/reclaim-queue.ts';
 import { RecordChanges } from '../blobs/record-changes.ts';
 import type { Versioned } from '../log/commits.ts';
+import { SNAPSHOT_COUNTER_SUBJECT } from '../subjects.ts';
 import { DecodedTables } from './decoded-tables.ts';
 import { ViewImage } from './view-image.ts';
 import { LEGACY_FORMATS } from './legacy-view.ts';
@@ -68,6 +69,8 @@ const COLD_WAITS_PER_MESSAGE = 0.5;
  */
 export interface ViewSnapshot {
   readonly state: Pick<ViewState, 'stream' | 'position'>;
+  /** Whether a bucket snapshot was ever taken. */
+  readonly hasSnapshotCounter: boolean;
   /** Every record, as the stream had it; an upload before its parts. */
   records(): Generator<ViewRecord>;
   /** Writes that no record names any more and whose shards may still be there. */
@@ -357,6 +360,7 @@ export class View {
     try {
       return {
         state: readState(tables.state, transaction),
+        hasSnapshotCounter: storedRow(tables, SNAPSHOT_COUNTER_SUBJECT) !== undefined,
         records: () => this.#noticing(recordsOf(tables, transaction)),
         *replaced() {
           for (const { value } of tables.reclaim.getRange({ transaction })) yield queuedBlob(value).write;

@@ -421,7 +421,7 @@ test('whoever describes or deletes a key is told first what is under it', async 
   await cluster.s3(1).send(new CreateMultipartUploadCommand({ ...counted, Key: 'c' }));
   const { text } = await cluster.predastore('kms', 'delete', arn);
   expect(text.split('\n').slice(0, 3)).toEqual([
-    'under this key: 2 objects of 1.3 MiB, 1 older version of 684 KiB, 1 open upload',
+    'under this key: 2 objects of 1.3 MiB, 1 older version of 684 KiB (in buckets or snapshots), 1 open upload',
     'buckets that encrypt under it: counted',
     expect.stringContaining('WILL BE DELETED at'),
   ]);
