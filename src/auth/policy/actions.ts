@@ -21,7 +21,7 @@ const BUCKET_ACTIONS = [
   'PutMetricsConfiguration PutReplicationConfiguration',
 ];
 
-/** Extensions of this store, at the bucket level. No pattern such as `s3:Put*` or `s3:Delete*` matches them. */
+/** Extensions at the bucket level. They are named so that `s3:Put*` and `s3:Delete*` do not match them. */
 const SNAPSHOT_ACTIONS = [
   'ListSnapshotChanges ListSnapshots SnapshotCreate SnapshotDelete SnapshotFork SnapshotLock SnapshotRestore',
   'SnapshotSchedule',

@@ -1,6 +1,6 @@
 // Finds a snapshot by number or name, and a bucket in it, as far as the caller may know of them.
 //
-// Invariant: a snapshot that has none of the caller's buckets gives the same error as one that does not exist.
+// Invariant: a snapshot without any of the caller's buckets gives the same error as a missing one.
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';

@@ -3,7 +3,7 @@
 // Invariants:
 //   1. Both are a compare-and-set on the snapshot's record, so a concurrent lock and deletion never both
 //      succeed.
-//   2. The end of a lock only moves later, whoever the caller is.
+//   2. The end of a lock only moves later, also for an operator.
 //   3. A lock has expired when both this node's clock and that of the metadata stream's leader say so.
 
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';

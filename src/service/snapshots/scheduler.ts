@@ -1,5 +1,5 @@
-// Runs the snapshot schedules. Every node looks at its local view and runs what is due, so there is no leader,
-// and a cluster sends no message while nothing is due.
+// Runs the snapshot schedules. Every node looks at its local view and runs what is due, so there is no
+// leader, and a cluster sends no message while nothing is due.
 //
 // Invariants:
 //   1. A schedule gets at most one snapshot in each interval, because `isDue` is checked again in the
