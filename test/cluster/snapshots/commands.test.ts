@@ -12,13 +12,14 @@ jest.setTimeout(120_000);
 let cluster;
 let s3;
 let callers;
+let httpsVariables;
 
 const tenant =
-  (variables) =>
+  (variables, command = 'snapshot') =>
   (...args) =>
     new Promise((resolve) => {
       const env = { PATH: process.env.PATH, PREDA_DIR: join(cluster.directory, 'none'), ...variables };
-      execFile(process.execPath, [PREDASTORE, 'snapshot', ...args], { env }, (error, stdout, stderr) =>
+      execFile(process.execPath, [PREDASTORE, command, ...args], { env }, (error, stdout, stderr) =>
         resolve({ code: error?.code ?? 0, text: stdout + stderr }),
       );
     });
@@ -26,9 +27,10 @@ const tenant =
 beforeAll(async () => {
   cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
   s3 = overHttp(cluster, TEST_CREDENTIALS);
+  httpsVariables = { ...TEST_KEYS, AWS_ENDPOINT_URL: cluster.endpoint(1), AWS_CA_BUNDLE: caFileOf(cluster) };
   callers = {
     operator: (...args) => cluster.predastore('snapshot', ...args),
-    https: tenant({ ...TEST_KEYS, AWS_ENDPOINT_URL: cluster.endpoint(1), AWS_CA_BUNDLE: caFileOf(cluster) }),
+    https: tenant(httpsVariables),
     nats: tenant(await clientEnvironment(cluster)),
   };
 });
@@ -43,6 +45,8 @@ test.each(['operator', 'https', 'nats'])('%s creates, compares, locks and delete
   await s3('DeleteObject', { Bucket, Key: 'gone' });
   await s3('PutObject', { Bucket, Key: 'new 100%+\u0001', Body: 'x' });
   expect(await snapshot('diff', Bucket, Bucket)).toEqual({ code: 0, text: '- gone\n+ "new 100%+\\u0001"\n' });
+  const [, alias] = /s3:\/\/(\S+)/.exec(created.text);
+  expect(String((await s3('GetObject', { Bucket: alias, Key: 'gone' })).Body)).toBe('x');
   expect((await snapshot('lock', Bucket, '1h')).code).toBe(0);
   expect(await snapshot('delete', Bucket)).toEqual({
     code: 4,
@@ -65,6 +69,12 @@ test('a schedule runs, survives a restart, and keeps its snapshot when it is del
   expect(Snapshots).toMatchObject([{ Schedule: 'yearly' }]);
   const number = String(Snapshots[0].Number);
   expect([(await snapshot('delete', number)).code, (await snapshot('delete', number)).code]).toEqual([0, 3]);
+});
+
+test('du --own shares the connection of tenants', async () => {
+  await s3('CreateBucket', { Bucket: 'counted' });
+  const { text } = await tenant(httpsVariables, 'du')('--own', '--bucket', 'counted', '--json');
+  expect(JSON.parse(text).buckets).toMatchObject([{ bucket: 'counted', objects: 0 }]);
 });
 
 test('a misspelled parameter is refused instead of ignored', async () => {
