@@ -12,6 +12,7 @@ import { LRUCache } from 'lru-cache';
 import type { Authentication } from '../auth/sigv4.ts';
 import { isOperationName, operations, type ReplyOf } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
+import { isSnapshotBucketName } from '../contracts/snapshot-buckets.ts';
 import { isBucketName } from '../core/bucket-name.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
@@ -104,6 +105,7 @@ export class HostNames {
     const { method, target, authentication } = request;
     const name = nameOf(request.host ?? '');
     if (lacksBucket(method, target)) throw refusal(name);
+    refuseSnapshotHost(name, target);
     // Signature Version 2 covers the bucket, so a valid one proves the style.
     if (authentication.kind !== 'signed' || authentication.version === 2) return;
     if (target.level === 'service' && listsBuckets(method, target)) return;
@@ -134,7 +136,7 @@ export class HostNames {
 
   async #lookUp(name: string, context: RequestContext): Promise<readonly string[]> {
     const labels = name.split('.');
-    const candidates = labels.slice(1).map((_, at) => labels.slice(0, at + 1).join('.'));
+    const candidates = leadingNames(name);
     const shortest = candidates.find(isBucketName);
     if (shortest === undefined) return [];
     const { client, isCertified = () => false } = this.#options;
@@ -154,6 +156,18 @@ export class HostNames {
 /** Without the port and the final dot, which names the same host (RFC 1034, 3.1). */
 export function nameOf(host: string): string {
   return host.replace(/\.?(:\d*)?$/, '').toLowerCase();
+}
+
+/** The possible bucket names in a host name, shortest first: `a` and `a.b` of `a.b.c`. */
+function leadingNames(name: string): readonly string[] {
+  const labels = name.split('.');
+  return labels.slice(1).map((_, at) => labels.slice(0, at + 1).join('.'));
+}
+
+/** ListBuckets does not show snapshots, but no host begins with the name of one by chance. */
+function refuseSnapshotHost(name: string, { bucket }: RequestTarget): void {
+  const snapshot = name.includes('-s3alias.') ? leadingNames(name).find(isSnapshotBucketName) : undefined;
+  if (snapshot !== undefined && snapshot !== bucket) throw refusal(name, snapshot);
 }
 
 /** Whether the request makes sense only with a bucket in front of its path. */

@@ -2,6 +2,7 @@
 // scope into a policy and back. Only the policy is stored.
 
 import { S3Error } from '../../contracts/s3-errors.ts';
+import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 
 /** Named as in the admin operations. */
 export interface KeyScope {
@@ -24,6 +25,7 @@ const OBJECTS_OF_BUCKET = /"arn:aws:s3:::([^"]+)\/\*"/g;
  * without a policy. A custom policy is replaced only by a complete scope, because a default could grant more.
  */
 export function policyWithScope(before: string, change: Partial<KeyScope>): string {
+  refuseSnapshotNames(change.buckets ?? []);
   const kept = before === '' ? UNLIMITED : scopeOf(before);
   const buckets = change.buckets ?? kept?.buckets;
   const readOnly = change.read_only ?? kept?.read_only;
@@ -37,6 +39,15 @@ export function policyWithScope(before: string, change: Partial<KeyScope>): stri
   // The policy also withholds the admin operations, so a key of all buckets keeps one and shows it as "*".
   const isEverything = buckets.length === 0 && !readOnly;
   return policyOf({ buckets: isEverything ? ['*'] : buckets, read_only: readOnly, replication });
+}
+
+function refuseSnapshotNames(buckets: readonly string[]): void {
+  const snapshot = buckets.find(isSnapshotBucketName);
+  if (snapshot === undefined) return;
+  throw new S3Error(
+    'InvalidRequest',
+    `${snapshot} is the name of a snapshot. Name its source bucket instead: a key that may read a bucket may also read its snapshots.`,
+  );
 }
 
 function replicationAfter(kept: KeyScope | undefined, change: Partial<KeyScope>, readOnly: boolean): boolean {
