@@ -9,8 +9,8 @@
 //   3 replaced  16 bytes: the id of a write that no record referenced any more
 //   4 end       JSON { "records", "replaced", "sha256" }, covering all earlier frames; the last frame
 //
-// Version 2 has the same frames. It is written once the cluster has taken a snapshot, because earlier releases
-// would skip the retained records and then restore their objects as live ones.
+// Version 2 has the same frames. It is written once the cluster has taken a snapshot, because earlier
+// releases would skip the retained records and then restore their objects as live ones.
 //
 // Invariants:
 //   1. The reader rejects a file that is truncated, modified or has trailing data, with `metadata-corrupt`.

@@ -3,8 +3,8 @@
 // A backup has the records of the snapshots last, so loading it retains nothing. Every later change of the
 // rebuild passes through the copy-on-write of the view, like a write of a running cluster.
 //
-// Invariant: a snapshot shows what it showed in the backup. An object whose shards are gone is marked as lost,
-// so that reading it fails. Without the mark, the snapshot would show no object or a later one.
+// Invariant: a snapshot shows what it showed in the backup. An object whose shards are gone is marked as
+// lost, so that reading it fails. Without the mark, the snapshot would show no object or a later one.
 
 import { SNAPSHOT_NUMBER_MAX } from '../contracts/snapshots.ts';
 import { LOST_MARK } from '../metadata/snapshots/retained-rows.ts';

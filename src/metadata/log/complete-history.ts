@@ -5,8 +5,8 @@
 // limit (open-streams.ts).
 //
 // Invariants:
-//   H1. The limit is lifted only when every member supports that. Earlier releases refuse the stream from then
-//       on.
+//   H1. The limit is lifted only when every member supports that. Earlier releases refuse the stream from
+//       then on.
 //   H2. From `completeFrom` on, only truncation removes a record of a bucket, an object or a snapshot. Other
 //       messages (barriers, guards, earlier records of KMS keys) may be purged, so sequences can have gaps.
 //   H3. If someone lowers the limit, it is lifted again and `completeFrom` moves forward.

@@ -11,7 +11,7 @@
 //   S1. A stream is replaced only if it is empty or holds nothing but an unfinished restore.
 //   S2. No node follows the successor before its succession record exists. Every step can be repeated.
 //   S3. A view that goes further than the restored one is never given up: its node refuses to start.
-//   S4. Earlier versions refuse the successor, by its message limits or by version 2 of the succession record.
+//   S4. Earlier versions refuse the successor, by its settings or by version 2 of the succession record.
 
 import type { StreamAdmin, StreamSettings, StreamState } from '../../bus/jetstream/stream-admin.ts';
 import type { SuccessionRecord } from '../../contracts/records.ts';

@@ -1,6 +1,12 @@
 // Snapshots and schedules survive a restore from a metadata backup, and growth from one node to three.
 
-import { CreateBucketCommand, DeleteObjectCommand, GetObjectCommand, ListObjectsV2Command, PutObjectCommand } from '@aws-sdk/client-s3';
+import {
+  CreateBucketCommand,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  ListObjectsV2Command,
+  PutObjectCommand,
+} from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
@@ -12,7 +18,13 @@ const LIVE = { later: 'after', new: 'after', overwritten: 'second' };
 let cluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 1, later: 2, dataShards: 1, parityShards: 0, s3: NO_READ_CACHE });
+  cluster = await TestCluster.start({
+    nodes: 1,
+    later: 2,
+    dataShards: 1,
+    parityShards: 0,
+    s3: NO_READ_CACHE,
+  });
 }, 120_000);
 afterAll(() => cluster.close(), 60_000);
 
