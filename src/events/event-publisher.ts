@@ -14,9 +14,9 @@
 //      records every few seconds, and only while there are commits behind its checkpoint.
 //   5. A commit has the events that its bucket's configuration asked for at that point of the stream.
 //
-// Events can be lost in two cases. If a key is overwritten more often than the stream keeps history
-// (METADATA_HISTORY) before the publisher reads it, the oldest writes have no events. Also, truncation waits
-// for the publisher only up to a limit (metadata/space/stream-truncation.ts).
+// Events can be lost in two cases. Until every node is upgraded, the stream keeps only the last overwrites of
+// a key (metadata/log/complete-history.ts). Also, truncation waits for the publisher only up to a limit
+// (metadata/space/stream-truncation.ts).
 
 import { createHash } from 'node:crypto';
 import { decodeNote } from '../metadata/log/event-note.ts';
