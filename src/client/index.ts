@@ -8,6 +8,17 @@ export { connectStore, storeOver } from './store.ts';
 export type { MethodInput, MethodOptions, MethodOutput, Store, StoreMethods, StoreOptions } from './store.ts';
 export type { BodyInput } from './store.ts';
 export type { ReceivedBody } from './resuming-body.ts';
+export type {
+  Change,
+  ListedEntry,
+  MirrorEvent,
+  Progress,
+  Reset,
+  WatchEvent,
+  WatchInput,
+  WatchMethods,
+  WatchOptions,
+} from './watch.ts';
 export { Client, createClient } from './client.ts';
 export type { ClientOptions } from './client.ts';
 export type { CallOptions, CallReply } from './call.ts';

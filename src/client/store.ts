@@ -13,6 +13,7 @@
 //   S2. The store reads a request body to its end or releases it. The caller must read a reply body or call
 //       `return()` on it, as `break` does.
 
+import { setMaxListeners } from 'node:events';
 import type { CallContext } from '../bus/rpc/operation.ts';
 import {
   operationNames,
@@ -34,6 +35,7 @@ import { connectClient, type ConnectOptions } from './connect-client.ts';
 import { optionsFrom } from './environment.ts';
 import { resumingBody, type ReceivedBody } from './resuming-body.ts';
 import { Retry, type RetryOptions } from './retry.ts';
+import { watchMethods, type WatchMethods } from './watch.ts';
 
 export interface StoreOptions extends RetryOptions {
   /** Who asks: 12 digits. */
@@ -72,10 +74,11 @@ export type StoreMethods = {
   ) => Promise<MethodOutput<Name>>;
 };
 
-export type Store = StoreMethods & {
-  /** Ends what is under way; disconnects a store that made its own connection. */
-  close(): Promise<void>;
-};
+export type Store = StoreMethods &
+  WatchMethods & {
+    /** Ends what is under way; disconnects a store that made its own connection. */
+    close(): Promise<void>;
+  };
 
 /** A store over a client that exists already; `close` leaves its bus open. */
 export function storeOver(client: Client, options: StoreOptions = {}): Store {
@@ -101,8 +104,16 @@ function assemble(caller: StoreCaller, close: () => Promise<void>): Store {
     name.charAt(0).toLowerCase() + name.slice(1),
     (input: object, options?: MethodOptions) => caller.run(name, input, options ?? {}),
   ]);
+  const closing = new AbortController();
+  setMaxListeners(0, closing.signal);
+  const watching = watchMethods({ run: caller.run.bind(caller), closed: closing.signal });
   // One entry per operation, as the type says; TypeScript cannot follow the names through a list.
-  return Object.assign(Object.fromEntries(methods) as StoreMethods, { close });
+  return Object.assign(Object.fromEntries(methods) as StoreMethods, watching, {
+    close: () => {
+      closing.abort();
+      return close();
+    },
+  });
 }
 
 class StoreCaller {

@@ -25,6 +25,10 @@ interface Declaration {
   readonly action?: string;
   /** Changes nothing: may be asked again, and of another node. */
   readonly readOnly?: true;
+  /**
+   * It may wait for long. Its caller is authenticated again afterwards, and its duration is not a latency.
+   */
+  readonly longPoll?: true;
   readonly takesBody?: true;
   readonly returnsBody?: true;
   /** Headers beside the usual ones that a reply may carry. */
@@ -55,6 +59,7 @@ export interface DescribedOperation<Name extends string = string, Request = unkn
   readonly status: number;
   readonly action?: string;
   readonly readOnly: boolean;
+  readonly longPoll?: true;
   readonly takesBody: boolean;
   readonly returnsBody: boolean;
   readonly replyHeaders: readonly string[];
@@ -94,6 +99,7 @@ export function operation<const Name extends string, const D extends Declaration
     ...inHttp(declaration),
     ...(action === undefined ? {} : { action }),
     readOnly: declaration.readOnly ?? false,
+    ...(declaration.longPoll && { longPoll: true }),
     takesBody: declaration.takesBody ?? false,
     returnsBody: declaration.returnsBody ?? false,
     replyHeaders: declaration.replyHeaders ?? [],

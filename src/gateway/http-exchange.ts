@@ -18,6 +18,8 @@ export interface HttpExchange {
   readonly clock: Clock;
   readonly idleTimeoutMs: number;
   readonly requestId: string;
+  /** `RequestGate.draining`, as it was when the request began. */
+  readonly draining: AbortSignal;
   readonly hostId: string;
   /** Absent: requests are not traced. */
   readonly span: Span | undefined;

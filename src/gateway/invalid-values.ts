@@ -3,6 +3,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { CHECKSUM_ALGORITHMS } from '../contracts/members.ts';
 import type { OperationName } from '../contracts/operations.ts';
+import { WATCH_CHANGES_MAX, WATCH_WAIT_MAX_MS } from '../contracts/operations/shared.ts';
 import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';
 import { INT32_MAX } from '../contracts/shape.ts';
 import { BUCKETS_PER_ACCOUNT_MAX, MULTIPART_PARTS_MAX } from '../core/limits.ts';
@@ -11,6 +12,7 @@ import { BUCKETS_PER_ACCOUNT_MAX, MULTIPART_PARTS_MAX } from '../core/limits.ts'
 const RANGES: Readonly<Record<string, readonly [least: number, most: number]>> = {
   partNumber: [1, MULTIPART_PARTS_MAX],
   'max-buckets': [1, BUCKETS_PER_ACCOUNT_MAX],
+  'max-changes': [1, WATCH_CHANGES_MAX],
 };
 
 const WORDS: Readonly<Record<string, (value: string) => string>> = {
@@ -18,6 +20,8 @@ const WORDS: Readonly<Record<string, (value: string) => string>> = {
   versionId: () => 'Version id cannot be the empty string',
   'encoding-type': () => 'Invalid Encoding Method specified in Request',
   'max-buckets': () => `Argument max-buckets must be an integer between 1 and ${BUCKETS_PER_ACCOUNT_MAX}.`,
+  'max-changes': () => `Argument max-changes must be an integer between 1 and ${WATCH_CHANGES_MAX}.`,
+  'wait-ms': () => `Argument wait-ms must be an integer between 0 and ${WATCH_WAIT_MAX_MS}.`,
   'x-amz-bucket-object-lock-enabled': () => 'Invalid Argument',
   'x-amz-metadata-directive': () => 'Unknown metadata directive.',
   'x-amz-object-attributes': () => 'Invalid attribute name specified.',

@@ -5,7 +5,7 @@ import { isLegacyForm } from '../auth/signature-claim.ts';
 import type { Authentication, SignatureVerifier } from '../auth/sigv4.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../contracts/operations.ts';
 import { documentLimitsOf } from '../contracts/document-limits.ts';
-import { S3Error, type S3ErrorCode } from '../contracts/s3-errors.ts';
+import { isS3Error, S3Error, type S3ErrorCode } from '../contracts/s3-errors.ts';
 import type { IncomingBody, OutgoingBody } from '../core/body.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -38,6 +38,8 @@ export interface Operation {
   readonly signedInBody?: true;
   /** It is about the cluster, and none of its buckets. */
   readonly ofOperators?: true;
+  /** See `longPoll` in contracts/declaration.ts. */
+  readonly longPoll?: true | undefined;
   readonly handle: Handler;
 }
 
@@ -65,6 +67,8 @@ export interface GatewayRequestParts {
   readonly clock: Clock;
   readonly body: SocketBody;
   readonly signal: AbortSignal;
+  /** Fires when the gateway waits for the running requests to end. */
+  readonly draining: AbortSignal;
   readonly allowsPlainKeys: boolean;
   readonly admitAnonymous?: AnonymousCheck | undefined;
   /** Receives each call to the store, for access logs. */
@@ -143,6 +147,29 @@ export class GatewayRequest {
     }
     // The service's handlers are typed by the same declaration.
     return reply as CallReply<ReplyOf<Name>>;
+  }
+
+  /** Like `call`, but resolves with undefined if a drain of the gateway has cancelled the call. */
+  async callUnlessDraining<Name extends OperationName>(
+    operation: Name,
+    parameters: RequestOf<Name>,
+  ): Promise<CallReply<ReplyOf<Name>> | undefined> {
+    const { signal, draining } = this.#parts;
+    const cancelling = new AbortController();
+    const cancel = (): void => cancelling.abort();
+    for (const source of [signal, draining]) source.addEventListener('abort', cancel);
+    if (signal.aborted || draining.aborted) cancel();
+    try {
+      const request = new GatewayRequest({ ...this.#parts, signal: cancelling.signal }, this.#forwarded);
+      return await request.call(operation, parameters);
+    } catch (error) {
+      if (draining.aborted && isS3Error(error) && error.code === 'RequestTimeout') return undefined;
+      throw error;
+    } finally {
+      for (const source of [signal, draining]) source.removeEventListener('abort', cancel);
+      // A gateway worker tracks each signal until it fires.
+      cancel();
+    }
   }
 
   /** The URL of what the request is about, as its sender sees it. */

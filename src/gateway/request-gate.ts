@@ -6,6 +6,7 @@
 //   2. A held request whose client has gone is dropped. The client may have repeated it elsewhere.
 //   3. No request is held for longer than HOLD_MAX_MS. After that, requests get 503 until the release.
 
+import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { settledWithin, type Clock, type Timer } from '../platform/clock.ts';
 
@@ -38,6 +39,7 @@ export class RequestGate {
   #running = 0;
   #expiry: Timer | undefined;
   #hasExpired = false;
+  #draining = drainingController();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -53,6 +55,11 @@ export class RequestGate {
     return this.#running === 0;
   }
 
+  /** Fires when the requests that are running now should end, so that long polls do not delay a drain. */
+  get draining(): AbortSignal {
+    return this.#draining.signal;
+  }
+
   /** Calls `serve` now, or after the release. Probes are never held. */
   pass(request: IncomingMessage, response: ServerResponse, serve: () => Promise<void>): Promise<void> {
     if (this.#holds === 0 || PROBE_URL.test(request.url ?? '')) return this.#run(request, serve);
@@ -65,6 +72,7 @@ export class RequestGate {
   /** Holds new requests until every returned function has been called. */
   hold(): () => void {
     this.#holds += 1;
+    this.#endLongPolls();
     this.follower?.setHeld(true);
     this.#expiry ??= this.#clock.after(HOLD_MAX_MS, () => this.#expire());
     let isReleased = false;
@@ -93,6 +101,7 @@ export class RequestGate {
 
   /** Answers the held requests with 503, because the node stops or has waited for too long. */
   refuseHeld(): void {
+    this.#endLongPolls();
     for (const { response, resolve } of this.#held.splice(0)) {
       refuse(response);
       resolve(undefined);
@@ -111,6 +120,11 @@ export class RequestGate {
     if (this.#running === 0) for (const waiter of this.#whenIdle) waiter();
   };
 
+  #endLongPolls(): void {
+    this.#draining.abort();
+    this.#draining = drainingController();
+  }
+
   #expire(): void {
     this.#hasExpired = true;
     this.refuseHeld();
@@ -124,6 +138,12 @@ export class RequestGate {
     for (const { request, serve, resolve } of this.#held.splice(0))
       resolve(request.socket.destroyed ? undefined : this.#run(request, serve));
   }
+}
+
+function drainingController(): AbortController {
+  const controller = new AbortController();
+  setMaxListeners(0, controller.signal);
+  return controller;
 }
 
 function refuse(response: ServerResponse): void {

@@ -53,6 +53,8 @@ export interface InFlight {
   receivedBytes: number;
   sentBytes: number;
   noticeAtMs: number;
+  /** Its duration is not a latency, and it does not count as in flight. */
+  isLongPoll: boolean;
 }
 
 export class InFlightWatch {
@@ -89,10 +91,18 @@ export class InFlightWatch {
       receivedBytes: 0,
       sentBytes: 0,
       noticeAtMs,
+      isLongPoll: false,
     };
     this.#running.add(entry);
     if (!this.#looking) this.#lookLater();
     return entry;
+  }
+
+  /** Marks a request as a long poll. Returns how many other requests are running. */
+  exempt(entry: InFlight): number {
+    entry.isLongPoll = true;
+    this.#running.delete(entry);
+    return this.size;
   }
 
   finish(entry: InFlight): void {
@@ -183,9 +193,9 @@ export class GatewayMetrics {
     this.#inFlight.set(requests);
   }
 
-  finished(operation: string, status: number, elapsedMs: number): void {
+  finished({ operation, isLongPoll }: InFlight, status: number, elapsedMs: number): void {
     this.#requests.add(1, { operation, status: String(status) });
-    this.#seconds.observe(elapsedMs / 1000, { operation });
+    if (!isLongPoll) this.#seconds.observe(elapsedMs / 1000, { operation });
   }
 
   received(bytes: number): void {

@@ -35,6 +35,8 @@ export interface OutgoingMessage {
   readonly tombstone?: boolean;
   /** A note for followers of the stream (`TailMessage.note`). */
   readonly note?: string;
+  /** Another note for them (`TailMessage.wasAbsent`). */
+  readonly wasAbsent?: boolean | undefined;
   /** Asked immediately before the message is sent. If it is true, nothing is sent. */
   readonly isExpired?: () => boolean;
 }
@@ -155,6 +157,7 @@ const FINAL_ERRORS: ReadonlySet<string> = new Set([
 ]);
 /** What `OutgoingMessage.note` travels in. */
 export const NOTE_HEADER = 'Predastore-Note';
+export const WAS_ABSENT_HEADER = 'Predastore-Was-Absent';
 export const MESSAGE_ID_HEADER = 'Nats-Msg-Id';
 /** The same of every message of a batch, where a server takes each `Nats-Msg-Id` once only. */
 export const BATCH_ID_HEADER = 'Predastore-Batch';
@@ -354,14 +357,19 @@ export class StreamClient {
 function headersOf(message: OutgoingMessage): MsgHdrs | undefined {
   const { messageId, label, expectedSequence, tombstone, note } = message;
   const isPlain = (messageId ?? label) === undefined && expectedSequence === undefined && note === undefined;
-  if (isPlain && tombstone !== true) return undefined;
+  if (isPlain && tombstone !== true && message.wasAbsent !== true) return undefined;
   const lines = headers();
   if (messageId !== undefined) lines.append(MESSAGE_ID_HEADER, messageId);
   if (label !== undefined) lines.append(BATCH_ID_HEADER, label);
   appendExpectations(lines, message);
+  appendNotes(lines, message);
   if (tombstone === true) lines.append('KV-Operation', 'DEL');
-  if (note !== undefined) lines.append(NOTE_HEADER, note);
   return lines;
+}
+
+function appendNotes(lines: MsgHdrs, { note, wasAbsent }: OutgoingMessage): void {
+  if (note !== undefined) lines.append(NOTE_HEADER, note);
+  if (wasAbsent === true) lines.append(WAS_ABSENT_HEADER, '1');
 }
 
 function appendExpectations(lines: MsgHdrs, message: OutgoingMessage): void {

@@ -44,6 +44,8 @@ const OF_OBJECTS: ReadonlySet<OperationName> = new Set<OperationName>([
   'ListObjectsV2',
   'ListObjectVersions',
   'ResolveWebsite',
+  // Only a direct call learns that its HTTP client has disconnected.
+  'Watch',
 ]);
 
 /** Reads, writes and listings of objects directly, everything else as messages. */

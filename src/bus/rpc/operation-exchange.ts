@@ -87,7 +87,10 @@ export class OperationExchange {
         throw new S3Error('AccessDenied', 'The VPC endpoint of the request cannot be verified.');
       const permit = await permitFor(this.#parts, this.#operation, this.#context);
       try {
-        await this.#reply(await this.#operation.handler(await this.#readCall(permit)));
+        const reply = await this.#operation.handler(await this.#readCall(permit));
+        // The key that signed the request may have been revoked or have expired meanwhile.
+        if (this.#operation.description.longPoll === true) await this.#checkCaller();
+        await this.#reply(reply);
         return undefined;
       } finally {
         permit.end();

@@ -65,6 +65,8 @@ export interface OperationServerOptions {
   readonly admission: Pick<Admission, 'admit'>;
   /** Why this node cannot serve users right now; undefined if it can. It is polled. */
   readonly cannotServe?: () => string | undefined;
+  /** Called by `stop` when no more requests arrive, so that it need not wait for long polls. */
+  readonly endLongPolls?: () => void;
 }
 
 const SERVICE_NAME = 'predastore';
@@ -163,6 +165,7 @@ export class OperationServer implements DirectCalls {
   #count({ operation, stats }: Listening, startedMs: number, code: string | undefined): void {
     const tookMs = this.#parts.clock.monotonicMs() - startedMs;
     stats.record(tookMs, code);
+    if (operation.description.longPoll === true) return;
     this.#seconds.observe(tookMs / 1000, { operation: operation.description.name, code: code ?? 'ok' });
   }
 
@@ -190,6 +193,7 @@ export class OperationServer implements DirectCalls {
     const subscriptions = [...this.#subscriptions, ...(this.#shared ?? [])];
     const drained = Promise.allSettled(subscriptions.map((subscription) => subscription.drain()));
     await settledWithin(clock, rest(), drained);
+    this.#options.endLongPolls?.();
     await settledWithin(clock, rest(), this.#idle());
     const link = this.#parts.bulk.opened;
     if (link !== undefined) {

@@ -1,26 +1,23 @@
 // Declares the operations that list the objects and versions of a bucket.
 
 import { operation } from '../declaration.ts';
+import { identity, isTruncated, listedKeys, namedKeys, ofBucket, requestCharged } from '../members.ts';
+import { text, integer, flag, list, object, INT32_MAX } from '../shape.ts';
 import {
-  CHECKSUM_ALGORITHMS,
-  identity,
-  isTruncated,
-  listedKeys,
-  namedKeys,
-  ofBucket,
-  requestCharged,
-} from '../members.ts';
-import { text, oneOf, integer, flag, list, object, INT32_MAX } from '../shape.ts';
-import { BUCKET_ERRORS, timestamp, quotedEtag, continuationToken } from './shared.ts';
+  BUCKET_ERRORS,
+  timestamp,
+  quotedEtag,
+  continuationToken,
+  listedChecksums,
+  position,
+  POSITION_HEADER,
+} from './shared.ts';
 
 const owner = identity('Owner of what is listed.');
 
-const listedChecksums = {
-  ChecksumAlgorithm: list(5, oneOf(CHECKSUM_ALGORITHMS), 'Algorithms of the stored checksums.')
-    .element('ChecksumAlgorithm')
-    .optional(),
-  ChecksumType: oneOf(['COMPOSITE', 'FULL_OBJECT'], 'How the stored checksum was made.').optional(),
-} as const;
+const listingPosition = position('Watch from the position of the first page to get every later change.')
+  .header(POSITION_HEADER)
+  .optional();
 
 const listedObject = object({
   Key: text([1, 16_384], 'Key of the object.'),
@@ -40,6 +37,7 @@ const maxKeys = integer(
   .optional();
 
 const objectPage = {
+  Position: listingPosition,
   RequestCharged: requestCharged,
   Name: text([1, 255], 'Bucket.'),
   ...listedKeys,
@@ -125,6 +123,7 @@ export const listObjectVersions = operation('ListObjectVersions', {
   },
   replyDocument: 'ListVersionsResult',
   reply: {
+    Position: listingPosition,
     RequestCharged: requestCharged,
     Name: text([1, 255], 'Bucket.'),
     ...listedKeys,

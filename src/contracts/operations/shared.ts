@@ -2,8 +2,8 @@
 // that its handler can throw, except those of all operations (`COMMON_ERRORS` in
 // scripts/contracts/publish.ts).
 
-import { KMS_ERRORS, VERSION_ERRORS } from '../members.ts';
-import { object, oneOf, text } from '../shape.ts';
+import { CHECKSUM_ALGORITHMS, KMS_ERRORS, VERSION_ERRORS } from '../members.ts';
+import { list, object, oneOf, text, type Shape } from '../shape.ts';
 
 /** Errors of any request that names an existing bucket. */
 export const BUCKET_ERRORS = ['AccessDenied', 'InvalidBucketName', 'NoSuchBucket'] as const;
@@ -79,6 +79,18 @@ export const timestamp = text([20, 64], 'ISO 8601 with milliseconds.');
 export const quotedEtag = text([2, 128], 'Entity tag, quoted.');
 export const checksumType = oneOf(['FULL_OBJECT', 'COMPOSITE'], 'How the checksum was made.');
 export const continuationToken = text(32_768, 'Opaque pagination token.');
+export const listedChecksums = {
+  ChecksumAlgorithm: list(5, oneOf(CHECKSUM_ALGORITHMS), 'Algorithms of the stored checksums.')
+    .element('ChecksumAlgorithm')
+    .optional(),
+  ChecksumType: oneOf(['COMPOSITE', 'FULL_OBJECT'], 'How the stored checksum was made.').optional(),
+} as const;
+export const WATCH_CHANGES_MAX = 1000;
+/** Proxies and load balancers commonly close a connection that is silent for 60 s. */
+export const WATCH_WAIT_MAX_MS = 30_000;
+export const POSITION_HEADER = 'x-predastore-position';
+/** An opaque, URL-safe position in the change feed of a bucket. */
+export const position = (about: string): Shape<string> => text([1, 256], about);
 export const tag = object({ Key: text(1024, 'Name.'), Value: text(1024, 'Value.') }, 'A tag.');
 export const copySourceVersion = text(
   [1, 1024],

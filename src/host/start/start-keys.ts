@@ -12,12 +12,15 @@ import { AccessKeyChanges } from '../../cluster/access-key-changes.ts';
 import type { DataDirectory } from '../../data-directory/data-directory.ts';
 import { natsStoreOf } from '../../nats-server/nats-conf.ts';
 import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
+import { deriveSecret } from '../../platform/master-key.ts';
+import { PositionTokens } from '../../watch/position-tokens.ts';
 import { accessKeyCipher, kmsKeyCipher } from './start-identities.ts';
 
 export interface ClusterKeys {
   readonly adminKeys: AccessKeyChanges;
   readonly keyService: KmsKeys;
   readonly vault: Pick<VaultTransit, 'problem'> | undefined;
+  readonly positionTokens: PositionTokens;
   stop(): Promise<void>;
 }
 
@@ -71,5 +74,6 @@ export function startKeys(
     peerClocks.stop();
     await Promise.all([keyService.stop(), erasure.stop()]);
   };
-  return { adminKeys, keyService, vault, stop };
+  const positionTokens = new PositionTokens(deriveSecret(clusterKey, 'watch positions v1'));
+  return { adminKeys, keyService, vault, positionTokens, stop };
 }

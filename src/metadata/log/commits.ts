@@ -8,6 +8,13 @@ export interface Versioned<T> {
   readonly revision: number;
 }
 
+/** A message of the stream. Its time tells it from one with the same sequence in a restored stream. */
+export interface StreamPoint {
+  readonly sequence: number;
+  /** When the stream stored it; 0 if that is not known. */
+  readonly storedMs: number;
+}
+
 /**
  * What must be there for a commit: a revision, nothing (`absent`), or whatever there is (`any`: last writer
  * wins).
@@ -52,6 +59,8 @@ export interface Commit {
   readonly record: Uint8Array | undefined;
   readonly expected: Expectation;
   readonly note?: EventNote | undefined;
+  /** Tells the change feed that no listing showed this key, or this version, before the commit. */
+  readonly wasAbsent?: boolean | undefined;
   readonly condition?: ViewCondition | undefined;
   /**
    * The commit is stored only if the stream still ends at this sequence. It must be a single one that expects

@@ -36,6 +36,12 @@ export interface CommitWatch {
   readonly end: () => void;
 }
 
+/** Its methods are called when `position` has just changed. They must not throw. */
+export interface FeedListener {
+  readonly onMessages: (messages: readonly TailMessage[]) => void;
+  readonly onReplaced: () => void;
+}
+
 export interface FeedParts {
   readonly view: View;
   readonly clock: Clock;
@@ -48,6 +54,7 @@ export class ViewFeed {
   readonly delivered: RevisionWaiters;
   /** For what was written: objects can be listed. */
   readonly written: RevisionWaiters;
+  listener: FeedListener | undefined;
   readonly #view: View;
   /** By upload id: the last revision of one of its parts. */
   readonly #partChanges = new Map<string, number>();
@@ -199,6 +206,7 @@ export class ViewFeed {
     }
     if (!isWhole) this.#miss(0);
     const added = this.#writer.add(batch);
+    this.listener?.onMessages(batch.messages);
     this.delivered.advance(batch.safe);
     await added;
   }
@@ -213,6 +221,7 @@ export class ViewFeed {
       this.#forgetRecent();
       this.#forgetPartChanges(this.position);
       this.#miss(Infinity);
+      this.listener?.onReplaced();
       this.delivered.advance(this.#view.position.safe);
       this.written.advance(this.#view.position.safe);
     });

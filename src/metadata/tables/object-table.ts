@@ -16,7 +16,7 @@ import type {
 import type { EventNote } from '../log/event-note.ts';
 import { decodeObject, encodeObject } from '../records/record-codec.ts';
 import { objectSubject, versionName, versionSubject } from '../subjects.ts';
-import { scanObjects, type ListPage, type ListQuery } from '../view/listing.ts';
+import { scanObjects, withPosition, type ListPage, type ListQuery } from '../view/listing.ts';
 import { escapedKey, ROW_KEY_BYTES_MAX, VERSION_TAIL_BYTES } from '../view/view-rows.ts';
 import type { TableParts } from './table-parts.ts';
 
@@ -36,6 +36,10 @@ export interface HeadChange {
   readonly expected: Exclude<Expectation, 'any'>;
   /** The record that is current now, where it is to be kept: it goes to the archive. */
   readonly archived?: ObjectRecord;
+  /** What is current now is a delete marker, or there is nothing. */
+  readonly wasAbsent?: boolean;
+  /** `archived` was never current here: it is a replica of an older version. */
+  readonly isArchivedNew?: true;
   /** What followers of the stream are told of the new head, or of its absence. */
   readonly note?: EventNote;
   readonly condition?: ViewCondition | undefined;
@@ -119,7 +123,7 @@ export function objectTable({ log, view, read, peek, catchUp }: TableParts) {
 
     list: async (query: ListQuery): Promise<ListPage> => {
       await catchUp();
-      return view.read((tables) => scanObjects(tables, query));
+      return view.read((tables) => withPosition(scanObjects(tables, query), tables));
     },
   };
 }
@@ -137,17 +141,24 @@ function conditionalOf(expected: Expectation | Conditional): Conditional {
 async function changeHead(
   log: TableParts['log'],
   address: ObjectAddress,
-  { head, expected, archived, dropped, note, condition }: HeadChange,
+  change: HeadChange,
 ): Promise<CommitOutcome> {
+  const { head, expected, archived, dropped, note, condition } = change;
   const { bucketId, key } = address;
   const record = head && encodeObject(head);
-  const current = { subject: subjectOf(address), record, expected, note, condition };
+  const wasAbsent = change.wasAbsent === true && (head === undefined || head.deleteMarker === true);
+  const current = { subject: subjectOf(address), record, expected, note, wasAbsent, condition };
   const commits: Commit[] = [current];
   if (archived !== undefined) {
     refuseUnlistable(bucketId, key);
     const version = versionSubject(bucketId, versionName(archived), key);
     // Before the head moves: the view never counts the blobs of the archived record to nothing in between.
-    commits.unshift({ subject: version, record: encodeObject(archived), expected: 'absent' });
+    commits.unshift({
+      subject: version,
+      record: encodeObject(archived),
+      expected: 'absent',
+      wasAbsent: change.isArchivedNew,
+    });
   }
   if (dropped !== undefined) {
     const { version, revision } = dropped;

@@ -22,6 +22,7 @@ import { REVISED, type EventNote } from '../log/event-note.ts';
 import { decoded, decodeObject, encodeObject } from '../records/record-codec.ts';
 import { isVersionName, versionSubject } from '../subjects.ts';
 import { listedFieldsOf, type ListedFields } from '../view/listed-fields.ts';
+import { withPosition } from '../view/listing.ts';
 import {
   newestVersion,
   scanVersions,
@@ -88,7 +89,7 @@ export function versionTable({ log, view, read, catchUp }: TableParts) {
     /** The same page with only the fields that S3 listings show. */
     listBriefly: async (query: VersionQuery): Promise<VersionPage<ListedFields>> => {
       await catchUp();
-      return view.read((tables) => scanVersionsAs(listedFieldsOf, tables, query));
+      return view.read((tables) => withPosition(scanVersionsAs(listedFieldsOf, tables, query), tables));
     },
   };
 }

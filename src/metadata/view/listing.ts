@@ -10,11 +10,12 @@
 //   - Any other marker is a key, and the page is built from the keys strictly after it. After "photos/b", the
 //     group "photos/" is listed again if and only if it has a later key.
 
-import type { Versioned } from '../log/commits.ts';
+import type { StreamPoint, Versioned } from '../log/commits.ts';
 import { listedFieldsOf, type ListedFields } from './listed-fields.ts';
 import { bytesOf, textOf, type Row } from './row-group.ts';
 import { escapedKey, revisionIn, ROW_KEY_BYTES_MAX, viewKey } from './view-rows.ts';
 import type { RowGroups } from './row-groups.ts';
+import { readState } from './view-state.ts';
 import type { ViewTables } from './view-tables.ts';
 
 export interface ListedObject<Fields = ListedFields> extends Versioned<Fields> {
@@ -45,6 +46,8 @@ export interface Page<Entry> {
   readonly entries: readonly (Entry | PrefixEntry)[];
   /** There is at least one more entry after the last one. */
   readonly truncated: boolean;
+  /** The last message that the page shows. Only pages for the listings of clients have it. */
+  readonly position?: StreamPoint;
 }
 
 export type ListPage = Page<{ readonly kind: 'object'; readonly object: ListedObject }>;
@@ -95,6 +98,12 @@ export function scanObjects(tables: ViewTables, query: ListQuery): ListPage {
       object: { key: decodedKey(key), record: listedFieldsOf(row), revision: revisionIn(row) },
     }),
   });
+}
+
+/** Adds the position to a page that was just read from `tables`, and so in the same transaction. */
+export function withPosition<Entry>({ entries, truncated }: Page<Entry>, tables: ViewTables): Page<Entry> {
+  const { position, appliedMs = 0 } = readState(tables.state);
+  return { entries, truncated, position: { sequence: position.applied, storedMs: appliedMs } };
 }
 
 const NOT_ASCII = /[\x80-\xff]/;

@@ -142,6 +142,7 @@ async function commitVersion(
     placed?.change ?? (await nextVersion(context, { object: target, versioning, record, current }));
   const outcome = await metadata.objects.change(address, {
     condition,
+    wasAbsent: current === undefined || !isLive(current.record),
     ...(target.note && { note: target.note }),
     ...change,
   });
@@ -210,7 +211,7 @@ async function placeReplica(
   if (order === 0) return { kind: 'committed', record: head };
   if (order > 0) return { kind: 'new', change: { head: replica, expected, archived: head } };
   // The current record is written again, so that the commit fails unless it is still current.
-  const change = { head, expected, archived: replica, note: REVISED };
+  const change = { head, expected, archived: replica, isArchivedNew: true, note: REVISED } as const;
   return (await checkArchive(context, address, replica)) ?? { kind: 'new', change };
 }
 

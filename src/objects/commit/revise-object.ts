@@ -7,6 +7,7 @@ import { propertiesOf } from '../object-properties.ts';
 import { afterChange } from '../later-changes.ts';
 import { withVersionId } from './null-version-id.ts';
 import { retryCommit } from './retry-commit.ts';
+import { assert } from '../../core/assert.ts';
 import { NULL_VERSION } from '../../core/ids.ts';
 import { REVISED } from '../../metadata/log/event-note.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -14,6 +15,8 @@ import type { ObjectRecord } from '../../contracts/records.ts';
 import type { CommitOutcome, ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { NotFound, ObjectLocator, ReviseOutcome, ReviseRequest } from '../object-store.ts';
+
+const LISTED_FIELDS = ['size', 'etag', 'modified', 'storageClass'] as const;
 
 export async function reviseObject(context: ObjectContext, request: ReviseRequest): Promise<ReviseOutcome> {
   await enforceVersioning(context.metadata, request.bucket);
@@ -47,6 +50,10 @@ export function replaceRecord(
   { record: before, revision, isCurrent }: FoundRecord,
   { record, condition }: { readonly record: ObjectRecord; readonly condition?: ViewCondition | undefined },
 ): Promise<CommitOutcome> {
+  assert(
+    LISTED_FIELDS.every((name) => record[name] === before[name]),
+    'a revision changes nothing that the change feed reports',
+  );
   const address = addressOf(object);
   if (isCurrent) return objects.put(address, record, { expected: { revision }, condition }, REVISED);
   return versions.put({ ...address, version: versionName(before) }, record, { revision }, condition);

@@ -23,14 +23,15 @@ export async function withdrawVersion(
   const condition = expiry?.isInForce;
   if (!isCurrent) return versions.remove({ ...address, version }, expected, note, condition);
   const next = await versions.newest(address.bucketId, address.key);
-  if (next === undefined) return objects.change(address, { expected, note, condition });
+  const wasAbsent = record.deleteMarker === true;
+  if (next === undefined) return objects.change(address, { expected, note, wasAbsent, condition });
   if (expiry?.isLone === true) return { kind: 'conflict' };
   if (versionName(next.record) === version) {
     await repairPartialBatch(context, address, { record, revision });
     return { kind: 'conflict' };
   }
   const dropped = { version: versionName(next.record), revision: next.revision };
-  return objects.change(address, { head: next.record, expected, dropped, note, condition });
+  return objects.change(address, { head: next.record, expected, dropped, note, wasAbsent, condition });
 }
 
 /**

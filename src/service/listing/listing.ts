@@ -15,7 +15,6 @@ import {
   type ListPage,
   versionName,
   type VersionEntry,
-  type VersionPage,
   type VersionQuery,
 } from '../../objects/object-store.ts';
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
@@ -32,7 +31,15 @@ type ListingRequest = Readonly<Omit<RequestOf<'ListObjects'>, 'Marker'>>;
 /** The fields both versions answer. */
 type ListingFields = Pick<
   ReplyOf<'ListObjectsV2'>,
-  'Name' | 'Prefix' | 'Delimiter' | 'MaxKeys' | 'EncodingType' | 'IsTruncated' | 'Contents' | 'CommonPrefixes'
+  | 'Position'
+  | 'Name'
+  | 'Prefix'
+  | 'Delimiter'
+  | 'MaxKeys'
+  | 'EncodingType'
+  | 'IsTruncated'
+  | 'Contents'
+  | 'CommonPrefixes'
 >;
 
 export interface Listing {
@@ -49,6 +56,8 @@ type OwnerOf = (record: Pick<ObjectRecord, 'acl'>) => AccountFields;
 const ENTRY_BYTES = 300;
 /** The most that one UTF-16 code unit takes in JSON. */
 const ESCAPED_BYTES_MAX = 6;
+/** A page of zero keys is never truncated. The store is asked only for its position. */
+const EMPTY_PAGE = { entries: [], truncated: false } as const;
 
 /** Lists what comes after `after`. */
 async function listPage(
@@ -61,20 +70,26 @@ async function listPage(
   const limit = isWhole ? LIST_KEYS_UNLIMITED_MAX : pageLimit(request.MaxKeys, LIST_KEYS_MAX, 'max-keys');
   const bucket = await authorizeBucket(parts, call, request, 's3:ListBucket');
   const { Prefix: prefix = '', Delimiter: delimiter = '' } = request;
-  let page: ListPage = { entries: [], truncated: false };
-  if (limit > 0) {
-    const { after } = view;
-    const outcome = await parts.objects.list({ bucket, prefix, delimiter, after, limit });
-    if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
-    page = isWhole ? outcome.page : fitting(outcome.page, nameOf);
-    if (page.entries.length > LIST_KEYS_MAX) parts.unlimitedPages?.add(1);
-  }
+  const outcome = await parts.objects.list({ bucket, prefix, delimiter, after: view.after, limit });
+  if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
+  const found = limit === 0 ? EMPTY_PAGE : outcome.page;
+  const page = isWhole ? found : fitting(found, nameOf);
+  if (page.entries.length > LIST_KEYS_MAX) parts.unlimitedPages?.add(1);
+  const fields = fieldsOf(request, page, limit, view.withOwner ? ownerIn(parts, bucket) : undefined);
   const last = page.entries.at(-1);
   return {
-    fields: fieldsOf(request, page, limit, view.withOwner ? ownerIn(parts, bucket) : undefined),
+    fields: Object.assign(fields, positionOf(parts, bucket, outcome.page)),
     entryCount: page.entries.length,
     ...(page.truncated && last !== undefined ? { continueAfter: nameOf(last) } : {}),
   };
+}
+
+function positionOf(
+  { changeFeed }: ServiceParts,
+  bucket: BucketRecord,
+  { position }: Pick<ListPage, 'position'>,
+): { Position?: string } {
+  return position && changeFeed ? { Position: changeFeed.positionOf(bucket, position) } : {};
 }
 
 function isUnlimited(parts: ServiceParts, { context }: OperationCall, request: ListingRequest): boolean {
@@ -218,16 +233,14 @@ export function listObjectVersions(parts: ServiceParts): TypedHandler<'ListObjec
     // Pages of versions are never unlimited: clean-up tools delete a page in one request of at most 1000.
     const limit = pageLimit(request.MaxKeys, LIST_KEYS_MAX, 'max-keys');
     const bucket = await authorizeBucket(parts, call, request, 's3:ListBucketVersions');
-    const query = { bucket, ...range, limit };
-    let page: VersionPage<ListedFields> = { entries: [], truncated: false };
-    if (limit > 0) {
-      const outcome = await parts.objects.listVersionsBriefly(query);
-      if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
-      page = fitting(outcome.page, (entry) => (entry.kind === 'prefix' ? entry.prefix : entry.version.key));
-    }
+    const outcome = await parts.objects.listVersionsBriefly({ bucket, ...range, limit });
+    if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
+    const found = limit === 0 ? EMPTY_PAGE : outcome.page;
+    const page = fitting(found, (entry) => (entry.kind === 'prefix' ? entry.prefix : entry.version.key));
     return {
       result: {
         ...echoOf(request, range),
+        ...positionOf(parts, bucket, outcome.page),
         MaxKeys: limit,
         IsTruncated: page.truncated,
         ...(page.truncated ? nextMarkersOf(page.entries.at(-1)) : {}),

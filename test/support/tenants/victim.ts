@@ -78,6 +78,8 @@ const DROPPED = [
   'VersionId',
   'ContentMD5',
   'CopySourceRange',
+  'Since',
+  'WaitMs',
 ];
 
 /** The published example of an operation, aimed at the victim. */
@@ -98,6 +100,9 @@ export function requestOf(operation, victim) {
   };
 }
 
+/** A position moves with every write in the cluster. */
+export const withoutPosition = ({ Position: _position, ...reply }) => reply;
+
 const SETTING_ROUTE = /^\w+ bucket\?(?!versions$|uploads$)(.*)/;
 
 /** What the read-only operations tell the owner about the victim. With `changing`: of the settings only that operation's. */
@@ -109,7 +114,7 @@ export async function stateOf(owner, victim, changing) {
     async (operation) => {
       const reply = owner(operation.name, requestOf(operation, victim));
       const outcome = await outcomeOf(reply);
-      return [operation.name, outcome === 'ok' ? await reply : outcome];
+      return [operation.name, outcome === 'ok' ? withoutPosition(await reply) : outcome];
     },
   );
   return Object.fromEntries(await Promise.all(reads));
