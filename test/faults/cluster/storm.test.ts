@@ -73,6 +73,12 @@ async function storm(name: string, plan: Partial<StormPlan> & { nodes: number })
   expect(report.leaks).toEqual([]);
   expect(report.rottenBits).toBe(40);
   expect(report.acknowledgedWrites).toBeGreaterThan(50);
+  // A mirror lists again only if the stream was truncated past its position while it reached no node.
+  const faults = Object.values(report.faults).reduce((sum, count) => sum + count);
+  for (const { listings, changes } of report.mirrors) {
+    expect(listings - 1).toBeLessThanOrEqual(Math.ceil(faults / 8));
+    expect(changes).toBeGreaterThan(10 * listings);
+  }
 }
 
 test(

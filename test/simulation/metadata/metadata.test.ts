@@ -9,12 +9,17 @@ const first = Number(given ?? process.env['SIMULATION_FIRST'] ?? 1);
 
 test(`${count} histories: nothing is lost, stale or endless`, async () => {
   let operations = 0;
+  const watched = { listings: 0, changes: 0, streamReads: 0 };
   for (let seed = first; seed < first + count; seed += 1) {
-    const report = await new World({ seed }).run();
+    const report = await new World({ seed, watches: true }).run();
+    for (const name in watched) watched[name] += report.watched[name];
     operations += report.operations;
     expect({ seed, violations: report.violations }).toEqual({ seed, violations: [] });
   }
   expect(operations).toBeGreaterThan(count * 20);
+  // The stream keeps only 12 messages, and still the mirror gets far more from the feed than from new listings.
+  expect(watched.changes).toBeGreaterThan(10 * watched.listings);
+  if (count > 1) expect(watched.streamReads).toBeGreaterThan(0);
 }, 3_600_000);
 
 test('a seed is a history: run twice it is the same to the last step', async () => {

@@ -33,6 +33,7 @@ import { EPOCH_MS } from './sim-jetstream.ts';
 import { SimNode } from './sim-node.ts';
 import type { SimProcess } from './sim-process.ts';
 import { SimServers } from './sim-servers.ts';
+import { WatchedBucket } from './watched-bucket.ts';
 
 const BUCKET = 'sim';
 const NODES = 3;
@@ -71,6 +72,8 @@ export interface WorldOptions {
   readonly leaseMs?: number;
   /** With a lease: how fast the clocks of each node run. Default: as far apart as the manual allows. */
   readonly clockRates?: readonly number[];
+  /** A client mirrors the bucket by list-then-watch. Not with `endsEarly`. */
+  readonly watches?: boolean;
   /** What is set otherwise at every node. */
   readonly plane?: Partial<MetadataOptions>;
   readonly logger?: Logger;
@@ -81,6 +84,7 @@ export interface HistoryReport {
   readonly operations: number;
   readonly unknown: number;
   readonly leasedReads: number;
+  readonly watched: WatchedBucket['counts'] | undefined;
   readonly steps: number;
   readonly simulatedMs: number;
   readonly truncatedTo: number;
@@ -107,6 +111,7 @@ export class World {
   readonly #directory = mkdtempSync(join(existsSync(MEMORY) ? MEMORY : tmpdir(), 'predastore-sim-'));
   readonly #histories = new Map<string, RegisterEvent[]>();
   readonly #leased: LeasedBucket | undefined;
+  readonly #watched: WatchedBucket | undefined;
   #operationsLeft: number;
   #values = 0;
   #unknown = 0;
@@ -139,6 +144,9 @@ export class World {
         },
       });
     });
+    this.#watched = options.watches
+      ? new WatchedBucket(this, BUCKET, this.#chance.fork('watcher'))
+      : undefined;
     onWork((path) => {
       for (const node of this.nodes) node.works(path);
     });
@@ -169,6 +177,7 @@ export class World {
       operations: this.#values,
       unknown: this.#unknown,
       leasedReads: this.#leased?.leasedReads ?? 0,
+      watched: this.#watched?.counts,
       steps: this.time.steps,
       simulatedMs: Math.round(this.time.nowMs),
       truncatedTo: this.servers.all[0]!.stream(METADATA_STREAM).firstSequence - 1,
@@ -194,6 +203,8 @@ export class World {
     const { misfortunes = this.#leased && LEASE_MISFORTUNES } = this.#options;
     const nemesis = new Nemesis(this, this.#chance.fork('nemesis'), misfortunes).run(() => isQuiet);
     const truncation = this.#truncate(() => isQuiet);
+    let isHealed = false;
+    const watching = this.#watched?.run(() => isHealed);
     const clients = Array.from({ length: this.#options.clients ?? 6 }, (_, number) => this.#client(number));
     await Promise.all(clients);
     isQuiet = true;
@@ -201,6 +212,8 @@ export class World {
     await Promise.all([nemesis, truncation]);
     this.heal();
     await this.#allReady();
+    isHealed = true;
+    await watching;
     await this.#audit();
   }
 

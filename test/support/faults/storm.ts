@@ -9,6 +9,7 @@ import { FaultCluster, STREAM_MESSAGES, type FaultClusterOptions } from './fault
 import { drawSchedule, runEpisode, type Episode, type FaultName } from './nemesis.ts';
 import { Pulse } from './pulse.ts';
 import { VersionedWorkload, type Versioning } from './versioned-workload.ts';
+import { WatchedBucket } from './watched-bucket.ts';
 import { Workload } from './workload.ts';
 
 export interface StormPlan extends Omit<FaultClusterOptions, 'chance'> {
@@ -38,6 +39,8 @@ export interface StormReport {
   readonly acknowledgedWrites: number;
   readonly degradedWrites: number;
   readonly readsVerified: number;
+  /** For each mirror: how often it listed its bucket, and how many changes it got from the feed. */
+  readonly mirrors: readonly WatchedBucket['counts'][];
   readonly operations: Readonly<Record<string, CallFigure>>;
   readonly troubles: Readonly<Record<string, number>>;
   /** Lost, mixed or stale answers, with their histories. */
@@ -87,6 +90,12 @@ ${plan.config ?? ''}`;
       }),
   );
   const workloads = [plain, ...versioned];
+  const probes = cluster.nodes.map((node) => cluster.wire(node, PROBE_SILENCE_MS));
+  const mirrors = [
+    new WatchedBucket('storm', probes, false),
+    new WatchedBucket('enabled-storm', probes, false),
+    ...VERSIONINGS.map((versioning) => new WatchedBucket(`${versioning}-storm`, probes, true)),
+  ];
   try {
     for (const pulse of pulses) pulse.start();
     for (const workload of workloads) await workload.createBucket();
@@ -94,7 +103,7 @@ ${plan.config ?? ''}`;
     const victim = chance.pick(cluster.nodes);
     const rottenBits = await cluster.rot(victim, plan.rottenBits ?? 0, chance.fork('rot'));
     const schedule = drawSchedule({ ...plan, nodes: cluster.nodes }, chance.fork('schedule'));
-    for (const workload of workloads) workload.start();
+    for (const running of [...workloads, ...mirrors]) running.start();
     const faults: Record<string, number> = {};
     for (const episode of schedule) {
       plan.onEpisode?.(episode, performance.now() - beganAt);
@@ -103,7 +112,7 @@ ${plan.config ?? ''}`;
     }
     await Promise.all(workloads.map((workload) => workload.stop()));
     await cluster.bringUp(cluster.nodes);
-    for (const workload of workloads) await workload.audit();
+    for (const audited of [...workloads, ...mirrors]) await audited.audit();
     return {
       seed: plan.seed,
       seconds: Math.round((performance.now() - beganAt) / 1000),
@@ -113,13 +122,17 @@ ${plan.config ?? ''}`;
       acknowledgedWrites: sumOf(workloads, ({ acknowledged }) => acknowledged),
       degradedWrites: plain.degradedWrites,
       readsVerified: sumOf(workloads, ({ reads }) => reads),
+      mirrors: mirrors.map(({ counts }) => counts),
       ...callsOf(workloads),
-      losses: workloads.flatMap((workload) => workload.verdict()),
+      losses: [
+        ...workloads.flatMap((workload) => workload.verdict()),
+        ...mirrors.flatMap(({ violations }) => violations),
+      ],
       leaks: await leftBehind(cluster),
       logs: await countLogs(cluster),
     };
   } finally {
-    await Promise.all([...workloads, ...pulses].map((running) => running.stop()));
+    await Promise.all([...workloads, ...mirrors, ...pulses].map((running) => running.stop()));
     if (process.env['FAULTS_KEEP_LOGS'] !== undefined)
       await keepLogs(cluster, process.env['FAULTS_KEEP_LOGS']);
     await cluster.close();
